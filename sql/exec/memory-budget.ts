@@ -15,6 +15,9 @@ const KEEPING_BYTES = 128;
 const FREE_BYTES = 64 * 1024;
 /** In which it is asked for more. */
 const STEP_BYTES = 1024 * 1024;
+const MARK_STEP_BYTES = 4096;
+/** For one operator, of what cannot be put aside. */
+const UNSPILLED_BYTES_MAX = 512 * 1024 * 1024;
 
 export interface MemoryPorts {
   /** Bytes that one operator may hold. */
@@ -37,6 +40,13 @@ export class MemoryBudget {
     this.#operator = operator;
     this.#bytesMax = workMemBytes;
     this.#memory = memory;
+  }
+
+  /** For what cannot be put aside: it may outgrow `work_mem`, where the node has a budget to hold it to. */
+  static ofNode(operator: string, { workMemBytes, memory }: MemoryPorts): MemoryBudget {
+    const isBounded = memory !== undefined && memory.node.bytesMax < Infinity;
+    const bytesMax = Math.max(workMemBytes, isBounded ? UNSPILLED_BYTES_MAX : 0);
+    return new MemoryBudget(operator, { workMemBytes: bytesMax, memory });
   }
 
   addRow(row: Row): void {
@@ -97,7 +107,9 @@ export class MemoryBudget {
     return this.#bytes === 0;
   }
 
-  giveBack(bytes: number): void {
+  /** `count`: as it was added with them. */
+  giveBack(bytes: number, count = 0): void {
+    this.#count -= count;
     this.#bytes -= bytes;
     if (this.#bytes === 0) this.reset();
   }
@@ -109,6 +121,22 @@ export class MemoryBudget {
     if (this.#grantedBytes === FREE_BYTES) return;
     this.#memory?.giveBack(this.#grantedBytes - FREE_BYTES);
     this.#grantedBytes = FREE_BYTES;
+  }
+}
+
+/** Charges a budget with the most that something has taken which grows and shrinks. */
+export class HighWaterMark {
+  readonly #budget: MemoryBudget;
+  #bytes = 0;
+
+  constructor(budget: MemoryBudget) {
+    this.#budget = budget;
+  }
+
+  reach(bytes: number): void {
+    if (bytes < this.#bytes + MARK_STEP_BYTES) return;
+    this.#budget.add(bytes - this.#bytes);
+    this.#bytes = bytes;
   }
 }
 

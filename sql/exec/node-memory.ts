@@ -31,13 +31,23 @@ export class NodeMemory {
   }
 }
 
+interface Closable {
+  close(): void;
+}
+
 export class StatementMemory {
   readonly node: NodeMemory;
   #heldBytes = 0;
   #hasEnded = false;
+  #closedAtEnd: Set<Closable> | undefined;
 
   constructor(node: NodeMemory) {
     this.node = node;
+  }
+
+  /** What has a scratch file open, and perhaps no operator that would close it. */
+  get closedAtEnd(): Set<Closable> {
+    return (this.#closedAtEnd ??= new Set());
   }
 
   take(bytes: number): boolean {
@@ -55,6 +65,7 @@ export class StatementMemory {
 
   /** All of it goes back. Idempotent. */
   end(): void {
+    this.#closedAtEnd?.forEach((each) => each.close());
     this.giveBack(this.#heldBytes);
     this.#hasEnded = true;
   }

@@ -1,8 +1,8 @@
 /**
  * The contract of operators: pulled, a batch of rows at a time. A batch is never empty, and belongs to the caller;
  * undefined is the end, after which `next` is not called again. `close` ends early or after the end; it is idempotent
- * and never throws. Between batches an operator that has done much work gives way to others (`ExecPorts.pause`) and
- * looks for cancellation.
+ * and never throws. Whatever goes through rows counts them with a `Breather`, by which it gives way to others and looks
+ * for cancellation.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
@@ -10,6 +10,8 @@ import type { Datum, Row } from '../types/datum.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { MemoryPorts } from './memory-budget.ts';
+import type { TimeSlice } from './time-slice.ts';
+import { SLICE_MS } from './time-slice.ts';
 
 export type Batch = Row[];
 
@@ -31,8 +33,7 @@ export function* visitRows(operator: Operator, visit: Visit, breather: Breather)
 
 export function* visitBatches(operator: Operator, visit: Visit, breather: Breather): Steps<void> {
   for (let batch = yield* operator.next(); batch !== undefined; batch = yield* operator.next()) {
-    for (const row of batch) visit(row);
-    yield* breather.after(batch.length);
+    yield* breather.each(batch, visit);
   }
 }
 
@@ -49,20 +50,47 @@ export interface ExecPorts extends MemoryPorts {
   readonly scratch?: ScratchFiles | undefined;
   /** Lets the event loop turn; a promise when it should. */
   pause(): MaybePromise<void>;
+  /** Undefined: only the number of rows says when to give way. */
+  readonly slice?: TimeSlice | undefined;
 }
 
 const PAUSE_ROWS = 5000;
 /** To write a row takes as long as to read so many. */
 export const ROWS_PER_WRITE = 20;
 
-/** Counts the rows an operator has handled since it last gave way. */
+/** Rows between two looks at the clock: few at first, more while they take less than `QUICK_MS`. */
+const STRIDE_FIRST = 4;
+const STRIDE_MAX = 256;
+/** Of rows that are counted one by one: an operator may turn from cheap work to dear work at any of them. */
+const SINGLE_ROWS_MAX = 32;
+const QUICK_MS = SLICE_MS / 10;
+
+/** A computation that never waits. It may be interrupted where it yields the number of rows that it has handled. */
+export type Work<T = void> = Generator<number, T, undefined>;
+
+/** For work that is known to be little. */
+export function atOnce<T>(work: Work<T>): T {
+  for (;;) {
+    const step = work.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+type BreatherPorts = Omit<ExecPorts, keyof MemoryPorts>;
+
+/** Has an operator give way: when the session's time slice is over, and after `PAUSE_ROWS` at the latest. */
 export class Breather {
-  readonly #ports: ExecPorts;
+  readonly #ports: BreatherPorts;
   readonly #weight: number;
+  /** Since it last gave way. */
   #rows = 0;
+  #stride = STRIDE_FIRST;
+  #untilLook = STRIDE_FIRST;
+  /** Of the slice, at the last look. */
+  #spentMs = 0;
 
   /** `weight`: `ROWS_PER_WRITE` for one that writes. */
-  constructor(ports: ExecPorts, weight = 1) {
+  constructor(ports: BreatherPorts, weight = 1) {
     this.#ports = ports;
     this.#weight = weight;
   }
@@ -70,16 +98,72 @@ export class Breather {
   /** Counts work where there is no giving way: the next `after` does. */
   note(rows: number): void {
     this.#rows += rows * this.#weight;
+    this.#untilLook -= rows;
+  }
+
+  /** Counts work, and says whether to `giveWay`: cheap enough for each row. */
+  isDue(rows = 1): boolean {
+    this.note(rows);
+    return this.#rows >= PAUSE_ROWS || (this.#untilLook <= 0 && this.#isSliceOver());
+  }
+
+  *giveWay(): Steps<void> {
+    const ports = this.#ports;
+    this.#rows = 0;
+    yield* wait(ports.pause());
+    yield* wait(ports.scratch?.whenWritten());
+    ports.signal.throwIfAborted();
+    this.#spentMs = ports.slice?.spentMs() ?? 0;
   }
 
   *after(rows: number): Steps<void> {
     this.#ports.signal.throwIfAborted();
-    this.note(rows);
-    if (this.#rows < PAUSE_ROWS) return;
-    this.#rows = 0;
-    yield* wait(this.#ports.pause());
-    yield* wait(this.#ports.scratch?.whenWritten());
+    if (this.isDue(rows)) yield* this.giveWay();
+  }
+
+  /** Goes through rows by their places, in parts that are the shorter the more a row takes. */
+  *inParts(from: number, to: number, handle: (from: number, to: number) => void): Steps<void> {
     this.#ports.signal.throwIfAborted();
+    for (let at = from; at < to;) {
+      const count = Math.min(this.#stride, to - at);
+      handle(at, at + count);
+      at += count;
+      if (this.isDue(count)) yield* this.giveWay();
+    }
+  }
+
+  each<T>(items: readonly T[], handle: (item: T, index: number) => void): Steps<void> {
+    return this.inParts(0, items.length, (from, to) => {
+      for (let i = from; i < to; i++) handle(items[i] as T, i);
+    });
+  }
+
+  *filter(rows: readonly Row[], isKept: Predicate): Steps<Batch> {
+    const kept: Batch = [];
+    yield* this.each(rows, (row) => {
+      if (isKept(row)) kept.push(row);
+    });
+    return kept;
+  }
+
+  *through<T>(work: Work<T>): Steps<T> {
+    for (;;) {
+      const step = work.next();
+      if (step.done === true) return step.value;
+      if (this.isDue(step.value)) yield* this.giveWay();
+    }
+  }
+
+  #isSliceOver(): boolean {
+    const spentMs = this.#ports.slice?.spentMs() ?? 0;
+    // Negative: another slice has begun, and nothing is known.
+    const tookMs = spentMs - this.#spentMs;
+    if (tookMs > SLICE_MS) this.#stride = Math.ceil((this.#stride * SLICE_MS) / tookMs / 2);
+    else if (tookMs >= 0 && tookMs < QUICK_MS)
+      this.#stride = Math.min(this.#stride * 2, STRIDE_MAX);
+    this.#spentMs = spentMs;
+    this.#untilLook = Math.min(this.#stride, SINGLE_ROWS_MAX);
+    return spentMs >= SLICE_MS;
   }
 }
 

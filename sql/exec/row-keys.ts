@@ -30,3 +30,22 @@ export function rowKeyFor(types: readonly SqlType[]): RowKeyOf {
     return joined;
   };
 }
+
+/** Another one for each seed. */
+export function hashOf(key: RowKey, seed: number): number {
+  let hash = Math.imul(seed + 1, 0x9e3779b1);
+  if (typeof key === 'number' && Number.isInteger(key)) hash = mix(hash, key | 0);
+  else if (typeof key === 'bigint' && Number.isSafeInteger(Number(key))) {
+    hash = mix(mix(hash, Number(key) | 0), (Number(key) / 2 ** 32) | 0);
+  } else {
+    const text = String(key);
+    for (let i = 0; i < text.length; i++) hash = mix(hash, text.charCodeAt(i));
+  }
+  hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b);
+  return (hash ^ (hash >>> 13)) >>> 0;
+}
+
+function mix(hash: number, unit: number): number {
+  const mixed = Math.imul(hash ^ unit, 0x01000193);
+  return mixed ^ (mixed >>> 16);
+}

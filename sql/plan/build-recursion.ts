@@ -5,9 +5,8 @@ import { outputColumns } from '../algebra/rel.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import type { Operator } from '../exec/operator.ts';
 import { RecursionOperator } from '../exec/operators/recursion-operator.ts';
-import { RowsOperator } from '../exec/operators/row-operators.ts';
 import { rowKeyFor } from '../exec/row-keys.ts';
-import type { Row } from '../types/datum.ts';
+import type { RowStore } from '../exec/spill/row-store.ts';
 import { closeKept } from './build-shared.ts';
 import type { Frame } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
@@ -35,7 +34,7 @@ export function buildRecursion(builder: Builder, rel: RecursionRel): PlanNode {
     children: [start, step],
     title: `Recursive ${isAll ? 'Append' : 'Union'}`,
     open: (frame) => {
-      const next = (rows: readonly Row[]): Operator => openStep(step, frame, { token, rows });
+      const next = (rows: RowStore): Operator => openStep(step, frame, { token, rows });
       const recursion = { name, keyOf, start: start.open(frame), step: next };
       return new RecursionOperator(recursion, frame.execution);
     },
@@ -51,7 +50,7 @@ export function buildWorking(builder: Builder, rel: WorkingRel): PlanNode {
     details: [],
     children: [],
     title: `Last Rows of ${rel.name}`,
-    open: ({ memo }) => new RowsOperator(must(memo.get(token)) as readonly Row[]),
+    open: ({ memo }) => (must(memo.get(token)) as RowStore).reader(),
   };
 }
 
@@ -59,7 +58,7 @@ export function buildWorking(builder: Builder, rel: WorkingRel): PlanNode {
 function openStep(
   step: PlanNode,
   frame: Frame,
-  last: { readonly token: object; readonly rows: readonly Row[] },
+  last: { readonly token: object; readonly rows: RowStore },
 ): Operator {
   const memo = new Map(frame.memo).set(last.token, last.rows);
   const rows = step.open({ ...frame, memo });

@@ -5,7 +5,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Rel, SharedQuery, SharedRel, WithRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
-import { canRepeat } from '../algebra/walk.ts';
+import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { ExecPorts, Operator } from '../exec/operator.ts';
 import { KeyedRows } from '../exec/operators/keyed-rows.ts';
@@ -25,7 +25,6 @@ export interface SharedPlan extends Subplan {
   readonly name: string;
   /** Where the query's columns are in the rows of its node. */
   readonly slots: readonly number[];
-  readonly canRepeat: boolean;
   readonly isChange: boolean;
 }
 
@@ -59,7 +58,6 @@ function sharedPlan(builder: Builder, { name, rel, columns }: SharedQuery): Shar
   return {
     ...plan,
     name,
-    canRepeat: canRepeat(rel),
     isChange: rel.kind === 'change',
     slots: columns.map((column) => must(plan.env.slotOf(column.id))),
   };
@@ -101,10 +99,7 @@ function sharedRows(plan: SharedPlan, frame: Frame, key: RowKey): SharedRows {
     if (known.key === key) return known.rows;
     known.rows.close();
   }
-  const { name, canRepeat } = plan;
-  const open = (): Operator => inOrder(plan, frame);
-  const what = `WITH query "${name}"`;
-  const rows = new SharedRows({ what, canRepeat, open }, frame.execution);
+  const rows = new SharedRows(`WITH query "${plan.name}"`, inOrder(plan, frame), frame.execution);
   frame.memo.set(plan, new Shared(key, rows));
   return rows;
 }
@@ -132,7 +127,7 @@ export function* runTogether<T>(
 
 /** All rows, which are made now and kept until they are fetched. */
 export function* madeRows(open: () => Operator, ports: ExecPorts): Steps<Operator> {
-  const rows = new SharedRows({ what: 'SELECT', canRepeat: false, open }, ports);
+  const rows = new SharedRows('SELECT', open(), ports);
   const close = (): void => rows.close();
   try {
     const first = rows.reader();
@@ -177,5 +172,6 @@ export function closeKept({ memo }: Frame): void {
   for (const kept of memo.values()) {
     if (kept instanceof Shared) kept.rows.close();
     if (kept instanceof KeyedRows) kept.close();
+    if (kept instanceof MemoryBudget) kept.reset();
   }
 }

@@ -22,6 +22,7 @@ import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { OuterColumns, RowEnv } from '../compile/row-env.ts';
+import { KeySet } from '../exec/key-map.ts';
 
 /** A query planned on its own, with the columns that it takes from outside. */
 export interface Subplan {
@@ -137,7 +138,7 @@ function eachTime<T>(
 interface Compared {
   readonly rows: readonly (readonly Datum[])[];
   /** Of rows without NULL, where all comparisons are equalities. */
-  readonly keys: ReadonlySet<RowKey> | undefined;
+  readonly keys: KeySet | undefined;
   /** Rows with a NULL, which no key finds. */
   readonly keyless: readonly (readonly Datum[])[];
 }
@@ -155,10 +156,13 @@ function compileAny(scalar: SubqueryScalar, subplan: Subplan, env: CompileEnv): 
   const run = function* (operator: Operator, frame: Frame): Steps<Compared> {
     const rows: Datum[][] = [];
     const keyless: Datum[][] = [];
-    const keys = new Set<RowKey>();
+    const keys = new KeySet();
     const { execution } = frame;
     const { workMemBytes } = execution;
-    const budget = new MemoryBudget('subquery', { workMemBytes });
+    const isOnce = subplan.outer.columns.length === 0;
+    const budget = MemoryBudget.ofNode('subquery', isOnce ? execution : { workMemBytes });
+    // It goes with what the frame keeps.
+    if (isOnce) frame.memo.set(budget, budget);
     const breather = new Breather(execution);
     try {
       for (let b = yield* operator.next(); b !== undefined; b = yield* operator.next()) {

@@ -19,7 +19,6 @@ import type { Batch, Operator } from '../exec/operator.ts';
 import { checksKeys, checksNewRows, isReferredTo } from '../exec/referential-work.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import type { TableWriter } from '../exec/table-writer.ts';
-import type { Row } from '../types/datum.ts';
 import type { Changed, ConflictWork, DeleteWork, InsertWork, UpdateWork } from './change-rows.ts';
 import { deleteRows, insertRows, updateRows } from './change-rows.ts';
 import type { Frame } from '../compile/frame.ts';
@@ -39,6 +38,7 @@ import type { PointProgram } from './point-plan.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
 import { pointDelete, pointInsert, pointUpdate, pointUpsert } from './point-plan.ts';
+import { RowsOperator } from '../exec/operators/row-operators.ts';
 
 /** A change, ready to run. */
 export interface ChangeNode {
@@ -92,7 +92,7 @@ class ChangeOperator implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    this.#rows ??= new RowsOperator((yield* this.#run()).rows);
+    this.#rows ??= returnedRows(yield* this.#run());
     return yield* this.#rows.next();
   }
 
@@ -283,21 +283,6 @@ export function scansIn(rel: Rel): ScanRel[] {
   });
 }
 
-/** Rows that are there already, given in one piece. */
-export class RowsOperator implements Operator {
-  #rows: Batch | undefined;
-
-  constructor(rows: readonly Row[]) {
-    this.#rows = rows.length === 0 ? undefined : [...rows];
-  }
-
-  *next(): Steps<Batch | undefined> {
-    const rows = this.#rows;
-    this.#rows = undefined;
-    return rows;
-  }
-
-  close(): void {
-    this.#rows = undefined;
-  }
+export function returnedRows({ rows }: Changed): Operator {
+  return rows?.reader() ?? new RowsOperator([]);
 }

@@ -12,7 +12,7 @@ import type { KvTxn } from '../../src/kv/kv-client.ts';
 import { SqlError, internalError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
-import { MemoryBudget } from '../exec/memory-budget.ts';
+import { MemoryBudget, datumBytes } from '../exec/memory-budget.ts';
 import type { Operator } from '../exec/operator.ts';
 import { Breather, ROWS_PER_WRITE } from '../exec/operator.ts';
 import type { RowConflict, TableWriter } from '../exec/table-writer.ts';
@@ -20,33 +20,45 @@ import type { Datum, Row } from '../types/datum.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { mustPass } from './policy-checks.ts';
+import { RowStore } from '../exec/spill/row-store.ts';
+import { KeySet } from '../exec/key-map.ts';
 
 /** A change that is done. */
 export interface Changed {
   readonly count: number;
-  /** Rows of RETURNING; empty without. */
-  readonly rows: readonly Row[];
+  /** Rows of RETURNING; undefined: there are none. */
+  readonly rows: RowStore | undefined;
 }
 
-/** RETURNING: rows as the clause makes them, kept within work_mem. */
+/** For rows that are kept until the statement ends. */
+function keptRows(what: string, { execution }: Frame): RowStore {
+  return new RowStore(new MemoryBudget(what, execution), execution);
+}
+
+/** RETURNING: rows as the clause makes them. */
 class Returned {
-  readonly rows: Row[] = [];
+  rows: RowStore | undefined;
   readonly #items: readonly Compiled[] | undefined;
   readonly #frame: Frame;
-  readonly #budget: MemoryBudget;
 
   constructor(items: readonly Compiled[] | undefined, frame: Frame) {
     this.#items = items;
     this.#frame = frame;
-    this.#budget = new MemoryBudget('RETURNING', frame.execution);
+  }
+
+  *addAll(rows: RowStore, breather: Breather): Steps<void> {
+    for (let i = 0; i < rows.count; i++) {
+      yield* this.add(yield* rows.get(i));
+      yield* breather.after(1);
+    }
   }
 
   *add(row: Row): Steps<void> {
     const items = this.#items;
     if (items === undefined) return;
     const out = yield* evaluating(() => items.map((item) => item(row, this.#frame)));
-    this.#budget.addRow(out);
-    this.rows.push(out);
+    this.rows ??= keptRows('RETURNING', this.#frame);
+    this.rows.add(out);
   }
 }
 
@@ -96,8 +108,7 @@ export function* insertRows(
   const { execution } = frame;
   const inserter = new Inserter(work, writer, frame);
   const breather = new Breather(execution, ROWS_PER_WRITE);
-  const budget = new MemoryBudget('INSERT', execution);
-  const held: Row[] = [];
+  const held = keptRows('INSERT', frame);
   const readsBefore = execution.together !== undefined;
   const isReading = work.isReading && !readsBefore;
   const isHeld = isReading || (work.isSelfReading && !readsBefore);
@@ -106,16 +117,13 @@ export function* insertRows(
       for (const [i, given] of batch.entries()) {
         const row = yield* inserter.rowOf(given, batch.length - i);
         if (!isHeld) yield* inserter.add(row);
-        else {
-          budget.addRow(row);
-          held.push(row);
-        }
+        else held.add(row);
+        if (breather.isDue()) yield* breather.giveWay();
       }
-      yield* breather.after(batch.length);
     }
-    if (isReading) yield* inserter.returnEarly(held);
-    for (const row of held) {
-      yield* inserter.add(row);
+    if (isReading) yield* inserter.returnEarly(held, breather);
+    for (let i = 0; i < held.count; i++) {
+      yield* inserter.add(yield* held.get(i));
       yield* breather.after(1);
     }
     yield* inserter.flush();
@@ -186,8 +194,8 @@ class Inserter {
   }
 
   /** Makes RETURNING's rows of what is not written yet. */
-  *returnEarly(rows: readonly Row[]): Steps<void> {
-    for (const row of rows) yield* this.#returned.add(row);
+  returnEarly(rows: RowStore, breather: Breather): Steps<void> {
+    return this.#returned.addAll(rows, breather);
   }
 
   result(): Changed {
@@ -290,29 +298,29 @@ export function* updateRows(
   const rows = yield* targetRows(source, target, frame);
   const returned = new Returned(work.returning, frame);
   const breather = new Breather(frame.execution, ROWS_PER_WRITE);
-  const budget = new MemoryBudget('UPDATE', frame.execution);
-  const held: (() => Steps<void>)[] = [];
+  /** Of each row what it was, what it becomes, and its key. */
+  const held = keptRows('UPDATE', frame);
   const { together } = frame.execution;
   const isHeld = work.isReading && together === undefined;
   let count = 0;
-  for (const [i, row] of rows.entries()) {
+  for (let i = 0; i < rows.count; i++) {
+    const row = yield* rows.get(i);
     const before = target.columns.map((slot) => row[slot] ?? null);
-    const after = yield* evaluating(() => assigned(before, work.set, row, frame), rows.length - i);
+    const after = yield* evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
     // NB: the expressions may have read, and so run, another change.
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
     count++;
     yield* mustPass(work.policies, after, frame);
-    const write = (): Steps<void> => writer.update(key, before, after);
-    if (isHeld) {
-      budget.addRow(after);
-      held.push(write);
-    } else yield* write();
+    if (isHeld) held.add([...before, ...after, key]);
+    else yield* writer.update(key, before, after);
     if (work.returning !== undefined) yield* returned.add(replaced(row, target, after));
     yield* breather.after(1);
   }
-  for (const write of held) {
-    yield* write();
+  const width = target.columns.length;
+  for (let i = 0; i < held.count; i++) {
+    const row = yield* held.get(i);
+    yield* writer.update(row.at(-1) as Key, row.slice(0, width), row.slice(width, -1));
     yield* breather.after(1);
   }
   return { count, rows: returned.rows };
@@ -345,9 +353,10 @@ export function* deleteRows(
   const breather = new Breather(frame.execution, ROWS_PER_WRITE);
   const { together } = frame.execution;
   const isReturned = work.isReading && together === undefined;
-  if (isReturned) for (const row of rows) yield* returned.add(row);
+  if (isReturned) yield* returned.addAll(rows, breather);
   let count = 0;
-  for (const row of rows) {
+  for (let i = 0; i < rows.count; i++) {
+    const row = yield* rows.get(i);
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
     count++;
@@ -360,25 +369,28 @@ export function* deleteRows(
 }
 
 /** All rows to change, each of them once: a join may give one several times, and then the first counts. */
-function* targetRows(source: Operator, target: TargetSlots, frame: Frame): Steps<readonly Row[]> {
+function* targetRows(source: Operator, target: TargetSlots, frame: Frame): Steps<RowStore> {
   const { execution } = frame;
-  const budget = new MemoryBudget('UPDATE or DELETE', execution);
+  const budget = MemoryBudget.ofNode('UPDATE or DELETE', execution);
   const breather = new Breather(execution);
-  const rows = new Map<Datum, Row>();
+  const rows = keptRows('UPDATE or DELETE', frame);
+  const keys = new KeySet();
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       for (const row of batch) {
-        const key = must(row[target.key], 'a row without key');
-        if (rows.has(key)) continue;
-        rows.set(key, row);
-        budget.addRow(row);
+        const key = must(row[target.key], 'a row without key') as Key;
+        if (keys.has(key)) continue;
+        keys.add(key);
+        budget.add(datumBytes(key));
+        rows.add(row);
       }
       yield* breather.after(batch.length);
     }
   } finally {
     source.close();
+    budget.reset();
   }
-  return [...rows.values()];
+  return rows;
 }
 
 function transactionOf({ execution }: Frame): KvTxn {

@@ -52,6 +52,7 @@ export function* withReferences(
       tables,
       txn: txnOf(frame),
       pause: () => execution.pause(),
+      slice: execution.slice,
     });
   // Of several changes that belong together what counts is how all of them leave the tables.
   if (together !== undefined) together.references = work;

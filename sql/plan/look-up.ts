@@ -72,8 +72,7 @@ function budgeted(rows: readonly Row[], workMemBytes: number): readonly Row[] {
 
 function* lookUp(node: PlanNode, frame: Frame): Steps<readonly Row[]> {
   const operator = node.open(frame);
-  const { workMemBytes } = frame.execution;
-  const budget = new MemoryBudget('lookup join', { workMemBytes });
+  const budget = MemoryBudget.ofNode('lookup join', frame.execution);
   const rows: Row[] = [];
   try {
     for (let b = yield* operator.next(); b !== undefined; b = yield* operator.next()) {
@@ -84,6 +83,7 @@ function* lookUp(node: PlanNode, frame: Frame): Steps<readonly Row[]> {
     }
   } finally {
     operator.close();
+    budget.reset();
   }
   return rows;
 }

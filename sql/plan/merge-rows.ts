@@ -64,7 +64,7 @@ export function* mergeRows(
   } finally {
     source.close();
   }
-  return { count: merger.count, rows: [] };
+  return { count: merger.count, rows: undefined };
 }
 
 interface Chosen {

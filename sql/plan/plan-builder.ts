@@ -297,7 +297,7 @@ export class PlanBuilder {
       point: input.point === undefined || waits ? undefined : pointProject(input.point, compiled),
       open: (frame) => {
         const expressions = compiled.map((c) => evaluateIn(c, frame));
-        return new ProjectOperator(input.open(frame), expressions, waits);
+        return new ProjectOperator(input.open(frame), expressions, waits, frame.execution);
       },
     };
   }

@@ -34,7 +34,7 @@ import type { ResultColumn } from '../session/session-api.ts';
 import type { RowStatement } from '../parser/ast-change.ts';
 import type { ChangeNode } from './change-plan.ts';
 import type { ScanNode } from './build-scan.ts';
-import { RowsOperator, buildChange, scansIn, tableOf } from './change-plan.ts';
+import { buildChange, returnedRows, scansIn, tableOf } from './change-plan.ts';
 import type { TableCheck } from './change-writing.ts';
 import type { Changed } from './change-rows.ts';
 import type { SharedPlan } from './build-shared.ts';
@@ -373,11 +373,11 @@ function* openChange(
   const word = wordOf(kind);
   try {
     const run = (): Steps<Changed> => node.run(frame);
-    const { rows, count } = yield* shared === undefined ? run() : runTogether(shared, frame, run);
+    const changed = yield* shared === undefined ? run() : runTogether(shared, frame, run);
     // Rows that RETURNING gives are counted as they are fetched.
-    const isReturning = rows.length > 0;
-    const tag = (fetched: number): string => `${word} ${isReturning ? fetched : count}`;
-    return { rows: new RowsOperator(rows), tag };
+    const isReturning = changed.rows !== undefined;
+    const tag = (fetched: number): string => `${word} ${isReturning ? fetched : changed.count}`;
+    return { rows: returnedRows(changed), tag };
   } finally {
     closeKept(frame);
   }

@@ -50,6 +50,7 @@ import type { RowSource } from '../exec/operators/scan-operators.ts';
 import { openSystemRows } from './system-rows.ts';
 import type { SystemCatalogs } from './system-rows.ts';
 import type { StatementPlanner } from '../plan/statement-planner.ts';
+import { TimeSlice } from '../exec/time-slice.ts';
 
 /** One per node. */
 export interface SharedState {
@@ -158,6 +159,8 @@ export class SessionContext {
   /** Lets the event loop turn. */
   readonly pause = (): Promise<void> =>
     new Promise((resolve) => this.shared.env.scheduler.defer(resolve));
+  readonly slice: TimeSlice;
+  readonly scratch: ScratchFiles | undefined;
   #abort = new AbortController();
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The last that were known. */
@@ -174,6 +177,8 @@ export class SessionContext {
     this.settings = new Settings(options.user, serverSettings, user);
     this.settings.onReported = (name, value) => this.sink?.parameter(name, value);
     this.time = new MessageTime(shared.env);
+    this.slice = new TimeSlice(shared.env);
+    this.scratch = shared.scratch;
     this.startedMs = this.time.statementMs;
     this.sequences = new SequenceState(shared.sequences);
     this.related = relatedTables(this);

@@ -58,6 +58,7 @@ import { StatementRunner } from './statements/statement-runner.ts';
 import type { Job, RunMode } from './statements/statement-runner.ts';
 import { unitAt } from './run/statement-retry.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
+import { Breather } from '../exec/operator.ts';
 
 /** Statements after which a block can still be begun again unseen: they read nothing but settings. */
 const KEEPS_FRESH = new Set<Statement['kind']>([
@@ -391,6 +392,7 @@ export class QuorateSession implements Session {
     ctx.pin = () => {
       if (unit !== undefined) unit.isPinned = true;
     };
+    const breather = jobs.length > 1 ? new Breather(ctx) : undefined;
     for (let i = 0; i < jobs.length;) {
       const job = jobs[i];
       if (job === undefined) break;
@@ -399,6 +401,7 @@ export class QuorateSession implements Session {
         unit = unitAt(ctx, i);
       }
       try {
+        if (breather?.isDue() === true) yield* breather.giveWay();
         yield* this.#runOne(job, {
           sink,
           maxRows: message.maxRows,

@@ -10,6 +10,8 @@ import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import type { LocalKvOptions } from './local-kv.ts';
 import { LocalKv } from './local-kv.ts';
+import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import type { SessionFactoryOptions } from '../../sql/session/session-factory.ts';
 
 /** Timers that fire when the test says so; deferred work runs in the next real turn. */
 export class VirtualTime {
@@ -103,4 +105,28 @@ export function harnessOver(kv: LocalKv, time: VirtualTime, memory = new NodeMem
         onFatal: (error: SqlError) => fatal.push(error),
       }),
   };
+}
+
+/** The only session of a node, for tests that choose its ports. */
+export function sessionWith(
+  env: SessionEnv,
+  options: Omit<SessionFactoryOptions, 'planner'>,
+): Promise<Session> {
+  const kv = new LocalKv({ after: (delayMs, fn) => env.scheduler.after(delayMs, fn) });
+  return new SqlSessionFactory(kv, env, { planner: new Planner(), ...options }).open({
+    user: 'quorate',
+    database: 'quorate',
+    parameters: new Map(),
+    processId: 1,
+    onFatal: (error) => {
+      throw error;
+    },
+  });
+}
+
+/** The rows of all statements of a message, a line each. */
+export async function linesOf(session: Session, sql: string): Promise<string[]> {
+  const sink = new CollectingSink(() => session.format());
+  await session.simpleQuery(sql, sink);
+  return sink.results.flatMap(({ rows }) => rows.map((row) => row.join('|')));
 }

@@ -15,12 +15,14 @@ import { evaluating } from '../evaluation-wait.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
 import type { Batch, Evaluate, ExecPorts, Operator, Predicate } from '../operator.ts';
 import { BATCH_ROWS, Breather, visitRows } from '../operator.ts';
-import type { RowKey, RowKeyOf } from '../row-keys.ts';
+import type { RowKeyOf } from '../row-keys.ts';
 import { LaterOrder } from '../spill/later-order.ts';
 import { LaterValues } from '../spill/later-values.ts';
 import { PartedRows } from '../spill/parted-rows.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
+import { mergeSort } from '../merge-sort.ts';
+import { KeyMap, KeySet } from '../key-map.ts';
 
 export interface AggregateCall {
   readonly aggregate: Omit<ResolvedAggregate, 'final'> & { final(state: unknown): Datum };
@@ -40,10 +42,10 @@ export interface AggregateCall {
 interface CallState {
   state: unknown;
   readonly aggregate: AggregateCall['aggregate'];
-  seen: Set<RowKey> | undefined;
+  seen: KeySet | undefined;
   /** Arguments kept back until their order is known. */
   held: SortedRow[] | undefined;
-  /** Has seen them all, where they were sorted outside of memory. */
+  /** Has seen them all, in their order. */
   sorted?: SortedSteps;
 }
 
@@ -69,7 +71,7 @@ export class AggregateOperator implements Operator {
   readonly #input: Operator;
   readonly #groupBy: GroupBy;
   readonly #calls: readonly AggregateCall[];
-  readonly #hasDirect: boolean;
+  readonly #hasOrder: boolean;
   readonly #adders: readonly AddRow[];
   readonly #budget: MemoryBudget;
   readonly #breather: Breather;
@@ -93,7 +95,7 @@ export class AggregateOperator implements Operator {
       return new AggregateOperator(part, { ...groupBy, always: [] }, calls, ports, level + 1);
     });
     this.#calls = calls;
-    this.#hasDirect = calls.some((call) => call.ofSorted !== undefined);
+    this.#hasOrder = calls.some((call) => call.orderBy.length > 0);
     this.#budget = new MemoryBudget('aggregate', ports);
     const { scratch } = ports;
     if (scratch !== undefined) this.#later = new LaterValues(scratch, this.#budget);
@@ -115,11 +117,9 @@ export class AggregateOperator implements Operator {
     while (batch.length < BATCH_ROWS) {
       const group = this.#result.next();
       if (group.done === true) break;
-      const { values } = group.value;
-      const direct = this.#hasDirect
-        ? yield* evaluating(() => this.#calls.map((call) => directOf(call, values)))
-        : [];
-      batch.push(this.#finish(group.value, direct));
+      if (this.#hasOrder) yield* this.#sortHeld(group.value);
+      batch.push(this.#finish(group.value));
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
     return batch.length === 0 ? yield* this.#aside.next() : batch;
   }
@@ -142,7 +142,7 @@ export class AggregateOperator implements Operator {
       yield* this.#sortLater(() => [only]);
       return [only];
     }
-    const groups = new Map<RowKey, Group>();
+    const groups = new KeyMap<Group>();
     for (const values of this.#groupBy.always ?? []) {
       groups.set(this.#groupBy.keyOf(values), this.#newGroup(values));
     }
@@ -183,7 +183,8 @@ export class AggregateOperator implements Operator {
         const state = must(group.calls[i]);
         for (const row of state.held ?? []) {
           order.add(state, row);
-          this.#budget.giveBack(rowBytes(row.args));
+          this.#budget.giveBack(rowBytes(row.args), 1);
+          if (this.#breather.isDue()) yield* this.#breather.giveWay();
         }
         state.held = undefined;
       }
@@ -191,6 +192,7 @@ export class AggregateOperator implements Operator {
         const state = must(group.calls[i]);
         const direct = yield* evaluating(() => directOf(call, group.values));
         state.sorted = stepsOf(call, state, order.countOf(state), direct);
+        if (this.#breather.isDue()) yield* this.#breather.giveWay();
       }
       const { keepsRows } = call.aggregate;
       const visit = (state: CallState, row: SortedRow, index: number): void => {
@@ -205,7 +207,7 @@ export class AggregateOperator implements Operator {
     const calls = this.#calls.map((call) => ({
       aggregate: call.aggregate,
       state: call.aggregate.init(),
-      seen: call.distinct === undefined ? undefined : new Set<RowKey>(),
+      seen: call.distinct === undefined ? undefined : new KeySet(),
       held: call.orderBy.length === 0 ? undefined : [],
     }));
     return { values, calls };
@@ -216,18 +218,24 @@ export class AggregateOperator implements Operator {
     for (let i = 0; i < adders.length; i++) must(adders[i])(must(calls[i]), row);
   }
 
-  #finish(group: Group, direct: readonly (readonly Datum[])[]): Row {
-    const results = this.#calls.map((call, i): Datum => {
-      const state = group.calls[i];
-      if (state === undefined) return null;
-      const { held, sorted } = state;
-      if (sorted !== undefined) return sorted.result();
-      if (held === undefined) return call.aggregate.final(state.state);
-      held.sort((a, b) => compareKeys(call.orderBy, a.keys, b.keys));
-      const steps = stepsOf(call, state, held.length, direct[i] ?? []);
-      held.forEach(steps.visit);
+  *#sortHeld(group: Group): Steps<void> {
+    for (const [i, call] of this.#calls.entries()) {
+      const state = must(group.calls[i]);
+      const { held } = state;
+      if (held === undefined) continue;
+      const direct = yield* evaluating(() => directOf(call, group.values));
+      yield* this.#breather.through(
+        mergeSort(held, (a, b) => compareKeys(call.orderBy, a.keys, b.keys)),
+      );
+      state.sorted = stepsOf(call, state, held.length, direct);
       state.held = undefined;
-      return steps.result();
+      yield* this.#breather.each(held, state.sorted.visit);
+    }
+  }
+
+  #finish(group: Group): Row {
+    const results = group.calls.map(({ aggregate, state, sorted }): Datum => {
+      return sorted === undefined ? aggregate.final(state) : sorted.result();
     });
     return [...group.values, ...results];
   }

@@ -11,12 +11,13 @@ import { PartedRows } from '../spill/parted-rows.ts';
 import { PartedSides } from '../spill/parted-sides.ts';
 import { LEVELS_MAX } from '../spill/partitions.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import { KeyMap, KeySet } from '../key-map.ts';
 
 /** The first row of each key in the order of the input. */
 export class DistinctOperator implements Operator {
   readonly #input: Operator;
   readonly #keyOf: (row: Row) => RowKey;
-  readonly #seen = new Set<RowKey>();
+  readonly #seen = new KeySet();
   readonly #budget: MemoryBudget;
   readonly #breather: Breather;
   readonly #aside: PartedRows;
@@ -35,14 +36,13 @@ export class DistinctOperator implements Operator {
     for (;;) {
       const batch = yield* this.#input.next();
       if (batch === undefined) return yield* this.#aside.next();
-      const kept = batch.filter((row) => {
+      const kept = yield* this.#breather.filter(batch, (row) => {
         const key = this.#keyOf(row);
         if (this.#seen.has(key)) return false;
         if (this.#aside.take(key, row, this.#budget, rowBytes(row))) return false;
         this.#seen.add(key);
         return true;
       });
-      yield* this.#breather.after(batch.length);
       if (kept.length > 0) return kept;
     }
   }
@@ -65,8 +65,8 @@ export class SetOperator implements Operator {
   readonly #level: number;
   readonly #budget: MemoryBudget;
   readonly #breather: Breather;
-  #counts: Map<RowKey, number> | undefined;
-  readonly #given = new Set<RowKey>();
+  #counts: KeyMap<number> | undefined;
+  readonly #given = new KeySet();
   /** Of keys that are not among the counts. */
   #aside: PartedSides | undefined;
 
@@ -93,8 +93,7 @@ export class SetOperator implements Operator {
       const batch = yield* this.#left.next();
       if (batch === undefined)
         return this.#aside === undefined ? undefined : yield* this.#aside.next();
-      const kept = batch.filter((row) => this.#keeps(row, counts));
-      yield* this.#breather.after(batch.length);
+      const kept = yield* this.#breather.filter(batch, (row) => this.#keeps(row, counts));
       if (kept.length > 0) return kept;
     }
   }
@@ -106,8 +105,8 @@ export class SetOperator implements Operator {
     this.#budget.reset();
   }
 
-  *#countRight(): Steps<Map<RowKey, number>> {
-    const counts = new Map<RowKey, number>();
+  *#countRight(): Steps<KeyMap<number>> {
+    const counts = new KeyMap<number>();
     for (let b = yield* this.#right.next(); b !== undefined; b = yield* this.#right.next()) {
       for (const row of b) {
         const key = this.#keyOf(row);
@@ -134,7 +133,7 @@ export class SetOperator implements Operator {
     return true;
   }
 
-  #keeps(row: Row, counts: Map<RowKey, number>): boolean {
+  #keeps(row: Row, counts: KeyMap<number>): boolean {
     const { kind, isAll } = this.#operation;
     const key = this.#keyOf(row);
     const count = counts.get(key);

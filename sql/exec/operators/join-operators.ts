@@ -19,6 +19,7 @@ import { KeptRows } from './kept-rows.ts';
 import { LEVELS_MAX } from '../spill/partitions.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import { KeyMap } from '../key-map.ts';
 
 export type JoinKind =
   'inner' | 'left' | 'right' | 'full' | 'semi' | 'anti' | 'right semi' | 'right anti';
@@ -39,7 +40,6 @@ export interface JoinShape {
 /** Undefined key: NULL somewhere, which equals nothing. */
 export type JoinKeyOf = (row: Row) => RowKey | undefined;
 
-const PAIRS_AT_ONCE = 1000;
 /** With as many candidates for each left row they are joined as they are read. */
 const FEW_ROWS = 8;
 
@@ -53,6 +53,14 @@ export interface RightRow {
   isMatched: boolean;
 }
 
+/** A left row on its way through its candidates. */
+interface Probe {
+  readonly left: Row;
+  readonly candidates: readonly RightRow[];
+  at: number;
+  isMatched: boolean;
+}
+
 export abstract class JoinBase implements Operator {
   protected readonly shape: JoinShape;
   protected readonly left: Operator;
@@ -62,6 +70,7 @@ export abstract class JoinBase implements Operator {
   #pending: Batch = [];
   #at = 0;
   #isLeftDone = false;
+  #probe: Probe | undefined;
   #unmatched: Iterator<RightRow> | undefined;
 
   protected constructor(left: Operator, shape: JoinShape, ports: ExecPorts) {
@@ -104,12 +113,12 @@ export abstract class JoinBase implements Operator {
     }
     if (this.#isInVain) return;
     const join = (row: Row): void => {
-      this.breather.note(this.#joinNow(row, visit) - 1);
+      this.breather.note(this.#joinNow(row, this.candidatesNow?.(row) ?? NONE, visit) - 1);
     };
     for (; this.#at < this.#pending.length; this.#at++) join(must(this.#pending[this.#at]));
     if (!this.#isLeftDone) yield* visitRows(this.left, join, this.breather);
     this.#isLeftDone = true;
-    this.#visitRest(visit, () => true);
+    yield* this.#visitRest(visit, () => true);
   }
 
   /** Nothing has to wait between two rows. */
@@ -127,14 +136,16 @@ export abstract class JoinBase implements Operator {
     return this.#pending.slice(this.#at - 1, this.#at - 1 + count);
   }
 
-  /** Goes on to the end, or until no more rows are wanted after one of the left side. */
+  /** Goes on to the end, or until no more rows are wanted. */
   *#join(visit: Visit, isWanted: () => boolean): Steps<void> {
     yield* this.prepare();
     if (this.#isInVain) return;
     const isDirect = this.#isDirect;
-    /** Pairs looked at since others had a turn. */
-    let looked = 0;
     while (!this.#isLeftDone && isWanted()) {
+      if (this.#probe !== undefined) {
+        yield* this.#joinProbe(this.#probe, visit, isWanted);
+        continue;
+      }
       const left = this.#pending[this.#at++];
       if (left === undefined) {
         const batch = yield* this.left.next();
@@ -143,17 +154,18 @@ export abstract class JoinBase implements Operator {
         this.#isLeftDone = batch === undefined;
         continue;
       }
-      looked += isDirect ? this.#joinNow(left, visit) : yield* this.#joinRow(left, visit);
-      if (looked < PAIRS_AT_ONCE) continue;
-      yield* this.breather.after(looked);
-      looked = 0;
+      const candidates = this.candidatesNow?.(left) ?? (yield* this.candidates(left));
+      let looked = 1;
+      if (isDirect && candidates.length <= FEW_ROWS)
+        looked = this.#joinNow(left, candidates, visit);
+      else this.#probe = { left, candidates, at: 0, isMatched: false };
+      if (this.breather.isDue(looked)) yield* this.breather.giveWay();
     }
-    if (this.#isLeftDone) this.#visitRest(visit, isWanted);
+    if (this.#isLeftDone) yield* this.#visitRest(visit, isWanted);
   }
 
-  #joinNow(left: Row, visit: Visit): number {
+  #joinNow(left: Row, candidates: readonly RightRow[], visit: Visit): number {
     const { condition, kind } = this.shape;
-    const candidates = this.candidatesNow?.(left) ?? NONE;
     if (candidates.length === 0 && NEEDS_RIGHT.has(kind)) return 1;
     this.#setLeft(left);
     let isMatched = false;
@@ -167,21 +179,24 @@ export abstract class JoinBase implements Operator {
     return candidates.length + 1;
   }
 
-  /** The same where something may have to wait. */
-  *#joinRow(left: Row, visit: Visit): Steps<number> {
+  /** The same where something may have to wait, or there are many candidates. */
+  *#joinProbe(probe: Probe, visit: Visit, isWanted: () => boolean): Steps<void> {
     const { condition } = this.shape;
-    const candidates = yield* this.candidates(left);
+    const { left, candidates } = probe;
+    const isDirect = this.#isDirect;
+    const holds = (): boolean => condition === undefined || condition(this.#pair);
     this.#setLeft(left);
-    let isMatched = false;
-    for (const right of candidates) {
+    while (probe.at < candidates.length) {
+      if (this.breather.isDue()) yield* this.breather.giveWay();
+      const right = must(candidates[probe.at++]);
       this.#setRight(right.row);
-      const holds = condition === undefined || (yield* evaluating(() => condition(this.#pair)));
-      if (!holds) continue;
-      isMatched = true;
+      if (!(isDirect || condition === undefined ? holds() : yield* evaluating(holds))) continue;
+      probe.isMatched = true;
       if (!this.#visitPair(right, visit)) break;
+      if (!isWanted()) return;
     }
-    this.#visitLeft(left, isMatched, visit);
-    return candidates.length + 1;
+    this.#probe = undefined;
+    this.#visitLeft(left, probe.isMatched, visit);
   }
 
   #setLeft(row: Row): void {
@@ -218,12 +233,13 @@ export abstract class JoinBase implements Operator {
   }
 
   /** Right rows without a partner, when the left side is at its end. */
-  #visitRest(visit: Visit, isWanted: () => boolean): void {
+  *#visitRest(visit: Visit, isWanted: () => boolean): Steps<void> {
     const { kind } = this.shape;
     if (kind !== 'right' && kind !== 'full' && kind !== 'right anti') return;
     this.#unmatched ??= this.allRight()[Symbol.iterator]();
     this.#setLeft([]);
     while (isWanted()) {
+      if (this.breather.isDue()) yield* this.breather.giveWay();
       const right = this.#unmatched.next();
       if (right.done === true) return;
       const { isMatched, row } = right.value;
@@ -255,7 +271,7 @@ export class HashJoinOperator extends JoinBase {
   readonly #level: number;
   readonly #keepsKeyless: boolean;
   readonly #budget: MemoryBudget;
-  #table: Map<RowKey, RightRow[]> | undefined;
+  #table: KeyMap<RightRow[]> | undefined;
   /** Rows whose key has a NULL: they match nothing, and an outer join still gives them. */
   #keyless: RightRow[] = [];
   #aside: PartedSides | ChunkedJoin | undefined;
@@ -299,20 +315,24 @@ export class HashJoinOperator extends JoinBase {
 
   protected *prepare(): Steps<void> {
     if (this.#table !== undefined) return;
-    this.#table = new Map<RowKey, RightRow[]>();
+    const table = new KeyMap<RightRow[]>();
+    this.#table = table;
     for (let b = yield* this.#right.next(); b !== undefined; b = yield* this.#right.next()) {
-      for (const row of b) this.#addRight(row, this.#table);
-      yield* this.breather.after(b.length);
+      for (const row of b) {
+        if (this.breather.isDue()) yield* this.breather.giveWay();
+        const key = this.#keys.right(row);
+        if (key === undefined && !this.#keepsKeyless) continue;
+        if (this.#aside === undefined && !this.#budget.tryAddRows([row]))
+          yield* this.#putAside(row, table);
+        this.#addRight(row, key, table);
+      }
     }
     const aside = this.#aside;
     if (aside === undefined) return;
     yield* visitRows(this.left, (row) => aside.addLeft(row, this.#keys.left(row)), this.breather);
   }
 
-  #addRight(row: Row, table: Map<RowKey, RightRow[]>): void {
-    const key = this.#keys.right(row);
-    if (key === undefined && !this.#keepsKeyless) return;
-    if (this.#aside === undefined && !this.#budget.tryAddRows([row])) this.#putAside(row, table);
+  #addRight(row: Row, key: RowKey | undefined, table: KeyMap<RightRow[]>): void {
     if (this.#aside !== undefined) {
       this.#aside.addRight(row, key);
       return;
@@ -333,19 +353,24 @@ export class HashJoinOperator extends JoinBase {
   }
 
   /** There is no room for the row: all go to the parts. */
-  #putAside(next: Row, table: Map<RowKey, RightRow[]>): void {
+  *#putAside(next: Row, table: KeyMap<RightRow[]>): Steps<void> {
     const { scratch } = this.#ports;
     if (scratch === undefined) {
       this.#budget.addRow(next);
       return;
     }
     const aside = this.#level < LEVELS_MAX ? this.#parted(scratch) : this.#inChunks(scratch);
-    for (const { row } of this.#keyless) aside.addRight(row, undefined);
-    for (const [key, bucket] of table) for (const { row } of bucket) aside.addRight(row, key);
+    this.#aside = aside;
+    yield* this.breather.each(this.#keyless, ({ row }) => aside.addRight(row, undefined));
+    for (const [key, bucket] of table) {
+      for (const { row } of bucket) {
+        aside.addRight(row, key);
+        if (this.breather.isDue()) yield* this.breather.giveWay();
+      }
+    }
     this.#keyless = [];
     table.clear();
     this.#budget.reset();
-    this.#aside = aside;
   }
 
   #parted(scratch: ScratchFiles): PartedSides {

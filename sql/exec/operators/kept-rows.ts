@@ -48,7 +48,7 @@ export class KeptRows {
     const { left, right } = this.#inputs;
     for (let b = yield* right.next(); b !== undefined; b = yield* right.next()) {
       for (const row of b) {
-        if (this.aside === undefined && !this.#budget.tryAddRows([row])) this.#putAside();
+        if (this.aside === undefined && !this.#budget.tryAddRows([row])) yield* this.#putAside();
         if (this.aside !== undefined) this.aside.addRight(row);
         else {
           const entry = { row, isMatched: false };
@@ -79,11 +79,12 @@ export class KeptRows {
     this.#budget.reset();
   }
 
-  #putAside(): void {
+  *#putAside(): Steps<void> {
     const { scratch } = this.#ports;
     if (scratch === undefined) this.#budget.fail();
-    this.aside = new ChunkedJoin(scratch, this.#shape, undefined, this.#ports);
-    for (const { row } of this.rows) this.aside.addRight(row);
+    const aside = new ChunkedJoin(scratch, this.#shape, undefined, this.#ports);
+    this.aside = aside;
+    yield* this.#breather.each(this.rows, ({ row }) => aside.addRight(row));
     this.rows = [];
     this.#index?.clear();
     this.#budget.reset();

@@ -4,7 +4,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
-import type { Batch, Operator } from '../operator.ts';
+import type { Batch, Breather, Operator } from '../operator.ts';
 import { BATCH_ROWS } from '../operator.ts';
 
 interface Source {
@@ -19,10 +19,12 @@ interface Source {
 export class MergeOperator implements Operator {
   readonly #inputs: readonly Operator[];
   readonly #keys: readonly SortKey[];
+  readonly #breather: Breather;
   /** A heap: the source of the next row is the first. Undefined before the first rows. */
   #heap: Source[] | undefined;
 
-  constructor(inputs: readonly Operator[], keys: readonly SortKey[]) {
+  constructor(inputs: readonly Operator[], keys: readonly SortKey[], breather: Breather) {
+    this.#breather = breather;
     this.#inputs = inputs;
     this.#keys = keys;
   }
@@ -40,6 +42,7 @@ export class MergeOperator implements Operator {
         heap[0] = last;
       }
       this.#sink(heap);
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
     return out.length === 0 ? undefined : out;
   }

@@ -36,11 +36,11 @@ export class ProjectSetOperator implements Operator {
       if (row === undefined) {
         // NB: rows that are there are given before more are asked for.
         if (out.length > 0) break;
-        yield* this.#breather.after(this.#batch.length);
         this.#batch = yield* this.#input.next();
         this.#at = 0;
         continue;
       }
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
       this.#running ??= yield* evaluating(() => this.#start(row));
       const values = advance(this.#running);
       if (values !== undefined) {
@@ -50,7 +50,6 @@ export class ProjectSetOperator implements Operator {
       this.#running = undefined;
       this.#at++;
     }
-    yield* this.#breather.after(out.length);
     return out.length === 0 ? undefined : out;
   }
 

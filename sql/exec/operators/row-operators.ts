@@ -42,8 +42,9 @@ export class FilterOperator implements Operator {
         this.#later = batch.reverse();
         continue;
       }
-      const kept = mayWait ? yield* this.#filterEach(batch) : batch.filter(this.#predicate);
-      yield* this.#breather.after(batch.length);
+      const kept = mayWait
+        ? yield* this.#filterEach(batch)
+        : yield* this.#breather.filter(batch, this.#predicate);
       if (kept.length > 0) return kept;
     }
   }
@@ -56,6 +57,7 @@ export class FilterOperator implements Operator {
     for (let row = this.#later.pop(); row !== undefined; row = this.#later.pop()) {
       const candidate = row;
       if (yield* evaluating(() => this.#predicate(candidate))) return row;
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
     return undefined;
   }
@@ -65,6 +67,7 @@ export class FilterOperator implements Operator {
     const kept: Batch = [];
     for (const row of batch) {
       if (yield* evaluating(() => this.#predicate(row))) kept.push(row);
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
     return kept;
   }
@@ -105,8 +108,16 @@ export class ProjectOperator implements Operator {
   readonly #expressions: readonly Evaluate[];
   /** Some expression may ask to wait: then rows are evaluated one at a time. */
   readonly #mayWait: boolean;
+  /** Undefined: the expressions only pick columns. */
+  readonly #breather: Breather | undefined;
 
-  constructor(input: Operator, expressions: readonly Evaluate[], mayWait = true) {
+  constructor(
+    input: Operator,
+    expressions: readonly Evaluate[],
+    mayWait = true,
+    ports?: ExecPorts,
+  ) {
+    this.#breather = ports && new Breather(ports);
     this.#input = input;
     this.#expressions = expressions;
     this.#mayWait = mayWait;
@@ -120,6 +131,7 @@ export class ProjectOperator implements Operator {
       batch[i] = this.#mayWait
         ? yield* evaluating(() => this.#project(row), batch.length - i)
         : this.#project(row);
+      if (this.#breather?.isDue() === true) yield* this.#breather.giveWay();
     }
     return batch;
   }
@@ -217,8 +229,8 @@ export class IterableOperator implements Operator {
         break;
       }
       batch.push(result.value);
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
-    yield* this.#breather.after(batch.length);
     return batch.length === 0 ? undefined : batch;
   }
 

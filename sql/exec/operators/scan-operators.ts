@@ -89,11 +89,9 @@ export class ScanOperator implements Operator {
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return undefined;
-        this.#visitRows(rows, (row) => batch.push(row));
-        if (rows.length > 1) yield* this.#breather.after(rows.length);
+        yield* this.#visitRows(rows, (row) => batch.push(row));
       } else {
-        this.#visitPacked(part, (row) => batch.push(row.slice()));
-        yield* this.#breather.after(part.to - part.from);
+        yield* this.#visitInParts(part, (row) => batch.push(row.slice()));
       }
       if (batch.length > 0) return batch;
     }
@@ -105,11 +103,9 @@ export class ScanOperator implements Operator {
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return;
-        this.#visitRows(rows, visit);
-        yield* this.#breather.after(rows.length);
+        yield* this.#visitRows(rows, visit);
       } else {
-        this.#visitPacked(part, visit);
-        yield* this.#breather.after(part.to - part.from);
+        yield* this.#visitInParts(part, visit);
       }
     }
   }
@@ -204,12 +200,18 @@ export class ScanOperator implements Operator {
     return rows;
   }
 
-  #visitRows(rows: readonly KvRow[], visit: Visit): void {
+  #visitRows(rows: readonly KvRow[], visit: Visit): Steps<void> {
     const { predicate } = this.#input;
-    for (const kvRow of rows) {
+    return this.#breather.each(rows, (kvRow) => {
       const row = decodeRow(this.#spec, kvRow);
       if (predicate === undefined || predicate(row)) visit(row);
-    }
+    });
+  }
+
+  #visitInParts(part: PackedPart, visit: Visit): Steps<void> {
+    return this.#breather.inParts(part.from, part.to, (from, to) => {
+      this.#visitPacked({ rows: part.rows, from, to }, visit);
+    });
   }
 
   /** All in one array, one after the other. */

@@ -8,8 +8,9 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
-import type { Batch, ExecPorts, Operator } from '../operator.ts';
-import { Breather, visitRows } from '../operator.ts';
+import type { Batch, ExecPorts, Operator, Work } from '../operator.ts';
+import { Breather, atOnce, visitRows } from '../operator.ts';
+import { mergeSort } from '../merge-sort.ts';
 import { RowFile } from '../spill/row-file.ts';
 import { MergeOperator } from './merge-operator.ts';
 import { LimitOperator, RowsOperator } from './row-operators.ts';
@@ -19,11 +20,17 @@ import type { Steps } from '../../../src/base/steps.ts';
 interface Entry {
   readonly row: Row;
   readonly keys: readonly Datum[];
-  /** Place in the input: breaks ties, so that what is dropped is well defined. */
-  readonly order: number;
+}
+
+interface Run {
+  readonly file: RowFile;
+  /** How often its rows have been merged. */
+  readonly level: number;
 }
 
 const TOP_ROWS_MIN = 1000;
+/** So many runs of one level become one of the next: each takes a file, and a block of memory while it is read. */
+const MERGED_RUNS = 64;
 
 export class SortOperator implements Operator {
   readonly #input: Operator;
@@ -33,7 +40,7 @@ export class SortOperator implements Operator {
   readonly #breather: Breather;
   readonly #compare: EntryComparator;
   readonly #scratch: ScratchFiles | undefined;
-  readonly #runs: RowFile[] = [];
+  readonly #runs: Run[] = [];
   #entries: Entry[] = [];
   /** None behind this one is wanted. */
   #last: Entry | undefined;
@@ -51,60 +58,110 @@ export class SortOperator implements Operator {
 
   *next(): Steps<Batch | undefined> {
     this.#sorted ??= yield* this.#sort();
-    return yield* this.#sorted.next();
+    const batch = yield* this.#sorted.next();
+    yield* this.#breather.after(batch?.length ?? 0);
+    return batch;
   }
 
   close(): void {
     this.#input.close();
     this.#sorted?.close();
-    for (const run of this.#runs) run.close();
+    for (const { file } of this.#runs) file.close();
     this.#entries = [];
     this.#budget.reset();
   }
 
   *#sort(): Steps<Operator> {
-    const keep = Math.max(this.#limit * 2, TOP_ROWS_MIN);
-    let order = 0;
+    const breather = this.#breather;
+    yield* this.#limit * 2 <= TOP_ROWS_MIN ? this.#takeFew() : this.#takeMany();
+    yield* breather.through(this.#sortEntries());
+    const rows = new Array<Row>(this.#entries.length);
+    yield* breather.each(this.#entries, ({ row }, i) => (rows[i] = row));
+    this.#entries = [];
+    const rest = new RowsOperator(rows);
+    return this.#runs.length === 0 ? rest : this.#merged(this.#runs, [rest]);
+  }
+
+  /** Most rows are only looked at, and those that are kept are sorted in a moment. */
+  #takeFew(): Steps<void> {
     const take = (row: Row): void => {
       const keys = this.#keysOf(row);
-      if (this.#last !== undefined && compareKeys(this.#keys, keys, this.#last.keys) >= 0) return;
-      const entry = { row: row.slice(), keys, order: order++ };
-      if (!this.#budget.tryAdd(entryBytes(entry))) this.#makeRoom(entry);
-      this.#entries.push(entry);
-      if (this.#entries.length > keep) this.#sortEntries();
+      if (!this.#isWanted(keys)) return;
+      const entry = { row: row.slice(), keys };
+      if (!this.#tryAdd(entry)) atOnce(this.#addWithRoom(entry));
     };
-    yield* visitRows(this.#input, take, this.#breather);
-    this.#sortEntries();
-    const rest = new RowsOperator(this.#entries.map((entry) => entry.row));
-    if (this.#runs.length === 0) return rest;
-    // Of equal rows those come first that came first.
-    const runs = [...this.#runs.map((run) => run.reader()), rest];
-    return new LimitOperator(new MergeOperator(runs, this.#keys), 0, this.#limit);
+    return visitRows(this.#input, take, this.#breather);
+  }
+
+  *#takeMany(): Steps<void> {
+    const breather = this.#breather;
+    for (let b = yield* this.#input.next(); b !== undefined; b = yield* this.#input.next()) {
+      for (const row of b) {
+        const entry = { row, keys: this.#keysOf(row) };
+        if (this.#isWanted(entry.keys) && !this.#tryAdd(entry)) {
+          yield* breather.through(this.#addWithRoom(entry));
+          yield* this.#mergeRuns();
+        }
+        if (breather.isDue()) yield* breather.giveWay();
+      }
+    }
+  }
+
+  #isWanted(keys: readonly Datum[]): boolean {
+    return this.#last === undefined || compareKeys(this.#keys, keys, this.#last.keys) < 0;
+  }
+
+  #tryAdd(entry: Entry): boolean {
+    const isFull = this.#entries.length >= Math.max(this.#limit * 2, TOP_ROWS_MIN);
+    if (isFull || !this.#budget.tryAdd(entryBytes(entry))) return false;
+    this.#entries.push(entry);
+    return true;
   }
 
   /** In order, and no more than are wanted. */
-  #sortEntries(): void {
-    this.#entries.sort(this.#compare);
-    if (this.#entries.length < this.#limit) return;
-    this.#entries.length = this.#limit;
-    this.#last = this.#entries.at(-1);
-    this.#budget.reset();
-    for (const entry of this.#entries) this.#budget.add(entryBytes(entry));
+  *#sortEntries(): Work {
+    const entries = this.#entries;
+    yield* mergeSort(entries, this.#compare);
+    if (entries.length < this.#limit) return;
+    while (entries.length > this.#limit) {
+      this.#budget.giveBack(entryBytes(must(entries.pop())), 1);
+      yield 1;
+    }
+    this.#last = entries.at(-1);
   }
 
-  #makeRoom(next: Entry): void {
-    this.#sortEntries();
-    if (this.#budget.tryAdd(entryBytes(next))) return;
-    if (this.#scratch === undefined || this.#entries.length === 0) {
-      this.#budget.add(entryBytes(next));
-      return;
+  *#addWithRoom(next: Entry): Work {
+    yield* this.#sortEntries();
+    if (this.#tryAdd(next)) return;
+    if (this.#scratch !== undefined && this.#entries.length > 0) {
+      const file = new RowFile(this.#scratch);
+      this.#runs.push({ file, level: 0 });
+      for (const { row } of this.#entries) {
+        file.add(row);
+        yield 1;
+      }
+      this.#entries = [];
+      this.#budget.reset();
     }
-    const run = new RowFile(this.#scratch);
-    for (const { row } of this.#entries) run.add(row);
-    this.#runs.push(run);
-    this.#entries = [];
-    this.#budget.reset();
     this.#budget.add(entryBytes(next));
+    this.#entries.push(next);
+  }
+
+  *#mergeRuns(): Steps<void> {
+    const runs = this.#runs;
+    for (let level = 0; runs.at(-MERGED_RUNS)?.level === level; level++) {
+      const merged = this.#merged(runs.slice(-MERGED_RUNS));
+      const file = new RowFile(must(this.#scratch));
+      runs.push({ file, level: level + 1 });
+      yield* visitRows(merged, (row) => file.add(row), this.#breather);
+      for (const run of runs.splice(-MERGED_RUNS - 1, MERGED_RUNS)) run.file.close();
+    }
+  }
+
+  /** Of equal rows those come first that came first. */
+  #merged(runs: readonly Run[], later: readonly Operator[] = []): Operator {
+    const inputs = [...runs.map(({ file }) => file.reader()), ...later];
+    return new LimitOperator(new MergeOperator(inputs, this.#keys, this.#breather), 0, this.#limit);
   }
 
   #keysOf(row: Row): readonly Datum[] {
@@ -124,5 +181,5 @@ function entryBytes({ row, keys }: Entry): number {
 type EntryComparator = (a: Entry, b: Entry) => number;
 
 function entryComparator(keys: readonly SortKey[]): EntryComparator {
-  return (a, b) => compareKeys(keys, a.keys, b.keys) || a.order - b.order;
+  return (a, b) => compareKeys(keys, a.keys, b.keys);
 }

@@ -1,13 +1,12 @@
 /**
  * Window functions over rows that come ordered by partition, and within one as the window is. A row is given as soon as
- * all functions know enough of what follows it, and kept in memory as long as one may look back at it.
+ * all functions know enough of what follows it, and kept as long as one may look back at it (windows/partition.ts).
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { ResolvedWindowFunction, WindowView } from '../../functions/window-functions.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { evaluating } from '../evaluation-wait.ts';
-import { MemoryBudget, rowBytes } from '../memory-budget.ts';
+import { EvaluationWait, evaluating } from '../evaluation-wait.ts';
 import type { Batch, Evaluate, ExecPorts, Operator } from '../operator.ts';
 import { BATCH_ROWS, Breather } from '../operator.ts';
 import { Frame } from '../windows/frame.ts';
@@ -37,8 +36,8 @@ export type Ahead = 'row' | 'group' | 'partition';
 
 /** Beyond so many steps a batch ends, however few rows it has. */
 const WORK_MAX = 50000;
-/** What functions keep for a row. */
-const CALL_BYTES = 64;
+/** After so many rows those are let go of that nobody looks at any more. */
+const RELEASE_ROWS = 256;
 
 export class WindowOperator implements Operator {
   readonly #input: Operator;
@@ -50,14 +49,16 @@ export class WindowOperator implements Operator {
   /** Frames of which functions, and not only aggregates, look at any row. */
   readonly #looksBack: ReadonlySet<number>;
   readonly #shapesOf: () => readonly FrameShape[];
-  readonly #budget: MemoryBudget;
   readonly #breather: Breather;
   #shapes: readonly FrameShape[] | undefined;
   /** Rows that have been read, and belong to later partitions, from `#at` on. */
   #batch: Batch = [];
   #at = 0;
   #isAtEnd = false;
-  #partition = new Partition();
+  readonly #partition: Partition;
+  /** The current row, once its frames are known, with the results of the first `#resultCount` calls. */
+  #made: Datum[] | undefined;
+  #resultCount = 0;
   #frames: readonly Frame[] = [];
   #results: readonly (() => Datum)[] = [];
   /** Of the row that came last. */
@@ -83,8 +84,8 @@ export class WindowOperator implements Operator {
     const ofFrames = functions.filter(({ fn }) => fn.reach === 'frame');
     this.#looksBack = new Set(ofFrames.map(({ shape }) => shape));
     this.#shapesOf = calls.shapes;
-    this.#budget = new MemoryBudget('window', ports);
     this.#breather = new Breather(ports);
+    this.#partition = new Partition(ports, this.#breather, calls.calls.length);
   }
 
   *next(): Steps<Batch | undefined> {
@@ -93,42 +94,52 @@ export class WindowOperator implements Operator {
       this.#begin();
     }
     const out: Batch = [];
-    while (out.length < BATCH_ROWS && this.#partition.work < WORK_MAX) {
-      if (this.#isReady()) out.push(this.#evaluate());
-      else if (this.#at < this.#batch.length) this.#take();
-      else if (!this.#isAtEnd) {
-        // NB: rows that are there are given before more are asked for.
-        if (out.length > 0) break;
-        const batch = yield* this.#input.next();
-        this.#isAtEnd = batch === undefined;
-        this.#batch = batch ?? [];
-        this.#at = 0;
-        yield* this.#breather.after(this.#batch.length);
-      } else if (this.#partition.isComplete) break;
-      else this.#partition.isComplete = true;
-    }
-    yield* this.#breather.after(Math.max(out.length, this.#partition.work));
     this.#partition.work = 0;
-    return out.length === 0 ? undefined : out;
+    for (;;) {
+      try {
+        this.#fill(out);
+      } catch (error) {
+        if (!(error instanceof EvaluationWait)) throw error;
+        yield* error.resolve(undefined);
+        continue;
+      }
+      // NB: rows that are there are given before more are asked for.
+      if (out.length > 0) return out;
+      if (this.#isAtEnd) return undefined;
+      const batch = yield* this.#input.next();
+      if (batch === undefined) this.#isAtEnd = this.#partition.isComplete = true;
+      this.#batch = batch ?? [];
+      this.#at = 0;
+    }
   }
 
   close(): void {
     this.#input.close();
     this.#isAtEnd = true;
     this.#batch = [];
-    this.#partition = new Partition();
-    this.#budget.reset();
+    this.#partition.clear();
+  }
+
+  /** Until there are enough rows, or all that has been read is used up. */
+  #fill(out: Batch): void {
+    const partition = this.#partition;
+    while (out.length === 0 || (out.length < BATCH_ROWS && partition.work < WORK_MAX)) {
+      if (this.#isReady()) out.push(this.#evaluate());
+      else if (this.#at < this.#batch.length) this.#take();
+      else return;
+      partition.spend(1);
+    }
   }
 
   /** Whether the next row of the partition can be given. */
   #isReady(): boolean {
-    const { row, size, isComplete, isGroupComplete } = this.#partition;
+    const { row, size, isComplete } = this.#partition;
     if (row >= size) return false;
     switch (this.#ahead) {
       case 'row':
         return true;
       case 'group':
-        return isGroupComplete;
+        return this.#partition.isGroupComplete;
       case 'partition':
         return isComplete;
     }
@@ -136,24 +147,34 @@ export class WindowOperator implements Operator {
 
   #evaluate(): Row {
     const partition = this.#partition;
-    const row = [...partition.rowAt(partition.row)];
-    for (const frame of this.#frames) frame.move();
-    for (const result of this.#results) row.push(result());
-    const oldest = this.#frames.reduce((least, frame, shape) => {
-      return Math.min(least, this.#looksBack.has(shape) ? frame.start : frame.oldest);
-    }, partition.row - 1);
-    partition.row++;
-    for (const released of partition.release(this.#keepsAll ? 0 : oldest)) {
-      this.#budget.giveBack(rowBytes(released) + this.#calls.length * CALL_BYTES);
+    if (this.#made === undefined) {
+      for (const frame of this.#frames) frame.move();
+      this.#made = [...partition.rowAt(partition.row)];
     }
+    const row = this.#made;
+    for (; this.#resultCount < this.#results.length; this.#resultCount++) {
+      row.push(must(this.#results[this.#resultCount])());
+    }
+    if (!this.#keepsAll && (partition.row + 1) % RELEASE_ROWS === 0)
+      partition.release(this.#oldest());
+    this.#made = undefined;
+    this.#resultCount = 0;
+    partition.row++;
     return row;
+  }
+
+  /** The first row that may still be looked at. */
+  #oldest(): number {
+    return this.#frames.reduce((least, frame, shape) => {
+      return Math.min(least, this.#looksBack.has(shape) ? frame.start : frame.oldest);
+    }, this.#partition.row - 1);
   }
 
   /** Rows for the partition, up to the first that is not of it. That one begins the next, when all before are given. */
   #take(): void {
     const { partitionBy, orderBy } = this.#order;
     if (this.#partition.isComplete) this.#begin();
-    for (; this.#at < this.#batch.length; this.#at++) {
+    while (this.#at < this.#batch.length) {
       const row = this.#batch[this.#at] ?? [];
       const last = this.#partition.size === 0 ? undefined : this.#keys;
       const keys = {
@@ -165,18 +186,16 @@ export class WindowOperator implements Operator {
         return;
       }
       this.#keys = keys;
-      this.#budget.addRow(row);
-      this.#budget.add(this.#calls.length * CALL_BYTES);
       const isNewGroup = last === undefined || compareKeys(orderBy, last.order, keys.order) !== 0;
       this.#partition.add(row, isNewGroup);
+      this.#at++;
+      this.#partition.spend(1);
     }
   }
 
   #begin(): void {
-    const partition = new Partition();
-    partition.work = this.#partition.work;
-    this.#partition = partition;
-    this.#budget.reset();
+    const partition = this.#partition;
+    partition.clear();
     this.#frames = (this.#shapes ?? []).map((shape) => new Frame(shape, partition));
     this.#results = this.#calls.map((call) => {
       const frame = must(this.#frames[call.shape]);

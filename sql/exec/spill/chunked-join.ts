@@ -72,7 +72,7 @@ export class ChunkedJoin {
       }
       if (this.#lefts === undefined && !(yield* this.#begin())) break;
       const rows = this.#lefts === undefined ? undefined : yield* this.#lefts.next();
-      if (rows === undefined) this.#endPass();
+      if (rows === undefined) yield* this.#endPass();
       else this.#pending = rows.reverse();
     }
     const batch = this.#out;
@@ -120,10 +120,11 @@ export class ChunkedJoin {
     }
   }
 
-  #endPass(): void {
+  *#endPass(): Steps<void> {
     this.#lefts = undefined;
     const { kind } = this.#shape;
     for (const { row, isMatched } of this.#chunk) {
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
       if (isMatched) continue;
       if (kind === 'right anti') this.#out.push(row);
       else if (kind === 'right' || kind === 'full') this.#out.push(this.#pair(undefined, row));
@@ -146,6 +147,7 @@ export class ChunkedJoin {
     if (isTest && found[place] === 1) return;
     const key = this.#keys?.left(left);
     for (const right of this.#chunk) {
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
       if (this.#keys !== undefined && (key === undefined || key !== right.key)) continue;
       const pair = this.#pair(left, right.row);
       if (condition !== undefined && !(yield* evaluating(() => condition(pair)))) continue;
@@ -156,7 +158,6 @@ export class ChunkedJoin {
       if (kind !== 'right semi' && kind !== 'right anti') this.#out.push(pair);
     }
     if (kind === 'semi' && found[place] === 1) this.#out.push(left);
-    yield* this.#breather.after(this.#chunk.length);
   }
 
   #pair(left: Row | undefined, right: Row | undefined): Datum[] {

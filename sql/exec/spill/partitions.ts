@@ -7,6 +7,7 @@ import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowKey } from '../row-keys.ts';
 import { RowFile } from './row-file.ts';
+import { hashOf } from '../row-keys.ts';
 
 const PARTS = 32;
 /** What cannot be parted any more has one key, or very few. */
@@ -31,20 +32,4 @@ export class Partitions {
   close(): void {
     for (const file of this.files) file.close();
   }
-}
-
-function hashOf(key: RowKey, level: number): number {
-  let hash = Math.imul(level + 1, 0x9e3779b1);
-  if (typeof key === 'number' && Number.isInteger(key)) hash = mix(hash, key | 0);
-  else {
-    const text = String(key);
-    for (let i = 0; i < text.length; i++) hash = mix(hash, text.charCodeAt(i));
-  }
-  hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b);
-  return (hash ^ (hash >>> 13)) >>> 0;
-}
-
-function mix(hash: number, unit: number): number {
-  const mixed = Math.imul(hash ^ unit, 0x01000193);
-  return mixed ^ (mixed >>> 16);
 }

@@ -34,21 +34,30 @@ export class RowFile {
     if (this.#block.length >= BLOCK_BYTES) this.#flush();
   }
 
+  /** For who makes the blocks, instead of `add`; gives the number of this one. */
+  addBlock(rows: readonly Row[]): number {
+    for (const row of rows) writeRow(this.#block, row);
+    this.count += rows.length;
+    this.#flush();
+    return this.#ends.length - 1;
+  }
+
+  /** Undefined behind the last. */
+  *block(index: number): Steps<Batch | undefined> {
+    const start = this.#ends[index - 1] ?? 0;
+    const end = this.#ends[index];
+    if (end === undefined || this.#file === undefined) return undefined;
+    const from = new ByteReader(yield* wait(this.#file.read(start, end - start).catch(notKept)));
+    const rows: Batch = [];
+    while (from.remaining > 0) rows.push(readRow(from));
+    return rows;
+  }
+
   reader(): Operator {
     if (this.#block.length > 0) this.#flush();
     let next = 0;
-    const read = function* (this: RowFile): Steps<Batch | undefined> {
-      const start = this.#ends[next - 1] ?? 0;
-      const end = this.#ends[next++];
-      if (end === undefined || this.#file === undefined) return undefined;
-      const block = this.#file.read(start, end - start).catch(notKept);
-      const from = new ByteReader(yield* wait(block));
-      const rows: Batch = [];
-      while (from.remaining > 0) rows.push(readRow(from));
-      return rows;
-    };
     return {
-      next: read.bind(this),
+      next: () => this.block(next++),
       close: () => {
         next = this.#ends.length;
       },

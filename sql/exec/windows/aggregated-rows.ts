@@ -2,12 +2,23 @@
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { AggregateCall } from '../operators/aggregate-operator.ts';
 import type { Partition } from './partition.ts';
+import { HighWaterMark, datumBytes } from '../memory-budget.ts';
+
+/** The state of the rows up to a place. */
+export interface Running {
+  state: unknown;
+  to: number;
+  /** Of the values that it keeps. */
+  bytes: number;
+}
 
 export interface AggregatedRows {
   /** Frames reach from here to there now. Neither goes back. */
   cover(from: number, to: number): void;
-  /** The state with the rows from one place to another, added in their order. */
-  add(state: unknown, from: number, to: number): unknown;
+  /** Adds the rows up to a place, in their order. */
+  extend(running: Running, to: number): void;
+  /** The state with one more row; it is as before when this is interrupted. */
+  add(state: unknown, place: number): unknown;
 }
 
 /** `isRepeated`: rows are added more than once, as frames move on. */
@@ -36,8 +47,10 @@ function argumentsOf(
 class EvaluatedRows implements AggregatedRows {
   readonly #call: AggregateCall;
   readonly #partition: Partition;
+  readonly #held: HighWaterMark;
 
   constructor(call: AggregateCall, partition: Partition) {
+    this.#held = new HighWaterMark(partition.lists);
     this.#call = call;
     this.#partition = partition;
   }
@@ -46,16 +59,28 @@ class EvaluatedRows implements AggregatedRows {
     // Each row is evaluated when it is added.
   }
 
-  add(before: unknown, from: number, to: number): unknown {
-    let state = before;
-    this.#partition.work += Math.max(to - from, 0);
-    for (let place = from; place < to; place++) {
-      const values = argumentsOf(this.#call, this.#partition, place);
-      if (values !== undefined) state = this.#call.aggregate.step(state, values);
+  extend(running: Running, to: number): void {
+    const { aggregate } = this.#call;
+    while (running.to < to) {
+      const values = argumentsOf(this.#call, this.#partition, running.to);
+      if (values !== undefined) running.state = aggregate.step(running.state, values);
+      if (values !== undefined && aggregate.keepsRows) {
+        for (const value of values) running.bytes += datumBytes(value);
+        this.#held.reach(running.bytes);
+      }
+      running.to++;
+      this.#partition.spend(1);
     }
-    return state;
+  }
+
+  add(state: unknown, place: number): unknown {
+    const values = argumentsOf(this.#call, this.#partition, place);
+    return values === undefined ? state : this.#call.aggregate.step(state, values);
   }
 }
+
+/** A row's place, and up to two values. */
+const FLOAT_ROW_BYTES = 24;
 
 /** Adding floats takes a moment if they stand side by side. */
 const FLOATS_PER_STEP = 32;
@@ -73,6 +98,7 @@ class FloatRows implements AggregatedRows {
   /** For each row from `#first` on where in `#values` its own would stand. */
   #places: number[] = [0];
   #first = 0;
+  readonly #held: HighWaterMark;
 
   constructor(
     call: AggregateCall,
@@ -81,6 +107,7 @@ class FloatRows implements AggregatedRows {
   ) {
     this.#call = call;
     this.#step = step;
+    this.#held = new HighWaterMark(partition.states);
     this.#partition = partition;
     this.#values = call.args.map(() => []);
   }
@@ -91,7 +118,8 @@ class FloatRows implements AggregatedRows {
       const values = row < from ? undefined : argumentsOf(this.#call, this.#partition, row);
       values?.forEach((value, i) => this.#values[i]?.push(value as number));
       this.#places.push(this.#values[0]?.length ?? 0);
-      this.#partition.work++;
+      this.#held.reach(this.#places.length * FLOAT_ROW_BYTES);
+      this.#partition.spend(1);
     }
   }
 
@@ -104,11 +132,21 @@ class FloatRows implements AggregatedRows {
     this.#first += count;
   }
 
-  add(state: unknown, from: number, to: number): unknown {
-    if (from >= to) return state;
+  extend(running: Running, to: number): void {
+    const from = running.to;
+    if (from >= to) return;
+    running.state = this.#addAll(running.state, from, to);
+    running.to = to;
+    this.#partition.spend(Math.ceil((to - from) / FLOATS_PER_STEP));
+  }
+
+  add(state: unknown, place: number): unknown {
+    return this.#addAll(state, place, place + 1);
+  }
+
+  #addAll(state: unknown, from: number, to: number): unknown {
     const start = this.#places[from - this.#first] ?? 0;
     const end = this.#places[to - this.#first] ?? 0;
-    this.#partition.work += (end - start) / FLOATS_PER_STEP;
     return this.#step(state, this.#values, start, end);
   }
 }

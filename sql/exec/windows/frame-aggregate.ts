@@ -8,11 +8,14 @@
 import type { Datum } from '../../types/datum.ts';
 import type { AggregateCall } from '../operators/aggregate-operator.ts';
 import { aggregatedRows } from './aggregated-rows.ts';
-import type { AggregatedRows } from './aggregated-rows.ts';
+import type { AggregatedRows, Running } from './aggregated-rows.ts';
 import type { Frame, FrameShape } from './frame.ts';
 import type { Partition } from './partition.ts';
+import { HighWaterMark } from '../memory-budget.ts';
 
 type Aggregate = AggregateCall['aggregate'];
+
+const STATE_BYTES = 96;
 
 /**
  * The state of the rows from one place to another, neither of which goes back. It is kept in two parts: behind `middle`
@@ -22,48 +25,46 @@ type Aggregate = AggregateCall['aggregate'];
 class SlidingState {
   readonly #aggregate: Aggregate;
   readonly #rows: AggregatedRows;
-  #from = 0;
-  #to = 0;
-  /** That of the row `#from` last. */
+  readonly #partition: Partition;
+  readonly #held: HighWaterMark;
+  #middle = 0;
+  /** That of the first row last. */
   #before: unknown[] = [];
-  #after: unknown;
+  #after: Running;
 
-  constructor(aggregate: Aggregate, rows: AggregatedRows) {
+  constructor(aggregate: Aggregate, rows: AggregatedRows, partition: Partition) {
     this.#aggregate = aggregate;
     this.#rows = rows;
-    this.#after = aggregate.init();
+    this.#partition = partition;
+    this.#held = new HighWaterMark(partition.states);
+    this.#after = { state: aggregate.init(), to: 0, bytes: 0 };
   }
 
   /** NB: not to be changed. */
   of(from: number, to: number): unknown {
     const { init, merge } = this.#aggregate;
-    if (from > this.#from) this.#drop(from);
-    if (to > this.#to) {
-      this.#after = this.#rows.add(this.#after, this.#to, to);
-      this.#to = to;
+    if (from > this.#middle) {
+      this.#middle = canMerge(this.#aggregate) ? Math.max(from, this.#after.to) : from;
+      this.#before = [];
+      this.#after = { state: init(), to: this.#middle, bytes: 0 };
     }
-    if (this.#before.length === 0) return this.#after;
-    return merge(merge(init(), this.#before.at(-1)), this.#after);
+    this.#beginAt(from);
+    this.#rows.extend(this.#after, to);
+    if (this.#before.length === 0) return this.#after.state;
+    return merge(merge(init(), this.#before.at(-1)), this.#after.state);
   }
 
-  #drop(from: number): void {
+  #beginAt(from: number): void {
     const { init, merge } = this.#aggregate;
-    const count = from - this.#from;
-    this.#from = from;
-    if (count < this.#before.length) {
-      this.#before.length -= count;
-      return;
+    const before = this.#before;
+    const count = this.#middle - from;
+    while (before.length > count) before.pop();
+    while (before.length < count) {
+      const own = this.#rows.add(init(), this.#middle - before.length - 1);
+      before.push(before.length === 0 ? own : merge(own, before.at(-1)));
+      this.#held.reach(before.length * STATE_BYTES);
+      this.#partition.spend(1);
     }
-    const isAnew = !canMerge(this.#aggregate) || from >= this.#to;
-    this.#before = [];
-    if (!isAnew) {
-      let next = init();
-      for (let row = this.#to - 1; row >= from; row--) {
-        next = merge(this.#rows.add(init(), row, row + 1), next);
-        this.#before.push(next);
-      }
-    } else this.#to = from;
-    this.#after = init();
   }
 }
 
@@ -78,6 +79,8 @@ export class FrameAggregate {
   readonly #whole: SlidingState;
   /** Behind what EXCLUDE leaves out. */
   readonly #rest: SlidingState;
+  /** Of the current row, while what is behind its gap is added. */
+  #gapped: Running | undefined;
   #known: Datum = null;
   /** The frame that `#known` is of. */
   #start = -1;
@@ -88,8 +91,8 @@ export class FrameAggregate {
     this.#partition = partition;
     const isRepeated = start.kind !== 'unbounded preceding' || exclusion !== undefined;
     this.#rows = aggregatedRows(call, partition, isRepeated);
-    this.#whole = new SlidingState(call.aggregate, this.#rows);
-    this.#rest = new SlidingState(call.aggregate, this.#rows);
+    this.#whole = new SlidingState(call.aggregate, this.#rows, partition);
+    this.#rest = new SlidingState(call.aggregate, this.#rows, partition);
   }
 
   valueOf(frame: Frame): Datum {
@@ -98,20 +101,27 @@ export class FrameAggregate {
     this.#rows.cover(start, end);
     if (frame.shape.exclusion !== undefined) return aggregate.final(this.#withGap(frame));
     if (start === this.#start && end === this.#end) return this.#known;
+    this.#known = aggregate.final(this.#whole.of(start, end));
     this.#start = start;
     this.#end = end;
-    this.#known = aggregate.final(this.#whole.of(start, end));
-    if (aggregate.keepsRows) this.#partition.work += end - start;
+    if (aggregate.keepsRows) this.#partition.spend(end - start);
     return this.#known;
   }
 
-  #withGap({ start, end, gapStart, gapEnd, keepsRow }: Frame): unknown {
+  #withGap(frame: Frame): unknown {
+    const { gapEnd, end } = frame;
+    if (canMerge(this.#aggregate)) {
+      return this.#aggregate.merge(this.#upToGapEnd(frame), this.#rest.of(gapEnd, end));
+    }
+    const running = (this.#gapped ??= { state: this.#upToGapEnd(frame), to: gapEnd, bytes: 0 });
+    this.#rows.extend(running, end);
+    this.#gapped = undefined;
+    return running.state;
+  }
+
+  #upToGapEnd({ start, gapStart, keepsRow }: Frame): unknown {
     const { init, merge } = this.#aggregate;
-    const { row } = this.#partition;
-    let state = merge(init(), this.#whole.of(start, gapStart));
-    if (keepsRow) state = this.#rows.add(state, row, row + 1);
-    return canMerge(this.#aggregate)
-      ? merge(state, this.#rest.of(gapEnd, end))
-      : this.#rows.add(state, gapEnd, end);
+    const state = merge(init(), this.#whole.of(start, gapStart));
+    return keepsRow ? this.#rows.add(state, this.#partition.row) : state;
   }
 }

@@ -130,9 +130,8 @@ export class Frame {
     const { valueOf, isDescending, isNullsFirst } = must(this.shape.order);
     const compare = must(this.shape.start.compare);
     const current = valueOf(this.#partition.rowAt(row));
-    let { start } = this;
-    for (; start < size; start++) {
-      const value = valueOf(this.#partition.rowAt(start));
+    while (this.start < size) {
+      const value = valueOf(this.#partition.rowAt(this.start));
       if (value === null || current === null) {
         if (isNullsFirst ? value !== null || current === null : value === null || current !== null)
           break;
@@ -140,8 +139,10 @@ export class Frame {
         const order = compare(value, current);
         if (isDescending ? order <= 0 : order >= 0) break;
       }
+      this.start++;
+      this.#partition.spend(1);
     }
-    return start;
+    return this.start;
   }
 
   #rangeEnd(): number {
@@ -149,16 +150,17 @@ export class Frame {
     const { valueOf, isDescending, isNullsFirst } = must(this.shape.order);
     const compare = must(this.shape.end.compare);
     const current = valueOf(this.#partition.rowAt(row));
-    let { end } = this;
-    for (; end < size; end++) {
-      const value = valueOf(this.#partition.rowAt(end));
+    while (this.end < size) {
+      const value = valueOf(this.#partition.rowAt(this.end));
       if (value === null || current === null) {
         if (isNullsFirst ? value !== null : current !== null) break;
       } else {
         const order = compare(value, current);
         if (isDescending ? order < 0 : order > 0) break;
       }
+      this.end++;
+      this.#partition.spend(1);
     }
-    return end;
+    return this.end;
   }
 }

@@ -4,7 +4,7 @@
  *
  *   'no'      nothing is kept, and going back is an error
  *   'some'    as long as they are few (`SOME_BYTES_MAX`): then as 'no'
- *   'all'     within the memory that all cursors of the session share
+ *   'all'     in the memory that all cursors of the session share, and beyond it in a scratch file
  *
  * `fetch` moves as PostgreSQL does, whose rules are odd at the ends: a place behind the last row counts as one row more once
  * one has been there, and FETCH 0 gives the present row again.
@@ -13,7 +13,8 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { MemoryBudget } from '../../exec/memory-budget.ts';
+import type { Breather } from '../../exec/operator.ts';
+import type { RowStore } from '../../exec/spill/row-store.ts';
 import { rowBytes } from '../../exec/memory-budget.ts';
 import type { FetchCursor } from '../../parser/ast-statement.ts';
 import type { Row } from '../../types/datum.ts';
@@ -29,11 +30,11 @@ type Sink = Pick<ResultSink, 'row'>;
 export class CursorRows {
   readonly #stream: RowStream;
   readonly #width: number;
-  readonly #budget: MemoryBudget;
+  readonly #breather: Breather;
   #keeping: Keeping;
   #canGoBack: boolean;
   /** Given before, or read ahead by `finish`. */
-  #kept: Row[] = [];
+  readonly #kept: RowStore;
   #keptBytes = 0;
   /** How many of the kept rows have been gone past, with the present one; one more behind the last. */
   #place = 0;
@@ -46,12 +47,18 @@ export class CursorRows {
   #position = 0;
 
   /** `width`: how many columns are the client's. */
-  constructor(stream: RowStream, width: number, keeping: Keeping, budget: MemoryBudget) {
+  constructor(
+    stream: RowStream,
+    width: number,
+    keeping: Keeping,
+    ports: { readonly kept: RowStore; readonly breather: Breather },
+  ) {
     this.#stream = stream;
     this.#width = width;
     this.#keeping = keeping;
     this.#canGoBack = keeping !== 'no';
-    this.#budget = budget;
+    this.#kept = ports.kept;
+    this.#breather = ports.breather;
   }
 
   get canGoBack(): boolean {
@@ -141,15 +148,27 @@ export class CursorRows {
     if (!isForward && !this.#canGoBack) throw forwardOnly();
     if (count <= 0 || (isForward ? this.#isAtEnd : this.#isAtStart)) return 0;
     let done = 0;
-    for (; done < count; done++) {
-      const row = isForward ? yield* this.#next() : this.#previous();
-      this.#current = row;
-      if (row === undefined) break;
-      const isWhole = row.length === this.#width;
-      const waiting = sink?.row(isWhole ? row : row.slice(0, this.#width));
-      if (waiting instanceof Promise) yield* wait(waiting);
+    let isOver = false;
+    try {
+      while (done < count) {
+        if (this.#breather.isDue()) yield* this.#breather.giveWay();
+        const row = yield* isForward ? this.#next() : this.#previous();
+        this.#current = row;
+        isOver = row === undefined;
+        if (row === undefined) break;
+        done++;
+        const isWhole = row.length === this.#width;
+        const waiting = sink?.row(isWhole ? row : row.slice(0, this.#width));
+        if (waiting instanceof Promise) yield* wait(waiting);
+      }
+    } finally {
+      // A cursor WITH HOLD outlives a FETCH that is cancelled.
+      this.#noteMove(isForward, done, isOver);
     }
-    const isOver = done < count;
+    return done;
+  }
+
+  #noteMove(isForward: boolean, done: number, isOver: boolean): void {
     if (isForward) {
       if (done > 0) this.#isAtStart = false;
       this.#isAtEnd = isOver;
@@ -160,24 +179,23 @@ export class CursorRows {
       this.#isAtStart = isOver;
       this.#position = isOver ? 0 : this.#position - done;
     }
-    return done;
   }
 
   *#next(): Steps<Row | undefined> {
-    const known = this.#kept[this.#place];
-    if (known !== undefined) {
+    if (this.#place < this.#kept.count) {
+      const known = yield* this.#kept.get(this.#place);
       this.#place++;
       return known;
     }
     const row = yield* this.#read();
     if (row !== undefined && this.#keeping !== 'no') this.#keep(row);
-    this.#place = this.#kept.length + (row === undefined ? 1 : 0);
+    this.#place = this.#kept.count + (row === undefined ? 1 : 0);
     return row;
   }
 
-  #previous(): Row | undefined {
+  *#previous(): Steps<Row | undefined> {
     if (this.#place > 0) this.#place--;
-    return this.#place === 0 ? undefined : this.#kept[this.#place - 1];
+    return this.#place === 0 ? undefined : yield* this.#kept.get(this.#place - 1);
   }
 
   *#read(): Steps<Row | undefined> {
@@ -198,15 +216,13 @@ export class CursorRows {
       this.#canGoBack = false;
       return;
     }
-    this.#budget.add(bytes);
     this.#keptBytes += bytes;
-    this.#kept.push(row);
+    this.#kept.add(row);
   }
 
   #forget(): void {
-    this.#budget.giveBack(this.#keptBytes);
     this.#keptBytes = 0;
-    this.#kept = [];
+    this.#kept.close();
   }
 }
 

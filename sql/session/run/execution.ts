@@ -23,6 +23,7 @@ export function executionOf(
     scratch: ctx.shared.scratch,
     memory: undefined,
     pause: ctx.pause,
+    slice: ctx.slice,
     parameters,
     evalContext,
     kv: ctx.shared.kv,
@@ -45,7 +46,8 @@ export function executionWithoutSession(
 
 export function execPorts(ctx: SessionContext): ExecPorts {
   const { workMemBytes } = ctx.settings.config;
-  return { signal: ctx.signal, workMemBytes, scratch: ctx.shared.scratch, pause: ctx.pause };
+  const { signal, scratch, pause, slice } = ctx;
+  return { signal, workMemBytes, scratch, pause, slice };
 }
 
 export function lockOptions(ctx: SessionContext): LockOptions {

@@ -40,6 +40,7 @@ import type { Analysis } from '../../plan/explained.ts';
 import type { Plan, PlanRequest, PlannedStatement } from '../../plan/statement-planner.ts';
 import { StatementNames, sequenceNames } from '../table-lookup.ts';
 import { kindType, liftedValues } from './lifted-literals.ts';
+import { Breather } from '../../exec/operator.ts';
 
 /** A statement to plan. */
 export interface Source {
@@ -411,7 +412,7 @@ export class PlannedRunner {
     try {
       const running = yield* plan.open(execution);
       if (running === undefined) return undefined;
-      const opened = new RowStream(running, memory);
+      const opened = new RowStream(running, memory, new Breather(ctx));
       // The first batch is fetched before the columns are announced: what can restart the statement shows there.
       yield* opened.prefetch();
       rows = opened;

@@ -2,7 +2,7 @@
  * A portal: a prepared statement with its parameters, and what is left of its rows when it stopped at a row limit. A
  * cursor is one that was declared.
  */
-import type { Batch, Operator } from '../../exec/operator.ts';
+import type { Batch, Breather, Operator } from '../../exec/operator.ts';
 import type { StatementMemory } from '../../exec/node-memory.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
@@ -78,6 +78,7 @@ export class RowStream {
   readonly #running: Running;
   readonly #operator: Operator;
   readonly #memory: StatementMemory;
+  readonly #breather: Breather;
   #batch: Batch | undefined;
   #at = 0;
   #isEmpty = false;
@@ -85,7 +86,8 @@ export class RowStream {
   count = 0;
   onClose: (() => void) | undefined;
 
-  constructor(running: Running, memory: StatementMemory) {
+  constructor(running: Running, memory: StatementMemory, breather: Breather) {
+    this.#breather = breather;
     this.#running = running;
     this.#memory = memory;
     this.#operator = running.rows;
@@ -109,6 +111,7 @@ export class RowStream {
       this.count++;
       const waiting = sink.row(row);
       if (waiting instanceof Promise) yield* wait(waiting);
+      if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
     return false;
   }
@@ -118,6 +121,7 @@ export class RowStream {
     if (this.#batch === undefined || this.#at >= this.#batch.length) {
       if (!(yield* this.#nextBatch())) return undefined;
     }
+    if (this.#breather.isDue()) yield* this.#breather.giveWay();
     return this.#batch?.[this.#at++];
   }
 

@@ -15,6 +15,8 @@ import type { ResultColumn } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 import { mustBlock } from './transaction-statements.ts';
+import { Breather } from '../../exec/operator.ts';
+import { RowStore } from '../../exec/spill/row-store.ts';
 
 export function* declareCursor(
   ctx: SessionContext,
@@ -51,7 +53,8 @@ function cursorOf(
 ): CursorRows {
   const { workMemBytes } = ctx.settings.config;
   const budget = ctx.portals.budget({ workMemBytes, memory: ctx.shared.memory.share() });
-  return new CursorRows(rows, columns?.length ?? 0, keeping, budget);
+  const ports = { kept: new RowStore(budget, ctx), breather: new Breather(ctx) };
+  return new CursorRows(rows, columns?.length ?? 0, keeping, ports);
 }
 
 function keepingOf({ scroll }: DeclareCursor, isReversible: boolean): Keeping {

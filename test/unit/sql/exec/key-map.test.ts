@@ -1,0 +1,15 @@
+import { expect, it } from 'vitest';
+import { KeyMap } from '../../../../sql/exec/key-map.ts';
+
+it('has each key once, of the first and of those that are spread', () => {
+  const keys = Array.from({ length: 140_000 }, (_, i) => [i, `${i}`, BigInt(i), i + 0.5][i % 4]!);
+  const map = new KeyMap<number>();
+  for (const key of keys) map.set(key, 0);
+  keys.forEach((key, i) => map.set(key, map.get(key)! + i));
+  expect(map.get(null)).toBeUndefined();
+  expect(map.size).toBe(keys.length);
+  expect([...map].filter(([key, i]) => keys[i] === key).length).toBe(keys.length);
+  expect(new Set(map.values()).size).toBe(keys.length);
+  map.clear();
+  expect(map.size).toBe(0);
+});

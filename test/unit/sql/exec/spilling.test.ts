@@ -1,0 +1,84 @@
+/** With the least `work_mem`, and interrupted wherever they can be, statements give what they give with plenty. */
+import { beforeAll, expect, it } from 'vitest';
+import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { MemoryScratch } from '../../../support/memory-scratch.ts';
+import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
+
+const scratch = new MemoryScratch();
+const memory = new NodeMemory(4 << 20);
+let roomy: Session;
+let tight: Session;
+
+beforeAll(async () => {
+  const env = virtualEnv(new VirtualTime());
+  roomy = await sessionWith(env, {});
+  let nowMs = 0;
+  const clock = { ...env.clock, monotonicMs: () => (nowMs += 0.5) };
+  tight = await sessionWith({ ...env, clock }, { scratch, memory });
+  await linesOf(tight, "SET work_mem = '64kB'");
+  // Some ten rows to a block.
+  const table = `CREATE TABLE t (id int PRIMARY KEY, g int, v int, s text);
+    INSERT INTO t SELECT i, i / 7, nullif(i * 37 % 101, 5), repeat('x', 4000 + i) FROM generate_series(1, 300) i`;
+  for (const session of [roomy, tight]) await linesOf(session, table);
+});
+
+const FRAMES = [
+  'ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING',
+  'ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING',
+  'ROWS BETWEEN 40 PRECEDING AND 3 PRECEDING',
+  'RANGE BETWEEN 3 PRECEDING AND 5 FOLLOWING EXCLUDE TIES',
+  'GROUPS BETWEEN 2 PRECEDING AND 4 FOLLOWING EXCLUDE GROUP',
+];
+
+it.each([
+  ...FRAMES.map(
+    (frame) => `SELECT length(s), sum(v) OVER w, avg(v * 0.1::float8) OVER w, array_agg(v) OVER w,
+    nth_value(v, 9) OVER w FROM t WINDOW w AS (ORDER BY g ${frame})`,
+  ),
+  'SELECT lead(length(s), id * 37 % 300 - id) OVER (ORDER BY id) FROM t',
+  'SELECT length(s), ntile(4) OVER w, cume_dist() OVER w FROM t WINDOW w AS (PARTITION BY id % 2 ORDER BY g)',
+  'SELECT sum(i) OVER (ORDER BY i GROUPS BETWEEN 2000 PRECEDING AND 1 FOLLOWING) FROM generate_series(1, 3000) i',
+  'WITH c AS (SELECT * FROM t) SELECT length(s) FROM c UNION ALL SELECT id FROM c',
+  `WITH RECURSIVE r AS (SELECT 0 AS n, s FROM t UNION SELECT (n + 1) % 2, s FROM r) SELECT n, length(s) FROM r`,
+  `WITH RECURSIVE r AS MATERIALIZED (SELECT 0 AS n UNION ALL SELECT n + 1 FROM r) SELECT n FROM r OFFSET 3000 LIMIT 1`,
+  'INSERT INTO t SELECT -id, g, v, s FROM t RETURNING id, s',
+  'UPDATE t SET v = (SELECT v FROM t u WHERE u.id = t.id - 1) RETURNING v, s; SELECT v FROM t',
+  'WITH d AS (DELETE FROM t WHERE id > 9 RETURNING *) SELECT id, s FROM d; SELECT id FROM t',
+  'DECLARE c SCROLL CURSOR FOR TABLE t; FETCH LAST c; FETCH BACKWARD 50 c; FETCH ABSOLUTE 99 c',
+  'DECLARE c CURSOR WITH HOLD FOR TABLE t; FETCH 3 c; COMMIT; FETCH ALL c; CLOSE c',
+  // More runs than are merged at a time.
+  'SELECT id, length(s) FROM (SELECT id, s FROM t, generate_series(1, 4) ORDER BY v OFFSET 0) x',
+])('%s', async (sql) => {
+  const block = `BEGIN; ${sql}; ROLLBACK`;
+  const { bytes } = scratch;
+  expect(await linesOf(tight, block)).toEqual(await linesOf(roomy, block));
+  expect(scratch.bytes).toBeGreaterThan(bytes);
+  expect([scratch.openCount, memory.heldBytes]).toEqual([0, 0]);
+});
+
+it.each([
+  ['22012', 'DELETE FROM t RETURNING s, 1 / (id - 299)'],
+  ['53200', 'SELECT array_agg(s) OVER () FROM t'],
+  [
+    '53200',
+    'WITH RECURSIVE r AS (SELECT s FROM t UNION SELECT s || 1 FROM r) SELECT count(*) FROM r',
+  ],
+])('%s leaves nothing behind: %s', async (sqlState, sql) => {
+  await expect(linesOf(tight, sql)).rejects.toMatchObject({ sqlState });
+  expect([scratch.openCount, memory.heldBytes]).toEqual([0, 0]);
+});
+
+it('a window that keeps few rows takes no more of the node the more have passed', async () => {
+  const session = await sessionWith(virtualEnv(new VirtualTime()), {
+    memory: new NodeMemory(2 << 20),
+  });
+  const sql = 'SELECT row_number() OVER () FROM generate_series(1, 30000) OFFSET 29999';
+  expect(await linesOf(session, sql)).toEqual(['30000']);
+});
+
+it('a frame of groups that ends before it begins is empty, however many rows have gone', async () => {
+  const sql = `SELECT max(n) FROM (SELECT count(*) OVER (ORDER BY i GROUPS BETWEEN 2 PRECEDING AND 9 PRECEDING) AS n
+    FROM generate_series(1, 3000) i) x`;
+  expect(await linesOf(roomy, sql)).toEqual(['0']);
+});
