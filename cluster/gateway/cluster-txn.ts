@@ -61,6 +61,8 @@ import { MOVED_PAUSE_MS, REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { ViewedTxn } from './reads/txn-view.ts';
 import { TxnView } from './reads/txn-view.ts';
 import { WriteBuffer } from './write-buffer.ts';
+import { meterOf } from '../../src/kv/meter.ts';
+import { meterRound } from './metering.ts';
 
 export class ClusterTxn implements SessionTxn {
   readonly txnId: TxnId;
@@ -502,7 +504,7 @@ export class ClusterTxn implements SessionTxn {
     this.#dropWrites(mark);
     this.forgetReads(mark);
     const from = await this.#readTs();
-    const to = await this.#services.clock.tryGather();
+    const to = await meterRound(meterOf(this.#cancellation), this.#services.clock.tryGather());
     this.#live();
     if (!(await this.#revalidate(this.#reads.spans(), from, to))) {
       this.#outcome = 'lost';
@@ -563,6 +565,7 @@ export class ClusterTxn implements SessionTxn {
       grants: this.#grants,
       fenceWrites: this.#fences.bumps(),
       planned: this.#fences.planned(),
+      meter: meterOf(this.#cancellation),
       onReleased: (rangeId) => this.#grants.noteReleased(rangeId),
     };
   }

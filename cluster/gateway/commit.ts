@@ -17,7 +17,7 @@ import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
-import type { Attempted } from './routing/range-router.ts';
+import type { Attempted, SendOptions } from './routing/range-router.ts';
 import { FIND_LEADER_MS } from './routing/range-router.ts';
 import type { PrepareRequest, RangeReply, StageRequest, Unrouted } from '../protocol/requests.ts';
 import type { CommitInput, Participant } from './participants.ts';
@@ -26,6 +26,8 @@ import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { Vote } from './vote.ts';
 import { learnOutcome, voteOf } from './vote.ts';
+import type { Meter } from '../../src/kv/meter.ts';
+import { meterRound } from './metering.ts';
 
 const REGROUPS_MAX = 10;
 const STAGE_PART_BYTES = 1 << 20;
@@ -87,7 +89,7 @@ async function commitSlow(
             participants: participant === (writers[0] ?? participants[0]) ? spans : undefined,
             span: must(spans[i]),
           });
-          return await askVote(services, participant.descriptor, request);
+          return await askVote(services, participant.descriptor, request, input.meter);
         }),
       );
   return decide(services, input, { attemptId, anchor, spans, votes, regroups });
@@ -114,7 +116,7 @@ async function decide(
   }
   // TXN-8: a vote that is not known does not count as a "yes".
   if (votes.every((vote) => vote.kind === 'prepared' || vote.kind === 'committed')) {
-    const ts = await publishHighest(services, votes);
+    const ts = await publishHighest(services, votes, input.meter);
     recovery.tell(attemptId, anchor, spans, ts);
     services.env.counters.txnsTwoPhase++;
     return ts;
@@ -148,7 +150,11 @@ async function decide(
 }
 
 /** CLOCK-2: the participant with the largest timestamp vouches for it when its appends have published it. */
-async function publishHighest(services: TxnServices, votes: readonly Vote[]): Promise<Timestamp> {
+async function publishHighest(
+  services: TxnServices,
+  votes: readonly Vote[],
+  meter: Meter | undefined,
+): Promise<Timestamp> {
   let ts = TS_ZERO;
   let isPublished = false;
   for (const vote of votes) {
@@ -160,7 +166,10 @@ async function publishHighest(services: TxnServices, votes: readonly Vote[]): Pr
   }
   if (isPublished) return ts;
   try {
-    return await services.clock.tryPublish(ts).then(() => ts);
+    return await meterRound(
+      meter,
+      services.clock.tryPublish(ts).then(() => ts),
+    );
   } catch (error) {
     // Committed, but it must not be said (TXN-9).
     if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;
@@ -202,7 +211,7 @@ function commitOnePhase(
       regroups: 0,
     });
   };
-  const vote = askVote(services, participant.descriptor, request);
+  const vote = askVote(services, participant.descriptor, request, input.meter);
   return isPromise(vote) ? vote.then(finish) : finish(vote);
 }
 
@@ -213,22 +222,22 @@ function askVote(
   services: TxnServices,
   descriptor: RangeDescriptor,
   request: Unrouted<PrepareRequest>,
+  meter: Meter | undefined,
 ): MaybePromise<Vote> {
-  const first = services.router.sendOnce(descriptor, request, {
-    timeoutMs: voteTimeoutMs(request),
-  });
+  const options = { timeoutMs: voteTimeoutMs(request), meter };
+  const first = services.router.sendOnce(descriptor, request, options);
   if (!isPromise(first)) {
     const vote = voteOf(services, first);
     if (vote !== undefined) return vote;
   }
-  return askVoteSlow(services, descriptor, request, first);
+  return askVoteSlow(services, descriptor, request, { first, options });
 }
 
 async function askVoteSlow(
   services: TxnServices,
   descriptor: RangeDescriptor,
   request: Unrouted<PrepareRequest>,
-  first: MaybePromise<Attempted>,
+  { first, options }: { readonly first: MaybePromise<Attempted>; readonly options: SendOptions },
 ): Promise<Vote> {
   const { env, router } = services;
   const deadline = env.clock.monotonicMs() + FIND_LEADER_MS;
@@ -239,7 +248,6 @@ async function askVoteSlow(
     const isHinted = router.noteFailure(descriptor, attempted);
     if (router.hasGivenUp(deadline)) return { kind: 'unavailable' };
     if (!isHinted) await env.scheduler.sleep(Math.min(200, RETRY_MS * tries));
-    const options = { timeoutMs: voteTimeoutMs(request) };
     attempted = await router.sendOnce(descriptor, request, options, tries);
   }
 }
@@ -266,7 +274,7 @@ async function stage(
   for (const chunk of input.writes.chunks(descriptor, STAGE_PART_BYTES)) {
     const part = participant.stagedParts++;
     const request: Unrouted<StageRequest> = { kind: 'stage', attemptId, part, chunk };
-    const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS };
+    const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: input.meter };
     const reply: RangeReply = await services.router.send(descriptor, request, options);
     if (reply.kind === 'moved') return false;
     if (reply.kind !== 'done') {

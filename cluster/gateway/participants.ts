@@ -22,10 +22,12 @@ import type { Grants } from './locks/grants.ts';
 import type { ReadSet } from './read-set.ts';
 import type { RangeRouter } from './routing/range-router.ts';
 import type { WriteBuffer } from './write-buffer.ts';
+import type { Meter } from '../../src/kv/meter.ts';
 
 export interface CommitInput {
   readonly txnId: TxnId;
   readonly readTs: Timestamp;
+  readonly meter?: Meter | undefined;
   readonly reads: ReadSet;
   readonly writes: WriteBuffer;
   /** To be run with the commit (TXN-17): only where one range is all that takes part. */

@@ -168,7 +168,11 @@ export function wholeTable(scan: ScanRel): AccessPath {
 /** In order, reading ends with the limit: so many rows are read for each one that passes the other conditions. */
 const ROWS_PER_MATCH = 10;
 
-function costOf(path: AccessPath, wish: OrderWish | undefined, rowsPerMatch: number): number {
+export function costOf(
+  path: AccessPath,
+  wish: OrderWish | undefined,
+  rowsPerMatch: number,
+): number {
   const perRow = path.isPrimary ? 1 : LOOKUP_COST;
   if (wish === undefined || !path.isOrdered) return path.rows * perRow;
   const { limit } = wish;

@@ -9,7 +9,7 @@ import { conjunctsOf, isEquality } from './conditions.ts';
 import { FEW_ROWS, isAnalyzed, tableRows } from './estimate.ts';
 
 /** To find a row by a key costs as much as to read so many one after the other. */
-const LOOKUP_COST = 20;
+export const LOOKUP_COST = 20;
 /** The same for a row that an entry of a secondary index leads to. */
 const SECONDARY_COST = 10;
 /** More left rows than this are joined by hash rather than by looking each one up, where nothing tells better. */

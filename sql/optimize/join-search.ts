@@ -59,10 +59,10 @@ export interface JoinedTrees {
 export const SEARCHED_MAX = 9;
 
 /** In rows read: to keep one in a hash table, to look for one there, to make one, and to compare a pair. */
-const BUILD_COST = 1;
-const PROBE_COST = 0.5;
-const MADE_COST = 0.3;
-const PAIR_COST = 0.3;
+export const BUILD_COST = 1;
+export const PROBE_COST = 0.5;
+export const MADE_COST = 0.3;
+export const PAIR_COST = 0.3;
 
 export function searchOrder(graph: JoinGraph): {
   readonly tree: JoinTree;

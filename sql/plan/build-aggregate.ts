@@ -28,6 +28,7 @@ import type { RowEnv } from '../compile/row-env.ts';
 import { evaluateIn, predicateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
 import { compileSortKeys } from './sort-keys.ts';
+import { aggregateCost } from './explain-costs.ts';
 
 const GROUP_FRACTION = 0.1;
 
@@ -75,6 +76,7 @@ export function buildAggregate(
     isOrdered: false,
     children: [input],
     title: isWhole ? 'Aggregate' : 'Hash Aggregate',
+    cost: aggregateCost,
     details: isWhole ? [] : keysOfSets.map((members) => showKey(items, members)),
     open: (frame) => {
       const { execution } = frame;

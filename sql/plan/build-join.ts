@@ -31,6 +31,7 @@ import type { PlanNode } from './plan-node.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { predicateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
+import { hashJoinCost, lookupJoinCost, loopJoinCost } from './explain-costs.ts';
 
 /** What joins need of the plan builder. */
 export interface JoinBuilder {
@@ -157,6 +158,7 @@ function lookupJoin(
     rows: rowsOf(rel),
     isOrdered: left.isOrdered,
     title: `${name} Join (${joinKind})`,
+    cost: lookupJoinCost,
     details: [],
     children: [left, subplan.node],
     open: (frame) =>
@@ -224,6 +226,7 @@ function storedJoin(
     return {
       ...facts,
       title: `Hash Join (${joinKind})`,
+      cost: hashJoinCost,
       details: [`Hash Cond: ${hashed.join(' OR ')}`, ...details],
       open: (frame) => {
         const found = each.map((key) => ({
@@ -240,6 +243,7 @@ function storedJoin(
     return {
       ...facts,
       title: `Nested Loop (${joinKind})`,
+      cost: loopJoinCost,
       details,
       open: (frame) =>
         new LoopJoinOperator(
@@ -258,6 +262,7 @@ function storedJoin(
   return {
     ...facts,
     title: `Hash Join (${joinKind})`,
+    cost: hashJoinCost,
     details: [`Hash Cond: ${shown.join(' AND ')}`, ...details],
     open: (frame) =>
       new HashJoinOperator(

@@ -24,7 +24,7 @@ import { fractionOf, isLarge } from '../optimize/estimate.ts';
 import { split } from '../optimize/push-filters.ts';
 import type { Row } from '../types/datum.ts';
 import type { AccessPath, OrderWish } from '../optimize/access-path.ts';
-import { chooseAccess, isSingle, wholeTable } from '../optimize/access-path.ts';
+import { chooseAccess, costOf, isSingle, wholeTable } from '../optimize/access-path.ts';
 import type { Access, CompiledAccess } from './compile-access.ts';
 import { compileAccess } from './compile-access.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
@@ -100,6 +100,7 @@ export function buildScan(
     readsMany: isLarge(scan) && path.rows > MANY_ROWS,
     title: titleOf(scan, path, isRowWise),
     details: detailsOf(scan, path, { rest, needs }),
+    cost: () => ({ startup: 0, total: costOf(path, undefined, 1) }),
     open: (frame) => openScan(compiled, frame, whole),
   };
 }

@@ -45,12 +45,10 @@ export function buildWith(
     return plan;
   });
   const node = build(rel.input);
-  const shown = plans.map(({ name, node: child }): PlanNode => {
-    return { ...child, title: `CTE ${name}`, details: [], children: [child] };
-  });
-  const children = [...shown, ...node.children];
-  if (!plans.some(({ isChange }) => isChange)) return { ...node, children };
-  return { ...node, children, point: undefined, lookUps: undefined };
+  const shown = plans.map(({ name, node: plan }) => ({ plan, cte: name, isRepeated: false }));
+  const subplans = [...shown, ...(node.subplans ?? [])];
+  if (!plans.some(({ isChange }) => isChange)) return { ...node, subplans };
+  return { ...node, subplans, point: undefined, lookUps: undefined };
 }
 
 function sharedPlan(builder: Builder, { name, rel, columns }: SharedQuery): SharedPlan {

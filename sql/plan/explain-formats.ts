@@ -38,7 +38,7 @@ function xmlOf(name: string, shown: Shown, indent: string): string[] {
   }
   const inner = `${indent}  `;
   const lines = isList(shown)
-    ? shown.flatMap((each) => xmlOf(name.replace(/s$/, ''), each, inner))
+    ? shown.flatMap((each) => xmlOf(name === 'Plans' ? 'Plan' : 'Item', each, inner))
     : Object.entries(shown).flatMap(([below, value]) => xmlOf(below, value, inner));
   return [`${indent}<${tag}>`, ...lines, `${indent}</${tag}>`];
 }

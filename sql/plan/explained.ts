@@ -1,22 +1,32 @@
-/** A plan as EXPLAIN shows it: text, a line each, or in the formats and with the names that tools know from PostgreSQL. */
+/** A plan as EXPLAIN shows it, in the shapes and with the names that tools know from PostgreSQL. */
+import type { Cost, CostOf } from './explain-costs.ts';
+import { streamCost } from './explain-costs.ts';
+import type { Analysis, Fact } from './explain-facts.ts';
+import { actualFact, costFact, namedFact, summaryFacts, usageFacts } from './explain-facts.ts';
 import type { ExplainFormat, Shown } from './explain-formats.ts';
 import { writeShown } from './explain-formats.ts';
 import type { Measured } from './measured-node.ts';
 
 export interface Explained {
-  /** `Seq Scan on t` */
+  /** `Scan on t`, `Hash Join (left)`. No other parentheses: plan viewers take them for the figures. */
   readonly title: string;
   /** `Filter: (v > 1)` */
   readonly details: readonly string[];
   readonly children: readonly Explained[];
+  readonly subplans?: readonly ExplainedSubplan[] | undefined;
+  readonly rows: number;
+  readonly width?: number | undefined;
+  /** Missing: `streamCost`. */
+  readonly cost?: CostOf | undefined;
   readonly measured?: Measured | undefined;
 }
 
-/** What EXPLAIN ANALYZE has found out about the whole statement. */
-export interface Analysis {
-  readonly planningMs: number;
-  readonly executionMs: number;
-  readonly rows: number;
+/** A query of WITH, or one in an expression. */
+export interface ExplainedSubplan {
+  readonly plan: Explained;
+  readonly cte?: string;
+  /** It runs for each row. */
+  readonly isRepeated: boolean;
 }
 
 export interface ExplainedHow {
@@ -24,93 +34,143 @@ export interface ExplainedHow {
   /** How the statement would run now. */
   readonly route: string;
   readonly analysis?: Analysis | undefined;
+  readonly hasCosts?: boolean | undefined;
+  readonly hasBuffers?: boolean | undefined;
   readonly hasTimes?: boolean | undefined;
   readonly hasSummary?: boolean | undefined;
 }
 
+/** All that is said of a node, in whatever format. */
+interface Described extends Cost {
+  readonly rows: number;
+  /** In text on its line, and on those below. */
+  readonly head: readonly Fact[];
+  readonly body: readonly Fact[];
+  readonly below: readonly Below[];
+}
+
+interface Below {
+  readonly node: Described;
+  readonly relationship: string;
+  /** Of a subplan. */
+  readonly name?: string;
+}
+
 export function explained(plan: Explained, how: ExplainedHow): readonly string[] {
-  const { format, analysis } = how;
+  const { format, analysis, route } = how;
   // Rows are changed above the nodes that were measured.
-  const root =
-    analysis && plan.measured === undefined ? { ...plan, measured: whole(analysis) } : plan;
-  if (format === 'text') {
-    return [...linesOf(root, how, 0), ...lastOf(how).map(([name, value]) => `${name}: ${value}`)];
+  const measured = plan.measured ?? (analysis && whole(analysis));
+  const root = describe({ ...plan, measured }, how, { subplans: 0 });
+  const last = [namedFact('Route', route), ...(analysis ? summaryFacts(analysis, how) : [])];
+  if (format === 'text') return [...linesOf(root, ''), ...textsOf(last)];
+  return [writeShown(format, { Plan: objectOf(root), ...fieldsOf(last) })];
+}
+
+function whole({ rows, executionMs, usage }: Analysis): Measured {
+  return { loops: 1, rows, firstMs: executionMs, totalMs: executionMs, usage };
+}
+
+function describe(plan: Explained, how: ExplainedHow, count: { subplans: number }): Described {
+  const { rows, width = 0, cost = streamCost } = plan;
+  const inputs = plan.children.map((child) => describe(child, how, count));
+  let { startup, total } = cost(inputs, rows);
+  const before: Below[] = [];
+  const after: Below[] = [];
+  for (const { plan: subplan, cte, isRepeated } of plan.subplans ?? []) {
+    const node = describe(subplan, how, count);
+    const relationship = isRepeated ? 'SubPlan' : 'InitPlan';
+    const name = cte === undefined ? `${relationship} ${++count.subplans}` : `CTE ${cte}`;
+    (isRepeated ? after : before).push({ node, relationship, name });
+    if (!isRepeated) startup += node.total;
+    total += node.total * (isRepeated ? (inputs[0]?.rows ?? rows) : 1);
   }
-  const last = lastOf(how).map(([name, value]): [string, Shown] => [name, numberIn(value)]);
-  return [writeShown(format, { Plan: objectOf(root, how), ...Object.fromEntries(last) })];
+  const head = [titleFact(plan.title)];
+  const body = plan.details.map(detailFact);
+  if (how.hasCosts === true) head.push(costFact({ startup, total }, rows, width));
+  if (how.analysis !== undefined && plan.measured !== undefined) {
+    head.push(actualFact(plan.measured, how.hasTimes !== false));
+    if (how.hasBuffers === true) body.push(...usageFacts(plan.measured.usage));
+  }
+  const children = inputs.map((node, i) => {
+    return { node, relationship: inputs.length > 2 ? 'Member' : i === 0 ? 'Outer' : 'Inner' };
+  });
+  return { startup, total, rows, head, body, below: [...before, ...children, ...after] };
 }
 
-function whole({ rows, executionMs }: Analysis): Measured {
-  return { loops: 1, rows, firstMs: executionMs, totalMs: executionMs };
+function titleFact(title: string): Fact {
+  const [, type, place = '', index] = /^(.+?) on (.+?)(?: using (.+))?$/s.exec(title) ?? [];
+  if (type !== undefined) {
+    const fields = { 'Node Type': type, 'Relation Name': place };
+    return {
+      text: title,
+      fields: index === undefined ? fields : { ...fields, 'Index Name': index },
+    };
+  }
+  const [, join, kind = ''] = /^(.+) \(([a-z ]+)\)$/.exec(title) ?? [];
+  if (join === undefined) return { text: title, fields: { 'Node Type': title } };
+  const joinType = kind.replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
+  const text = kind === 'inner' ? join : `${join.replace(/ Join$/, '')} ${joinType} Join`;
+  return { text, fields: { 'Node Type': join, 'Join Type': joinType } };
 }
 
-/** What follows the plan. */
-function lastOf({ route, analysis, hasSummary }: ExplainedHow): readonly [string, string][] {
-  const found: [string, string][] = [['Route', route]];
-  if (analysis === undefined || hasSummary === false) return found;
-  const { planningMs, executionMs } = analysis;
-  const times: [string, string][] = [
-    ['Planning Time', `${planningMs.toFixed(3)} ms`],
-    ['Execution Time', `${executionMs.toFixed(3)} ms`],
+/** Tools expect these as lists. */
+const LISTS: ReadonlySet<string> = new Set(['Output', 'Sort Key', 'Group Key']);
+
+function detailFact(detail: string): Fact {
+  const [, name = 'Note', value = detail] = /^([\w -]+): (.*)$/s.exec(detail) ?? [];
+  return {
+    text: `${name}: ${value}`,
+    fields: { [name]: LISTS.has(name) ? itemsOf(value) : value },
+  };
+}
+
+/** Parted at the commas that are in no brackets or quotes. */
+function itemsOf(list: string): readonly string[] {
+  const items: string[] = [];
+  let depth = 0;
+  let start = 0;
+  for (const { 0: token, index } of list.matchAll(/'[^']*'|"[^"]*"|[()[\]]|, /g)) {
+    if (token === '(' || token === '[') depth++;
+    else if (token === ')' || token === ']') depth--;
+    else if (token === ', ' && depth === 0) {
+      items.push(list.slice(start, index));
+      start = index + token.length;
+    }
+  }
+  return [...items, list.slice(start)];
+}
+
+/** `lead`: what stands before the title. */
+function linesOf({ head, body, below }: Described, lead: string): string[] {
+  const indent = ' '.repeat(lead.length + 2);
+  return [
+    lead + textsOf(head).join(' '),
+    ...textsOf(body).map((text) => indent + text),
+    ...below.flatMap(({ node, name }) =>
+      name === undefined
+        ? linesOf(node, `${indent}->  `)
+        : [indent + name, ...linesOf(node, `${indent}  ->  `)],
+    ),
   ];
-  return [...found, ...times];
 }
 
-function numberIn(value: string): Shown {
-  return /^[\d.]+( ms)?$/.test(value) ? Number.parseFloat(value) : value;
-}
-
-function linesOf(node: Explained, how: ExplainedHow, depth: number): string[] {
-  const indent = '  '.repeat(depth * 3);
-  const arrow = depth === 0 ? '' : `${indent.slice(0, -4)}->  `;
-  const lines = [`${arrow}${node.title}${actualOf(node, how)}`];
-  for (const detail of node.details) lines.push(`${indent}  ${detail}`);
-  for (const child of node.children) lines.push(...linesOf(child, how, depth + 1));
-  return lines;
-}
-
-/** As in PostgreSQL, for one loop in the middle of all. */
-function actualOf({ measured }: Explained, { analysis, hasTimes }: ExplainedHow): string {
-  if (analysis === undefined || measured === undefined) return '';
-  const { loops, rows, firstMs, totalMs } = measured;
-  if (loops === 0) return ' (never executed)';
-  const times = `time=${(firstMs / loops).toFixed(3)}..${(totalMs / loops).toFixed(3)} `;
-  const shown = hasTimes === false ? '' : times;
-  return ` (actual ${shown}rows=${Math.round(rows / loops)} loops=${loops})`;
-}
-
-function objectOf(node: Explained, how: ExplainedHow): Readonly<Record<string, Shown>> {
-  const { title, details, children } = node;
-  const [type = '', place] = title.split(' on ');
-  const [relation, index] = place?.split(' using ') ?? [];
-  const named = details.map((detail): [string, string] => {
-    const end = detail.indexOf(': ');
-    return end < 0 ? ['Output', detail] : [detail.slice(0, end), detail.slice(end + 2)];
+function objectOf({ head, body, below }: Described, place: Fact['fields'] = {}): Shown {
+  const plans = below.map(({ node, relationship, name }) => {
+    const named = name === undefined ? {} : { 'Subplan Name': name };
+    return objectOf(node, { 'Parent Relationship': relationship, ...named });
   });
   return {
-    'Node Type': type,
-    ...(relation === undefined ? {} : { 'Relation Name': relation }),
-    ...(index === undefined ? {} : { 'Index Name': index }),
-    ...actualNamed(node, how),
-    ...Object.fromEntries(named),
-    ...(children.length === 0 ? {} : { Plans: children.map((child) => objectOf(child, how)) }),
+    ...fieldsOf(head),
+    ...place,
+    ...fieldsOf(body),
+    ...(plans.length === 0 ? {} : { Plans: plans }),
   };
 }
 
-function actualNamed(
-  { measured }: Explained,
-  { analysis, hasTimes }: ExplainedHow,
-): Readonly<Record<string, Shown>> {
-  if (analysis === undefined || measured === undefined) return {};
-  const { loops, rows, firstMs, totalMs } = measured;
-  const each = (value: number): number => (loops === 0 ? 0 : value / loops);
-  const times = {
-    'Actual Startup Time': Number(each(firstMs).toFixed(3)),
-    'Actual Total Time': Number(each(totalMs).toFixed(3)),
-  };
-  return {
-    ...(hasTimes === false ? {} : times),
-    'Actual Rows': Math.round(each(rows)),
-    'Actual Loops': loops,
-  };
+function textsOf(facts: readonly Fact[]): readonly string[] {
+  return facts.flatMap(({ text }) => text ?? []);
+}
+
+function fieldsOf(facts: readonly Fact[]): Fact['fields'] {
+  return Object.fromEntries(facts.flatMap(({ fields }) => Object.entries(fields)));
 }

@@ -1,17 +1,21 @@
 /**
  * Plan nodes that note what they do, for EXPLAIN ANALYZE. Such a plan is made for one execution and never shared.
  *
- * NB: rows that are shown without being made (`Operator.visit`) are worked on by the node above at the same time, which so
+ * NB: rows that are shown without being made (`Operator.visit`) are worked on by the node above at the same time, whose time so
  * counts with this one, too.
  */
+import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Frame } from '../compile/frame.ts';
 import type { Batch, Operator, Visit } from '../exec/operator.ts';
 import type { Row } from '../types/datum.ts';
 import type { LookUps, PlanNode } from './plan-node.ts';
+import type { Meter } from '../../src/kv/meter.ts';
+import { Usage } from '../../src/kv/meter.ts';
 
-export interface MeasuringClock {
-  monotonicMs(): number;
+export interface Instruments {
+  readonly clock: { monotonicMs(): number };
+  readonly meter: Meter;
 }
 
 /** What a node has done so far. */
@@ -22,10 +26,12 @@ export interface Measured {
   /** Until the first row was there, of all loops together; what the nodes below took is part of it. */
   firstMs: number;
   totalMs: number;
+  readonly usage: Usage;
 }
 
-export function measured(node: PlanNode, clock: MeasuringClock): PlanNode {
-  const found: Measured = { loops: 0, rows: 0, firstMs: 0, totalMs: 0 };
+export function measured(node: PlanNode, instruments: Instruments): PlanNode {
+  const { clock } = instruments;
+  const found: Measured = { loops: 0, rows: 0, firstMs: 0, totalMs: 0, usage: new Usage() };
   const { lookUps } = node;
   return {
     ...node,
@@ -34,22 +40,29 @@ export function measured(node: PlanNode, clock: MeasuringClock): PlanNode {
       const begin = clock.monotonicMs();
       const operator = node.open(frame);
       found.loops++;
-      return new MeasuredOperator(operator, found, clock, clock.monotonicMs() - begin);
+      return new MeasuredOperator(operator, found, instruments, clock.monotonicMs() - begin);
     },
-    lookUps: lookUps && measuredLookUps(lookUps, found, clock),
+    lookUps: lookUps && measuredLookUps(lookUps, found, instruments),
   };
 }
 
 class MeasuredOperator implements Operator {
   readonly #operator: Operator;
   readonly #measured: Measured;
-  readonly #clock: MeasuringClock;
+  readonly #clock: Instruments['clock'];
+  readonly #meter: Meter;
   /** Of this loop. */
   #spentMs: number;
   #hasRows = false;
   visit?: (visit: Visit) => Steps<void>;
 
-  constructor(operator: Operator, measured: Measured, clock: MeasuringClock, spentMs: number) {
+  constructor(
+    operator: Operator,
+    measured: Measured,
+    { clock, meter }: Instruments,
+    spentMs: number,
+  ) {
+    this.#meter = meter;
     this.#operator = operator;
     this.#measured = measured;
     this.#clock = clock;
@@ -60,7 +73,7 @@ class MeasuredOperator implements Operator {
 
   *next(): Steps<Batch | undefined> {
     const begin = this.#clock.monotonicMs();
-    const batch = yield* this.#operator.next();
+    const batch = yield* charging(this.#meter, this.#measured, () => this.#operator.next());
     this.#note(begin, batch?.length ?? 0);
     return batch;
   }
@@ -68,12 +81,16 @@ class MeasuredOperator implements Operator {
   *#visit(visit: Visit): Steps<void> {
     const begin = this.#clock.monotonicMs();
     let rows = 0;
-    yield* (
-      this.#operator.visit?.((row) => {
-        if (rows++ === 0) this.#noteFirst(begin);
-        visit(row);
-      }) ?? []
-    );
+    const meter = this.#meter;
+    const above = meter.charged;
+    const show = (row: Row): void => {
+      if (rows++ === 0) this.#noteFirst(begin);
+      const { charged } = meter;
+      meter.charged = above;
+      visit(row);
+      meter.charged = charged;
+    };
+    yield* charging(meter, this.#measured, () => must(this.#operator.visit?.(show)));
     this.#note(begin, rows);
   }
 
@@ -97,11 +114,25 @@ class MeasuredOperator implements Operator {
   }
 }
 
+function* charging<T>(meter: Meter, { usage }: Measured, work: () => Steps<T>): Steps<T> {
+  const above = meter.charged;
+  meter.charged = [...above, usage];
+  try {
+    return yield* work();
+  } finally {
+    meter.charged = above;
+  }
+}
+
 /** Each of the frames counts as a loop. */
-function measuredLookUps(lookUps: LookUps, found: Measured, clock: MeasuringClock): LookUps {
+function measuredLookUps(
+  lookUps: LookUps,
+  found: Measured,
+  { clock, meter }: Instruments,
+): LookUps {
   return function* (frames: readonly Frame[]): Steps<readonly (() => readonly Row[])[]> {
     const begin = clock.monotonicMs();
-    const answers = yield* lookUps(frames);
+    const answers = yield* charging(meter, found, () => lookUps(frames));
     const tookMs = clock.monotonicMs() - begin;
     found.loops += answers.length;
     found.firstMs += tookMs;

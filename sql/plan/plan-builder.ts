@@ -56,7 +56,9 @@ import { buildScan } from './build-scan.ts';
 import type { Subplan } from './build-subquery.ts';
 import { compileSubquery } from './build-subquery.ts';
 import type { Frame } from '../compile/frame.ts';
-import type { MeasuringClock } from './measured-node.ts';
+import { limitCost, sortCost, widthOf } from './explain-costs.ts';
+import type { ExplainedSubplan } from './explained.ts';
+import type { Instruments } from './measured-node.ts';
 import { measured } from './measured-node.ts';
 import type { PlanNode } from './plan-node.ts';
 import { readExtremes } from './extremes.ts';
@@ -102,8 +104,8 @@ type ChecksOf = (table: TableDescriptor) => readonly TableCheck[];
 interface PlanParts {
   /** Of tables whose rows are changed. */
   readonly checksOf: ChecksOf;
-  /** By which its nodes measure what they do; undefined: they do not. */
-  readonly clock?: MeasuringClock | undefined;
+  /** For EXPLAIN, whose nodes say more of themselves and measure what they do. */
+  readonly instruments?: Instruments | undefined;
 }
 
 export class PlanBuilder {
@@ -111,6 +113,8 @@ export class PlanBuilder {
   readonly #parts: PlanParts;
   /** What has been planned, subplans included. */
   readonly found: Found;
+  /** For EXPLAIN: the subqueries of nodes that are being built. */
+  readonly subqueries: ExplainedSubplan[] = [];
 
   constructor(
     parts: PlanParts,
@@ -141,7 +145,9 @@ export class PlanBuilder {
   env(columns: readonly ColumnId[]): RowEnv {
     return new RowEnv(columns, this.#outer, (scalar, env) => {
       const subplan = this.subplan(scalar.query, subqueryColumns(scalar));
-      return compileSubquery(scalar, subplan, env);
+      const compiled = compileSubquery(scalar, subplan, env);
+      this.subqueries.push({ plan: subplan.node, isRepeated: subplan.outer.columns.length > 0 });
+      return compiled;
     });
   }
 
@@ -155,9 +161,18 @@ export class PlanBuilder {
   }
 
   #build(rel: Rel, needs: Needs): PlanNode {
-    const { clock } = this.#parts;
-    const node = this.#nodeOf(rel, needs);
-    return clock === undefined ? node : measured(node, clock);
+    const first = this.subqueries.length;
+    return this.#explainable(rel, this.#nodeOf(rel, needs), first);
+  }
+
+  /** `first`: of its subqueries. */
+  #explainable(rel: Rel, node: PlanNode, first: number): PlanNode {
+    const { instruments } = this.#parts;
+    if (instruments === undefined) return node;
+    const given = outputColumns(rel).filter(({ id }) => node.columns.includes(id));
+    const width = widthOf(given.map(({ type }) => type));
+    const subplans = [...(node.subplans ?? []), ...this.subqueries.splice(first)];
+    return measured({ ...node, width, subplans }, instruments);
   }
 
   #nodeOf(rel: Rel, needs: Needs): PlanNode {
@@ -220,9 +235,10 @@ export class PlanBuilder {
     }
     const { columns, limit, order } = needs;
     const makeEnv = (ids: readonly ColumnId[]): RowEnv => this.env(ids);
+    const first = this.subqueries.length;
     const node = buildScan(rel, conjuncts, { columns, limit, order, lock }, makeEnv);
     this.found.scans.push(node);
-    return node;
+    return this.#explainable(rel, node, first);
   }
 
   #filter(rel: FilterRel, needs: Needs): PlanNode {
@@ -247,7 +263,7 @@ export class PlanBuilder {
       children: [input],
       rows: Math.max(1, input.rows * 0.3),
       title: 'Filter',
-      details: [showScalar(rel.condition)],
+      details: [`Filter: ${showScalar(rel.condition)}`],
       open: (frame) => {
         const predicate = predicateIn(compiled, frame);
         return new FilterOperator(input.open(frame), predicate, frame.execution, how);
@@ -291,7 +307,7 @@ export class PlanBuilder {
       ...facts,
       title: 'Project',
       details: items.some(({ expr }) => expr.kind !== 'column')
-        ? [items.map((item) => showScalar(item.expr)).join(', ')]
+        ? [`Output: ${items.map((item) => showScalar(item.expr)).join(', ')}`]
         : [],
       children: [input],
       point: input.point === undefined || waits ? undefined : pointProject(input.point, compiled),
@@ -312,7 +328,7 @@ export class PlanBuilder {
       rows: rows.length,
       isOrdered: false,
       children: [],
-      title: rel.columns.length === 0 ? 'Result' : `Values (${rows.length})`,
+      title: rel.columns.length === 0 ? 'Result' : 'Values Scan',
       details: [],
       point: single === undefined || waits ? undefined : pointValues(single),
       open: (frame) => new IterableOperator(valueRows(rows, frame), frame.execution),
@@ -442,8 +458,12 @@ export class PlanBuilder {
       columns: all.columns,
       rows: all.rows,
       isOrdered: false,
-      title: limit === undefined ? 'Sort' : `Sort (first ${limit})`,
-      details: [`Sort Key: ${rel.keys.map(showSortKey).join(', ')}`],
+      title: 'Sort',
+      cost: sortCost(limit),
+      details: [
+        `Sort Key: ${rel.keys.map(showSortKey).join(', ')}`,
+        ...(limit === undefined ? [] : [`First: ${limit}`]),
+      ],
       children: [all],
       open: (frame) => {
         const sortKeys = keys.map((key) => key(frame));
@@ -483,9 +503,10 @@ export class PlanBuilder {
       columns: input.columns,
       isOrdered: input.isOrdered,
       children: [input],
-      details: [],
+      details: [`Count: ${shown.join(' ')}`],
       rows: Math.min(input.rows, limit ?? input.rows),
-      title: `Limit ${shown.join(' ')}`,
+      title: 'Limit',
+      cost: limitCost(offset),
       open: (frame) => {
         const order = ties?.map((key) => key(frame));
         return new LateLimitOperator(

@@ -7,21 +7,16 @@ import type { ColumnId } from '../algebra/scalar.ts';
 import type { Operator } from '../exec/operator.ts';
 import type { Row } from '../types/datum.ts';
 import type { Frame } from '../compile/frame.ts';
-import type { Measured } from './measured-node.ts';
+import type { Explained } from './explained.ts';
 import type { PointSource } from './point-plan.ts';
 
-export interface PlanNode {
+export interface PlanNode extends Explained {
   readonly columns: readonly ColumnId[];
   /** Rows it gives, roughly. */
   readonly rows: number;
   /** The rows come in the order that was wished for. */
   readonly isOrdered: boolean;
-  /** For EXPLAIN: what it is, and particulars below it. */
-  readonly title: string;
-  readonly details: readonly string[];
   readonly children: readonly PlanNode[];
-  /** What it has done, where that is measured (EXPLAIN ANALYZE). */
-  readonly measured?: Measured | undefined;
   open(frame: Frame): Operator;
   /** The same for what gives at most one row, as a plain call. Never with subqueries or functions that wait. */
   readonly point?: PointSource | undefined;

@@ -73,7 +73,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
       top: { clause: statement.with, bindChange },
     });
     const checksOf = (table: TableDescriptor): readonly TableCheck[] => this.checksOf(table);
-    const builder = new PlanBuilder({ checksOf, clock: request.clock });
+    const builder = new PlanBuilder({ checksOf, instruments: request.instruments });
     if (statement.kind !== 'query') return planChange(ctx, builder, bindChange(ctx, statement));
     return planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
   }
@@ -323,6 +323,8 @@ function planChange(
   // NB: another node would plan a program for a user who sees all rows.
   const isPlain = !needsNames && ctx.views.length === 0 && !ctx.hasPolicies;
   const { shared } = builder.found;
+  const { subqueries: subplans } = builder;
+  const rows = returning === undefined ? 0 : node.source.rows;
   return {
     columns: returning === undefined ? undefined : returningColumns(returning),
     parameterTypes: ctx.parameters.finish(),
@@ -343,7 +345,7 @@ function planChange(
       checkingViews(ctx.views, execution, () =>
         openChange(node, change.kind, execution, changes ? shared.values() : undefined),
       ),
-    explain: (how) => explained({ ...node, children: [node.source] }, how),
+    explain: (how) => explained({ ...node, rows, subplans, children: [node.source] }, how),
   };
 }
 

@@ -9,7 +9,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { SchemaExpressions } from '../schema/schema-change.ts';
 import type { ExplainedHow } from './explained.ts';
-import type { MeasuringClock } from './measured-node.ts';
+import type { Instruments } from './measured-node.ts';
 import type { StatementMemory } from '../exec/node-memory.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
@@ -40,7 +40,7 @@ export interface PlanRequest {
   /** Of the parameters, if the plan is for these alone. */
   readonly values?: readonly Datum[] | undefined;
   /** By which the nodes measure what they do; such a plan is good for one execution. */
-  readonly clock?: MeasuringClock | undefined;
+  readonly instruments?: Instruments | undefined;
 }
 
 /** Which row of a table a row of a cursor is: `slots` of the latter are the key. */

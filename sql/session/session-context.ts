@@ -160,7 +160,8 @@ export class SessionContext {
   readonly pause = (): Promise<void> =>
     new Promise((resolve) => this.shared.env.scheduler.defer(resolve));
   readonly slice: TimeSlice;
-  readonly scratch: ScratchFiles | undefined;
+  /** The node's; behind a meter while a statement is measured. */
+  scratch: ScratchFiles | undefined;
   #abort = new AbortController();
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The last that were known. */

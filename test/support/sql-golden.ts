@@ -61,6 +61,12 @@ export async function replay(source: string, host: ScriptHost): Promise<string> 
   return out.join('\n\n') + '\n';
 }
 
+/** Scripts show which plan is chosen, and its estimates only where the statement says COSTS. */
+function withoutEstimates({ text }: Command, lines: readonly string[]): readonly string[] {
+  if (/\bcosts\b/i.test(text)) return lines;
+  return lines.map((line) => line.replace(/ {2}\(cost=\S+ rows=\d+ width=\d+\)/, ''));
+}
+
 class Runner {
   readonly #host: ScriptHost;
   readonly #actors = new Map<string, Actor>();
@@ -151,7 +157,7 @@ class Runner {
         actor.output.push(`${notice.severity} ${notice.sqlState}: ${notice.message}`);
       }
       for (const result of sink.results)
-        actor.output.push(...resultLines(result, command.showTypes));
+        actor.output.push(...withoutEstimates(command, resultLines(result, command.showTypes)));
       for (const [name, value] of sink.parameters) actor.output.push(`${name} = ${value}`);
     };
     try {

@@ -16,6 +16,7 @@ import type { LockedReply, LockRequest, RangeReply, Unrouted } from '../../proto
 import type { WaitEnd } from './deadlock.ts';
 import type { Grants } from './grants.ts';
 import type { TxnServices } from '../txn-services.ts';
+import { meterOf } from '../../../src/kv/meter.ts';
 
 /** Without a time-out of its own a lock is waited for until it comes, or the leader is lost: the longest timer. */
 const LOCK_WAIT_MAX_MS = 0x7fffffff;
@@ -113,7 +114,8 @@ export class LockAsker {
     const onCancel = (): void => given.cancel();
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + 2000 : LOCK_WAIT_MAX_MS;
     if (grants.noteAsked(descriptor.rangeId, request)) census.enter(txnId, grants);
-    const sent = router.send(descriptor, request, { timeoutMs, cancellation: given });
+    const meter = meterOf(cancellation);
+    const sent = router.send(descriptor, request, { timeoutMs, cancellation: given, meter });
     if (!isPromise(sent)) return sent;
     cancellation.onCancel(onCancel);
     const { group } = grants;

@@ -18,6 +18,8 @@ import { isRead } from '../../protocol/requests.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import type { LockQueue } from '../../../src/kv/lock-queue.ts';
 import type { TxnServices } from '../txn-services.ts';
+import { meterOf } from '../../../src/kv/meter.ts';
+import { meterRequest } from '../metering.ts';
 
 /** This node's replicas, whoever leads them. */
 export interface OwnReplicas {
@@ -99,12 +101,21 @@ export class FollowerReads {
       ? replicas.readClosed(descriptor.rangeId, request, { ...descriptor, index: 0 })
       : this.#readHere(descriptor, request);
     if (here === undefined) return this.#ask(descriptor, request, options);
+    const meter = meterOf(options.cancellation);
+    const onReply =
+      meter &&
+      meterRequest(meter, this.#services.env.clock, {
+        kind: request.kind,
+        rangeId: descriptor.rangeId,
+        isRemote: false,
+      });
     return thenMaybe(here, (reply) => {
       // What schema there was is as certain as the rows.
       if (!isRead(reply) && reply.kind !== 'schemaMismatch') {
         return this.#ask(descriptor, request, options);
       }
       this.#services.env.counters.rangeReadsSettled++;
+      onReply?.(reply);
       return reply;
     });
   }

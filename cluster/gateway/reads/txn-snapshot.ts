@@ -11,6 +11,8 @@ import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { Admission, TxnEnd } from '../contention-gate.ts';
 import type { SnapshotPlace } from './open-snapshots.ts';
 import type { TxnServices } from '../txn-services.ts';
+import { meterOf } from '../../../src/kv/meter.ts';
+import { meterRound } from '../metering.ts';
 
 export interface SnapshotOwner {
   readonly isGated: boolean;
@@ -74,7 +76,8 @@ export class TxnSnapshot {
     const { clock, hlc } = this.#services;
     this.expect();
     if (isBroken('TXN-1')) return hlc.read();
-    return thenMaybe(byRead?.(), (ts) => ts ?? clock.tryGather());
+    const meter = meterOf(this.#owner.cancellation());
+    return thenMaybe(byRead?.(), (ts) => ts ?? meterRound(meter, clock.tryGather()));
   }
 
   /** Passes the gate, if there is one to pass. */

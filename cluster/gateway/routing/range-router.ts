@@ -26,6 +26,7 @@ import type {
   Unrouted,
 } from '../../protocol/requests.ts';
 import type { RangeSender } from './range-sender.ts';
+import type { Meter } from '../../../src/kv/meter.ts';
 
 /** How long a statement looks for a leader before it fails with `unavailable`. */
 export const FIND_LEADER_MS = 4000;
@@ -37,6 +38,8 @@ const RETRY_MAX_MS = 200;
 export interface SendOptions {
   readonly timeoutMs: number;
   readonly cancellation?: Cancellation | undefined;
+  /** Where the cancellation is not the statement's. */
+  readonly meter?: Meter | undefined;
 }
 
 /** What became of one attempt at a range. */

@@ -6,8 +6,8 @@ import { Cancellation } from '../../../src/base/cancellation.ts';
 import type { Counters } from '../../../src/base/counters.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import type { Env } from '../../../src/env/env.ts';
+import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { Clock, Env } from '../../../src/env/env.ts';
 import type { Deadline } from '../../transport/deadlines.ts';
 import { Deadlines } from '../../transport/deadlines.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -15,6 +15,8 @@ import { TransportError } from '../../transport/transport.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { Attempted, SendOptions } from './range-router.ts';
 import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
+import { meterOf } from '../../../src/kv/meter.ts';
+import { meterRequest, meterRound } from '../metering.ts';
 
 export interface LocalRanges {
   /** Of all replicas here. */
@@ -24,12 +26,14 @@ export interface LocalRanges {
 
 export class RangeSender {
   readonly self: NodeId;
+  readonly #clock: Clock;
   readonly #counters: Counters;
   readonly #deadlines: Deadlines;
   readonly #local: LocalRanges;
   readonly #transport: Transport;
 
   constructor(env: Env, self: NodeId, local: LocalRanges, transport: Transport) {
+    this.#clock = env.clock;
     this.#counters = env.counters;
     this.#deadlines = new Deadlines(env);
     this.self = self;
@@ -43,6 +47,19 @@ export class RangeSender {
   }
 
   send(to: NodeId, request: RangeRequest, options: SendOptions): MaybePromise<Attempted> {
+    const meter = options.meter ?? meterOf(options.cancellation);
+    if (meter === undefined) return this.#send(to, request, options);
+    const { kind, rangeId } = request;
+    const isRemote = to !== this.self;
+    const onReply = meterRequest(meter, this.#clock, { kind, rangeId, isRemote });
+    const sent = this.#send(to, request, options);
+    return thenMaybe(isRemote ? meterRound(meter, sent) : sent, (attempted) => {
+      if (attempted.kind === 'reply') onReply(attempted.reply);
+      return attempted;
+    });
+  }
+
+  #send(to: NodeId, request: RangeRequest, options: SendOptions): MaybePromise<Attempted> {
     count(this.#counters, request.kind, to === this.self);
     if (to !== this.self) return this.#sendRemote(to, request, options);
     const ending = waitsForLocks(request) ? new Cancellation() : undefined;

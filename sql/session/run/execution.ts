@@ -20,7 +20,7 @@ export function executionOf(
   return {
     signal: ctx.signal,
     workMemBytes: ctx.settings.config.workMemBytes,
-    scratch: ctx.shared.scratch,
+    scratch: ctx.scratch,
     memory: undefined,
     pause: ctx.pause,
     slice: ctx.slice,

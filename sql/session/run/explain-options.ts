@@ -1,4 +1,4 @@
-/** The options of EXPLAIN. A plan has no costs, so some of them change nothing. */
+/** The options of EXPLAIN. VERBOSE, SETTINGS and WAL change nothing. */
 import { SqlError, errorPosition } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { StorageParameter } from '../../parser/ast-schema.ts';
@@ -8,6 +8,8 @@ export interface ExplainOptions {
   readonly format: ExplainFormat;
   /** The statement is run. */
   readonly isAnalyzed: boolean;
+  readonly hasCosts: boolean;
+  readonly hasBuffers: boolean;
   readonly hasTimes: boolean;
   readonly hasSummary: boolean;
 }
@@ -21,7 +23,7 @@ const OFF = /^(false|off|0)$/i;
 
 export function explainOptions(text: string, options: readonly StorageParameter[]): ExplainOptions {
   let format: ExplainFormat = 'text';
-  const off = new Set(['analyze']);
+  const off = new Set(['analyze', 'buffers']);
   for (const { name, value, position: offset } of options) {
     const position = errorPosition(text, offset);
     if (name === 'format') {
@@ -42,6 +44,8 @@ export function explainOptions(text: string, options: readonly StorageParameter[
   return {
     format,
     isAnalyzed: !off.has('analyze'),
+    hasCosts: !off.has('costs'),
+    hasBuffers: !off.has('buffers'),
     hasTimes: !off.has('timing'),
     hasSummary: !off.has('summary'),
   };

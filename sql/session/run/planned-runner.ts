@@ -5,11 +5,10 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Query } from '../../parser/ast.ts';
-import type { Explain, Statement } from '../../parser/ast-statement.ts';
+import type { Statement } from '../../parser/ast-statement.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import { CatalogMiss } from '../../catalog/catalog-names.ts';
 import { wantsLiterals } from '../../catalog/index-parts.ts';
@@ -17,7 +16,7 @@ import { liftLiterals } from '../../parser/literals.ts';
 import type { LiftedStatement } from '../../parser/literals.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { JSON_TYPE, sameType } from '../../types/sql-type.ts';
+import { sameType } from '../../types/sql-type.ts';
 import type { CursorRows } from './cursor-rows.ts';
 import { executionOf } from './execution.ts';
 import type { PlanKey, ReadyPlan } from './plan-cache.ts';
@@ -26,17 +25,13 @@ import { PastReads, fitting, lookBack } from './past-reads.ts';
 import { RowStream } from './portal.ts';
 import type { Portal } from './portal.ts';
 import type { PreparedDescription, ResultColumn } from '../session-api.ts';
-import type { ExplainOptions } from './explain-options.ts';
-import { explainOptions } from './explain-options.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
-import { textColumn } from '../statements/setting-statements.ts';
 import { rightsKey } from '../settings/settings.ts';
 import { restarting } from './statement-restart.ts';
 import type { Surroundings } from './statement-route.ts';
-import { ALONE, countRoute, planRouteOf, routeOf } from './statement-route.ts';
+import { countRoute, planRouteOf } from './statement-route.ts';
 import type { Job, RunMode } from '../statements/statement-runner.ts';
-import type { Analysis } from '../../plan/explained.ts';
 import type { Plan, PlanRequest, PlannedStatement } from '../../plan/statement-planner.ts';
 import { StatementNames, sequenceNames } from '../table-lookup.ts';
 import { kindType, liftedValues } from './lifted-literals.ts';
@@ -62,7 +57,7 @@ interface Planned {
 }
 
 /** What makes a plan good for one execution only. */
-type PlannedOnce = Pick<PlanRequest, 'values' | 'clock'>;
+type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments'>;
 
 /** As much of a job as its clauses AS OF SYSTEM TIME may need. */
 type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters' | 'prepared'>;
@@ -124,7 +119,7 @@ export class PlannedRunner {
     const { text, parsed } = prepared;
     const past = parsed && this.pastOf({ text, parsed, parameters, prepared });
     const plan = (): Steps<Plan> => this.#planPrepared(portal, statement, past);
-    return yield* this.#start({ plan, parameters, past }, mode);
+    return yield* this.start({ plan, parameters, past }, mode);
   }
 
   /** For DECLARE. */
@@ -133,7 +128,7 @@ export class PlannedRunner {
     const { parameters } = job;
     const past = this.pastOf(job);
     const plan = (): Steps<Plan> => this.plan(source, query, past);
-    return yield* this.#start({ plan, parameters, past }, { ...mode, maxRows: 1 });
+    return yield* this.start({ plan, parameters, past }, { ...mode, maxRows: 1 });
   }
 
   /** For CREATE TABLE AS, which is two statements: the plan of its query, and what puts the rows into the table. */
@@ -146,7 +141,7 @@ export class PlannedRunner {
     const past = this.pastOf(job);
     const plan = (): Steps<Plan> => this.plan(partOf(job), statement, past);
     const { parameters } = job;
-    const { rows } = yield* this.#start({ plan, parameters, past }, { ...mode, maxRows: 0 });
+    const { rows } = yield* this.start({ plan, parameters, past }, { ...mode, maxRows: 0 });
     const tag = rows.tag(0);
     rows.close();
     return tag;
@@ -233,62 +228,16 @@ export class PlannedRunner {
     }
   }
 
-  *explain(job: Job, explain: Explain, mode: RunMode): Steps<string> {
-    const options = explainOptions(job.text, explain.options);
-    const inner = explainedPart(explain);
-    if (inner === undefined) {
-      throw notSupported('EXPLAIN of this statement is not supported');
-    }
-    if (options.isAnalyzed && explain.statement.kind === 'create table as') {
-      throw notSupported('EXPLAIN ANALYZE of a table that a query makes is not supported');
-    }
-    const planned = yield* this.planNow(job, inner, job.prepared ?? sourceOf(job));
-    const route = routeOf(this.#ctx, planned, ALONE);
-    const { plan, analysis } = options.isAnalyzed
-      ? yield* this.#analyzed(job, inner, mode)
-      : { plan: planned };
-    mode.sink.columns(explainColumns(options));
-    for (const line of plan.explain({ ...options, route, analysis })) {
-      yield* wait(mode.sink.row([line]));
-    }
-    return 'EXPLAIN';
-  }
-
-  /** Runs the statement, and keeps nothing of its rows but what the plan has measured. */
-  *#analyzed(
-    job: Job,
-    statement: PlannedStatement,
-    mode: RunMode,
-  ): Steps<{ readonly plan: Plan; readonly analysis: Analysis }> {
-    const { clock } = this.#ctx.shared.env;
-    const source = job.prepared ?? sourceOf(job);
-    const past = this.pastOf(job);
-    const values = statement.kind === 'query' && past === undefined ? job.parameters : undefined;
-    const begin = clock.monotonicMs();
-    let planningMs = 0;
-    const make = function* (this: PlannedRunner): Steps<Plan> {
-      const from = clock.monotonicMs();
-      const plan = yield* this.plan(source, statement, past, { clock, values });
-      planningMs = clock.monotonicMs() - from;
-      return plan;
-    };
-    const planned = { plan: make.bind(this), parameters: job.parameters, past };
-    const { rows, plan } = yield* this.#start(planned, { ...mode, maxRows: 0 });
-    let count = 0;
-    try {
-      while ((yield* rows.next()) !== undefined) count++;
-    } finally {
-      rows.close();
-    }
-    const executionMs = clock.monotonicMs() - begin - planningMs;
-    return { plan, analysis: { planningMs, executionMs, rows: count } };
-  }
-
   /** A plan that is looked at, and not run. */
-  *planNow(job: AsOfJob, statement: PlannedStatement, source: Source): Steps<Plan> {
+  *planNow(
+    job: AsOfJob,
+    statement: PlannedStatement,
+    source: Source,
+    once?: PlannedOnce,
+  ): Steps<Plan> {
     const past = this.pastOf(job);
     try {
-      return yield* fitting(past, () => this.plan(source, statement, past));
+      return yield* fitting(past, () => this.plan(source, statement, past, once));
     } finally {
       past?.close();
     }
@@ -315,7 +264,7 @@ export class PlannedRunner {
               : this.#planPrepared({ prepared: job.prepared, parameters }, statement, past)
         : prepared.plan;
     const parameters = prepared?.parameters ?? job.parameters;
-    const { rows, columns } = yield* this.#start({ plan, parameters, past }, mode);
+    const { rows, columns } = yield* this.start({ plan, parameters, past }, mode);
     try {
       if (columns !== undefined) mode.sink.columns(columns);
       yield* rows.send(mode.sink, 0);
@@ -356,7 +305,7 @@ export class PlannedRunner {
   }
 
   /** Runs until the first rows can be taken. With a row limit they may be taken over several statements. */
-  *#start(statement: Planned, mode: RunMode): Steps<Opened> {
+  *start(statement: Planned, mode: RunMode): Steps<Opened> {
     const { past } = statement;
     const start: Start = {
       ...statement,
@@ -440,17 +389,6 @@ function checkReadOnly(ctx: SessionContext, plan: Plan): void {
     SQLSTATE.READ_ONLY_SQL_TRANSACTION,
     `cannot execute ${plan.command} in a read-only transaction`,
   );
-}
-
-export function explainColumns({ format }: ExplainOptions): readonly ResultColumn[] {
-  const column = textColumn('QUERY PLAN');
-  return [format === 'json' ? { ...column, type: JSON_TYPE } : column];
-}
-
-/** Of CREATE TABLE AS its query. */
-export function explainedPart({ statement }: Explain): PlannedStatement | undefined {
-  const part = statement.kind === 'create table as' ? statement.query : statement;
-  return plannedOf(part);
 }
 
 export function plannedOf(statement: Statement): PlannedStatement | undefined {

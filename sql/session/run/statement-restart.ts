@@ -15,6 +15,8 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CatalogMark } from '../../catalog/txn-catalog.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
+import { meterOf } from '../../../src/kv/meter.ts';
+import { cancellationOf } from '../../../src/base/cancellation.ts';
 
 const RESTARTS_MAX = 20;
 
@@ -52,6 +54,8 @@ export function* restarting<T>(
         if (isOfBlock) forgetUnseen(block, start.mark, error);
         throw error;
       }
+      const meter = meterOf(cancellationOf(ctx.signal));
+      if (meter !== undefined) meter.retries++;
       const schema = restarts === 0 ? 'newest' : isWriting() ? 'moved' : 'snapshot';
       yield* wait(rewind(ctx, error, schema, isOfBlock ? start : undefined));
     }

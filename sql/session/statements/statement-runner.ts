@@ -16,7 +16,8 @@ import { createTableAs } from './create-table-as.ts';
 import { closeCursors, declareCursor, fetchFrom, fetchedColumns } from './cursor-statements.ts';
 import { explainOptions } from '../run/explain-options.ts';
 import { lockTables } from './table-locks.ts';
-import { PlannedRunner, explainColumns, explainedPart } from '../run/planned-runner.ts';
+import { PlannedRunner } from '../run/planned-runner.ts';
+import { explain, explainColumns, explainedPart } from './explain-statement.ts';
 import type { Portal } from '../run/portal.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
 import { descriptionOf } from '../run/prepared-statement.ts';
@@ -98,7 +99,7 @@ export class StatementRunner {
       case 'merge':
         return yield* this.#planned.run(job, statement, mode);
       case 'explain':
-        return yield* this.#planned.explain(job, statement, mode);
+        return yield* explain(this.#ctx, this.#planned, { job, statement, mode });
       case 'prepare':
         mode.pin();
         return yield* prepareFromSql(this.#ctx, this, job, statement);

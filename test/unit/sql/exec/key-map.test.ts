@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { KeyMap } from '../../../../sql/exec/key-map.ts';
 
 it('has each key once, of the first and of those that are spread', () => {
-  const keys = Array.from({ length: 140_000 }, (_, i) => [i, `${i}`, BigInt(i), i + 0.5][i % 4]!);
+  const keys = Array.from({ length: 270_000 }, (_, i) => [i, `${i}`, BigInt(i), i + 0.5][i % 4]!);
   const map = new KeyMap<number>();
   for (const key of keys) map.set(key, 0);
   keys.forEach((key, i) => map.set(key, map.get(key)! + i));

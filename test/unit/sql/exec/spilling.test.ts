@@ -82,3 +82,22 @@ it('a frame of groups that ends before it begins is empty, however many rows hav
     FROM generate_series(1, 3000) i) x`;
   expect(await linesOf(roomy, sql)).toEqual(['0']);
 });
+
+it('EXPLAIN counts scratch files for the operator that has them', async () => {
+  const { bytes } = scratch;
+  const [json] = await linesOf(
+    tight,
+    'EXPLAIN (ANALYZE, BUFFERS, FORMAT json) SELECT s FROM t GROUP BY s',
+  );
+  const blocks = Math.ceil((scratch.bytes - bytes) / 8192);
+  expect(blocks).toBeGreaterThan(100);
+  expect(JSON.parse(json!)).toMatchObject([
+    {
+      Plan: {
+        'Temp Written Blocks': blocks,
+        'Temp Read Blocks': blocks,
+        Plans: [{ 'Node Type': 'Scan', 'Temp Written Blocks': 0, 'Scratch Files': 0 }],
+      },
+    },
+  ]);
+});

@@ -7,6 +7,7 @@ import type { Batch, Operator } from '../../../../sql/exec/operator.ts';
 import { explained } from '../../../../sql/plan/explained.ts';
 import { measured } from '../../../../sql/plan/measured-node.ts';
 import type { PlanNode } from '../../../../sql/plan/plan-node.ts';
+import { Meter, Usage } from '../../../../src/kv/meter.ts';
 
 let nowMs = 0;
 const clock = { monotonicMs: (): number => nowMs };
@@ -35,13 +36,14 @@ it('is the time of one loop, until the first row and in all', () => {
     isOrdered: false,
     open: () => new Slow(),
   };
-  const plan = measured(node, clock);
+  const meter = new Meter();
+  const plan = measured(node, { clock, meter });
   for (let loop = 0; loop < 2; loop++) {
     const operator = plan.open({} as Frame);
     while (run(operator.next()) !== undefined);
     operator.close();
   }
-  const analysis = { planningMs: 0.5, executionMs: 15, rows: 8 };
+  const analysis = { planningMs: 0.5, executionMs: 15, rows: 8, meter, usage: new Usage() };
   expect(explained(plan, { format: 'text', route: 'block', analysis })).toEqual([
     'Scan on t (actual time=3.000..7.000 rows=4 loops=2)',
     'Route: block',

@@ -1,0 +1,65 @@
+/** What requests and their answers count for on a `Meter`. */
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import { isPromise } from '../../src/base/maybe-promise.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import type { Clock } from '../../src/env/env.ts';
+import type { Meter } from '../../src/kv/meter.ts';
+import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
+
+interface Sent extends Pick<RangeRequest, 'kind' | 'rangeId'> {
+  readonly isRemote: boolean;
+}
+
+/** Counts a request, and gives what counts its answer: for those who asked, whoever is at work by then. */
+export function meterRequest(
+  meter: Meter,
+  clock: Clock,
+  { kind, rangeId, isRemote }: Sent,
+): (reply: RangeReply) => void {
+  const { charged } = meter;
+  const sentMs = clock.monotonicMs();
+  for (const usage of charged) {
+    usage.requests++;
+    if (isRemote) usage.remoteRequests++;
+  }
+  return (reply) => {
+    if (reply.kind === 'moved') return;
+    const bytes = bytesOf(reply);
+    for (const usage of charged) {
+      usage.ranges.add(rangeId);
+      usage.readBytes += bytes;
+      if (isRemote) usage.movedBytes += bytes;
+    }
+    const isStaged = kind === 'stage' && reply.kind === 'done';
+    if (isStaged || reply.kind === 'prepared' || reply.kind === 'committed') meter.syncs++;
+    if (reply.kind === 'locked' && reply.hasWaited) {
+      meter.lockWaits++;
+      meter.lockWaitMs += clock.monotonicMs() - sentMs;
+    }
+  };
+}
+
+/** An answer of other nodes, if it has to be waited for. */
+export function meterRound<T>(meter: Meter | undefined, answer: MaybePromise<T>): MaybePromise<T> {
+  return meter !== undefined && isPromise(answer) ? meter.roundTrip(answer) : answer;
+}
+
+function bytesOf(reply: RangeReply): number {
+  switch (reply.kind) {
+    case 'values':
+      return reply.values.reduce((sum, value) => sum + (value?.length ?? 0), 0);
+    case 'locked':
+      return reply.rows.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+    case 'rows':
+      return reply.rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    case 'packed':
+      return reply.parts.reduce((sum, part) => sum + packedBytes(part), 0);
+    default:
+      return 0;
+  }
+}
+
+function packedBytes({ rows, from, to }: PackedPart): number {
+  const before = (row: number): number => (rows.keyStarts[row] ?? 0) + (rows.valueStarts[row] ?? 0);
+  return before(to) - before(from);
+}

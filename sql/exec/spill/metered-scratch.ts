@@ -1,0 +1,26 @@
+/** Scratch files that say on a `Meter` what is done with them. */
+import type { ScratchFile, ScratchFiles } from '../../../src/base/scratch.ts';
+import type { Meter } from '../../../src/kv/meter.ts';
+
+export function meteredScratch(scratch: ScratchFiles, meter: Meter): ScratchFiles {
+  return {
+    open: () => meteredFile(scratch.open(), meter),
+    whenWritten: () => scratch.whenWritten(),
+  };
+}
+
+function meteredFile(file: ScratchFile, meter: Meter): ScratchFile {
+  for (const usage of meter.charged) usage.scratchFiles++;
+  const read = (length: number): number => {
+    for (const usage of meter.charged) usage.scratchReadBytes += length;
+    return length;
+  };
+  return {
+    append: (bytes) => {
+      for (const usage of meter.charged) usage.scratchWrittenBytes += bytes.length;
+      file.append(bytes);
+    },
+    read: (offset, length) => file.read(offset, read(length)),
+    close: () => file.close(),
+  };
+}

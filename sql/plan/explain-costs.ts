@@ -1,0 +1,77 @@
+/**
+ * The costs that EXPLAIN shows: the rows that the planner expects, at the prices by which it orders joins. The unit is one
+ * row read from a table in its order. No plan is chosen by these sums.
+ */
+import { BUILD_COST, MADE_COST, PAIR_COST, PROBE_COST } from '../optimize/join-search.ts';
+import { LOOKUP_COST } from '../optimize/join-look-ups.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { typeLength } from '../types/sql-type.ts';
+
+/** Until the first row, and until the last; with all that is below. */
+export interface Cost {
+  readonly startup: number;
+  readonly total: number;
+}
+
+interface Input extends Cost {
+  readonly rows: number;
+}
+
+/** Of a node that gives `rows`. */
+export type CostOf = (inputs: readonly Input[], rows: number) => Cost;
+
+const NOTHING: Input = { startup: 0, total: 0, rows: 0 };
+/** Of a value whose type has no fixed size. */
+const VARYING_BYTES = 32;
+
+/** Rows are passed on as they come. */
+export const streamCost: CostOf = (inputs, rows) => ({
+  startup: inputs[0]?.startup ?? 0,
+  total: inputs.reduce((sum, { total }) => sum + total, rows * MADE_COST),
+});
+
+export const aggregateCost: CostOf = ([input = NOTHING], rows) => {
+  const startup = input.total + input.rows * PROBE_COST;
+  return { startup, total: startup + rows * MADE_COST };
+};
+
+export function sortCost(limit = Infinity): CostOf {
+  return ([input = NOTHING], rows) => {
+    const startup = input.total + rows * Math.log2(Math.min(rows, limit) + 1) * PAIR_COST;
+    return { startup, total: startup + rows * MADE_COST };
+  };
+}
+
+export function limitCost(offset = 0): CostOf {
+  return ([input = NOTHING], rows) => {
+    const until = (row: number): number =>
+      input.startup + (input.total - input.startup) * Math.min(1, row / Math.max(1, input.rows));
+    return { startup: until(offset), total: until(offset + rows) };
+  };
+}
+
+export const hashJoinCost: CostOf = ([left = NOTHING, right = NOTHING], rows) =>
+  joinCost(left, { once: right.total + right.rows * BUILD_COST, each: PROBE_COST }, rows);
+
+export const loopJoinCost: CostOf = ([left = NOTHING, right = NOTHING], rows) =>
+  joinCost(left, { once: right.total, each: right.rows * PAIR_COST }, rows);
+
+export const lookupJoinCost: CostOf = ([left = NOTHING, right = NOTHING], rows) =>
+  joinCost(left, { once: 0, each: LOOKUP_COST + right.total }, rows);
+
+/** `each`: for a left row. */
+function joinCost(
+  left: Input,
+  { once, each }: { readonly once: number; readonly each: number },
+  rows: number,
+): Cost {
+  return {
+    startup: once + left.startup,
+    total: once + left.total + left.rows * each + rows * MADE_COST,
+  };
+}
+
+/** Bytes of a row, roughly. */
+export function widthOf(types: readonly SqlType[]): number {
+  return types.map(typeLength).reduce((sum, size) => sum + (size > 0 ? size : VARYING_BYTES), 0);
+}

@@ -1,0 +1,137 @@
+/** EXPLAIN: a plan of its own is made, and for ANALYZE run, with nothing kept of its rows but what it has measured. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { Meter, Usage } from '../../../src/kv/meter.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
+import type { Explain } from '../../parser/ast-statement.ts';
+import type { Analysis } from '../../plan/explain-facts.ts';
+import type { Instruments } from '../../plan/measured-node.ts';
+import type { Plan, PlannedStatement } from '../../plan/statement-planner.ts';
+import { JSON_TYPE } from '../../types/sql-type.ts';
+import type { ExplainOptions } from '../run/explain-options.ts';
+import { explainOptions } from '../run/explain-options.ts';
+import type { PlannedRunner } from '../run/planned-runner.ts';
+import { plannedOf, sourceOf } from '../run/planned-runner.ts';
+import { ALONE, routeOf } from '../run/statement-route.ts';
+import type { ResultColumn } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+import { textColumn } from './setting-statements.ts';
+import type { Job, RunMode } from './statement-runner.ts';
+import { commitBlock } from './transaction-statements.ts';
+
+interface Call<Statement> {
+  readonly job: Job;
+  readonly statement: Statement;
+  readonly mode: RunMode;
+}
+
+interface Analyzed {
+  readonly plan: Plan;
+  readonly analysis: Analysis;
+}
+
+export function* explain(
+  ctx: SessionContext,
+  planned: PlannedRunner,
+  { job, statement: whole, mode }: Call<Explain>,
+): Steps<string> {
+  const options = explainOptions(job.text, whole.options);
+  const statement = explainedPart(whole);
+  if (statement === undefined) throw notSupported('EXPLAIN of this statement is not supported');
+  if (options.isAnalyzed && whole.statement.kind === 'create table as') {
+    throw notSupported('EXPLAIN ANALYZE of a table that a query makes is not supported');
+  }
+  const source = job.prepared ?? sourceOf(job);
+  const route = routeOf(ctx, yield* planned.planNow(job, statement, source), ALONE);
+  const instruments = { clock: ctx.shared.env.clock, meter: meterFor(job) };
+  const run = (): Steps<Analyzed> => analyze(planned, { job, statement, mode }, instruments);
+  const { plan, analysis } = !options.isAnalyzed
+    ? { plan: yield* planned.planNow(job, statement, source, { instruments }) }
+    : yield* options.hasBuffers ? metered(ctx, mode, instruments, run) : run();
+  mode.sink.columns(explainColumns(options));
+  for (const line of plan.explain({ ...options, route, analysis }))
+    yield* wait(mode.sink.row([line]));
+  return 'EXPLAIN';
+}
+
+export function explainColumns({ format }: ExplainOptions): readonly ResultColumn[] {
+  const column = textColumn('QUERY PLAN');
+  return [format === 'json' ? { ...column, type: JSON_TYPE } : column];
+}
+
+/** Of CREATE TABLE AS its query. */
+export function explainedPart({ statement }: Explain): PlannedStatement | undefined {
+  const part = statement.kind === 'create table as' ? statement.query : statement;
+  return plannedOf(part);
+}
+
+/** A job that comes again is one whose transaction is retried: its meter goes on. */
+const meters = new WeakMap<Job, Meter>();
+
+function meterFor(job: Job): Meter {
+  const meter = meters.get(job) ?? new Meter();
+  if (meters.has(job)) meter.retries++;
+  meters.set(job, meter);
+  return meter;
+}
+
+/** A transaction that ends with the statement commits here, so that this is counted too. */
+function* metered(
+  ctx: SessionContext,
+  mode: RunMode,
+  { meter, clock }: Instruments,
+  run: () => Steps<Analyzed>,
+): Steps<Analyzed> {
+  const { scratch, sequences } = ctx;
+  const detach = meter.attach(ctx.signal);
+  ctx.scratch = scratch && meteredScratch(scratch, meter);
+  try {
+    const { plan, analysis } = yield* run();
+    if (!mode.isLast || ctx.block?.isExplicit !== false) return { plan, analysis };
+    if (sequences.isInUse) yield* sequences.end();
+    const begin = clock.monotonicMs();
+    yield* commitBlock(ctx);
+    return { plan, analysis: { ...analysis, commitMs: clock.monotonicMs() - begin } };
+  } finally {
+    ctx.scratch = scratch;
+    detach();
+  }
+}
+
+function* analyze(
+  planned: PlannedRunner,
+  { job, statement, mode }: Call<PlannedStatement>,
+  instruments: Instruments,
+): Steps<Analyzed> {
+  const { clock, meter } = instruments;
+  const { parameters } = job;
+  const source = job.prepared ?? sourceOf(job);
+  const past = planned.pastOf(job);
+  const values = statement.kind === 'query' && past === undefined ? parameters : undefined;
+  const begin = clock.monotonicMs();
+  let planningMs = 0;
+  let usage = new Usage();
+  // Once more for each time that the statement starts over.
+  const make = function* (): Steps<Plan> {
+    const from = clock.monotonicMs();
+    const plan = yield* planned.plan(source, statement, past, { instruments, values });
+    planningMs += clock.monotonicMs() - from;
+    usage = new Usage();
+    meter.charged = [usage];
+    return plan;
+  };
+  const { rows, plan } = yield* planned.start(
+    { plan: make, parameters, past },
+    { ...mode, maxRows: 0 },
+  );
+  let count = 0;
+  try {
+    while ((yield* rows.next()) !== undefined) count++;
+  } finally {
+    rows.close();
+    meter.charged = [];
+  }
+  const executionMs = clock.monotonicMs() - begin - planningMs;
+  return { plan, analysis: { planningMs, executionMs, rows: count, usage, meter } };
+}
