@@ -11,6 +11,7 @@ import { ANALYTICS_GROUPS } from './bars/analytics-bars.ts';
 import type { BarResult, Group } from './bars/bar.ts';
 import { ETCD_GROUP, ONE_CLIENT_GROUP, SWITCH_GROUP, TRANSFER_GROUP } from './bars/driver-bars.ts';
 import { INTROSPECTION_GROUP } from './bars/introspection-bars.ts';
+import { BESIDE_REPORT_GROUP } from './bars/beside-report-bars.ts';
 import { LOADING_GROUP } from './bars/loading-bars.ts';
 import { PGBENCH_GROUP } from './bars/pgbench-bars.ts';
 import { formatBars } from './bars/report.ts';
@@ -31,6 +32,7 @@ const GROUPS: readonly Group[] = [
   SWITCH_GROUP,
   INTROSPECTION_GROUP,
   ...ANALYTICS_GROUPS,
+  BESIDE_REPORT_GROUP,
   LOADING_GROUP,
 ];
 

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { ANALYTICS_GROUPS } from '../../../bench/bars/analytics-bars.ts';
+import { BESIDE_REPORT_GROUP } from '../../../bench/bars/beside-report-bars.ts';
 import { LOADING_GROUP } from '../../../bench/bars/loading-bars.ts';
 import type { Bar, Cell, CellRun, Group } from '../../../bench/bars/bar.ts';
 import { verdictOf } from '../../../bench/bars/bar.ts';
@@ -150,6 +151,7 @@ describe('the bars', () => {
     SYSBENCH_GROUP,
     SWITCH_GROUP,
     ...ANALYTICS_GROUPS,
+    BESIDE_REPORT_GROUP,
     LOADING_GROUP,
   ];
   it.each(groups)('compare cells that their group has', ({ cells, means = [], bars }) => {

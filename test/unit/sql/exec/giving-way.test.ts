@@ -126,6 +126,6 @@ it.each([1 << 30, 1 << 18])('a sort in %d bytes gives way, and is stable', async
     slice: new TimeSlice(env),
     pause: () => new Promise((resolve) => env.scheduler.defer(resolve)),
   });
-  expect((await run(drain(sort))).join()).toBe(rows.toSorted(([a], [b]) => a - b).join());
+  expect(await run(drain(sort))).toEqual(rows.toSorted(([a], [b]) => a - b));
   expect(longestMs).toBeLessThan(20);
 });
