@@ -5,7 +5,7 @@ import { readMoment } from './dates.ts';
 import { Evidence } from './evidence.ts';
 import type { Place } from './import-error.ts';
 import type { DecimalMark } from './numbers.ts';
-import { isCode, isWhole, readNumber } from './numbers.ts';
+import { currencyOf, isCode, isWhole, readNumber } from './numbers.ts';
 import { isMissing, readBoolean } from './words.ts';
 
 /** What the user has said of all columns. */
@@ -40,6 +40,11 @@ export class ColumnProfile {
   /** The first number that would lose something as one: a leading zero, or a space. */
   firstCode: Place | undefined;
   firstSpaced: Place | undefined;
+  /** The sign of the first value that has one, and where another is first. */
+  currency: string | undefined;
+  otherCurrency: Place | undefined;
+  /** The first that is filled is a word for nothing. */
+  isFirstMissing = false;
 
   constructor({ decimal, dates }: Notation) {
     this.numbers = new Evidence(
@@ -71,6 +76,7 @@ export class ColumnProfile {
     const text = cell.trim();
     if (isMissing(text)) {
       this.missingCount++;
+      this.isFirstMissing ||= line === this.firstLine;
       if (this.missingWords.size < MISSING_NAMED_MAX) this.missingWords.add(text);
       return;
     }
@@ -78,6 +84,10 @@ export class ColumnProfile {
     if (readBoolean(text) !== undefined) this.booleanCount++;
     if (isCode(text)) this.firstCode ??= { line, value: text };
     if (SPACED.test(text)) this.firstSpaced ??= { line, value: text };
+    const currency = currencyOf(text);
+    this.currency ??= currency;
+    if (currency !== undefined && currency !== this.currency)
+      this.otherCurrency ??= { line, value: text };
     this.numbers.add(text, line);
     this.moments.add(text, line);
   }

@@ -26,7 +26,14 @@ export function findType(profile: ColumnProfile, column: string, tellsTexts: boo
 }
 
 /** Throws where a text of a column of numbers or dates can be read in two ways and nothing decides. */
-export function checkMeaning({ numbers, moments }: ColumnProfile, column: string): void {
+export function checkMeaning(profile: ColumnProfile, column: string): void {
+  const { numbers, moments, currency, otherCurrency } = profile;
+  if (otherCurrency !== undefined && numbers.missCount === 0) {
+    throw new ImportError(`other amounts of the column are in ${currency}`, {
+      ...otherCurrency,
+      column,
+    });
+  }
   if (numbers.torn !== undefined && numbers.hitCount >= moments.hitCount) {
     throw new ImportError(
       'is the mark before the last three digits a decimal mark, or does it part thousands? ' +
@@ -43,8 +50,9 @@ export function checkMeaning({ numbers, moments }: ColumnProfile, column: string
 }
 
 function numberType(profile: ColumnProfile, column: string, tellsTexts: boolean): FoundType {
-  const { numbers, firstCode, firstSpaced } = profile;
-  if (firstCode !== undefined) return { type: TEXT, note: `because of ${describe(firstCode)}` };
+  const { numbers, firstSpaced, currency } = profile;
+  const odd = profile.firstCode ?? profile.otherCurrency;
+  if (odd !== undefined) return { type: TEXT, note: `because of ${describe(odd)}` };
   if (tellsTexts && profile.knownNumberCount < profile.valueCount) {
     return { type: TEXT, note: 'the file has numbers as texts' };
   }
@@ -55,6 +63,7 @@ function numberType(profile: ColumnProfile, column: string, tellsTexts: boolean)
   const { shapes } = numbers;
   const isFinite = [...shapes].some((shape) => shape !== 'no finite');
   if (!isFinite) return { type: TEXT };
+  if (currency !== undefined) return { type: 'numeric', note: `in ${currency}` };
   if (shapes.has('exponent') || shapes.has('no finite')) return { type: 'double precision' };
   if (shapes.has('fraction')) return { type: 'numeric' };
   if (firstSpaced !== undefined) return { type: TEXT, note: `because of ${describe(firstSpaced)}` };

@@ -1,6 +1,6 @@
 /**
- * Numbers as people write them: with a decimal point or comma, thousands apart, a minus sign at either end. What a text
- * means depends on the decimal mark; who calls knows it, or asks for both.
+ * Numbers as people write them: with a decimal point or comma, thousands apart, a minus sign at either end or brackets
+ * for it, the sign of a currency. What a text means depends on the decimal mark; who calls knows it, or asks for both.
  */
 
 export type DecimalMark = '.' | ',';
@@ -9,6 +9,9 @@ const DIGITS_ONLY = /^-?\d+$/;
 const NO_FINITE = /^(?:nan|([-+]?)inf(?:inity)?)$/i;
 /** Spaces between thousands that no line is broken at, and the apostrophes of Switzerland. */
 const GAPS = ['\u00a0', '\u2007', '\u2009', '\u202f', ' ', "'", '\u2019'];
+
+const FULL_WIDTH = /[\uff08-\uff19]/g;
+const CURRENCY_AT_AN_END = /(?<=^[-\u2212(]?)\p{Sc}\s*|\s?\p{Sc}(?=\)?$)/u;
 
 /** Of each decimal mark: sign, whole part, fraction, exponent, sign again. */
 const PATTERNS: Readonly<Record<DecimalMark, RegExp>> = {
@@ -24,7 +27,7 @@ function numberPattern(mark: string, thousands: string): RegExp {
 /** As SQL has it, `-1234.5`; undefined: it is no number if this is the decimal mark. */
 export function readNumber(text: string, mark: DecimalMark): string | undefined {
   if (DIGITS_ONLY.test(text)) return text;
-  const match = PATTERNS[mark].exec(text);
+  const match = PATTERNS[mark].exec(text) ?? PATTERNS[mark].exec(undressed(text));
   if (match === null) return readInfinite(text);
   const [, sign = '', whole = '', fraction = '', exponent, signBehind] = match;
   const digits = whole.replace(/\D/g, '');
@@ -38,6 +41,18 @@ export function readNumber(text: string, mark: DecimalMark): string | undefined 
   );
 }
 
+/** `($１２.50)` is `-12.50`. */
+function undressed(text: string): string {
+  return text
+    .replace(FULL_WIDTH, (character) => character.normalize('NFKC'))
+    .replace(CURRENCY_AT_AN_END, '')
+    .replace(/^\((.*)\)$/, '-$1');
+}
+
+export function currencyOf(text: string): string | undefined {
+  return /\p{Sc}/u.exec(text)?.[0];
+}
+
 function readInfinite(text: string): string | undefined {
   const match = NO_FINITE.exec(text);
   if (match === null) return undefined;
@@ -47,10 +62,11 @@ function readInfinite(text: string): string | undefined {
 
 /**
  * Is this a name made of digits? Postal codes and phone numbers lose their meaning as numbers: what begins with a zero or
- * a plus. So does an exponent that no program writes: `1E5` may be a part, `1E+05` is a number.
+ * a plus. So does an exponent that no program writes: `1E5` may be a part, `1E+05` is a number. And `(3)`
+ * may be a footnote.
  */
 export function isCode(text: string): boolean {
-  return /^[-\u2212]?0\d|^\+|^\d+[eE]\d+$/.test(text);
+  return /^[-\u2212]?0\d|^\+|^\d+[eE]\d+$|^\(\d+\)$|^０[０-９]|^＋/.test(text);
 }
 
 /** Without fraction, whatever is written behind the point: `12.0` is. */

@@ -72,7 +72,10 @@ async function surveyRows(
 /** `kg` and `€` below the names: texts of the first row where all others have numbers, and nothing beside them. */
 function unitsIn({ columns, header }: Survey): SkippedRow | undefined {
   const line = Math.min(...columns.map(({ profile }) => profile.firstLine ?? Infinity));
-  const first = columns.filter(({ profile }) => profile.firstLine === line);
+  // A dash says that a column has none.
+  const first = columns.filter(
+    ({ profile }) => profile.firstLine === line && !profile.isFirstMissing,
+  );
   const isUnit = ({ profile: { numbers } }: SurveyedColumn): boolean =>
     numbers.firstMiss?.line === line && numbers.missCount === 1 && numbers.hitCount > 1;
   if (header.line === 0 || first.length === 0 || !first.every(isUnit)) return undefined;

@@ -108,6 +108,7 @@ it('finds the columns of a table by name, whatever their order and spelling', as
 });
 
 it.each([
+  ['a real', 'a\n$1\n€2\n', 'line 3, column "a", value "€2": other amounts of the column are in $'],
   [
     'a integer',
     'a\n1\n2.5\n',

@@ -27,13 +27,21 @@ it.each([
   ['', undefined, undefined],
   ['-', undefined, undefined],
   ['.', undefined, undefined],
+  ['(7.25)', '-7.25', undefined],
+  ['(-7)', undefined, undefined],
+  ['($1,234.50)', '-1234.50', undefined],
+  ['-$5', '-5', '-5'],
+  ['1.234,50\u00a0€', undefined, '1234.50'],
+  ['1$2', undefined, undefined],
+  ['€', undefined, undefined],
+  ['１２．５', '12.5', undefined],
   ['12 kg', undefined, undefined],
 ])('%j is %j with a point, %j with a comma', (text, point, comma) => {
   expect([readNumber(text, '.'), readNumber(text, ',')]).toEqual([point, comma]);
 });
 
 it('what begins with a zero or a plus is a name made of digits', () => {
-  const codes = ['01067', '-01', '+49301234', '1E5'];
+  const codes = ['01067', '-01', '+49301234', '1E5', '(3)', '０１０'];
   const numbers = ['0', '0.5', '-0,5', '10', '1E+05', '1.5E5'];
   expect([codes, numbers].map((texts) => texts.map(isCode))).toEqual([
     codes.map(() => true),

@@ -38,6 +38,7 @@ it.each<[string, string | Buffer]>([
   ['no last line end', PLAIN.trimEnd()],
   ['a title, and when it was exported', `Customers\nExported:,2024-03-01\n\n${PLAIN}`],
   ['units below the names', PLAIN.replace('\n', '\n,,€,\n')],
+  ['a dash among the units', PLAIN.replace('\n', '\n-,,€,\n')],
   ['copied from a chat', `\`\`\`csv\n${PLAIN}\`\`\`\n`],
   ['a total', `${PLAIN}Total,,1234.75,\n`],
   ['a note behind an empty line', `${PLAIN}\nwithout warranty,,,\n`],
@@ -59,6 +60,12 @@ it.each<[what: string, content: string, columns: string[], lastRow: (string | nu
     'plz,tel\n01067,+49301\n10115,+49302\n',
     ['plz text', 'tel text'],
     ['10115', '+49302'],
+  ],
+  [
+    'amounts of one currency, and of two',
+    'a,b\n$1.50,$1\n($2),€2\n',
+    ['a numeric', 'b text'],
+    ['-2', '€2'],
   ],
   ['a late value decides', `n\n${'1\n'.repeat(3000)}x\n`, ['n text'], ['x']],
   [
