@@ -22,6 +22,7 @@ import type { BoundFrom } from './from.ts';
 import { bindFrom } from './from.ts';
 import { outputName } from './output-name.ts';
 import { withGuard } from './row-security.ts';
+import { expandedFields } from './rows.ts';
 import type { ScopeColumn } from './scope.ts';
 import { Scope, valueOf } from './scope.ts';
 import { bindWith, withQueries } from './with-queries.ts';
@@ -211,13 +212,16 @@ function valuesOf(
       'source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression';
     throw ctx.refused(message, value.position);
   }
-  if (value.fields.length !== columns.length) {
+  const fields = value.fields.flatMap(
+    (field) => expandedFields(binder, field) ?? placedValue(binder, field),
+  );
+  if (fields.length !== columns.length) {
     const message = 'number of columns does not match number of values';
     throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, value.position);
   }
   return columns.map((written, i) => ({
     written,
-    value: placedValue(binder, must(value.fields[i])),
+    value: fields[i],
   }));
 }
 

@@ -5,6 +5,7 @@ import type { BinaryScalar, Scalar, SubqueryScalar } from '../algebra/scalar.ts'
 import { columnsIn, isVolatile } from '../algebra/walk.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { BinaryImpl } from '../functions/function-types.ts';
 import { negatorOf } from '../functions/operators.ts';
 import { resolveFunction } from '../functions/scalar-functions.ts';
 import type {
@@ -21,7 +22,7 @@ import type {
   RowConstructor,
 } from '../parser/ast.ts';
 import { commonType } from '../types/casts.ts';
-import { BOOL, BYTEA, TEXT, isArrayType, withModifier } from '../types/sql-type.ts';
+import { BOOL, BYTEA, TEXT, displayName, isArrayType, withModifier } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { bindElements } from './arrays.ts';
 import type { BoundQuery } from './bind-context.ts';
@@ -31,7 +32,9 @@ import { coerceArgument, coerceCommon, coerceTo, reused } from './coerce.ts';
 import type { BindContext } from './bind-context.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { bindOperator } from './expr-binder.ts';
-import { fieldAt, isRowNull, rowOf } from './rows.ts';
+import type { FieldPair } from './row-comparisons.ts';
+import { fieldPairs, mustCompareRows, rowComparison } from './row-comparisons.ts';
+import { fieldAt, isRowNull, rowFields, rowOf } from './rows.ts';
 
 export function and(operands: readonly Scalar[]): Scalar {
   return logical('and', operands);
@@ -68,24 +71,13 @@ export function bindComparison(
   if (left.kind === 'row' && right.kind === 'row') {
     return bindRowComparison(binder, symbol, left, right, position);
   }
-  if (left.kind === 'row' && right.kind === 'scalar subquery' && symbol === '=') {
-    return bindAny(binder, { fields: left.fields, query: right.query, symbol, position });
+  if (left.kind === 'row' && right.kind === 'scalar subquery') {
+    const { rel, pairs } = pairsWithQuery(binder, { left, query: right.query, position });
+    const comparison = rowComparison(binder.ctx, symbol, pairs, position);
+    return { ...comparison, right: rowOfQuery(binder.ctx, rel, comparison.right) };
   }
   const placed = { left: binder.placed(left), right: binder.placed(right) };
   return bindOperator(binder.ctx, symbol, placed, position);
-}
-
-function mustPair(
-  ctx: BindContext,
-  { fields }: RowConstructor,
-  { fields: others }: RowConstructor,
-  position: number,
-): void {
-  if (fields.length !== others.length) {
-    const message = 'unequal number of entries in row expressions';
-    throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, position);
-  }
-  if (fields.length === 0) throw ctx.refused('cannot compare rows of zero length', position);
 }
 
 function bindRowComparison(
@@ -96,62 +88,58 @@ function bindRowComparison(
   position: number,
 ): Scalar {
   const { ctx } = binder;
-  mustPair(ctx, left, right, position);
-  const pairs = left.fields.map((field, i) => ({
-    left: binder.placed(field),
-    right: binder.placed(must(right.fields[i])),
-  }));
+  const pairs = fieldPairs(ctx, rowFields(binder, left), rowFields(binder, right), position);
+  mustCompareRows(ctx, symbol, position);
   const compare = (by: string, i: number): Scalar =>
     bindOperator(ctx, by, must(pairs[i]), position);
-  switch (symbol) {
-    case '=':
-      return and(pairs.map((_pair, i) => compare('=', i)));
-    case '<>':
-      return or(pairs.map((_pair, i) => compare('<>', i)));
-    case '<':
-    case '<=':
-    case '>':
-    case '>=': {
-      const strict = symbol.charAt(0);
-      const last = pairs.length - 1;
-      const ordered = (i: number): Scalar => {
-        if (i === last) return compare(symbol, i);
-        return or([compare(strict, i), and([compare('=', i), ordered(i + 1)])]);
-      };
-      return ordered(0);
-    }
-    default:
-      throw ctx.refused(`operator ${symbol} of rows is not supported`, position);
-  }
+  if (symbol === '=') return and(pairs.map((_pair, i) => compare('=', i)));
+  if (symbol === '<>') return or(pairs.map((_pair, i) => compare('<>', i)));
+  const ordered = (i: number): Scalar => {
+    if (i === pairs.length - 1) return compare(symbol, i);
+    return or([compare(symbol.charAt(0), i), and([compare('=', i), ordered(i + 1)])]);
+  };
+  return ordered(0);
 }
 
-export function bindIsNull(binder: ExprBinder, expr: IsNull): Scalar {
-  const { operand, negated } = expr;
-  const isNull = (field: Expr): Scalar => {
-    const value = binder.bind(field);
-    if (value.type.name === 'record') return isRowNull(value, negated);
-    return { kind: 'is null', type: BOOL, negated, operand: value };
-  };
-  return operand.kind === 'row' ? and(operand.fields.map(isNull)) : isNull(operand);
+export function bindIsNull(binder: ExprBinder, { operand, negated }: IsNull): Scalar {
+  const isNull = (value: Scalar): Scalar => ({
+    kind: 'is null',
+    type: BOOL,
+    negated,
+    operand: value,
+  });
+  if (operand.kind === 'row')
+    return and(rowFields(binder, operand).map(({ scalar }) => isNull(scalar)));
+  const value = binder.bind(operand);
+  return value.type.name === 'record' ? isRowNull(value, negated) : isNull(value);
 }
 
 export function bindIsDistinct(binder: ExprBinder, expr: IsDistinct): Scalar {
   const { ctx } = binder;
   const { negated, position } = expr;
-  if (expr.left.kind === 'row' && expr.right.kind === 'row') {
-    mustPair(ctx, expr.left, expr.right, position);
-    const others = expr.right.fields;
-    const each = expr.left.fields.map((field, i) =>
-      bindIsDistinct(binder, { ...expr, left: field, right: must(others[i]) }),
-    );
-    return negated ? and(each) : or(each);
-  }
-  const placed = { left: binder.placed(expr.left), right: binder.placed(expr.right) };
-  const { operator, left, right } = bindOperator(ctx, '=', placed, position);
-  return { kind: 'is distinct', type: BOOL, operator, left, right, negated };
+  const pairs =
+    expr.left.kind === 'row' && expr.right.kind === 'row'
+      ? fieldPairs(ctx, rowFields(binder, expr.left), rowFields(binder, expr.right), position)
+      : [{ left: binder.placed(expr.left), right: binder.placed(expr.right) }];
+  const each = pairs.map((pair): Scalar => {
+    const { operator, left, right } = bindOperator(ctx, '=', pair, position);
+    return { kind: 'is distinct', type: BOOL, operator, left, right, negated };
+  });
+  return negated ? and(each) : or(each);
+}
+
+function bindRowBetween(binder: ExprBinder, expr: Between): Scalar {
+  const { operand: left, low, high, position } = expr;
+  const within = (from: Expr, to: Expr): Scalar =>
+    and([
+      bindComparison(binder, '>=', { left, right: from }, position),
+      bindComparison(binder, '<=', { left, right: to }, position),
+    ]);
+  return not(or([within(low, high), ...(expr.symmetric ? [within(high, low)] : [])]), expr.negated);
 }
 
 export function bindBetween(binder: ExprBinder, expr: Between): Scalar {
+  if (expr.operand.kind === 'row') return bindRowBetween(binder, expr);
   const operand = binder.placed(expr.operand);
   const low = binder.placed(expr.low);
   const high = binder.placed(expr.high);
@@ -286,12 +274,16 @@ export function bindRowSubquery(
     throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, position);
   }
   const expr = rowOf(columns, columns.map(columnScalar));
-  const column = ctx.newColumn('row', expr.type);
-  const whole: Rel = { kind: 'project', input: rel, items: [{ column, expr }] };
-  const row: Scalar = { ...valueOfQuery(whole, column), sharedAs: ctx.newId() };
+  const row: Scalar = { ...rowOfQuery(ctx, rel, expr), sharedAs: ctx.newId() };
   return columns.map((_column, i) => {
     return { scalar: fieldAt(row, i), position: positions[i] ?? position };
   });
+}
+
+/** `expr`: a row of the query's columns. */
+function rowOfQuery(ctx: BindContext, input: Rel, expr: Scalar): SubqueryScalar {
+  const column = ctx.newColumn('row', expr.type);
+  return valueOfQuery({ kind: 'project', input, items: [{ column, expr }] }, column);
 }
 
 function valueOfQuery(query: Rel, column: RelColumn): SubqueryScalar {
@@ -307,8 +299,7 @@ function valueOfQuery(query: Rel, column: RelColumn): SubqueryScalar {
 
 export function bindInSubquery(binder: ExprBinder, expr: InSubquery): Scalar {
   const { operand, query, position, negated } = expr;
-  const fields = operand.kind === 'row' ? operand.fields : [operand];
-  return not(bindAny(binder, { fields, query, symbol: '=', position }), negated);
+  return not(bindAny(binder, '=', { left: operand, query, position }), negated);
 }
 
 export function bindQuantified(binder: ExprBinder, expr: Quantified): Scalar {
@@ -317,50 +308,63 @@ export function bindQuantified(binder: ExprBinder, expr: Quantified): Scalar {
     const operands = { left: binder.placed(left), array: binder.placed(right) };
     return bindElements(binder, { ...operands, symbol: operator, quantifier, position });
   }
-  const fields = left.kind === 'row' ? left.fields : [left];
-  if (quantifier === 'any') {
-    return bindAny(binder, { fields, query: right, symbol: operator, position });
-  }
+  const compared = { left, query: right, position };
+  if (quantifier === 'any') return bindAny(binder, operator, compared);
   // x op ALL (q) is NOT (x negated-op ANY (q)).
-  const negated = negatorOf(operator);
-  if (negated === undefined) {
-    throw binder.ctx.refused(`operator ${operator} with ALL is not supported`, position);
-  }
-  return not(bindAny(binder, { fields, query: right, symbol: negated, position }));
+  const negator = negatorOf(operator);
+  if (negator !== undefined) return not(bindAny(binder, negator, compared));
+  const any = bindAny(binder, operator, compared);
+  return not({ ...any, comparisons: any.comparisons.map(negatedComparison) });
 }
 
-interface AnyOf {
-  readonly fields: readonly Expr[];
+/** For operators that have no opposite. */
+function negatedComparison(comparison: BinaryScalar): BinaryScalar {
+  const { operator } = comparison;
+  const impl: BinaryImpl = (a, b, ctx) => {
+    const holds = operator.impl(a, b, ctx);
+    return holds === null ? null : holds === false;
+  };
+  return { ...comparison, operator: { ...operator, symbol: `NOT ${operator.symbol}`, impl } };
+}
+
+interface ComparedWithQuery {
+  /** A value, or a row of as many as the query has columns. */
+  readonly left: Expr;
   readonly query: Query;
-  readonly symbol: string;
   readonly position: number;
 }
 
-function bindAny(binder: ExprBinder, { fields, query, symbol, position }: AnyOf): Scalar {
+function bindAny(binder: ExprBinder, symbol: string, compared: ComparedWithQuery): SubqueryScalar {
+  const { ctx } = binder;
+  const { position } = compared;
+  const { rel, pairs } = pairsWithQuery(binder, compared);
+  const comparisons =
+    pairs.length === 1 || symbol === '='
+      ? pairs.map((pair) => bindOperator(ctx, symbol, pair, position))
+      : [rowComparison(ctx, symbol, pairs, position)];
+  for (const { type } of comparisons) {
+    if (type.oid === BOOL.oid) continue;
+    const message = `row comparison operator must yield type boolean, not type ${displayName(type)}`;
+    throw ctx.error(SQLSTATE.DATATYPE_MISMATCH, message, position);
+  }
+  return { kind: 'subquery', mode: 'any', type: BOOL, query: rel, column: undefined, comparisons };
+}
+
+function pairsWithQuery(
+  binder: ExprBinder,
+  { left, query, position }: ComparedWithQuery,
+): { readonly rel: Rel; readonly pairs: readonly FieldPair[] } {
   const { ctx, scope } = binder;
   // In this order, so that of two mistakes the one that Postgres finds is reported.
   const bound = ctx.bindQuery(query, scope);
-  const left = fields.map((field) => binder.placed(field));
-  if (left.some(({ scalar }) => scope.setCalls?.isIn(scalar) === true)) {
+  const fields = left.kind === 'row' ? rowFields(binder, left) : [binder.placed(left)];
+  if (fields.some(({ scalar }) => scope.setCalls?.isIn(scalar) === true)) {
     const message = 'row comparison operator must not return a set';
     throw ctx.error(SQLSTATE.DATATYPE_MISMATCH, message, position);
   }
-  checkWidth(binder, bound, left.length, position);
-  if (left.length > 1 && symbol !== '=') {
-    throw ctx.refused(`operator ${symbol} of a row and a subquery is not supported`, position);
-  }
-  const comparisons = left.map((operand, i): BinaryScalar => {
-    const right = { scalar: columnScalar(must(bound.columns[i])), position };
-    return bindOperator(ctx, symbol, { left: operand, right }, position);
-  });
-  return {
-    kind: 'subquery',
-    mode: 'any',
-    type: BOOL,
-    query: bound.rel,
-    column: undefined,
-    comparisons,
-  };
+  checkWidth(binder, bound, fields.length, position);
+  const columns = bound.columns.map((column) => ({ scalar: columnScalar(column), position }));
+  return { rel: bound.rel, pairs: fieldPairs(ctx, fields, columns, position) };
 }
 
 function checkWidth(

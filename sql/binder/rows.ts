@@ -3,7 +3,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ScalarImpl } from '../functions/function-types.ts';
-import type { FieldAccess, RowConstructor, TypeName } from '../parser/ast.ts';
+import type { Expr, FieldAccess, RowConstructor, TypeName } from '../parser/ast.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import { isBuiltInType, resolveTypeName } from '../catalog/type-names.ts';
 import { listArray } from '../types/array.ts';
@@ -14,6 +14,7 @@ import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { callOf } from './call-of.ts';
 import { columnType } from './collations.ts';
+import type { Placed } from './coerce.ts';
 import { finishUnknown } from './coerce.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import type { ScopeTable } from './scope.ts';
@@ -66,8 +67,24 @@ export function bindTypeName(ctx: BindContext, name: TypeName): SqlType {
   return ctx.at(name.position, () => resolveTypeName(name, find));
 }
 
+/** `t.*` and `(value).*` stand for all their fields; undefined for any other expression. */
+export function expandedFields(binder: ExprBinder, expr: Expr): readonly Placed[] | undefined {
+  const { position } = expr;
+  if (expr.kind === 'field' && expr.name === undefined) {
+    return bindFields(binder, expr).map(({ value }) => ({ scalar: value, position }));
+  }
+  if (expr.kind !== 'star ref') return undefined;
+  const row = binder.bind(expr);
+  if (row.type.name !== 'record') return [{ scalar: row, position }];
+  return fieldsOf(row.type).map((_field, i) => ({ scalar: fieldAt(row, i), position }));
+}
+
+export function rowFields(binder: ExprBinder, { fields }: RowConstructor): readonly Placed[] {
+  return fields.flatMap((field) => expandedFields(binder, field) ?? binder.placed(field));
+}
+
 export function bindRow(binder: ExprBinder, expr: RowConstructor): Scalar {
-  const values = expr.fields.map((field) => finishUnknown(binder.ctx, binder.placed(field)));
+  const values = rowFields(binder, expr).map((field) => finishUnknown(binder.ctx, field));
   return rowOf(
     values.map((value, i) => ({ name: `f${i + 1}`, type: columnType(binder.ctx, value) })),
     values,
