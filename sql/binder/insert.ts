@@ -24,7 +24,13 @@ import { Scope } from './scope.ts';
 import { SetCallCollector } from './set-calls.ts';
 import { bindWith, withQueries } from './with-queries.ts';
 import { bindWriteTarget, placedValue, targetValue } from './write-targets.ts';
-import { conditionsOf, keyOfColumn, keyOfElement, nameOfElement } from '../catalog/index-parts.ts';
+import {
+  conditionsOf,
+  keyOfColumn,
+  keyOfElement,
+  nameOfElement,
+  withCollateOutside,
+} from '../catalog/index-parts.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { WriteTarget } from './write-targets.ts';
 
@@ -333,9 +339,11 @@ function arbitersOf(
     const message = `constraint "${target.name}" for table "${table.name}" does not exist`;
     throw ctx.error(SQLSTATE.UNDEFINED_OBJECT, message, target.position);
   }
-  const named = target.columns.map(nameOfElement);
+  // All collations agree on what is equal.
+  const elements = target.columns.map(withCollateOutside);
+  const named = elements.map(nameOfElement);
   reads(({ name }) => named.includes(name));
-  const wanted = new Set(target.columns.map((element) => conflictKey(ctx, table, element)));
+  const wanted = new Set(elements.map((element) => conflictKey(ctx, table, element)));
   const given = new Set(target.where === undefined ? [] : conditionsOf(target.where));
   return () => {
     const isWanted = ({ columns, where }: IndexDescriptor): boolean => {

@@ -36,8 +36,7 @@ export const SYSTEM_ONLY: FindCollation = (_schema, name) => {
   throw notSupported(`collation "${name}" cannot be named here`, hint);
 };
 
-/** What COLLATE means for a value of the type. `made`: by CREATE COLLATION, under this name. */
-export function collationFor(name: string, type: SqlType, made?: Collation): Collation {
+export function mustBeCollatable(type: SqlType): void {
   const isOfTexts = COLLATABLE.has((type.element ?? type).name);
   if (type.element !== undefined && isOfTexts) {
     throw notSupported('COLLATE of an array is not supported', 'Write it behind an element.');
@@ -48,6 +47,11 @@ export function collationFor(name: string, type: SqlType, made?: Collation): Col
       `collations are not supported by type ${displayName(type)}`,
     );
   }
+}
+
+/** What COLLATE means for a value of the type. `made`: by CREATE COLLATION, under this name. */
+export function collationFor(name: string, type: SqlType, made?: Collation): Collation {
+  mustBeCollatable(type);
   const found = SYSTEM_COLLATIONS.get(SAME_AS_C.test(name) ? 'C' : name) ?? made;
   if (found === undefined) {
     if (OF_THE_SYSTEM.test(name)) {

@@ -47,6 +47,8 @@ export interface IndexColumn {
   readonly isDescending: boolean;
   readonly isNullsFirst: boolean;
   readonly expression?: IndexExpression | undefined;
+  /** What COLLATE has said. Entries are in the order of code points all the same (ADR 0025). */
+  readonly collationId?: number | undefined;
 }
 
 export interface IndexExpression {

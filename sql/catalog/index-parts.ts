@@ -59,18 +59,41 @@ function unqualified<T>(node: T): T {
   return Object.fromEntries(entries) as T;
 }
 
+type Indexed = Pick<IndexElement, 'column' | 'expr'>;
+
 /** What an element says in other words than a column: the same text for the same expression. */
-export function keyOfElement(element: IndexElement): string {
+export function keyOfElement(element: Indexed): string {
   return nameOfElement(element) ?? `(${textInIndex(must(element.expr))})`;
 }
 
+/** `(name COLLATE c)` is `name COLLATE c`. Of several the outermost counts. */
+export function withCollateOutside(element: IndexElement): IndexElement {
+  const { expr, collation } = element;
+  if (expr?.kind !== 'collate') return element;
+  return withCollateOutside({
+    ...element,
+    expr: expr.operand,
+    collation: collation ?? expr.collation,
+  });
+}
+
+/** Those that its columns name. */
+export function collationIdsOf({ columns }: IndexDescriptor): number[] {
+  return columns.flatMap(({ collationId }) => collationId ?? []);
+}
+
 /** A column, also in parentheses. */
-export function nameOfElement({ column, expr }: IndexElement): string | undefined {
+export function nameOfElement({ column, expr }: Indexed): string | undefined {
   return column ?? (expr?.kind === 'column ref' ? expr.parts.at(-1) : undefined);
 }
 
 export function keyOfColumn(table: TableDescriptor, { columnId, expression }: IndexColumn): string {
-  if (expression !== undefined) return `(${expression.sql})`;
+  if (expression !== undefined) {
+    // Stored expressions may end in COLLATE, which elements are compared without.
+    let expr = parseExpression(expression.sql);
+    while (expr.kind === 'collate') expr = expr.operand;
+    return keyOfElement({ column: undefined, expr });
+  }
   return table.columns.find(({ id }) => id === columnId)?.name ?? '';
 }
 

@@ -2,17 +2,14 @@
  * A table being defined or changed: the mutable form of a descriptor, in which ids are handed out and names chosen.
  * Knows the rules that concern one table only; what exists besides it is asked through `isNameTaken`.
  */
-import { must } from '../../src/base/assert.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { IndexElement } from '../parser/ast-change.ts';
-import type { Expr } from '../parser/ast.ts';
 import { isComparable } from '../types/compare.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { INT8, displayName } from '../types/sql-type.ts';
 import { FIRST_OBJECT_ID } from './catalog-keys.ts';
 import { SYSTEM_COLUMNS } from './catalog-names.ts';
-import { collationFor } from './collations.ts';
+import { mustBeCollatable } from './collations.ts';
 import { chooseName } from './constraint-names.ts';
 import type {
   CheckDescriptor,
@@ -21,12 +18,11 @@ import type {
   ForeignKeyDescriptor,
   IndexColumn,
   IndexDescriptor,
-  IndexExpression,
   Referrer,
   RowSecurity,
   TableDescriptor,
 } from './descriptors.ts';
-import { nameOfElement, usesColumn } from './index-parts.ts';
+import { usesColumn } from './index-parts.ts';
 import type { Owned } from './roles/rights.ts';
 import { columnsGivenTo, givenTo, ownerOf } from './roles/rights.ts';
 import type { TableStatistics } from './statistics.ts';
@@ -34,7 +30,7 @@ import type { TableStatistics } from './statistics.ts';
 /** The hidden column that holds the row id of a table without primary key. */
 export const ROW_ID_NAME = 'rowid';
 const COLUMNS_MAX = 1600;
-const INDEX_COLUMNS_MAX = 32;
+export const INDEX_COLUMNS_MAX = 32;
 
 export interface NewColumn {
   readonly name: string;
@@ -351,10 +347,12 @@ export class TableBuilder {
   }
 
   #checkKeyTypes({ columns }: IndexDescriptor): void {
-    for (const { columnId, expression } of columns) {
+    for (const { columnId, expression, collationId } of columns) {
       const column = this.columns.find(({ id }) => id === columnId);
       const type = expression?.type ?? column?.type;
-      if (type === undefined || isComparable(type)) continue;
+      if (type === undefined) continue;
+      if (collationId !== undefined) mustBeCollatable(type);
+      if (isComparable(type)) continue;
       throw new SqlError(
         SQLSTATE.UNDEFINED_OBJECT,
         `data type ${displayName(type)} has no default operator class for access method "btree"`,
@@ -379,45 +377,6 @@ export function checkColumnName(name: string): void {
     SQLSTATE.DUPLICATE_COLUMN,
     `column name "${name}" conflicts with a system column name`,
   );
-}
-
-/** The columns of CREATE INDEX; collations and operator classes are refused. */
-export function indexColumnsOf(
-  builder: TableBuilder,
-  elements: readonly IndexElement[],
-  expressionOf: (expr: Expr) => IndexExpression,
-): IndexColumn[] {
-  if (elements.length > INDEX_COLUMNS_MAX) {
-    throw new SqlError(
-      SQLSTATE.TOO_MANY_COLUMNS,
-      `cannot use more than ${INDEX_COLUMNS_MAX} columns in an index`,
-    );
-  }
-  return elements.map((element) => {
-    const isDescending = element.descending;
-    const order = { isDescending, isNullsFirst: element.nullsFirst ?? isDescending };
-    const name = nameOfElement(element);
-    if (name === undefined) {
-      const expression = expressionOf(must(element.expr));
-      checkIndexOrder(element, expression.type);
-      return { columnId: 0, ...order, expression };
-    }
-    const column = builder.columns.find((c) => c.name === name && !c.isHidden);
-    if (column === undefined) {
-      throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${name}" does not exist`);
-    }
-    checkIndexOrder(element, column.type);
-    return { columnId: column.id, ...order };
-  });
-}
-
-/** Indexes are in the order of code points: one that says another would claim what it has not. */
-function checkIndexOrder({ collation }: IndexElement, type: SqlType): void {
-  const isWithin = type.collation?.isExplicit === true;
-  const stated = collation === undefined ? undefined : collationFor(collation.name, type);
-  if ((stated ?? (isWithin ? type.collation : undefined))?.locale === undefined) return;
-  const hint = 'Leave COLLATE out: the index serves equality, and sorting needs none.';
-  throw notSupported('indexes in the order of a language are not supported', hint);
 }
 
 export function ascending(columnId: number): IndexColumn {

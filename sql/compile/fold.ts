@@ -26,7 +26,7 @@ export function foldScalar(scalar: Scalar, ctx: EvalContext): Scalar {
   if (folded.kind === 'nullif' && [folded.left, folded.right].some(isNull)) return folded.left;
   const strict = nullAnyway(folded);
   if (strict !== undefined) return strict;
-  if (!isFoldable(folded)) return folded;
+  if (!isFoldable(folded)) return plainEquality(folded);
   try {
     return constant(folded.type, compileScalar(folded, NOTHING)(NO_ROW, frameOf(ctx)));
   } catch (error) {
@@ -34,6 +34,14 @@ export function foldScalar(scalar: Scalar, ctx: EvalContext): Scalar {
     if (error instanceof SqlError) return folded;
     throw error;
   }
+}
+
+/** What is equal does not depend on a language; without it an index finds the rows. */
+function plainEquality(scalar: Scalar): Scalar {
+  if (scalar.kind !== 'binary' || scalar.operator.symbol !== '=') return scalar;
+  const plain = (side: Scalar): Scalar =>
+    side.kind === 'collate' && side.type.collation?.locale !== undefined ? side.operand : side;
+  return { ...scalar, left: plain(scalar.left), right: plain(scalar.right) };
 }
 
 /** A strict operation with a constant NULL is not done, and its operands are not looked at: NULL, whatever the row is. */

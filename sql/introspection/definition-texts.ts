@@ -20,6 +20,7 @@ export function indexText(
     readonly column: number;
     readonly isPretty: boolean;
     readonly tableName: string;
+    readonly collationName: (oid: number) => string;
   },
 ): string {
   const { column, isPretty, tableName } = how;
@@ -28,7 +29,11 @@ export function indexText(
     return key === undefined ? '' : indexColumnText(table, key);
   }
   const unique = index.isUnique || index.timing !== undefined ? 'UNIQUE ' : '';
-  const columns = index.columns.map((key) => indexColumnText(table, key) + orderText(key));
+  const columns = index.columns.map((key) => {
+    const { collationId: id } = key;
+    const collate = id === undefined ? '' : ` COLLATE ${how.collationName(id)}`;
+    return indexColumnText(table, key) + collate + orderText(key);
+  });
   const name = quoteIdentifier(index.name);
   const where = index.where === undefined ? '' : ` WHERE ${conditionText(index.where, isPretty)}`;
   return `CREATE ${unique}INDEX ${name} ON ${tableName} USING btree (${columns.join(', ')})${where}`;

@@ -178,7 +178,8 @@ export class CatalogObjectNames implements CatalogAnswers {
     const { table } = relation;
     const full = `${quoteIdentifier(table.schema)}.${quoteIdentifier(table.name)}`;
     const tableName = isPretty ? this.shownRelation(table) : full;
-    return indexText(relation, { column, isPretty, tableName });
+    const collationName = (id: number): string => this.nameOf(REGCOLLATION.oid, id);
+    return indexText(relation, { column, isPretty, tableName, collationName });
   }
 
   indexColumnHas(oid: number, column: number, property: string): boolean | null {

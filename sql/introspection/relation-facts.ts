@@ -5,6 +5,7 @@
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
 import { ownedSequenceIds } from '../catalog/descriptors.ts';
 import { readByPolicies } from '../catalog/held-by-policies.ts';
+import { collationIdsOf } from '../catalog/index-parts.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { enumOidOf, isOfCatalog } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -17,7 +18,7 @@ export interface RelationFacts {
   readonly isReferenced: boolean;
   /** For the names of those who have privileges; undefined where nobody was given any. */
   readonly roles: RolesDescriptor | undefined;
-  /** Of those that it refers to: tables, sequences, types. */
+  /** Of those that it refers to: tables, sequences, types, collations. */
   readonly otherIds: readonly number[];
   /** By their ids; some may be gone. */
   readonly others: ReadonlyMap<number, Descriptor>;
@@ -69,7 +70,9 @@ function* idsOfOthers(relation: RelationDescriptor): Iterable<number> {
   if (relation.kind !== 'table') return;
   for (const { referencedTableId } of relation.foreignKeys) yield referencedTableId;
   yield* readByPolicies(relation);
+  yield* relation.indexes.flatMap(collationIdsOf);
   for (const column of relation.columns) {
+    if (column.type.collation !== undefined) yield column.type.collation.oid;
     yield* ownedSequenceIds(column);
     if (isMadeType(column.type)) yield enumOidOf(column.type.oid);
   }

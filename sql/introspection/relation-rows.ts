@@ -21,7 +21,7 @@ import { encodeArray } from '../types/array-text.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { CITEXT_OID, enumOidOf } from '../types/enumeration.ts';
 import { BOOL, INT8 } from '../types/sql-type.ts';
-import { usesColumn } from '../catalog/index-parts.ts';
+import { collationIdsOf, usesColumn } from '../catalog/index-parts.ts';
 import type { Acl } from '../catalog/roles/acl.ts';
 import { conditionsIn } from '../catalog/held-by-policies.ts';
 import { FIRST_ROLES } from '../catalog/roles/roles-descriptor.ts';
@@ -248,7 +248,7 @@ export function* indexRows({ relation: table }: RelationFacts): Iterable<SystemR
       indkey: index.columns.map(({ columnId }) => numbers.get(columnId) ?? 0),
       indexprs: expressions.length === 0 ? undefined : expressions.join(', '),
       indpred: index.where,
-      indcollation: types.map(collationOf),
+      indcollation: types.map((type, i) => index.columns[i]?.collationId ?? collationOf(type)),
       indclass: types.map(operatorClassOf),
       indoption: index.columns.map(
         (column) =>
@@ -423,6 +423,9 @@ function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Ite
       for (const column of columns) yield depends(constraint, column, 'a');
     } else {
       for (const column of columns) yield depends(own, column, 'a');
+    }
+    for (const id of collationIdsOf(index)) {
+      if (others.has(id)) yield depends(own, [CLASS.collation, id], 'n');
     }
   }
   for (const column of table.columns) {

@@ -9,6 +9,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { SYSTEM_COLLATIONS, collationFor } from '../catalog/collations.ts';
 import type { CollationDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
+import { collationIdsOf } from '../catalog/index-parts.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import type {
   AlterCollation,
@@ -24,6 +25,7 @@ import { TEXT } from '../types/sql-type.ts';
 import { dropColumn } from './columns-gone.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
+import { dropOneIndex } from './drop-index.ts';
 import { changeOwner, ownedByUser } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-change.ts';
@@ -212,7 +214,9 @@ export function* commentOnCollation(
 
 function* usersOf(editor: SchemaEditor, { id }: CollationDescriptor): Steps<TableDescriptor[]> {
   return (yield* editor.ports.catalog.all()).filter((each): each is TableDescriptor => {
-    return each.kind === 'table' && each.columns.some(({ type }) => type.collation?.oid === id);
+    if (each.kind !== 'table') return false;
+    const isOfIndex = each.indexes.flatMap(collationIdsOf).includes(id);
+    return isOfIndex || each.columns.some(({ type }) => type.collation?.oid === id);
   });
 }
 
@@ -251,7 +255,15 @@ export function* dependentsOfCollation(
         drop: () => dropColumn(editor, table, name),
       })),
   );
-  return [...views, ...columns];
+  const indexes: Dependent[] = [];
+  for (const table of tables) {
+    for (const index of table.indexes) {
+      if (!collationIdsOf(index).includes(collation.id)) continue;
+      const what = `index ${editor.shown({ schema: table.schema, name: index.name })}`;
+      indexes.push({ what, on, drop: () => dropOneIndex(editor, table, index, true) });
+    }
+  }
+  return [...views, ...indexes, ...columns];
 }
 
 export function* dropCollation(editor: SchemaEditor, collation: CollationDescriptor): Steps<void> {

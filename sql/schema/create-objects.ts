@@ -6,13 +6,14 @@ import { notSupported } from '../errors/sql-error.ts';
 import type { CreateIndex, CreateSchema } from '../parser/ast-schema.ts';
 import { chooseName } from '../catalog/constraint-names.ts';
 import { noteBuild } from './index-build.ts';
+import { indexColumnsOf } from './index-columns.ts';
 import { mustBeFreeSchema } from './rename-schema.ts';
 import { newOwner } from './roles/role-names.ts';
 import { ownedBy, withObject } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { refuse } from './schema-change.ts';
 import { checkIndexParameters, checkTablespace } from './storage-parameters.ts';
-import { TableBuilder, indexColumnsOf } from '../catalog/table-builder.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
   refuse(statement.nullsNotDistinct, 'NULLS NOT DISTINCT');
@@ -35,9 +36,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   }
   const builder = TableBuilder.change(table);
   const { expressions } = editor.ports;
-  const columns = indexColumnsOf(builder, statement.elements, (expr) =>
-    expressions.indexExpression(expr, table),
-  );
+  const columns = yield* indexColumnsOf(editor, table, statement.elements);
   const where =
     statement.where === undefined ? undefined : expressions.indexCondition(statement.where, table);
   const names = statement.elements.map((element) => {

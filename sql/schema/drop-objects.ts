@@ -8,19 +8,14 @@ import type { Truncate } from '../parser/ast-change.ts';
 import type { QualifiedName } from '../parser/ast.ts';
 import type { Drop } from '../parser/ast-schema.ts';
 import { schemaNamesSpan } from '../catalog/catalog-keys.ts';
-import type {
-  IndexDescriptor,
-  SequenceDescriptor,
-  TableDescriptor,
-} from '../catalog/descriptors.ts';
-import { referencedIndex } from '../catalog/descriptors.ts';
+import type { SequenceDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
 import { dependentsOfCollation, dropCollation, dropCollations } from './collations.ts';
 import { dependentsOf, dropType, dropTypes } from './enum-types.ts';
 import { referenceAsDependent, referencesTo, tellReferenced } from './foreign-keys.ts';
 import { removeExtension } from './extensions.ts';
-import { dropIndex } from './index-build.ts';
+import { dropOneIndex } from './drop-index.ts';
 import { withoutObject } from './roles/owners.ts';
 import type { Found, SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-change.ts';
@@ -101,25 +96,8 @@ function* dropFound(editor: SchemaEditor, found: Found, name: string, how: HowTo
         { hint: `You can drop constraint ${name} on table ${descriptor.name} instead.` },
       );
     }
-    yield* dropOneIndex(editor, descriptor, index, how);
+    yield* dropOneIndex(editor, descriptor, index, how.cascade);
   }
-}
-
-function* dropOneIndex(
-  editor: SchemaEditor,
-  table: TableDescriptor,
-  index: IndexDescriptor,
-  { cascade }: HowToDrop,
-): Steps<void> {
-  const dependents: Dependent[] = [];
-  const target = `index ${index.name}`;
-  for (const reference of yield* referencesTo(editor, table)) {
-    if (referencedIndex(table, reference.key.referencedColumnIds)?.id !== index.id) continue;
-    dependents.push(referenceAsDependent(editor, reference, target, undefined));
-  }
-  yield* dropDependents(editor, target, dependents, cascade);
-  const newest = yield* editor.ports.catalog.descriptorInTxn(table.id);
-  if (newest?.kind === 'table') yield* dropIndex(editor, newest, index);
 }
 
 function* dropOneTable(editor: SchemaEditor, table: TableDescriptor, how: HowToDrop): Steps<void> {

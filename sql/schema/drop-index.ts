@@ -1,0 +1,29 @@
+/** An index that goes, and the foreign keys that need it. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { referencedIndex } from '../catalog/descriptors.ts';
+import type { Dependent } from './dependents.ts';
+import { dropDependents } from './dependents.ts';
+import { referenceAsDependent, referencesTo } from './foreign-keys.ts';
+import { dropIndex } from './index-build.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+export function* dropOneIndex(
+  editor: SchemaEditor,
+  { id }: TableDescriptor,
+  index: IndexDescriptor,
+  cascade: boolean,
+): Steps<void> {
+  // What the same statement has dropped before may have taken it along.
+  const table = yield* editor.ports.catalog.descriptorInTxn(id);
+  if (table?.kind !== 'table' || !table.indexes.some((each) => each.id === index.id)) return;
+  const dependents: Dependent[] = [];
+  const target = `index ${index.name}`;
+  for (const reference of yield* referencesTo(editor, table)) {
+    if (referencedIndex(table, reference.key.referencedColumnIds)?.id !== index.id) continue;
+    dependents.push(referenceAsDependent(editor, reference, target, undefined));
+  }
+  yield* dropDependents(editor, target, dependents, cascade);
+  const newest = yield* editor.ports.catalog.descriptorInTxn(table.id);
+  if (newest?.kind === 'table') yield* dropIndex(editor, newest, index);
+}

@@ -1,0 +1,59 @@
+/** The columns of CREATE INDEX, as the catalog keeps them. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import type { IndexColumn, TableDescriptor } from '../catalog/descriptors.ts';
+import { nameOfElement, withCollateOutside } from '../catalog/index-parts.ts';
+import { collationOf } from '../catalog/system/type-facts.ts';
+import { INDEX_COLUMNS_MAX } from '../catalog/table-builder.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { IndexElement } from '../parser/ast-change.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { findCollation } from './collations.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+export function* indexColumnsOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  elements: readonly IndexElement[],
+): Steps<IndexColumn[]> {
+  if (elements.length > INDEX_COLUMNS_MAX) {
+    const message = `cannot use more than ${INDEX_COLUMNS_MAX} columns in an index`;
+    throw new SqlError(SQLSTATE.TOO_MANY_COLUMNS, message);
+  }
+  const columns: IndexColumn[] = [];
+  for (const element of elements.map(withCollateOutside)) {
+    const { type, ...value } = indexedValue(editor, table, element);
+    const { descending, nullsFirst = descending } = element;
+    const collation = element.collation && (yield* findCollation(editor, element.collation, type));
+    const isOfValue = collation?.oid === collationOf(type);
+    columns.push({
+      ...value,
+      isDescending: descending,
+      isNullsFirst: nullsFirst,
+      collationId: isOfValue ? undefined : collation?.oid,
+    });
+  }
+  return columns;
+}
+
+function indexedValue(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  element: IndexElement,
+): Pick<IndexColumn, 'columnId' | 'expression'> & { readonly type: SqlType } {
+  const name = nameOfElement(element);
+  if (name !== undefined) {
+    const column = table.columns.find((each) => each.name === name && !each.isHidden);
+    if (column !== undefined) return { columnId: column.id, type: column.type };
+    throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${name}" does not exist`);
+  }
+  const expression = editor.ports.expressions.indexExpression(must(element.expr), table);
+  const { type } = expression;
+  // ORDER BY would find its own expression here, and take the index for an order that it has not.
+  if (type.collation?.isExplicit === true && type.collation.locale !== undefined) {
+    const hint = 'Write COLLATE behind the expression.';
+    throw notSupported('COLLATE within this expression of an index is not supported', hint);
+  }
+  return { columnId: 0, expression, type };
+}
