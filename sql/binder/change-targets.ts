@@ -130,7 +130,7 @@ function viewTarget(
     policies: base.policies,
     access: base.access,
     levels: [{ ctx, relation: view, columns }, ...base.levels],
-    tables: [{ alias: alias ?? view.name, schema, relation: view.name, columns }],
+    tables: [{ alias: alias ?? view.name, schema, relation: view, columns }],
   };
 }
 

@@ -93,7 +93,7 @@ export function bindTarget(ctx: BindContext, table: TableDescriptor, alias?: str
     columns,
     policies,
     access,
-    tables: [{ alias: shown, schema, relation: table.name, columns }],
+    tables: [{ alias: shown, schema, relation: table, columns }],
   };
 }
 
@@ -200,7 +200,7 @@ function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Sc
     const table = ctx.relation(name);
     const shown = alias?.name ?? name.name;
     const schema = alias === undefined ? table.schema : undefined;
-    const names = { alias: shown, schema, relation: name.name };
+    const names = { alias: shown, schema, relation: { schema: table.schema, name: name.name } };
     const access = ctx.reads(table);
     const { rel, hidden, columns: own, keyColumn } = bindRelation(ctx, table, shown, access);
     if (access !== undefined) {
@@ -614,11 +614,11 @@ function joinUsing(
       left: { scalar: columnScalar(l.column), position },
       right: { scalar: columnScalar(r.column), position },
     };
-    conditions.push(bindOperator(ctx, '=', placed, position));
     const type = commonTypeOf(ctx, [placed.left, placed.right], 'JOIN/USING');
+    conditions.push(bindOperator(ctx, '=', placed, position));
     const values = [placed.left, placed.right].map((p) => coerceTo(ctx, p, type, 'JOIN/USING'));
     const value = mergedValue(join.joinType, must(values[0]), must(values[1]));
-    if (value.kind === 'column') {
+    if (value.kind === 'column' && value.type.modifier === type.modifier) {
       merged.push({ ...(value.id === l.column.id ? l : r), name });
       continue;
     }

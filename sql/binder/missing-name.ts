@@ -19,11 +19,14 @@ const EDITS_MAX = 3;
 
 export function missingTable(
   ctx: BindContext,
-  alias: string,
+  { alias, schema }: { readonly alias: string; readonly schema: string | undefined },
   { visible, hidden }: KnownTables,
   position: number,
 ): SqlError {
-  const renamed = visible.find((table) => table.alias !== alias && table.relation === alias);
+  const renamed = visible.find((table) => {
+    const isInSchema = schema === undefined || table.relation?.schema === schema;
+    return isInSchema && table.alias !== alias && table.relation?.name === alias;
+  });
   // What is visible and has not been found was asked for in another schema.
   const isHidden = [...visible, ...hidden].some((table) => table.alias === alias);
   if (renamed === undefined && !isHidden) {

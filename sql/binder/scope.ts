@@ -35,7 +35,7 @@ export interface ScopeTable {
   /** Of a table that has no alias of its own. */
   readonly schema: string | undefined;
   /** The table's own name, where an alias stands for it. */
-  readonly relation?: string | undefined;
+  readonly relation?: { readonly schema: string; readonly name: string } | undefined;
   /** What it is, if there are no rows of tables in it that could be locked. */
   readonly unlocked?: 'a function' | 'a join' | 'a WITH query' | 'VALUES' | undefined;
   /** Of an outer join, on the side of which there may be no row. */
@@ -241,7 +241,7 @@ export class Scope {
     ctx.checkDatabase(database, shown, position);
     const found = this.#findTable(ctx, { alias, schema }, position);
     if (found !== undefined) return found;
-    throw missingTable(ctx, alias, this.#known(), position);
+    throw missingTable(ctx, { alias, schema }, this.#known(), position);
   }
 
   /** From here outwards. */

@@ -49,6 +49,15 @@ const NOT_YET = new Set([
   'tsrange',
   'tstzrange',
   'daterange',
+  ...['int4', 'int8', 'num', 'ts', 'tstz', 'date'].map((of) => `${of}multirange`),
+  'macaddr8',
+  'aclitem',
+  'tid',
+  'xid',
+  'xid8',
+  'pg_lsn',
+  'pg_snapshot',
+  'txid_snapshot',
 ]);
 
 /** SERIAL and its kin: the integer type of the column, or undefined for any other type. */

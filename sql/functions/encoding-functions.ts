@@ -48,14 +48,15 @@ const CONVERTIBLE = [
 
 function converted(bytes: Buffer, from: TextEncoding, to: TextEncoding): Uint8Array {
   const names = [from.name, to.name];
-  if (from === to || names.includes('SQL_ASCII')) {
-    // Only looked at.
-    (from.name === 'SQL_ASCII' ? to : from).decode(bytes);
+  // Any bytes but zero are SQL_ASCII.
+  const isUnchecked = from.name === 'SQL_ASCII' && !bytes.includes(0);
+  const text = (isUnchecked ? to : from).decode(bytes);
+  if (bytes.length === 0 || from === to || names.includes('SQL_ASCII')) {
     return bytes;
   }
   const isKnown = (group: readonly string[]): boolean =>
     names.every((name) => group.includes(name));
-  if (names.includes('UTF8') || CONVERTIBLE.some(isKnown)) return to.encode(from.decode(bytes));
+  if (names.includes('UTF8') || CONVERTIBLE.some(isKnown)) return to.encode(text);
   throw new SqlError(
     SQLSTATE.UNDEFINED_FUNCTION,
     `default conversion function for encoding "${from.name}" to "${to.name}" does not exist`,

@@ -3,15 +3,15 @@
  * that the name or the arguments are wrong.
  */
 const FAMILIES = [
-  /^(xml|ts|lo|txid|enum|inet|pg)_/,
+  /^(xml|ts|lo|txid|enum|inet|pg|brin|gin)_/,
   /^jsonb?_to_tsvector$/,
-  /^to_ascii$/,
+  /^(to_ascii|makeaclitem|mxid_age|isempty|get_current_ts_config)$/,
   /^(to|row_to|array_to|tsvector_to)_(jsonb?|tsvector|tsquery|array|reg[a-z]+)$/,
   /_to_(xml|xmlschema|xml_and_xmlschema|tsvector|tsquery)$/,
   /^(has_[a-z_]+_privilege|row_security_active|(obj|shobj|col)_description)$/,
   /^(xmlagg|xmlcomment|xpath|xpath_exists|setweight|numnode|querytree|strip|tsquery_phrase)$/,
   /^(abbrev|broadcast|family|host|hostmask|masklen|netmask|network|set_masklen)$/,
-  /^(int4|int8|num|date|ts|tstz)(multi)?range$|^range_(agg|merge|intersect_agg)$|^(lower|upper)_inf$|^multirange$/,
+  /^(int4|int8|num|date|ts|tstz)(multi)?range$|^range_(agg|merge|intersect_agg)$|^(lower|upper)_in[cf]$|^multirange$/,
   /^(point|line|lseg|box|path|polygon|circle|area|center|diameter|radius|npoints|slope|isopen|isclosed)$/,
 ];
 

@@ -233,8 +233,7 @@ export function* decimalSeries(start: Decimal, stop: Decimal, step: Decimal): It
   }
   const direction = signOf(step);
   if (direction === 0) throw new SqlError('22023', 'step size cannot equal zero');
-  const scale = Math.max(start.scale, step.scale);
-  let value = addDecimals(start, makeDecimal(0n, scale));
+  let value = start;
   while (compareDecimals(value, stop) * direction <= 0) {
     yield value;
     value = addDecimals(value, step);

@@ -25,6 +25,7 @@ const PARAMETERS: ReadonlyMap<string, ParameterNames> = new Map([
   ['make_time', { names: ['hour', 'min', 'sec'] }],
   ['make_timestamp', { names: ['year', 'month', 'mday', 'hour', 'min', 'sec'] }],
   ['make_timestamptz', { names: ['year', 'month', 'mday', 'hour', 'min', 'sec', 'timezone'] }],
+  ['parse_ident', { names: ['str', 'strict'] }],
   ['pg_terminate_backend', { names: ['pid', 'timeout'] }],
 ]);
 

@@ -51,12 +51,12 @@ export function withoutGlobal(name: string, flags: string, hint?: string): strin
 }
 
 function* matchesFrom(value: string, regex: Regex, start: number): Iterable<Match> {
-  const from = offsetOfCharacter(value, checked('start', start, 1) - 1);
+  const from = offsetOfCharacter(value, start - 1);
   if (start - 1 <= characterCount(value)) yield* regex.matches(value, from);
 }
 
 function nthMatch(value: string, regex: Regex, { start, nth }: Choice): Match | undefined {
-  let left = checked('n', nth, 1);
+  let left = nth;
   for (const match of matchesFrom(value, regex, start)) {
     if (--left === 0) return match;
   }
@@ -65,7 +65,6 @@ function nthMatch(value: string, regex: Regex, { start, nth }: Choice): Match | 
 
 function replace(value: string, regex: Regex, replacement: string, choice: Choice): string {
   const { start, nth } = choice;
-  checked('n', nth, 0);
   const parts = replacement.split(/(\\[1-9&\\])/);
   let out = '';
   let done = 0;
@@ -121,9 +120,9 @@ function substring(value: string, pattern: string): Datum {
   return span === undefined ? null : value.slice(...span);
 }
 
-function groupOf(match: Match | undefined, group: number): readonly [number, number] | undefined {
-  const index = checked('subexpr', group, 0);
-  return match?.[index];
+/** Of a pattern without groups the whole counts as the first. */
+function groupIndex(regex: Regex, group: number): number {
+  return regex.groupCount === 0 && group === 1 ? 0 : group;
 }
 
 /** The texts of the groups of a match, or of the whole where there are none; of all matches with the flag `g`. */
@@ -157,6 +156,12 @@ const textOf = (args: Arguments, index: number): string =>
   (args[index] as string | undefined) ?? '';
 const intOf = (args: Arguments, index: number, otherwise: number): number =>
   (args[index] as number | undefined) ?? otherwise;
+
+/** The arguments `start`, which is at `index`, and `n` behind it. */
+function choiceOf(args: Arguments, index: number, nthMin: number): Choice {
+  const start = checked('start', intOf(args, index, 1), 1);
+  return { start, nth: checked('n', intOf(args, index + 1, 1), nthMin) };
+}
 
 /** An overload for each number of arguments from `least` on. */
 function overloads(
@@ -192,33 +197,34 @@ export const REGEX_FUNCTIONS: readonly FunctionEntry[] = [
     regexOf(textOf(args, 1), withoutGlobal('regexp_like', textOf(args, 2))).test(textOf(args, 0)),
   ),
   ...overloads('regexp_count', [TEXT, TEXT, INT4, TEXT], 2, INT4, (args) => {
+    const start = checked('start', intOf(args, 2, 1), 1);
     const regex = regexOf(textOf(args, 1), withoutGlobal('regexp_count', textOf(args, 3)));
-    return [...matchesFrom(textOf(args, 0), regex, intOf(args, 2, 1))].length;
+    return [...matchesFrom(textOf(args, 0), regex, start)].length;
   }),
   ...overloads('regexp_substr', [TEXT, TEXT, INT4, INT4, TEXT, INT4], 2, TEXT, (args) => {
     const value = textOf(args, 0);
+    const choice = choiceOf(args, 2, 1);
+    const group = checked('subexpr', intOf(args, 5, 0), 0);
     const regex = regexOf(textOf(args, 1), withoutGlobal('regexp_substr', textOf(args, 4)));
-    const choice = { start: intOf(args, 2, 1), nth: intOf(args, 3, 1) };
-    const span = groupOf(nthMatch(value, regex, choice), intOf(args, 5, 0));
+    const span = nthMatch(value, regex, choice)?.[groupIndex(regex, group)];
     return span === undefined ? null : value.slice(...span);
   }),
   ...overloads('regexp_instr', [TEXT, TEXT, INT4, INT4, INT4, TEXT, INT4], 2, INT4, (args) => {
     const value = textOf(args, 0);
-    const regex = regexOf(textOf(args, 1), withoutGlobal('regexp_instr', textOf(args, 5)));
-    const choice = { start: intOf(args, 2, 1), nth: intOf(args, 3, 1) };
+    const choice = choiceOf(args, 2, 1);
     const end = intOf(args, 4, 0);
     if (end !== 0 && end !== 1) throw invalidParameter('endoption', end);
-    const span = groupOf(nthMatch(value, regex, choice), intOf(args, 6, 0));
+    const group = checked('subexpr', intOf(args, 6, 0), 0);
+    const regex = regexOf(textOf(args, 1), withoutGlobal('regexp_instr', textOf(args, 5)));
+    const span = nthMatch(value, regex, choice)?.[groupIndex(regex, group)];
     return span === undefined ? 0 : characterCount(value.slice(0, span[end === 1 ? 1 : 0])) + 1;
   }),
   ...overloads('regexp_replace', [TEXT, TEXT, TEXT, TEXT], 3, TEXT, (args) =>
     replaceByRegex(textOf(args, 0), textOf(args, 1), textOf(args, 2), textOf(args, 3)),
   ),
   ...overloads('regexp_replace', [TEXT, TEXT, TEXT, INT4, INT4, TEXT], 4, TEXT, (args) => {
-    const flags = textOf(args, 5);
-    const regex = regexOf(textOf(args, 1), flags.replaceAll('g', ''));
-    const isAll = args.length < 5 && flags.includes('g');
-    const choice = { start: intOf(args, 3, 1), nth: isAll ? 0 : intOf(args, 4, 1) };
+    const choice = choiceOf(args, 3, 0);
+    const regex = regexOf(textOf(args, 1), textOf(args, 5).replaceAll('g', ''));
     return replace(textOf(args, 0), regex, textOf(args, 2), choice);
   }),
 ];

@@ -336,10 +336,8 @@ function inZone(
   convert: (time: bigint, zone: TimeZone) => bigint,
 ): bigint {
   if (isInfiniteTimestamp(time)) return time;
-  return convert(
-    time,
-    typeof zone === 'string' ? zoneNamed(zone) : zoneOfInterval(zone as Interval),
-  );
+  const rules = typeof zone === 'string' ? zoneNamed(zone) : zoneOfInterval(zone as Interval);
+  return checkTimestamp(convert(time, rules));
 }
 
 function timeOfParts(hour: number, minute: number, second: number): bigint {

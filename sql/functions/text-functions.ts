@@ -375,6 +375,7 @@ const TESTS: readonly FunctionEntry[] = [
     (args[0] as string).startsWith(args[1] as string),
   ),
   entry('like', [TEXT, TEXT], BOOL, (args) => matchesLike(args[0] as string, args[1] as string)),
+  entry('like', [BYTEA, BYTEA], BOOL, (args) => matchesLike(latin1(args[0]), latin1(args[1]))),
   // LIKE ... ESCAPE: the binder calls these with the escape as the third argument.
   entry('like_escape', [TEXT, TEXT, TEXT], BOOL, (args) =>
     matchesLike(args[0] as string, args[1] as string, false, escapeOf(args[2] as string)),

@@ -4,6 +4,7 @@
  */
 import { SqlError } from '../errors/sql-error.ts';
 import { FLOAT8 } from '../types/sql-type.ts';
+import { divideFloats, multiplyFloats } from './arithmetic.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
 
@@ -108,8 +109,8 @@ function ofTwo(name: string, compute: (y: number, x: number) => number): Functio
 }
 
 export const TRIGONOMETRIC_FUNCTIONS: readonly FunctionEntry[] = [
-  float('degrees', (value) => value / RADIANS),
-  float('radians', (value) => value * RADIANS),
+  float('degrees', (value) => divideFloats(value, RADIANS)),
+  float('radians', (value) => multiplyFloats(value, RADIANS)),
   float('sin', ofFinite(Math.sin)),
   float('cos', ofFinite(Math.cos)),
   float('tan', ofFinite(Math.tan)),

@@ -236,6 +236,12 @@ export abstract class ChangeGrammar extends QueryGrammar {
           },
         },
         {
+          GATE: () => this.isSecond(T.LeftParen),
+          ALT: () => ({ column: undefined, expr: this.SUBRULE(this.specialCall) }),
+          IGNORE_AMBIGUITIES: true,
+        },
+        { ALT: () => ({ column: undefined, expr: this.SUBRULE(this.castCall) }) },
+        {
           ALT: () => {
             const token = this.CONSUME(T.ColumnName);
             const name = valueOf(token);

@@ -8,7 +8,7 @@ import { hasSubquery, isVolatile, mayWait, someScalar } from '../algebra/walk.ts
 import type { BindContext } from '../binder/bind-context.ts';
 import { bindTarget } from '../binder/from.ts';
 import { bindTime } from '../binder/as-of.ts';
-import { coerceToColumn } from '../binder/coerce.ts';
+import { coerceToColumn, tryCoerce } from '../binder/coerce.ts';
 import { ExpressionBinder } from '../binder/expression-binder.ts';
 import { bindTopQuery } from '../binder/query.ts';
 import { QueryNotes } from '../binder/query-notes.ts';
@@ -60,6 +60,18 @@ export class ConstantPlanner {
     const binder = new ExpressionBinder(ctx, new Scope().in('this expression'));
     const name = 'value';
     return computed(coerceToColumn(ctx, binder.placed(expr), { name, type }));
+  }
+
+  argument(expr: Expr, number: number, type: SqlType, text: string): Computed {
+    const ctx = contextOf(text, [type]);
+    const given = new ExpressionBinder(ctx, new Scope().in('this expression')).placed(expr);
+    const value = tryCoerce(ctx, given, type, 'assignment');
+    if (value !== undefined) return computed(value);
+    const message =
+      `parameter $${number} of type ${displayName(given.scalar.type)} ` +
+      `cannot be coerced to the expected type ${displayName(type)}`;
+    const hint = 'You will need to rewrite or cast the expression.';
+    throw ctx.error(SQLSTATE.DATATYPE_MISMATCH, message, given.position, { hint });
   }
 
   time(

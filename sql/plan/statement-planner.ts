@@ -163,6 +163,8 @@ export interface StatementPlanner {
   ): { readonly type: SqlType; readonly value: Datum };
   /** An expression without columns, as a value of a type. */
   constant(expr: Expr, type: SqlType, text: string): Computed;
+  /** The same for a parameter, from 1, that EXECUTE gives a value. */
+  argument(expr: Expr, number: number, type: SqlType, text: string): Computed;
   /** The default that a column's descriptor keeps as text; NULL without one. */
   columnDefault(sql: string, type: SqlType): Computed;
   /** NULL is yes. */

@@ -338,9 +338,11 @@ function whole(value: number): Decimal {
 }
 
 function unknownField(text: string, typeName: string): SqlError {
-  return new SqlError('22023', `unit "${text}" not recognized for type ${typeName}`);
+  return new SqlError('22023', `unit "${text.toLowerCase()}" not recognized for type ${typeName}`);
 }
 
 function notSupportedField(text: string, typeName: string, detail?: string): SqlError {
-  return new SqlError('0A000', `unit "${text}" not supported for type ${typeName}`, { detail });
+  return new SqlError('0A000', `unit "${text.toLowerCase()}" not supported for type ${typeName}`, {
+    detail,
+  });
 }

@@ -2,6 +2,7 @@
  * `time with time zone` as one integer, which orders as the type does: by the moment in UTC, then by the zone, the
  * eastern one first. So keys, comparisons and hashes are those of any other integer.
  */
+import { SqlError } from '../errors/sql-error.ts';
 import { MICROS_PER_SECOND } from './calendar.ts';
 import { shiftTime } from './temporal.ts';
 
@@ -28,6 +29,8 @@ export function unpackTimetz(value: bigint): ZonedTime {
 
 /** The same moment with another offset. */
 export function timetzAt(value: bigint, offset: number): bigint {
+  if (Math.abs(offset) >= ZONE_SHIFT)
+    throw new SqlError('22009', 'time zone displacement out of range');
   const time = unpackTimetz(value);
   return shiftTimetz({ ...time, offset }, BigInt(offset - time.offset) * MICROS_PER_SECOND);
 }

@@ -207,6 +207,7 @@ export const MACHINERY_SETTINGS: readonly SettingDefinition[] = [
     'origin',
     enumerated('session_replication_role', 'origin', ['origin', 'replica', 'local']),
   ),
+  fixed('timezone_abbreviations', 'Default', text('timezone_abbreviations', 'Default')),
   fixed('transform_null_equals', 'off'),
   // As src/env/node/tcp-sockets.ts has it for all.
   ofSystem('tcp_keepalives_idle', '60'),

@@ -141,7 +141,8 @@ export function milliseconds(name: string, defaultValue = '0'): SettingDefinitio
         const hint = 'Valid units for this parameter are "us", "ms", "s", "min", "h", and "d".';
         throw invalidValue(name, value, STARTS_WITH_NUMBER.test(value) ? hint : undefined);
       }
-      if (ms < 0 || ms > INT_MAX) {
+      if (ms > INT_MAX) throw invalidValue(name, value, 'Value exceeds integer range.');
+      if (ms < 0) {
         throw new SqlError(
           SQLSTATE.INVALID_PARAMETER_VALUE,
           `${ms} ms is outside the valid range for parameter "${name}" (0 .. ${INT_MAX})`,

@@ -88,7 +88,7 @@ export function* executedJob(
   }
   const evalContext = new SessionEvalContext(ctx);
   const parameters = statement.args.map((arg, i) =>
-    ctx.shared.planner.constant(arg, parameterTypes[i] ?? UNKNOWN, job.text)(evalContext),
+    ctx.shared.planner.argument(arg, i + 1, parameterTypes[i] ?? UNKNOWN, job.text)(evalContext),
   );
   const { text, parsed } = prepared;
   return parsed === undefined ? undefined : { text, parsed, parameters, prepared };
