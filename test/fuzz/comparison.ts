@@ -2,7 +2,7 @@
 import type { WireClient } from '../../src/client/wire-client.ts';
 import { FAILED, REFUSED, answerTo, answersTo } from './answer.ts';
 import type { Statement, Tree } from './generator.ts';
-import { ROWS, expressionsOf, render, smaller } from './generator.ts';
+import { ROWS, expressionsOf, render, smaller, treesIn } from './generator.ts';
 
 export interface Compared {
   readonly ours: string;
@@ -13,8 +13,10 @@ const SHRINKS_MAX = 300;
 const VARIANTS_MAX = 100;
 
 /** Quorate has no such thing; or it takes a parameter of any type for text, where Postgres asks for a cast; or Postgres was slow. */
-export const isRefused = ({ ours, theirs }: Compared): boolean =>
-  codeOf(ours) === REFUSED || ['42P18', '57014'].includes(codeOf(theirs) ?? '');
+export function refusalIn({ ours, theirs }: Compared): string | undefined {
+  if (codeOf(ours) === REFUSED) return ours;
+  return ['42P18', '57014'].includes(codeOf(theirs) ?? '') ? `PostgreSQL: ${theirs}` : undefined;
+}
 
 export const isSame = ({ ours, theirs }: Compared): boolean => ours === theirs;
 
@@ -52,7 +54,8 @@ export class Comparison {
     const variants = smaller(tree);
     return (
       (await this.#hasBothFaults(compared, variants, (each) => this.ask({ text: render(each) }))) ||
-      (await this.#isOfRows(tree, compared))
+      (await this.#isOfRows(tree, compared)) ||
+      (await this.#isOfUnneededPart(tree, compared))
     );
   }
 
@@ -105,6 +108,16 @@ export class Comparison {
     return true;
   }
 
+  /** Postgres computes constants beforehand, and so meets a bad one that the answer does not need; alone it is bad to both. */
+  async #isOfUnneededPart(tree: Tree, { ours, theirs }: Compared): Promise<boolean> {
+    if (FAILED.test(ours) || !isOfValues({ ours, theirs })) return false;
+    for (const part of treesIn(tree)) {
+      const alone = await this.ask({ text: `select ${render(part)}` });
+      if (isSame(alone) && alone.theirs === theirs) return true;
+    }
+    return false;
+  }
+
   /** Which row is met first is up to them too. */
   async #isSameInRows(expression: string): Promise<boolean> {
     const text = `select id, (${expression}) from t`;
@@ -150,7 +163,9 @@ function codeOf(answer: string): string | undefined {
 
 /** One of them met a value that it cannot take, and the other answered or met another. */
 function isOfValues(compared: Compared): boolean {
-  const kind = kindOf(compared);
+  // unistr() calls a bad value a syntax error.
+  const asData = (answer: string): string => answer.replace(/42601(?= invalid Unicode)/, '22000');
+  const kind = kindOf({ ours: asData(compared.ours), theirs: asData(compared.theirs) });
   return (
     kind !== 'answer answer' && /^(22|54000|0A000|answer)\w* (22|54000|0A000|answer)\w*$/.test(kind)
   );

@@ -32,6 +32,16 @@ export interface Schema {
   }[];
 }
 
+export interface ReportSchema {
+  /** Makes and fills them. */
+  readonly tables: readonly string[];
+  /** Indexes and statistics: what changes plans, and no answer. */
+  readonly tuning: readonly string[];
+}
+
+/** For Quorate alone. */
+export const SPLIT_REPORT_TABLE = 'alter table r split at values (3), (10), (25), (90)';
+
 const HOLE = /@(\w+)(?::(\w+))?|#\{(\w+)\}|#(\w+)/g;
 /** All strings, with the word before them, which may be one after which there can be no parameter. */
 const STRINGS = /(\w+ )?(E'(?:[^'\\]|\\.|'')*'|&?'((?:[^']|'')*)')/g;
@@ -43,6 +53,7 @@ const ALONE = 'select @value';
 const ALONE_IN_ROWS = 'select id, @value from t order by id';
 export const ROWS = 8;
 const SCENE_MAX = 7;
+const INDEXES_MAX = 8;
 
 export class Generator {
   readonly #random: Random;
@@ -85,6 +96,21 @@ export class Generator {
   query(): Tree {
     const template = this.#next('query', GRAMMAR['query'] ?? []);
     return this.#fill('query', template, DEPTH, false);
+  }
+
+  /** Makes tables r and s anew. */
+  reportSchema(): ReportSchema {
+    const text = (sort: string): string => render(this.#make(sort, DEPTH, false));
+    const indexes = Array.from({ length: this.#random.int(0, INDEXES_MAX) }, () => 'reportIndex');
+    return {
+      tables: ['drop table if exists r, s', text('reportTables'), text('reportRows')],
+      tuning: [...indexes, 'reportStatistics'].map(text),
+    };
+  }
+
+  /** A query of tables r and s. */
+  report(): Tree {
+    return this.#make('report', this.#random.int(1, DEPTH), false);
   }
 
   /** Statements of one session that belong together. */

@@ -2,9 +2,10 @@
  * `npm run fuzz:pg`: random schemas and statements, sent to Quorate and to a PostgreSQL 15, whose answers are to be the
  * same. Prints the smallest statements that show each difference; what Quorate refuses (0A000) is none.
  *
- *   --postgres URL (postgres://postgres@127.0.0.1:5432/postgres)   its tables t and c are dropped, its schemas f, f2, f3 too
+ *   --postgres URL (postgres://postgres@127.0.0.1:5432/postgres)   its tables t, c, r and s are dropped, its schemas f, f2, f3 too
  *   --quorate URL    a running node; without it, sessions in this process
- *   --seed N (1)  --schemas N (20)  --queries N of each (200)
+ *   --seed N (1)  --schemas N (20)  and for each: --queries N (200)  --reports N (100)  --scenes N (30)
+ *   --explained      lists what was refused or is intended, and how often
  *   --record FILE    writes what both agree on, for `npm test`
  */
 import fs from 'node:fs';
@@ -13,9 +14,10 @@ import { parseArgs } from 'node:util';
 import { startLocalServer } from '../support/local-server.ts';
 import { connect } from './answer.ts';
 import type { Compared } from './comparison.ts';
-import { Comparison, isRefused, isSame, kindOf } from './comparison.ts';
+import { Comparison, isSame, kindOf, refusalIn } from './comparison.ts';
 import type { Statement, Tree } from './generator.ts';
-import { Generator, render } from './generator.ts';
+import { Generator, SPLIT_REPORT_TABLE, render } from './generator.ts';
+import { intendedDifference } from './intended.ts';
 import type { Recorded } from './recorder.ts';
 import { Recorder } from './recorder.ts';
 
@@ -26,6 +28,9 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     schemas: { type: 'string', default: '20' },
     queries: { type: 'string', default: '200' },
+    reports: { type: 'string', default: '100' },
+    scenes: { type: 'string', default: '30' },
+    explained: { type: 'boolean', default: false },
     record: { type: 'string' },
   },
 });
@@ -38,7 +43,19 @@ const comparison = new Comparison(ours, theirs);
 const generator = new Generator(Number(values.seed));
 const recorder = new Recorder();
 const seen = new Set<string>();
-const counts = { same: 0, refused: 0, 'of order': 0, different: 0 };
+const counts = { same: 0, refused: 0, intended: 0, 'of order': 0, different: 0 };
+
+const explained = new Map<string, number>();
+
+/** Whether it is a refusal or an intended difference, which are counted. */
+function isExplained(compared: Compared): boolean {
+  const refusal = refusalIn(compared);
+  const why = refusal ?? intendedDifference(compared.ours, compared.theirs);
+  if (why === undefined) return false;
+  counts[refusal === undefined ? 'intended' : 'refused']++;
+  explained.set(why, (explained.get(why) ?? 0) + 1);
+  return true;
+}
 
 function report(statements: readonly Statement[], compared: Compared): void {
   counts.different++;
@@ -59,8 +76,7 @@ function report(statements: readonly Statement[], compared: Compared): void {
 async function compare(statement: Statement): Promise<string | undefined> {
   const compared = await comparison.ask(statement);
   if (isSame(compared)) counts.same++;
-  else if (isRefused(compared)) counts.refused++;
-  else report([statement], compared);
+  else if (!isExplained(compared)) report([statement], compared);
   return isSame(compared) ? compared.theirs : undefined;
 }
 
@@ -96,7 +112,7 @@ async function compareQuery(tree: Tree): Promise<void> {
     recorder.query(tree, { text }, compared.theirs);
     if (!compared.theirs.startsWith('ERROR 42601'))
       await compareParameters(tree, generator.withParameters(text));
-  } else if (isRefused(compared)) counts.refused++;
+  } else if (isExplained(compared)) return;
   else if (await comparison.isOfOrder(tree, compared)) counts['of order']++;
   else {
     const least = { text: render(await comparison.smallest(tree, compared)) };
@@ -110,7 +126,7 @@ async function compareParameters(tree: Tree, statement: Statement): Promise<void
   if (isSame(compared)) {
     counts.same++;
     recorder.query(tree, statement, compared.theirs);
-  } else if (isRefused(compared)) counts.refused++;
+  } else if (isExplained(compared)) return;
   else if (await comparison.isOfOrder(tree, compared)) counts['of order']++;
   else report([statement], compared);
 }
@@ -125,7 +141,7 @@ async function compareScene(scene: readonly Tree[]): Promise<void> {
       scene,
       answers.map((each) => each.theirs),
     );
-  } else if (isRefused(last)) counts.refused++;
+  } else if (isExplained(last)) return;
   else if (await comparison.isSceneOfOrder(scene.slice(0, answers.length), last)) {
     counts['of order']++;
   } else {
@@ -135,6 +151,21 @@ async function compareScene(scene: readonly Tree[]): Promise<void> {
       least.map((tree) => ({ text: render(tree) })),
       shown ?? last,
     );
+  }
+}
+
+async function compareReports(count: number, isSplit: boolean): Promise<void> {
+  const { tables, tuning } = generator.reportSchema();
+  const made: Recorded[] = [];
+  for (const text of [...tables, ...tuning]) {
+    made.push({ text, answer: (await compare({ text })) ?? '' });
+  }
+  recorder.prepare(made);
+  if (isSplit) await ours.query(SPLIT_REPORT_TABLE);
+  const before = counts.different;
+  for (let i = 0; i < count; i++) await compareQuery(generator.report());
+  if (counts.different > before) {
+    process.stdout.write(`-- after: ${[...tables, ...tuning].join('; ')}\n`);
   }
 }
 
@@ -157,13 +188,17 @@ for (let schema = 0; schema < Number(values.schemas); schema++) {
   const queries = Number(values.queries);
   await makeSchema();
   for (let i = 0; i < queries; i++) await compareQuery(generator.query());
+  await compareReports(Number(values.reports), schema % 2 === 1);
   await compareCopies(queries / 10);
-  for (let i = 0; i < queries / 2; i++) await compareScene(generator.scene());
+  for (let i = 0; i < Number(values.scenes); i++) await compareScene(generator.scene());
 }
 
+if (values.explained) {
+  for (const [what, count] of explained) process.stdout.write(`${count} times ${what}\n`);
+}
 if (values.record !== undefined) fs.writeFileSync(values.record, recorder.text());
 process.stdout.write(
-  `seed ${values.seed}: ${counts.same} the same, ${counts.refused} refused, ${counts['of order']} of order, ${counts.different} different\n`,
+  `seed ${values.seed}: ${counts.same} the same, ${counts.refused} refused, ${counts.intended} intended, ${counts['of order']} of order, ${counts.different} different\n`,
 );
 ours.close();
 theirs.close();

@@ -30,6 +30,13 @@ const TABLE_MADE = /\bCREATE (?:UNLOGGED )?TABLE (?:IF NOT EXISTS )?([\w."]+)/gi
 /** Further than this only the wall clock moves: a day of heartbeats shows nothing more. */
 const ADVANCE_MAX_MS = 60_000;
 
+/** For each table that the statement makes, the ways to split it. */
+export function splitsAfter(statement: string): string[][] {
+  return [...statement.matchAll(TABLE_MADE)].map(([, table = '']) =>
+    SPLITS.map((keys) => `SET lock_timeout = 100; ALTER TABLE ${table} SPLIT AT VALUES ${keys}`),
+  );
+}
+
 export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHost> {
   const { world, cluster, leader, others } = await Setting.start(1, options.settings);
   const id = options.at === 'leader' ? leader : others[0];
@@ -52,9 +59,8 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
       }),
     );
   const splitter = options.isSplit === true ? await open() : undefined;
-  const split = async (table: string): Promise<void> => {
-    for (const keys of SPLITS) {
-      const text = `SET lock_timeout = 100; ALTER TABLE ${table} SPLIT AT VALUES ${keys}`;
+  const split = async (ways: readonly string[]): Promise<void> => {
+    for (const text of ways) {
       const sink = new CollectingSink(() => must(splitter).format());
       try {
         await world.settle(Promise.resolve(must(splitter).simpleQuery(text, sink)));
@@ -68,7 +74,7 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
     open,
     afterStatement: async (text) => {
       if (splitter === undefined) return;
-      for (const [, table = ''] of text.matchAll(TABLE_MADE)) await split(table);
+      for (const ways of splitsAfter(text)) await split(ways);
     },
     advance: async (ms) => {
       wallMs += ms;

@@ -67,6 +67,16 @@ function withoutEstimates({ text }: Command, lines: readonly string[]): readonly
   return lines.map((line) => line.replace(/ {2}\(cost=\S+ rows=\d+ width=\d+\)/, ''));
 }
 
+/** What the session without a name sends as plain Query messages. */
+export function queryMessagesOf(source: string): string[] {
+  return source
+    .trimEnd()
+    .split(/\n{2,}/)
+    .flatMap((block) => parseCommands(block.replace(/\n---(\n.*)?$/s, '').split('\n')))
+    .filter(({ actor, verb, data }) => actor === '' && verb === '' && data.length === 0)
+    .map(({ text }) => text);
+}
+
 class Runner {
   readonly #host: ScriptHost;
   readonly #actors = new Map<string, Actor>();

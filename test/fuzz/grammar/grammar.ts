@@ -6,6 +6,7 @@ import { JOINS } from './joins.ts';
 import { JSONS } from './jsons.ts';
 import { NUMBERS } from './numbers.ts';
 import { QUERIES } from './queries.ts';
+import { REPORTS } from './reports.ts';
 import { SCENES } from './scenes.ts';
 import { TEXTS } from './texts.ts';
 import { TIMES } from './times.ts';
@@ -21,5 +22,6 @@ export const GRAMMAR: Grammar = {
   ...QUERIES,
   ...JOINS,
   ...WINDOWS,
+  ...REPORTS,
   ...SCENES,
 };

@@ -74,7 +74,7 @@ export const QUERIES: Grammar = {
     '#jsonQuery',
     '#windowQuery',
     '#windowQuery',
-    '#unknownQuery',
+    '#rareQuery',
     'select t.* from t order by @col:any desc, id',
     'explain select @value from t',
     'explain (format #format) select @value',
@@ -141,8 +141,8 @@ export const QUERIES: Grammar = {
     'id',
     "'x'",
   ],
-  /** What Quorate does not have yet and is to say so. */
-  unknownQuery: [
+  /** What Quorate does not have of these it is to refuse. */
+  rareQuery: [
     'select id, count(*) from t group by rollup (id)',
     'select id, count(*) from t group by cube (id), grouping sets ((), (id))',
     'select grouping(id) from t group by id',

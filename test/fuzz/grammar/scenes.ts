@@ -14,6 +14,7 @@ export const SCENE_SORTS = [
   ['keyedTable', 'write', 'tableState'],
   ['keyedTable', 'schemaChange', 'newRow'],
   ['keyedTable', 'prepared', 'tableState'],
+  ['reportScene', 'reportChange', 'reportState'],
 ] as const;
 
 const TRANSACTIONS: Grammar = {

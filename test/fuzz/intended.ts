@@ -1,0 +1,39 @@
+/** Differences from PostgreSQL that are known and stay. Each stands in docs/sql.md. */
+import { FAILED } from './answer.ts';
+
+/** Both answers are the same without it. */
+const apartFrom =
+  (without: (answer: string) => string) =>
+  (ours: string, theirs: string): boolean =>
+    without(ours) === without(theirs);
+
+const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolean>> = {
+  'the row of a table is a record': apartFrom((answer) =>
+    answer.replace(/ \d{5,}:-1/g, ' 2249:-1'),
+  ),
+  'a plan in XML is a text': apartFrom((answer) => answer.replace('PLAN 142:', 'PLAN 25:')),
+  'a parameter that is cast to regclass is a text': apartFrom((answer) =>
+    answer.replace(/^\$ 2205\n/, '$ 25\n'),
+  ),
+  'a message spells a name with or without its schema and capitals': apartFrom((answer) => {
+    if (!FAILED.test(answer)) return answer;
+    return answer
+      .replace(/(function |relation ")\w+\./, '$1')
+      .replace(/parameter "\w+"/, (name) => name.toLowerCase());
+  }),
+  'of two faults of CREATE TABLE the other is reported': (ours, theirs) =>
+    ours.startsWith('ERROR 42701') && theirs.endsWith('named in key does not exist'),
+  'a syntax error at DEFAULT has other words': (ours, theirs) =>
+    ours.includes('42601 DEFAULT is not allowed') && theirs.endsWith('at or near "default"'),
+  'types that do not go together are no internal error': (ours, theirs) =>
+    ours.startsWith('ERROR 42') && theirs.startsWith('ERROR XX000 failed to find conversion'),
+  'an UPDATE passes unique values on in another order': (ours, theirs) =>
+    /^k 23:-1\|v 23:-1\n.*UPDATE [2-9]$/s.test(ours) && /^ERROR 23505 .*"a_v_key"/.test(theirs),
+  'the ESCAPE of a LIKE is not looked at beside NULL': (ours, theirs) =>
+    !FAILED.test(ours) && ours.includes('NULL') && theirs === 'ERROR 22025 invalid escape string',
+};
+
+/** Which one it is; undefined: none of them. */
+export function intendedDifference(ours: string, theirs: string): string | undefined {
+  return Object.entries(INTENDED).find(([, isIt]) => isIt(ours, theirs))?.[0];
+}

@@ -1,0 +1,40 @@
+/** Random reports give the same rows however they are run: as they are written, optimized, and over many ranges of a cluster. */
+import { expect, it, vi } from 'vitest';
+import * as optimizer from '../../sql/optimize/optimizer.ts';
+import { clusterHost } from '../support/cluster-host.ts';
+import type { ScriptHost } from '../support/script-host.ts';
+import { localHost } from '../support/script-host.ts';
+import { replay } from '../support/sql-golden.ts';
+import { Generator, SPLIT_REPORT_TABLE, render } from './generator.ts';
+
+const SEEDS = Array.from({ length: Number(process.env['PLAN_SEEDS'] ?? 2) }, (_, i) => i + 1);
+const REPORTS = 40;
+
+/** Each query with its rows, sorted. */
+async function answers(
+  host: ScriptHost,
+  setUp: readonly string[],
+  queries: readonly string[],
+): Promise<string[][]> {
+  const script = [...setUp, ...queries].map((text) => `> ${text}`).join('\n\n');
+  const output = await replay(script, host);
+  expect(output.match(/^(!!|ERROR).*/gm)).toBeNull();
+  const blocks = output.trimEnd().split('\n\n').slice(setUp.length);
+  return blocks.map((block) => block.split('\n').sort());
+}
+
+it.each(SEEDS)('reports of seed %i do not depend on plans and ranges', async (seed) => {
+  const generator = new Generator(seed);
+  const { tables, tuning } = generator.reportSchema();
+  const queries = Array.from({ length: REPORTS }, () => render(generator.report()));
+
+  const off = vi.spyOn(optimizer, 'optimize').mockImplementation((rel) => rel);
+  const asWritten = await answers(localHost({}), tables, queries);
+  expect(off).toHaveBeenCalled();
+  off.mockRestore();
+
+  expect(await answers(localHost({}), [...tables, ...tuning], queries)).toEqual(asWritten);
+  const cluster = await clusterHost({ at: 'other' });
+  const split = [...tables, SPLIT_REPORT_TABLE, ...tuning];
+  expect(await answers(cluster, split, queries)).toEqual(asWritten);
+});
