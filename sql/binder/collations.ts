@@ -105,7 +105,7 @@ export function sortedBy(ctx: BindContext, scalar: Scalar): Scalar {
   return inOrder(scalar, collation?.locale === undefined ? undefined : collation);
 }
 
-function orderedType(type: SqlType, collation: TypeCollation): SqlType {
+export function orderedType(type: SqlType, collation: TypeCollation): SqlType {
   return { ...type, collation: { ...collation, isOrder: true } };
 }
 

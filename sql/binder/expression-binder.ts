@@ -20,7 +20,7 @@ import type {
 import { BOOL, UNKNOWN, isArrayType } from '../types/sql-type.ts';
 import { bindArray, bindArrayQuery, bindSubscripts } from './arrays.ts';
 import type { BindContext } from './bind-context.ts';
-import { inOrder, sharedCollation } from './collations.ts';
+import { inOrder, orderedType, sharedCollation } from './collations.ts';
 import { bindGrouping } from './grouping-sets.ts';
 import { bindCall, bindValueFunction } from './calls.ts';
 import type { Placed } from './coerce.ts';
@@ -168,7 +168,7 @@ export class ExpressionBinder implements ExprBinder {
         const { type, scalars } = bindCommon(this, expr.operands, kind.toUpperCase());
         const collation = sharedCollation(ctx, scalars);
         const ordered = scalars.map((scalar) => inOrder(scalar, collation));
-        return { kind, type: ordered[0]?.type ?? type, operands: ordered };
+        return { kind, type: collation ? orderedType(type, collation) : type, operands: ordered };
       }
       case 'nullif':
         return this.#nullIf(expr);

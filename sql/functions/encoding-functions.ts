@@ -3,7 +3,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { characterCount } from '../types/characters.ts';
 import type { TextEncoding } from '../types/encoding.ts';
-import { encodingName, textEncoding } from '../types/encoding.ts';
+import { checkSqlAscii, encodingName, textEncoding } from '../types/encoding.ts';
 import { BYTEA, INT4, NAME, TEXT } from '../types/sql-type.ts';
 import type { FunctionEntry } from './function-entry.ts';
 import { entry } from './function-entry.ts';
@@ -32,8 +32,15 @@ function bufferOf(bytes: unknown): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);
 }
 
-function decoded(bytes: unknown, encoding: unknown, role: 'source ' | '' = 'source '): string {
-  return encodingOf(encoding as string, role).decode(bufferOf(bytes));
+function decoded(bytes: Buffer, encoding: TextEncoding): string {
+  if (encoding.name === 'SQL_ASCII') checkSqlAscii(bytes);
+  return encoding.decode(bytes);
+}
+
+function lengthIn(bytes: Buffer, encoding: TextEncoding): number {
+  if (encoding.name !== 'SQL_ASCII') return characterCount(encoding.decode(bytes));
+  checkSqlAscii(bytes);
+  return bytes.length;
 }
 
 function encoded(text: string, encoding: unknown): Uint8Array {
@@ -48,12 +55,14 @@ const CONVERTIBLE = [
 
 function converted(bytes: Buffer, from: TextEncoding, to: TextEncoding): Uint8Array {
   const names = [from.name, to.name];
-  // Any bytes but zero are SQL_ASCII.
-  const isUnchecked = from.name === 'SQL_ASCII' && !bytes.includes(0);
-  const text = (isUnchecked ? to : from).decode(bytes);
-  if (bytes.length === 0 || from === to || names.includes('SQL_ASCII')) {
+  if (from.name === 'SQL_ASCII') {
+    checkSqlAscii(bytes);
+    // Only looked at.
+    if (to !== from) to.decode(bytes);
     return bytes;
   }
+  const text = from.decode(bytes);
+  if (bytes.length === 0 || from === to || to.name === 'SQL_ASCII') return bytes;
   const isKnown = (group: readonly string[]): boolean =>
     names.every((name) => group.includes(name));
   if (names.includes('UTF8') || CONVERTIBLE.some(isKnown)) return to.encode(text);
@@ -70,7 +79,9 @@ function stable(...[name, argTypes, resultType, impl]: Parameters<typeof entry>)
 
 export const ENCODING_FUNCTIONS: readonly FunctionEntry[] = [
   stable('convert_to', [TEXT, NAME], BYTEA, ([text, name]) => encoded(text as string, name)),
-  stable('convert_from', [BYTEA, NAME], TEXT, ([bytes, name]) => decoded(bytes, name)),
+  stable('convert_from', [BYTEA, NAME], TEXT, ([bytes, name]) =>
+    decoded(bufferOf(bytes), encodingOf(name as string, 'source ')),
+  ),
   stable('convert', [BYTEA, NAME, NAME], BYTEA, ([bytes, from, to]) =>
     converted(
       bufferOf(bytes),
@@ -79,7 +90,7 @@ export const ENCODING_FUNCTIONS: readonly FunctionEntry[] = [
     ),
   ),
   stable('length', [BYTEA, NAME], INT4, ([bytes, name]) =>
-    characterCount(decoded(bytes, name, '')),
+    lengthIn(bufferOf(bytes), encodingOf(name as string, '')),
   ),
   stable('pg_client_encoding', [], NAME, (_args, ctx) => ctx.setting('client_encoding') ?? 'UTF8'),
   stable('getdatabaseencoding', [], NAME, () => 'UTF8'),

@@ -254,6 +254,13 @@ function decodeBytes(value: string, format: string): Uint8Array {
       return decodeHex(value);
     case 'base64': {
       const digits = value.replace(/\s+/g, '');
+      const [symbol] = /[^A-Za-z0-9+/=]/u.exec(digits) ?? [];
+      if (symbol !== undefined) {
+        throw new SqlError(
+          '22023',
+          `invalid symbol "${symbol}" found while decoding base64 sequence`,
+        );
+      }
       if (!/^[A-Za-z0-9+/]*={0,2}$/.test(digits) || digits.length % 4 !== 0) {
         throw new SqlError('22023', 'invalid base64 end sequence');
       }

@@ -76,7 +76,12 @@ export abstract class OperandGrammar extends CallGrammar {
         { ALT: () => this.SUBRULE(this.caseExpression) },
         { ALT: () => this.SUBRULE(this.castCall) },
         { ALT: () => this.SUBRULE(this.arrayOperand) },
-        { ALT: () => ({ kind: 'default', position: this.CONSUME(K.default).startOffset }) },
+        {
+          ALT: () => {
+            if (isRestricted) throw this.syntaxErrorAt(this.LA(1));
+            return { kind: 'default', position: this.CONSUME(K.default).startOffset };
+          },
+        },
       ]),
   );
 

@@ -27,6 +27,11 @@ export const UTF8: TextEncoding = {
 /** Bytes as they are: those of UTF-8, since it is checked what comes in. */
 const SQL_ASCII: TextEncoding = { ...UTF8, name: 'SQL_ASCII' };
 
+/** Any bytes but zero are SQL_ASCII. */
+export function checkSqlAscii(bytes: Buffer): void {
+  if (bytes.includes(0)) throw invalidBytes(SQL_ASCII.name, [0]);
+}
+
 /** Encodings of one byte a character, with their names in the WHATWG's encoding standard. */
 const SINGLE_BYTE: ReadonlyMap<string, string> = new Map([
   ['LATIN1', 'iso-8859-1'],

@@ -77,20 +77,18 @@ export class Comparison {
     return (await this.play(scene)).at(-1) ?? { ours: '', theirs: '' };
   }
 
-  /** A statement that is wrong in two ways: without the one, both servers complain of the other. */
+  /** A statement that is wrong in two ways: without the other, Postgres too complains of what Quorate has found. */
   async #hasBothFaults<T>(
     { ours, theirs }: Compared,
     variants: Iterable<T>,
     ask: (variant: T) => Promise<Compared>,
   ): Promise<boolean> {
     if (!FAILED.test(ours) || !FAILED.test(theirs)) return false;
-    const missing = new Set([ours, theirs]);
     let tries = 0;
     for (const variant of variants) {
       if (++tries > VARIANTS_MAX) break;
       const compared = await ask(variant);
-      if (isSame(compared)) missing.delete(compared.ours);
-      if (missing.size === 0) return true;
+      if (isSame(compared) && compared.ours === ours) return true;
     }
     return false;
   }

@@ -213,7 +213,9 @@ export function* smaller(tree: Tree): Iterable<Tree> {
 }
 
 function* smallerParts(tree: Tree): Iterable<Tree> {
-  const simplest = GRAMMAR[tree.sort]?.find((template) => !/[@#]\w/.test(template));
+  const simplest = ['value', 'newValue'].includes(tree.sort)
+    ? 'null'
+    : GRAMMAR[tree.sort]?.find((template) => !/[@#]\w/.test(template));
   yield* tree.parts.filter((part) => part.sort === tree.sort);
   if (simplest !== undefined && simplest !== tree.template) {
     yield { sort: tree.sort, template: simplest, parts: [] };

@@ -23,8 +23,9 @@ const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolea
   }),
   'of two faults of CREATE TABLE the other is reported': (ours, theirs) =>
     ours.startsWith('ERROR 42701') && theirs.endsWith('named in key does not exist'),
-  'a syntax error at DEFAULT has other words': (ours, theirs) =>
-    ours.includes('42601 DEFAULT is not allowed') && theirs.endsWith('at or near "default"'),
+  'a CASE has the length of a type only if all branches have': apartFrom((answer) =>
+    answer.replace(/\b(case \d+):\d+/g, '$1:-1'),
+  ),
   'types that do not go together are no internal error': (ours, theirs) =>
     ours.startsWith('ERROR 42') && theirs.startsWith('ERROR XX000 failed to find conversion'),
   'an UPDATE passes unique values on in another order': (ours, theirs) =>

@@ -43,6 +43,7 @@ const comparison = new Comparison(ours, theirs);
 const generator = new Generator(Number(values.seed));
 const recorder = new Recorder();
 const seen = new Set<string>();
+let queryCount = 0;
 const counts = { same: 0, refused: 0, intended: 0, 'of order': 0, different: 0 };
 
 const explained = new Map<string, number>();
@@ -106,6 +107,7 @@ async function insertOfRows(): Promise<Recorded> {
 async function compareQuery(tree: Tree): Promise<void> {
   const text = render(tree);
   if (text.length > TEXT_MAX) return;
+  queryCount++;
   const compared = await comparison.ask({ text });
   if (isSame(compared)) {
     counts.same++;
@@ -115,8 +117,11 @@ async function compareQuery(tree: Tree): Promise<void> {
   } else if (isExplained(compared)) return;
   else if (await comparison.isOfOrder(tree, compared)) counts['of order']++;
   else {
-    const least = { text: render(await comparison.smallest(tree, compared)) };
-    report([least], await comparison.ask(least));
+    const least = await comparison.smallest(tree, compared);
+    const statement = { text: render(least) };
+    const shown = await comparison.ask(statement);
+    if (await comparison.isOfOrder(least, shown)) counts['of order']++;
+    else report([statement], shown);
   }
 }
 
@@ -198,7 +203,7 @@ if (values.explained) {
 }
 if (values.record !== undefined) fs.writeFileSync(values.record, recorder.text());
 process.stdout.write(
-  `seed ${values.seed}: ${counts.same} the same, ${counts.refused} refused, ${counts.intended} intended, ${counts['of order']} of order, ${counts.different} different\n`,
+  `seed ${values.seed}, ${queryCount} queries; of all statements ${counts.same} the same, ${counts.refused} refused, ${counts.intended} intended, ${counts['of order']} of order, ${counts.different} different\n`,
 );
 ours.close();
 theirs.close();
