@@ -1,11 +1,62 @@
-import { defineConfig } from 'vitest/config';
+/**
+ * Tests run in two groups, one after the other. Those in virtual time come out the same however busy the machine is: they
+ * take all cores, and a worker loads the product once for all its files. Those with real processes, sockets and timers get a
+ * fresh worker each, and leave a core free.
+ */
+import { availableParallelism } from 'node:os';
+import { configDefaults, defineConfig } from 'vitest/config';
+import type { TestSpecification } from 'vitest/node';
+import { BaseSequencer } from 'vitest/node';
+
+const VIRTUAL = [
+  'test/{sim,golden,compliance,property}/**/*.test.ts',
+  'test/unit/{base,check,cluster,kv,sim,sql,storage}/**/*.test.ts',
+];
+
+// NB: not by `extends`, with which `--maxWorkers` would not reach a project.
+const SHARED = {
+  testTimeout: 120_000,
+  hookTimeout: 120_000,
+  setupFiles: ['test/support/equal-bytes.ts'],
+};
+
+/** Short files may run long, and one that began last would leave the other workers idle. */
+class LongFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number =>
+      /\/test\/(sim|golden|compliance)\//.test(moduleId) ? 0 : 1;
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
 
 export default defineConfig({
   test: {
-    include: ['test/**/*.test.ts'],
-    testTimeout: 120_000,
-    hookTimeout: 120_000,
     reporters: ['default'],
-    benchmark: { include: ['bench/micro/**/*.bench.ts'] },
+    maxWorkers: '100%',
+    sequence: { sequencer: LongFirst },
+    projects: [
+      {
+        test: {
+          ...SHARED,
+          name: 'virtual',
+          include: VIRTUAL,
+          isolate: false,
+          restoreMocks: true,
+          sequence: { groupOrder: 1 },
+          benchmark: { include: [] },
+        },
+      },
+      {
+        test: {
+          ...SHARED,
+          name: 'real',
+          include: ['test/**/*.test.ts'],
+          exclude: [...configDefaults.exclude, ...VIRTUAL],
+          maxWorkers: Math.max(1, availableParallelism() - 1),
+          sequence: { groupOrder: 2 },
+          benchmark: { include: ['bench/micro/**/*.bench.ts'] },
+        },
+      },
+    ],
   },
 });

@@ -123,10 +123,9 @@ describe('OutcomeTable', () => {
             }
             table = copy;
           }
-          for (const id of seen) {
-            expect(table.get(id)).toEqual(model.get(id));
-            expect(table.has(id)).toBe(model.has(id));
-          }
+          const answers = (of: typeof table | typeof model): unknown[] =>
+            [...seen].map((id) => [of.has(id), of.get(id)]);
+          expect(answers(table)).toEqual(answers(model));
         }
       }),
       { numRuns: 300 },
