@@ -83,12 +83,12 @@ export function usageFacts(usage: Usage): readonly Fact[] {
   });
 }
 
-/** What follows the plan. */
+/** What follows the route. Lines that PostgreSQL has not are indented below it. */
 export function summaryFacts(
   { meter, planningMs, executionMs, commitMs }: Analysis,
   how: { readonly hasBuffers?: boolean | undefined; readonly hasSummary?: boolean | undefined },
 ): readonly Fact[] {
-  const { text, fields } = countsFact('Transaction:', [
+  const { text, fields } = countsFact('  Transaction:', [
     ['rounds', 'Rounds', meter.rounds],
     ['syncs', 'Syncs', meter.syncs],
     ['lock_waits', 'Lock Waits', meter.lockWaits],
@@ -96,13 +96,16 @@ export function summaryFacts(
   ]);
   const facts: Fact[] = how.hasBuffers === true ? [{ text, fields: { Transaction: fields } }] : [];
   if (how.hasSummary === false) return facts;
-  if (meter.lockWaits > 0) facts.push(timeFact('Lock Wait Time', meter.lockWaitMs));
-  if (commitMs !== undefined) facts.push(timeFact('Commit Time', commitMs));
+  if (meter.lockWaits > 0) facts.push(timeFact('Lock Wait Time', meter.lockWaitMs, '  '));
+  if (commitMs !== undefined) facts.push(timeFact('Commit Time', commitMs, '  '));
   return [...facts, timeFact('Planning Time', planningMs), timeFact('Execution Time', executionMs)];
 }
 
-function timeFact(name: string, ms: number): Fact {
-  return { text: `${name}: ${ms.toFixed(3)} ms`, fields: { [name]: Number(ms.toFixed(3)) } };
+function timeFact(name: string, ms: number, indent = ''): Fact {
+  return {
+    text: `${indent}${name}: ${ms.toFixed(3)} ms`,
+    fields: { [name]: Number(ms.toFixed(3)) },
+  };
 }
 
 function countsFact(

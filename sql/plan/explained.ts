@@ -62,7 +62,9 @@ export function explained(plan: Explained, how: ExplainedHow): readonly string[]
   const measured = plan.measured ?? (analysis && whole(analysis));
   const root = describe({ ...plan, measured }, how, { subplans: 0 });
   const last = [namedFact('Route', route), ...(analysis ? summaryFacts(analysis, how) : [])];
-  if (format === 'text') return [...linesOf(root, ''), ...textsOf(last)];
+  // NB: plan viewers take a line at the margin that they do not know for the rest of the one before.
+  const gap = how.hasCosts === true || analysis !== undefined ? [''] : [];
+  if (format === 'text') return [...linesOf(root, ''), ...gap, ...textsOf(last)];
   return [writeShown(format, { Plan: objectOf(root), ...fieldsOf(last) })];
 }
 

@@ -61,8 +61,11 @@ export async function replay(source: string, host: ScriptHost): Promise<string> 
   return out.join('\n\n') + '\n';
 }
 
-/** Scripts show which plan is chosen, and its estimates only where the statement says COSTS. */
-function withoutEstimates({ text }: Command, lines: readonly string[]): readonly string[] {
+/** Scripts show a plan without the gap below it, and its estimates only where the statement says COSTS. */
+function withoutEstimates({ text }: Command, all: readonly string[]): readonly string[] {
+  const lines = all.filter(
+    (line, i) => line !== '(empty text)' || all[i + 1]?.startsWith('Route: ') !== true,
+  );
   if (/\bcosts\b/i.test(text)) return lines;
   return lines.map((line) => line.replace(/ {2}\(cost=\S+ rows=\d+ width=\d+\)/, ''));
 }

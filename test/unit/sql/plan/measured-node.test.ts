@@ -46,6 +46,7 @@ it('is the time of one loop, until the first row and in all', () => {
   const analysis = { planningMs: 0.5, executionMs: 15, rows: 8, meter, usage: new Usage() };
   expect(explained(plan, { format: 'text', route: 'block', analysis })).toEqual([
     'Scan on t (actual time=3.000..7.000 rows=4 loops=2)',
+    '',
     'Route: block',
     'Planning Time: 0.500 ms',
     'Execution Time: 15.000 ms',
