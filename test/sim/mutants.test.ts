@@ -35,7 +35,7 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'CLOCK-5', workloads: ['crowd'], faults: ['absence'], seed: 13 },
   { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 14 },
   { rule: 'LEASE-1', workloads: ['queues'], faults: ['unheard commit'], seed: 7 },
-  { rule: 'LEASE-2', workloads: ['crowd'], faults: ['unheard hand-over'], seed: 1 },
+  { rule: 'LEASE-2', workloads: ['crowd'], faults: ['unheard hand-over'], seed: 8 },
   { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], seed: 9 },
   { rule: 'LEASE-4', workloads: ['fresh'], faults: ['absence'], seed: 9 },
   { rule: 'LEASE-5', workloads: ['crowd'], faults: ['isolation'], seed: 42 },
