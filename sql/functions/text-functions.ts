@@ -202,6 +202,7 @@ function formatText(
         });
       }
       const width = star === undefined ? Number(digits ?? 0) : widthOf(argumentAt(widthAt));
+      if (Math.abs(width) >= 2 ** 31) throw new SqlError('22003', 'number is out of range');
       lengthLimit(Math.abs(width));
       const index = argumentAt(at);
       const value = formatArgument(args[index] ?? null, types[index] ?? TEXT, kind, ctx);

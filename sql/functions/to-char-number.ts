@@ -52,9 +52,9 @@ export function floatToChar(value: number, digitCount: 15 | 6, text: string): st
   if (template.isRoman) return roman(roundHalfEven(value), template);
   const exact = exactDecimal(template.hasShift ? value * 10 ** template.shift : value);
   if (template.isScientific) return scientific(exact, template, roundToEven);
-  if (exact.kind !== 'finite') return plain(exact, template);
   const wholeDigits = formatDecimal(roundToEven(exact, 0)).replace('-', '').length;
   const fractionPlaces = Math.min(template.fractionPlaces, Math.max(0, digitCount - wholeDigits));
+  if (exact.kind !== 'finite') return plain(exact, { ...template, fractionPlaces });
   const isNegative = value < 0 || Object.is(value, -0);
   const shown = {
     ...template,

@@ -65,8 +65,9 @@ export class Regex {
     for (let start = starts.indexOf(1, from); start >= 0;) {
       while (start > lastStart) {
         // PostgreSQL looks behind a place where a reference did not hold, but not at the end of the text.
-        if (lastStart + 1 >= text.length) return undefined;
-        lastStart = this.#lastStart(subject, lastStart + 1);
+        const next = lastStart + ((text.codePointAt(lastStart) ?? 0) > 0xffff ? 2 : 1);
+        if (next >= text.length) return undefined;
+        lastStart = this.#lastStart(subject, next);
       }
       const match = this.#root.hasReferences
         ? this.#tryEnds(subject, start)

@@ -321,7 +321,7 @@ export function truncateInterval(text: string, value: Interval): Interval {
 
 /** make_date: 22008 for a date that does not exist. Negative years are BC. */
 export function makeDate(year: number, month: number, day: number): number {
-  const astronomical = year < 0 ? year + 1 : year;
+  const astronomical = year < 0 && year > -(2 ** 31) ? year + 1 : year;
   const isPossible =
     year !== 0 && month >= 1 && month <= 12 && day >= 1 && day <= 31 && Math.abs(year) < 5900000;
   const days = isPossible ? daysFromCivil(astronomical, month, day) : 0;

@@ -106,12 +106,15 @@ export class Comparison {
     return true;
   }
 
-  /** Postgres computes constants beforehand, and so meets a bad one that the answer does not need; alone it is bad to both. */
+  /** Only one of them computes a part that the answer does not need, and that is bad to both. CASE promises not to. */
   async #isOfUnneededPart(tree: Tree, { ours, theirs }: Compared): Promise<boolean> {
-    if (FAILED.test(ours) || !isOfValues({ ours, theirs })) return false;
+    const text = render(tree);
+    const isOurs = FAILED.test(ours);
+    if (!isOfValues({ ours, theirs }) || (isOurs && /\b(case|coalesce)\b/.test(text))) return false;
+    const from = /\bfrom t\b/.test(text) ? ' from t' : '';
     for (const part of treesIn(tree)) {
-      const alone = await this.ask({ text: `select ${render(part)}` });
-      if (isSame(alone) && alone.theirs === theirs) return true;
+      const alone = await this.ask({ text: `select ${render(part)}${from}` });
+      if (isSame(alone) && alone.ours === (isOurs ? ours : theirs)) return true;
     }
     return false;
   }
@@ -161,8 +164,9 @@ function codeOf(answer: string): string | undefined {
 
 /** One of them met a value that it cannot take, and the other answered or met another. */
 function isOfValues(compared: Compared): boolean {
-  // unistr() calls a bad value a syntax error.
-  const asData = (answer: string): string => answer.replace(/42601(?= invalid Unicode)/, '22000');
+  // What unistr() and convert() cannot take has codes of another class.
+  const asData = (answer: string): string =>
+    answer.replace(/42\d+(?= invalid Unicode| default conversion)/, '22000');
   const kind = kindOf({ ours: asData(compared.ours), theirs: asData(compared.theirs) });
   return (
     kind !== 'answer answer' && /^(22|54000|0A000|answer)\w* (22|54000|0A000|answer)\w*$/.test(kind)

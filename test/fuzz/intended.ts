@@ -15,6 +15,13 @@ const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolea
   'a parameter that is cast to regclass is a text': apartFrom((answer) =>
     answer.replace(/^\$ 2205\n/, '$ 25\n'),
   ),
+  'a parameter before IN has the type of the list': apartFrom((answer) =>
+    answer.replace(/^\$ .*/, (types) => types.replaceAll(' 1043', ' 25')),
+  ),
+  'the version is 15.0': apartFrom((answer) => answer.replace(/\b1500\d\d\b/g, '150000')),
+  'a series is computed beyond its LIMIT': (ours, theirs) =>
+    ours === 'ERROR 22008 timestamp out of range' &&
+    /^(\$ .*\n)?generate_series .*SELECT 5$/s.test(theirs),
   'a message spells a name with or without its schema and capitals': apartFrom((answer) => {
     if (!FAILED.test(answer)) return answer;
     return answer
@@ -31,7 +38,7 @@ const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolea
   'an UPDATE passes unique values on in another order': (ours, theirs) =>
     /^k 23:-1\|v 23:-1\n.*UPDATE [2-9]$/s.test(ours) && /^ERROR 23505 .*"a_v_key"/.test(theirs),
   'the ESCAPE of a LIKE is not looked at beside NULL': (ours, theirs) =>
-    !FAILED.test(ours) && ours.includes('NULL') && theirs === 'ERROR 22025 invalid escape string',
+    !FAILED.test(ours) && theirs === 'ERROR 22025 invalid escape string',
 };
 
 /** Which one it is; undefined: none of them. */

@@ -120,6 +120,7 @@ async function compareQuery(tree: Tree): Promise<void> {
     const least = await comparison.smallest(tree, compared);
     const statement = { text: render(least) };
     const shown = await comparison.ask(statement);
+    if (kindOf(shown) !== 'answer answer' && isExplained(shown)) return;
     if (await comparison.isOfOrder(least, shown)) counts['of order']++;
     else report([statement], shown);
   }

@@ -165,7 +165,7 @@ export function bytes(name: string, defaultValue: string, minKb = 0): SettingDef
     defaultValue,
     parse: (value) => {
       const size = quantity(value, BYTE_UNITS, 'kb');
-      if (size === undefined || size < 0) {
+      if (size === undefined) {
         const hint = 'Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".';
         throw invalidValue(name, value, STARTS_WITH_NUMBER.test(value) ? hint : undefined);
       }
