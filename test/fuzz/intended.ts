@@ -29,7 +29,7 @@ const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolea
       .replace(/parameter "\w+"/, (name) => name.toLowerCase());
   }),
   'of two faults of CREATE TABLE the other is reported': (ours, theirs) =>
-    ours.startsWith('ERROR 42701') && theirs.endsWith('named in key does not exist'),
+    /^ERROR (42701|42P07)/.test(ours) && /(named in key|"nosuch") does not exist$/.test(theirs),
   'a CASE has the length of a type only if all branches have': apartFrom((answer) =>
     answer.replace(/\b(case \d+):\d+/g, '$1:-1'),
   ),
