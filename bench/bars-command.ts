@@ -96,11 +96,16 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
+/** Whether there is a bar, or a family of them, of this name. */
+export function isBarName(name: string): boolean {
+  return GROUPS.some(({ bars }) => bars.some((bar) => isNamed(bar, name)));
+}
+
 function namesOf(only: string): ReadonlySet<string> {
   const known = GROUPS.flatMap(({ bars }) => bars);
   const names = only.split(',').map((name) => name.trim());
   for (const name of names) {
-    if (known.some((bar) => isNamed(bar, name))) continue;
+    if (isBarName(name)) continue;
     const message = `there is no bar "${name}"; there are ${known.map((bar) => bar.name).join(', ')}`;
     throw new QuorateError('config', message);
   }

@@ -1,6 +1,6 @@
-/** The commands of `quorate bench`, by name; without one, the table of bars. */
+/** The commands of `quorate bench`, by name; without one, the table of bars: all, or those that are named. */
 import { QuorateError } from '../src/base/errors.ts';
-import { runBarsCommand } from './bars-command.ts';
+import { isBarName, runBarsCommand } from './bars-command.ts';
 import { runCompareCommand } from './compare-command.ts';
 import { runListCommand } from './list-command.ts';
 import { runPipelineCommand } from './pipeline/pipeline-command.ts';
@@ -23,6 +23,7 @@ export function runBenchCommand(args: readonly string[]): Promise<number> {
   if (name === undefined || name.startsWith('-')) return runBarsCommand(args);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command !== undefined) return command(rest);
+  if (name.split(',').every(isBarName)) return runBarsCommand(['--only', ...args]);
   const known = Object.keys(COMMANDS).join(', ');
   throw new QuorateError('config', `quorate bench has no command "${name}"; it has ${known}`);
 }

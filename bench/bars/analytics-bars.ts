@@ -1,7 +1,7 @@
 /**
- * Questions about many rows, on Quorate and on PostgreSQL with two standbys: some over a million rows, and the 22
- * queries of TPC-H at scale 0.1. One client, which waits for each answer. Both sides hold the same data, and must give
- * the same answers.
+ * Questions about many rows, on Quorate and on PostgreSQL with two standbys: some over a million rows, some that
+ * need a good plan (shapes.ts), and the 22 queries of TPC-H at scale 0.1. One client, which waits for each answer. Both
+ * sides hold the same data, and must give the same answers.
  *
  * How it can mislead: everything is in memory, and PostgreSQL answers one question with as many processes as there are
  * cores.
@@ -14,6 +14,7 @@ import type { Cell, Group } from './bar.ts';
 import type { Compared, Side } from './beside-postgres.ts';
 import { SIDES, barOf, cellName, targetOf } from './beside-postgres.ts';
 import { loadFacts } from './facts.ts';
+import { SHAPES, loadShapes } from './shapes.ts';
 
 const SCALE = tpchScale(0.1);
 const SEED = 12;
@@ -31,6 +32,7 @@ interface Data {
 }
 
 const MILLION: Data = { name: 'facts', load: loadFacts };
+const SMALL: Data = { name: 'shapes', load: loadShapes };
 const TPCH: Data = { name: 'TPC-H', load: (session) => loadTpch(session, SCALE, SEED) };
 
 function overFacts(name: string, title: string, sql: string, bar = 4): Question {
@@ -63,6 +65,14 @@ const FACT_QUESTIONS: readonly Question[] = [
   overFacts('tail', 'the last 1,000, counted', 'select count(*) from facts where id > 999000'),
 ];
 
+const SHAPE_QUESTIONS: readonly Question[] = Object.entries(SHAPES).map(([name, [title, sql]]) => ({
+  name: `analytics-shape-${name}`,
+  title,
+  sql,
+  limits: { bar: 5, aim: 2 },
+  data: SMALL,
+}));
+
 const TPCH_QUESTIONS: readonly Question[] = tpchQueries(SCALE).map(({ number, sql }) => ({
   name: `analytics-tpch-q${number}`,
   title: `TPC-H, query ${number}`,
@@ -91,7 +101,7 @@ function cellOf({ name, sql, data }: Question, side: Side): Cell {
         const end = start + seconds * 1000 * WINDOW_SHARE;
         let count = 0;
         do {
-          const [answer] = await session.query(sql);
+          const answer = (await session.query(sql)).at(-1);
           answers.set(cell, JSON.stringify(answer?.rows));
           count++;
         } while (performance.now() < end);
@@ -127,6 +137,7 @@ function groupOf(
 /** Each has servers of its own, so that the one's tables do not drive the other's out of memory. */
 export const ANALYTICS_GROUPS: readonly Group[] = [
   groupOf(FACT_QUESTIONS, { bars: [] }),
+  groupOf(SHAPE_QUESTIONS, { bars: [] }),
   groupOf(TPCH_QUESTIONS, {
     means: SIDES.map((side) => ({
       name: cellName(MEAN, side),

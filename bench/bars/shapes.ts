@@ -1,0 +1,112 @@
+/**
+ * Queries over small tables whose time is decided by their plan: done as they are written, many would take minutes. No
+ * table has an index beside its primary key. Each gives few rows, in an order that it says.
+ */
+import type { Session } from '../workload.ts';
+import { copyRows } from '../workloads/support.ts';
+
+const PAIRS = 5000;
+const NUMBERS = 10_000;
+const LINKS = 64;
+const LINK_ROWS = 10;
+
+export async function loadShapes(session: Session): Promise<void> {
+  await session.query(
+    `create table pairs (id int, v int);
+     create table numbers (id int primary key, mixed int, turned int, ten int, thousand int, word text)`,
+  );
+  await copyRows(
+    session,
+    'pairs',
+    times(PAIRS, (id) => `${id}\t${id % 100}`),
+  );
+  await copyRows(session, 'numbers', times(NUMBERS, numbersRow));
+  for (const link of times(LINKS, (i) => `link${i}`)) {
+    await session.query(`create table ${link} (id int primary key, next int)`);
+    await copyRows(
+      session,
+      link,
+      times(LINK_ROWS, (id) => `${id}\t${(id + 3) % LINK_ROWS}`),
+    );
+  }
+}
+
+/** `mixed` and `turned` have each number once. */
+function numbersRow(id: number): string {
+  const mixed = (id * 7919) % NUMBERS;
+  const word = mixed.toString(26).padStart(6, 'a').toUpperCase();
+  return [id, mixed, NUMBERS - 1 - id, mixed % 10, mixed % 1000, word].join('\t');
+}
+
+function times(count: number, make: (i: number) => string): string[] {
+  return Array.from({ length: count }, (_, i) => make(i));
+}
+
+const SELF_JOIN = 'select count(*) from numbers a join numbers b on a.mixed = b.turned';
+const LITTLE_MEMORY = `set work_mem = '64kB'`;
+
+/** By name: what it is, and its text. */
+export const SHAPES: Readonly<Record<string, readonly [string, string]>> = {
+  'exists-on': [
+    'EXISTS in ON',
+    `select count(*), count(b.id) from pairs a
+     left join pairs b on a.id = b.id and exists (select 1 from pairs c where c.v = b.id)`,
+  ],
+  'exists-nested': [
+    'NOT EXISTS within EXISTS',
+    `select count(*) from pairs a, pairs b where a.v = b.v and exists (
+       select 1 from pairs c where b.id = c.id and not exists (select 1 from pairs d where a.v = d.v))`,
+  ],
+  'exists-or': [
+    'EXISTS under OR',
+    `select count(*) from numbers a
+     where exists (select 1 from numbers b where b.mixed = a.turned) or ten < 0`,
+  ],
+  'exists-or-key': [
+    'the same by a key',
+    `select count(*) from numbers a
+     where exists (select 1 from numbers b where b.id = a.turned) or ten < 0`,
+  ],
+  exists: [
+    'EXISTS',
+    'select count(*) from numbers a where exists (select 1 from numbers b where b.thousand = a.turned)',
+  ],
+  scalar: [
+    'a subquery for each row',
+    'select sum((select max(b.id) from pairs b where b.v = a.id)) from pairs a where id < 500',
+  ],
+  chain: [
+    `a chain of ${LINKS} tables`,
+    `select count(*), sum(link0.id * link${LINKS - 1}.next) from ${times(LINKS, (i) => `link${i}`).join(', ')}
+     where ${times(LINKS - 1, (i) => `link${i}.next = link${i + 1}.id`).join(' and ')}`,
+  ],
+  never: ['WHERE 1 = 0', 'select * from generate_series(1, 100000000) where 1 = 0'],
+  join: ['join of 10,000 rows', SELF_JOIN],
+  'join-full': ['full join', 'select count(*) from pairs a full join pairs b on a.id = b.v'],
+  'join-keys': [
+    'three tables by keys',
+    `select count(*), sum(c.ten) from numbers a
+     join numbers b on b.id = a.mixed join numbers c on c.id = b.turned`,
+  ],
+  'join-or': [
+    'join on alternatives',
+    'select count(*) from pairs a join pairs b on a.id = b.id or a.v = b.id',
+  ],
+  top: ['the first ten texts', 'select word from numbers order by word limit 10'],
+  count: ['count of 10,000 rows', 'select count(*) from numbers'],
+  like: ['LIKE', `select count(*) from numbers where word like '%AAAA%'`],
+  union: [
+    'UNION',
+    'select count(*) from (select mixed from numbers union select turned from numbers) u',
+  ],
+  series: [
+    'a series for each row, sorted',
+    'select id, generate_series(1, 10) from numbers order by mixed limit 7',
+  ],
+  'series-limit': ['the start of a series', 'select * from generate_series(1, 100000) limit 3'],
+  'spill-group': [
+    'groups in 64 kB',
+    `${LITTLE_MEMORY}; select count(*), max(n) from (select count(*) n from numbers group by mixed) g`,
+  ],
+  'spill-join': ['join in 64 kB', `${LITTLE_MEMORY}; ${SELF_JOIN}`],
+};
