@@ -22,6 +22,7 @@ const SQL_LAYERS = [
   'exec',
   'plan',
   '(schema|introspection)',
+  'statistics',
   'session',
 ];
 

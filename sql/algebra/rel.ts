@@ -12,6 +12,7 @@ import type { ResolvedWindowFunction } from '../functions/window-functions.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Change } from './change.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
+import type { TableStatistics } from '../catalog/statistics.ts';
 
 export interface RelColumn {
   readonly id: ColumnId;
@@ -55,6 +56,8 @@ export interface ScanRel {
    * them. Over the scan's own columns.
    */
   readonly guard?: Scalar | undefined;
+  /** The newest that are known of the table; the optimizer puts them here. */
+  readonly statistics?: TableStatistics | undefined;
 }
 /** Rows of expressions; without columns, one empty row is what SELECT without FROM reads. */
 export interface ValuesRel {

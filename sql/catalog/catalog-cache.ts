@@ -5,8 +5,9 @@
  * fence says; it is known only as part of what a name stands for, and `announce` ends that: see `CatalogNews`.
  * Bounded; shared by all sessions of a node.
  */
-import type { Descriptor } from './descriptors.ts';
+import type { Descriptor, TableDescriptor } from './descriptors.ts';
 import { keyNameOf } from './descriptors.ts';
+import type { AutoStatistics, TableStatistics } from './statistics.ts';
 
 const DESCRIPTORS_MAX = 20000;
 const MEANINGS_MAX = 20000;
@@ -20,6 +21,9 @@ export class CatalogCache {
   /** Raised whenever something known changes: who keeps conclusions compares it first. */
   #generation = 0;
   #epoch = 0;
+  /** By table. Never wrong, only old: so they stay when all else is forgotten. */
+  readonly #statistics = new Map<number, AutoStatistics>();
+  #statisticsVersion = 0;
   /** Told when other roles are known than before. */
   onRoles: () => void = () => undefined;
 
@@ -30,6 +34,27 @@ export class CatalogCache {
   /** Raised by every announcement: what was looked up before it says nothing of what is not there. */
   get epoch(): number {
     return this.#epoch;
+  }
+
+  /** Raised whenever `statisticsOf` may answer otherwise for the same descriptor. */
+  get statisticsVersion(): number {
+    return this.#statisticsVersion;
+  }
+
+  /** The newer of what the statement ANALYZE has found, and a node by itself. */
+  readonly statisticsOf = (table: TableDescriptor): TableStatistics | undefined => {
+    const found = this.#statistics.get(table.id);
+    const isNewer = found !== undefined && found.afterCount >= (table.analyses?.count ?? 0);
+    return isNewer ? found.statistics : table.statistics;
+  };
+
+  /** `found` undefined: the table is gone. */
+  learnStatistics(tableId: number, found: AutoStatistics | undefined): void {
+    this.#statistics.delete(tableId);
+    const hasRoom = this.#statistics.size < DESCRIPTORS_MAX;
+    if (found !== undefined && hasRoom) this.#statistics.set(tableId, found);
+    this.#statisticsVersion++;
+    this.#generation++;
   }
 
   byId(id: number): Descriptor | undefined {

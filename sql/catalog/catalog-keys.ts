@@ -13,6 +13,8 @@
  *   0x02 'q' <state id>              the state of a sequence
  *   0x02 'g' <table> <index>         rows of an index that is no more, to be removed (garbage-sweeper.ts)
  *   0x02 'b' <table> <index>         an index that is being filled (index-build.ts)
+ *   0x02 'a' <table>                 how many of its rows have changed (sql/statistics)
+ *   0x02 't' <table>                 statistics that a node has made of it unasked
  *
  * Names are UTF-8 bytes; they hold no 0x00.
  */
@@ -26,6 +28,7 @@ export const DESCRIPTOR_SPAN: Span = prefixSpan((ROOT + 'd') as Key);
 export const SCHEMA_SPAN: Span = prefixSpan((ROOT + 's') as Key);
 export const GARBAGE_SPAN: Span = prefixSpan((ROOT + 'g') as Key);
 export const BUILD_SPAN: Span = prefixSpan((ROOT + 'b') as Key);
+export const UPKEEP_SPAN: Span = prefixSpan((ROOT + 'a') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
 export const CATALOG_VERSION_KEY = (ROOT + 'v') as Key;
 
@@ -86,6 +89,14 @@ export function garbageKey(tableId: number, indexId: number): Key {
 
 export function buildKey(tableId: number, indexId: number): Key {
   return (ROOT + 'b' + encodeId(tableId) + encodeId(indexId)) as Key;
+}
+
+export function upkeepKey(tableId: number): Key {
+  return (ROOT + 'a' + encodeId(tableId)) as Key;
+}
+
+export function statisticsKey(tableId: number): Key {
+  return (ROOT + 't' + encodeId(tableId)) as Key;
 }
 
 function binary(text: string): string {

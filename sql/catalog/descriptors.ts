@@ -16,7 +16,7 @@ import { typeOfCatalog } from '../types/sql-type.ts';
 import type { Acl } from './roles/acl.ts';
 import type { Owned } from './roles/rights.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
-import type { TableStatistics } from './statistics.ts';
+import type { Analyses, TableStatistics } from './statistics.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -173,8 +173,11 @@ export interface TableDescriptor extends Owned {
   /** Missing: there are no policies, and they are not enabled. */
   readonly rowSecurity?: RowSecurity | undefined;
   readonly comment?: string | undefined;
-  /** Missing: it has not been analyzed. */
+  /** What the statement ANALYZE has found last; see `CatalogCache.statisticsOf`. */
   readonly statistics?: TableStatistics | undefined;
+  readonly analyses?: Analyses | undefined;
+  /** Those of WITH (...) that have an effect, as they were written. */
+  readonly parameters?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface SequenceDescriptor extends Owned {

@@ -1,6 +1,7 @@
 /**
- * What ANALYZE has found out about a table's rows, kept with its descriptor: by it the planner estimates how many rows
- * conditions and joins leave. It is a moment's, and nothing but speed rests on it.
+ * What ANALYZE has found out about a table's rows: by it the planner estimates how many rows conditions and joins leave.
+ * It is a moment's, and nothing but speed rests on it. The statement keeps it with the table's descriptor; what a node finds
+ * unasked lies apart (sql/statistics).
  */
 import type { Datum } from '../types/datum.ts';
 import type { Decimal } from '../types/decimal.ts';
@@ -12,6 +13,28 @@ export interface TableStatistics {
   readonly rows: number;
   /** By the column's id. */
   readonly columns: Readonly<Record<number, ColumnStatistics>>;
+  /** Of the first columns of indexes and foreign keys, two or more: these often depend on each other. */
+  readonly keys?: readonly KeyStatistics[] | undefined;
+}
+
+export interface KeyStatistics {
+  readonly columnIds: readonly number[];
+  /** Different combinations of their values. */
+  readonly distinct: number;
+}
+
+/** How often a table has been analyzed, and when last, in Unix milliseconds. */
+export interface Analyses {
+  readonly count: number;
+  readonly lastMs: number;
+}
+
+/** What a node has found unasked. */
+export interface AutoStatistics {
+  /** Undefined: there were no rows. */
+  readonly statistics: TableStatistics | undefined;
+  /** How many statements had analyzed the table before: what the next one finds is newer. */
+  readonly afterCount: number;
 }
 
 export interface ColumnStatistics {
@@ -26,6 +49,8 @@ export interface ColumnStatistics {
    * have no positions.
    */
   readonly bounds?: readonly number[] | undefined;
+  /** Of the order of the values with that of the primary key, from -1 to 1. */
+  readonly correlation?: number | undefined;
 }
 
 export interface CommonValue {

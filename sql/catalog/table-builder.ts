@@ -60,6 +60,8 @@ export class TableBuilder {
   referencedBy: readonly Referrer[];
   rowSecurity: RowSecurity | undefined;
   statistics: TableStatistics | undefined;
+  analyses: TableDescriptor['analyses'];
+  parameters: TableDescriptor['parameters'];
   #nextColumnId: number;
   #nextIndexId: number;
 
@@ -77,6 +79,8 @@ export class TableBuilder {
     this.referencedBy = table.referencedBy ?? [];
     this.rowSecurity = table.rowSecurity;
     this.statistics = table.statistics;
+    this.analyses = table.analyses;
+    this.parameters = table.parameters;
     this.#nextColumnId = table.nextColumnId;
     this.#nextIndexId = table.nextIndexId;
   }
@@ -343,6 +347,8 @@ export class TableBuilder {
       nextIndexId: this.#nextIndexId,
       rowSecurity: this.rowSecurity,
       statistics: this.statistics,
+      analyses: this.analyses,
+      parameters: this.parameters,
     };
   }
 

@@ -45,6 +45,8 @@ export interface RelatedTables {
   byId(id: number): Steps<TableDescriptor | undefined>;
   /** What is known of it may be old. */
   forget(id: number): void;
+  /** So many of its rows have been written. */
+  countChanges(id: number, rows: number): void;
   checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
   defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
   /** Of the transaction. */
@@ -356,6 +358,7 @@ export class ReferentialWork {
     });
     if (found.length === 0) return;
     const writer = yield* this.#writerOf(link.from);
+    this.#ports.tables.countChanges(link.from.id, found.length);
     const breather = new Breather(this.#ports);
     for (const { key, row, to } of found) {
       const successor = successors.get(to);

@@ -1,77 +1,125 @@
 /**
- * ANALYZE: goes through all rows of a table to count them, keeps some of them, and estimates from those. At a snapshot
- * of its own, so that nobody's writes are in conflict with having looked.
+ * ANALYZE: goes through all rows of a table to count them, keeps some of them, and estimates from those. At snapshots of its
+ * own, so that nobody's writes are in conflict with having looked; each for a part of the table, so that none grows old.
  */
 import { must } from '../../src/base/assert.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import { keyAfter } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { KvClient, KvRow } from '../../src/kv/kv-client.ts';
-import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import type { ColumnStatistics, CommonValue, TableStatistics } from '../catalog/statistics.ts';
-import { positionOf } from '../catalog/statistics.ts';
-import { comparatorFor, groupKeyFor, isComparable } from '../types/compare.ts';
-import type { Datum } from '../types/datum.ts';
-import { DEFAULT_FORMAT } from '../types/format-context.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { encodeText } from '../types/text-format.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { isPlainIndex } from '../catalog/descriptors.ts';
+import type { ColumnStatistics, KeyStatistics, TableStatistics } from '../catalog/statistics.ts';
 import type { ExecPorts } from './operator.ts';
-import { Breather } from './operator.ts';
-import { codecOf } from './table-codec.ts';
+import { describeColumn, distinctRows } from './sample-statistics.ts';
+import { codecOf, columnById, ordinalOf } from './table-codec.ts';
 
-/** Rows kept, at most. */
-const SAMPLE_MAX = 16_384;
-const BUCKETS = 32;
+/** What is kept, at most. */
+const SAMPLE_ROWS_MAX = 16_384;
+const SAMPLE_BYTES_MAX = 16 << 20;
+const KEYS_MAX = 16;
+/** Rows that are read at one snapshot, and between two pauses. */
+const SNAPSHOT_ROWS = 100_000;
+const PAUSE_ROWS = 2000;
 const TWO_32 = 2 ** 32;
+
+interface SamplePorts extends Pick<ExecPorts, 'signal' | 'pause'> {
+  readonly kv: KvClient;
+}
 
 /** Undefined: there are no rows. */
 export function* statisticsOf(
-  ports: ExecPorts & { readonly kv: KvClient },
+  ports: SamplePorts,
   table: TableDescriptor,
 ): Steps<TableStatistics | undefined> {
   const codec = codecOf(table);
-  const { kv, signal } = ports;
-  const txn = kv.begin({ txnMaxBytes: 1, signal });
-  const cursor = txn.scan(codec.span, undefined);
-  const breather = new Breather(ports);
   const sample = new Sample();
+  for (let start: Key | undefined = codec.span.start; start !== undefined;) {
+    start = yield* readPart(ports, { start, end: codec.span.end }, sample);
+  }
+  const { count, rows } = sample;
+  if (count === 0) return undefined;
+  const columns: Record<number, ColumnStatistics> = {};
+  for (const [ordinal, column] of table.columns.entries()) {
+    const read = codec.narrowReaderOf([ordinal]);
+    const values = rows.map((row) => read(row)[0] ?? null);
+    yield* giveWay(ports, rows.length);
+    columns[column.id] = describeColumn(column, values, count);
+    yield* giveWay(ports, rows.length);
+  }
+  const keys: KeyStatistics[] = [];
+  for (const columnIds of keysOf(table)) {
+    const read = codec.narrowReaderOf(columnIds.map((id) => ordinalOf(table, id)));
+    const types = columnIds.map((id) => columnById(table, id).type);
+    keys.push({ columnIds, distinct: distinctRows(types, rows.map(read), count) });
+    yield* giveWay(ports, rows.length);
+  }
+  return { rows: count, columns, keys };
+}
+
+/** Where the next part begins; undefined: this was the last. */
+function* readPart(ports: SamplePorts, span: Span, sample: Sample): Steps<Key | undefined> {
+  const txn = ports.kv.begin({ txnMaxBytes: 1, signal: ports.signal });
+  const cursor = txn.scan(span, undefined);
+  const end = sample.count + SNAPSHOT_ROWS;
+  let sincePause = 0;
   try {
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       for (const row of rows) sample.add(row);
-      yield* breather.after(rows.length);
+      sincePause += rows.length;
+      yield* giveWay(ports, sincePause);
+      sincePause %= PAUSE_ROWS;
+      if (sample.count >= end) return keyAfter(must(rows.at(-1)).key);
     }
+    return undefined;
   } finally {
     cursor.close();
     txn.rollback();
   }
-  const { count } = sample;
-  if (count === 0) return undefined;
-  const kept = sample.rows.map((row) => codec.readRow(row));
-  const columns: Record<number, ColumnStatistics> = {};
-  for (const [ordinal, column] of table.columns.entries()) {
-    const values = kept.map((row) => row[ordinal] ?? null);
-    columns[column.id] = describe(column, values, count);
-    yield* breather.after(values.length);
-  }
-  return { rows: count, columns };
 }
 
-/** Each row with the same likelihood, which is halved whenever there are too many. */
+function* giveWay(ports: SamplePorts, rows: number): Steps<void> {
+  if (rows >= PAUSE_ROWS) yield* wait(ports.pause());
+  ports.signal.throwIfAborted();
+}
+
+/** The first two and more columns of indexes and foreign keys, each set once. */
+function keysOf({
+  primary,
+  indexes,
+  foreignKeys,
+}: TableDescriptor): readonly (readonly number[])[] {
+  const keys = [
+    ...[primary, ...indexes]
+      .filter(isPlainIndex)
+      .map(({ columns }) => columns.map(({ columnId }) => columnId)),
+    ...foreignKeys.map(({ columnIds }) => columnIds),
+  ];
+  const sets = keys
+    .flatMap((ids) => ids.map((_, i) => [...new Set(ids.slice(0, i + 1))].sort((a, b) => a - b)))
+    .filter((ids) => ids.length > 1);
+  return [...new Map(sets.map((ids) => [ids.join(), ids])).values()].slice(0, KEYS_MAX);
+}
+
+/** Each row with the same likelihood, which is halved whenever there is too much. The first one always stays. */
 class Sample {
   count = 0;
-  rows: KvRow[] = [];
-  #places: number[] = [];
+  rows: (KvRow & { readonly place: number })[] = [];
+  #bytes = 0;
   #share = TWO_32;
 
-  add(row: KvRow): void {
+  add({ key, value }: KvRow): void {
     const place = scattered(this.count++);
     if (place >= this.#share) return;
-    this.rows.push(row);
-    this.#places.push(place);
-    if (this.rows.length <= SAMPLE_MAX) return;
+    // NB: copies, since both may be parts of much more.
+    const copy = Buffer.from(key, 'latin1').toString('latin1') as Key;
+    this.rows.push({ key: copy, value: Buffer.from(value), place });
+    this.#bytes += key.length + value.length;
+    if (this.rows.length <= SAMPLE_ROWS_MAX && this.#bytes <= SAMPLE_BYTES_MAX) return;
     this.#share /= 2;
-    const isKept = (_: unknown, i: number): boolean => (this.#places[i] ?? 0) < this.#share;
-    this.rows = this.rows.filter(isKept);
-    this.#places = this.#places.filter((place) => place < this.#share);
+    this.rows = this.rows.filter((row) => row.place < this.#share);
+    this.#bytes = this.rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0);
   }
 }
 
@@ -80,104 +128,4 @@ function scattered(index: number): number {
   let mixed = Math.imul(index ^ (index >>> 16), 0x21f0aaad);
   mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
   return (mixed ^ (mixed >>> 15)) >>> 0;
-}
-
-function describe(
-  { type }: ColumnDescriptor,
-  sample: readonly Datum[],
-  rows: number,
-): ColumnStatistics {
-  const values = sample.filter((value) => value !== null);
-  const nullFraction = 1 - values.length / sample.length;
-  if (!isComparable(type)) return { nullFraction, distinct: Math.max(1, values.length) };
-  const keyOf = groupKeyFor(type);
-  const met = new Map<unknown, Met>();
-  for (const value of values) {
-    const key = keyOf(value);
-    const known = met.get(key);
-    if (known === undefined) met.set(key, { value, count: 1 });
-    else known.count++;
-  }
-  const once = [...met.values()].filter(({ count }) => count === 1).length;
-  const present = rows * (1 - nullFraction);
-  const distinct = distinctOf({ present, sampled: values.length, found: met.size, once });
-  const most = commonOf([...met.values()], type, { rows, sampled: sample.length, distinct });
-  const isCommon = new Set(most.map(({ value }) => keyOf(value)));
-  const positions = values.flatMap((value) => {
-    return isCommon.has(keyOf(value)) ? [] : (positionOf(value, type) ?? []);
-  });
-  return {
-    nullFraction,
-    distinct,
-    common: most.length === 0 ? undefined : most.map((each) => shown(each, type, sample.length)),
-    bounds: positions.length === 0 ? undefined : boundsOf(positions),
-  };
-}
-
-interface Met {
-  readonly value: Datum;
-  count: number;
-}
-
-/** As many common values are kept, and no more text of them. */
-const COMMON_MAX = 100;
-const COMMON_CHARS_MAX = 4000;
-
-/**
- * As PostgreSQL chooses them: all values that were met twice if no others are likely to be there, or if all rows were looked
- * at; else those that are surely met more often than the rest.
- */
-function commonOf(
-  met: readonly Met[],
-  type: SqlType,
-  { rows, sampled, distinct }: Readonly<Record<'rows' | 'sampled' | 'distinct', number>>,
-): readonly Met[] {
-  // Names of objects are not known here.
-  if ((type.element ?? type).name === 'reg') return [];
-  const compare = comparatorFor(type);
-  const most = met
-    .filter(({ count }) => count > 1)
-    .sort((a, b) => b.count - a.count || compare(a.value, b.value))
-    .slice(0, COMMON_MAX);
-  let chars = 0;
-  const fitting = most.findIndex(({ value }) => {
-    chars += encodeText(type, value, DEFAULT_FORMAT).length;
-    return chars > COMMON_CHARS_MAX;
-  });
-  if (fitting >= 0) most.length = fitting;
-  if (sampled === rows || most.length === met.length) return most;
-  const present = met.reduce((sum, { count }) => sum + count, 0);
-  let others = present - most.reduce((sum, { count }) => sum + count, 0);
-  while (most.length > 0) {
-    const { count } = must(most.at(-1));
-    others += count;
-    const average = others / Math.max(1, distinct - most.length + 1);
-    const expected = (rows * count) / sampled;
-    const spread = sampled * expected * (rows - expected) * (rows - sampled);
-    const deviation = Math.sqrt(spread / (rows * rows * (rows - 1)));
-    if (count > average + 2 * deviation + 0.5) break;
-    most.length--;
-  }
-  return most;
-}
-
-function shown({ value, count }: Met, type: SqlType, sampled: number): CommonValue {
-  return { text: encodeText(type, value, DEFAULT_FORMAT), fraction: count / sampled };
-}
-
-/** After Haas and Stokes: the more values were met only once, the more there are that were not met. */
-function distinctOf(
-  seen: Readonly<Record<'present' | 'sampled' | 'found' | 'once', number>>,
-): number {
-  const { present, sampled, found, once } = seen;
-  if (once === 0 || sampled >= present) return Math.max(1, found);
-  const estimate = (sampled * found) / (sampled - once + (once * sampled) / present);
-  return Math.round(Math.min(present, Math.max(found, estimate)));
-}
-
-function boundsOf(positions: readonly number[]): readonly number[] {
-  const sorted = [...positions].sort((a, b) => a - b);
-  return Array.from({ length: BUCKETS + 1 }, (_, i) => {
-    return sorted[Math.round((i * (sorted.length - 1)) / BUCKETS)] ?? 0;
-  });
 }

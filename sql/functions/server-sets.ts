@@ -13,7 +13,7 @@ function progressColumns(): string {
   return Array.from({ length: 20 }, (_, i) => `param${i + 1}:int8`).join(' ');
 }
 
-/** With the columns of their rows, as in PostgreSQL 15; `usename` besides, which no role has yet. */
+/** With the columns of their rows, as in PostgreSQL 15; `usename` besides, which no role has yet. The upkeep of tables is our own. */
 const SETS = `
 pg_available_extension_versions
   name:name version:text superuser:bool trusted:bool relocatable:bool schema:name requires:name[] comment:text
@@ -46,6 +46,9 @@ pg_stat_get_activity
   gss_enc:bool leader_pid:int4 query_id:int8 usename:name
 pg_stat_get_progress_info
   pid:int4 datid:oid relid:oid ${progressColumns()}
+pg_stat_get_table_upkeep
+  relid:oid n_live_tup:int8 n_mod_since_analyze:int8 last_analyze:timestamptz last_autoanalyze:timestamptz
+  analyze_count:int8 autoanalyze_count:int8
 pg_timezone_abbrevs
   abbrev:text utc_offset:interval is_dst:bool
 pg_timezone_names

@@ -84,6 +84,8 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         relkind: 'r',
         relam: HEAP,
         reltuples: relation.statistics?.rows ?? -1,
+        reloptions:
+          relation.parameters && Object.entries(relation.parameters).map((each) => each.join('=')),
         relnatts: columnNumbers(relation).size,
         relchecks: relation.checks.length,
         relhasindex: indexesOf(relation).length > 0,
@@ -109,6 +111,7 @@ const DISTINCT_PART = 0.1;
 
 /** pg_statistic.stakind. */
 const COMMON_VALUES = 1;
+const CORRELATION = 3;
 
 /** What ANALYZE has found. */
 export function* statisticRows({ relation }: RelationFacts): Iterable<SystemRow> {
@@ -118,12 +121,13 @@ export function* statisticRows({ relation }: RelationFacts): Iterable<SystemRow>
     const found = columns[id];
     if (found === undefined) continue;
     const part = found.distinct / rows;
-    const { common } = found;
+    const { common, correlation } = found;
     yield {
       starelid: relation.id,
       staattnum: number,
       stanullfrac: found.nullFraction,
       stadistinct: part > DISTINCT_PART ? -part : found.distinct,
+      ...(correlation !== undefined && { stakind3: CORRELATION, stanumbers3: [correlation] }),
       ...(common !== undefined && {
         stakind1: COMMON_VALUES,
         stanumbers1: common.map(({ fraction }) => fraction),

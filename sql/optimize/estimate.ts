@@ -25,17 +25,17 @@ const RANGE_FRACTION = 0.05;
  */
 export const FEW_ROWS = 1000;
 
-export function tableRows({ table }: ScanRel): number {
-  return table.statistics?.rows ?? TABLE_ROWS;
+export function tableRows({ statistics }: ScanRel): number {
+  return statistics?.rows ?? TABLE_ROWS;
 }
 
 /** Whether there are statistics by which an index may be left aside. */
-export function isLarge({ table }: ScanRel): boolean {
-  return table.statistics !== undefined && table.statistics.rows >= FEW_ROWS;
+export function isLarge({ statistics }: ScanRel): boolean {
+  return statistics !== undefined && statistics.rows >= FEW_ROWS;
 }
 
-export function isAnalyzed({ table }: ScanRel): boolean {
-  return table.statistics !== undefined;
+export function isAnalyzed({ statistics }: ScanRel): boolean {
+  return statistics !== undefined;
 }
 
 /** Of the rows, how many fulfil all conditions. */
@@ -94,10 +94,13 @@ export function scanIn(rel: Rel): ScanRel | undefined {
   return rel.kind === 'filter' || rel.kind === 'project' ? scanIn(rel.input) : undefined;
 }
 
-function statisticsOf({ table, columns }: ScanRel, id: ColumnId): ColumnStatistics | undefined {
+function statisticsOf(
+  { table, columns, statistics }: ScanRel,
+  id: ColumnId,
+): ColumnStatistics | undefined {
   const ordinal = columns.findIndex((column) => column.id === id);
   const column = table.columns[ordinal];
-  return column === undefined ? undefined : table.statistics?.columns[column.id];
+  return column === undefined ? undefined : statistics?.columns[column.id];
 }
 
 function single(scan: ScanRel, conjunct: Scalar): number {

@@ -6,6 +6,8 @@ import { foldConstants } from '../compile/fold.ts';
 import { orderJoins } from './join-order.ts';
 import { pushFilters } from './push-filters.ts';
 import { makeSemiJoins } from './semi-joins.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { TableStatistics } from '../catalog/statistics.ts';
 
 interface Pass {
   readonly name: string;
@@ -23,8 +25,22 @@ const QUERY_PASSES: readonly Pass[] = [
   { name: 'order joins', run: orderJoins },
 ];
 
-export function optimize(rel: Rel, ctx: EvalContext): Rel {
-  return optimizeQuery(afterPasses(WHOLE_PASSES, rel, ctx), ctx);
+export type StatisticsOf = (table: TableDescriptor) => TableStatistics | undefined;
+
+export function optimize(rel: Rel, ctx: EvalContext, statisticsOf?: StatisticsOf): Rel {
+  const known = statisticsOf === undefined ? rel : withStatistics(rel, statisticsOf);
+  return optimizeQuery(afterPasses(WHOLE_PASSES, known, ctx), ctx);
+}
+
+function withStatistics(rel: Rel, statisticsOf: StatisticsOf): Rel {
+  const change = (each: Rel): Rel => {
+    const known =
+      each.kind === 'scan'
+        ? { ...each, statistics: statisticsOf(each.table) }
+        : mapInputs(each, change);
+    return mapScalars(known, (scalar) => rewriteScalar(scalar, () => undefined, change));
+  };
+  return change(rel);
 }
 
 function optimizeQuery(rel: Rel, ctx: EvalContext): Rel {

@@ -7,6 +7,7 @@ import { groupKeyFor } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { decodeText } from '../types/text-format.ts';
+import { SqlError } from '../errors/sql-error.ts';
 
 export interface KnownColumn {
   readonly statistics: ColumnStatistics;
@@ -24,8 +25,14 @@ const read = new WeakMap<ColumnStatistics, readonly Common[]>();
 function commonIn({ statistics, type }: KnownColumn): readonly Common[] {
   let common = read.get(statistics);
   if (common === undefined) {
-    common = (statistics.common ?? []).map(({ text, fraction }) => {
-      return { place: placeOf(decodeText(type, text, FOLD_CONTEXT), type), fraction };
+    common = (statistics.common ?? []).flatMap(({ text, fraction }) => {
+      try {
+        return { place: placeOf(decodeText(type, text, FOLD_CONTEXT), type), fraction };
+      } catch (error) {
+        // The column has got another type since, or its type other labels.
+        if (error instanceof SqlError) return [];
+        throw error;
+      }
     });
     read.set(statistics, common);
   }

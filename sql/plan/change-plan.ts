@@ -55,6 +55,17 @@ export function tableOf(change: Change): TableDescriptor {
 }
 
 export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
+  const node = nodeOf(builder, change);
+  return { ...node, run: (frame) => runCounted(node, tableOf(change), frame) };
+}
+
+function* runCounted(node: ChangeNode, { id }: TableDescriptor, frame: Frame): Steps<Changed> {
+  const changed = yield* node.run(frame);
+  frame.execution.related.countChanges(id, changed.count);
+  return changed;
+}
+
+function nodeOf(builder: PlanBuilder, change: Change): ChangeNode {
   const checks = [...builder.checksOf(tableOf(change)), ...viewChecks(builder, change)];
   switch (change.kind) {
     case 'insert':

@@ -74,7 +74,8 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
     });
     const checksOf = (table: TableDescriptor): readonly TableCheck[] => this.checksOf(table);
     const builder = new PlanBuilder({ checksOf, instruments: request.instruments });
-    if (statement.kind !== 'query') return planChange(ctx, builder, bindChange(ctx, statement));
+    if (statement.kind !== 'query')
+      return planChange(ctx, builder, bindChange(ctx, statement), request);
     return planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
   }
 }
@@ -102,13 +103,13 @@ function planQuery(
     readonly columns: readonly RelColumn[];
     readonly sources: readonly (ScopeColumn | undefined)[];
   },
-  { isCursor = false, values }: Pick<PlanRequest, 'isCursor' | 'values'>,
+  { isCursor = false, values, statisticsOf }: PlanRequest,
 ): Plan {
   ctx.checkRights();
   const parameterTypes = ctx.parameters.finish();
   const { rel: whole, behind } = isCursor ? withRowKeys(query.rel) : { rel: query.rel, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
-  const rel = optimize(known ?? whole, ctx.evalContext);
+  const rel = optimize(known ?? whole, ctx.evalContext, statisticsOf);
   const changes = relsIn(rel).some((part) => part.kind === 'change');
   if (changes && isCursor) {
     throw notSupported('DECLARE CURSOR must not contain data-modifying statements in WITH');
@@ -311,9 +312,10 @@ function planChange(
   ctx: BindContext,
   builder: PlanBuilder,
   { change: bound, returning }: Bound<Change>,
+  { statisticsOf }: PlanRequest,
 ): Plan {
   ctx.checkRights();
-  const rel = optimize({ kind: 'change', change: bound }, ctx.evalContext);
+  const rel = optimize({ kind: 'change', change: bound }, ctx.evalContext, statisticsOf);
   const { change } = rel as ChangeRel;
   const table = tableOf(change);
   const node = buildChange(builder, change);

@@ -23,6 +23,7 @@ import type { AsOf, Expr, Query } from '../parser/ast.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { ResultColumn } from '../session/session-api.ts';
+import type { StatisticsOf } from '../optimize/optimizer.ts';
 
 export type PlannedStatement = Query | RowStatement;
 
@@ -35,6 +36,8 @@ export interface PlanRequest {
   readonly catalog: CatalogNames;
   readonly evalContext: EvalContext;
   readonly rights?: RightsPort | undefined;
+  /** Missing: nothing is known of any table. */
+  readonly statisticsOf?: StatisticsOf | undefined;
   /** A query whose rows are to say which rows of tables they are. */
   readonly isCursor?: boolean | undefined;
   /** Of the parameters, if the plan is for these alone. */

@@ -59,7 +59,7 @@ import type { SchemaEditor } from './schema-change.ts';
 import { preferLeaders } from './leader-preference.ts';
 import { moveSequence } from './sequence-change.ts';
 import { defaultOf, usersOf } from './sequence-uses.ts';
-import { checkTableParameters } from './storage-parameters.ts';
+import { checkTableParameters, parametersAfter } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { usesColumn } from '../catalog/index-parts.ts';
 import { isOnlyWidened } from './stored-form.ts';
@@ -173,7 +173,8 @@ function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<b
     case 'set storage':
       // Postgres resets whatever there is no such parameter for.
       if (!action.reset) checkTableParameters(action.parameters);
-      return false;
+      builder.parameters = parametersAfter(builder.parameters, action.parameters, action.reset);
+      return builder.parameters !== alteration.before.parameters;
     case 'owner to': {
       const { editor, before } = alteration;
       const owner = yield* ownerAfter(editor, before, action.name);

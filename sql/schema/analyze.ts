@@ -8,22 +8,24 @@ export interface AnalyzeRelations {
   readonly kind: 'analyze';
   /** Those that the user may look at so; what is no table is passed over. */
   readonly relations: readonly RelationDescriptor[];
+  /** Unix milliseconds. */
+  readonly nowMs: number;
 }
 
 export function* analyzeRelations(
   editor: SchemaEditor,
-  { relations }: AnalyzeRelations,
+  { relations, nowMs }: AnalyzeRelations,
 ): Steps<void> {
   for (const { id } of relations) {
     const table = yield* editor.ports.catalog.descriptorInTxn(id);
-    if (table?.kind === 'table') yield* analyzeTable(editor, table);
+    if (table?.kind === 'table') yield* analyzeTable(editor, table, nowMs);
   }
 }
 
-function* analyzeTable(editor: SchemaEditor, table: TableDescriptor): Steps<void> {
+function* analyzeTable(editor: SchemaEditor, table: TableDescriptor, nowMs: number): Steps<void> {
   const statistics = yield* editor.ports.rows.statistics(table);
-  if (statistics === undefined && table.statistics === undefined) return;
   const builder = TableBuilder.change(table);
   builder.statistics = statistics;
+  builder.analyses = { count: (table.analyses?.count ?? 0) + 1, lastMs: nowMs };
   yield* editor.writeTable(builder.finish());
 }

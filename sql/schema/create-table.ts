@@ -28,7 +28,7 @@ import type { SchemaEditor } from './schema-change.ts';
 import { refuse, relationNames, shownName } from './schema-change.ts';
 import { createOwnedSequence } from './sequence-change.ts';
 import { addUse, fullName, linkDefault } from './sequence-uses.ts';
-import { checkTableParameters, checkTablespace } from './storage-parameters.ts';
+import { checkTableParameters, checkTablespace, parametersAfter } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { resolveTypeName, serialType } from '../catalog/type-names.ts';
 
@@ -62,7 +62,7 @@ export function* createTable(editor: SchemaEditor, statement: CreateTable): Step
 /** Undefined: there is one of the name, and that is no error. */
 export function* beginTable(
   editor: SchemaEditor,
-  { name, ifNotExists }: Pick<CreateTable, 'name' | 'ifNotExists'>,
+  { name, ifNotExists, storage }: Pick<CreateTable, 'name' | 'ifNotExists' | 'storage'>,
 ): Steps<TableBuilder | undefined> {
   const schema = yield* editor.schemaFor(name);
   yield* placed(editor, name.position, editor.mustLetCreate(schema));
@@ -75,7 +75,9 @@ export function* beginTable(
   }
   yield* editor.mustHaveNoType(schema, name.name);
   const owned = yield* ownedByUser(editor, 'r', schema);
-  return TableBuilder.create(yield* editor.newObjectId(), schema, name.name, owned);
+  const builder = TableBuilder.create(yield* editor.newObjectId(), schema, name.name, owned);
+  builder.parameters = parametersAfter(undefined, storage);
+  return builder;
 }
 
 export function* keepTable(editor: SchemaEditor, table: TableDescriptor): Steps<void> {

@@ -1,10 +1,12 @@
 /**
- * WITH (...) of tables and indexes. There are no heap pages and no vacuum here, so nothing follows from these parameters;
- * but a name or a value that Postgres refuses is refused as it would be: it is most often a slip.
+ * WITH (...) of tables and indexes. There are no heap pages and no vacuum here, so only those parameters are kept that say
+ * when a table is analyzed. But a name or a value that Postgres refuses is refused as it would be: it is most often
+ * a slip.
  */
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { StorageParameter } from '../parser/ast-schema.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
 
 interface Kind {
   readonly type: 'boolean' | 'integer' | 'real' | 'cleanup';
@@ -60,6 +62,41 @@ export function checkTableParameters(parameters: readonly StorageParameter[]): v
     if (space === 'toast') return VACUUM.get(own ?? '');
     throw invalid(`unrecognized parameter namespace "${space}"`);
   });
+}
+
+const KEPT: ReadonlySet<string> = new Set([
+  'autovacuum_enabled',
+  'autovacuum_analyze_threshold',
+  'autovacuum_analyze_scale_factor',
+]);
+
+type KeptParameters = TableDescriptor['parameters'];
+
+/** What a table has once these are set, or reset; the same object if none of them is kept. */
+export function parametersAfter(
+  before: KeptParameters,
+  parameters: readonly StorageParameter[],
+  isReset = false,
+): KeptParameters {
+  const kept = parameters.filter(({ name }) => KEPT.has(name));
+  if (kept.length === 0) return before;
+  const after = new Map(Object.entries(before ?? {}));
+  for (const { name, value = 'true' } of kept) {
+    after.delete(name);
+    if (!isReset) after.set(name, value);
+  }
+  return after.size === 0 ? undefined : Object.fromEntries(after);
+}
+
+/** With more changes than these a table of so many rows is analyzed again; Infinity: never. */
+export function analyzeThreshold({ parameters = {} }: TableDescriptor, rows: number): number {
+  const {
+    autovacuum_enabled: enabled = 'on',
+    autovacuum_analyze_threshold: threshold = '50',
+    autovacuum_analyze_scale_factor: factor = '0.1',
+  } = parameters;
+  if (!TRUE_WORDS.includes(enabled.toLowerCase())) return Infinity;
+  return Number(threshold) + Number(factor) * rows;
 }
 
 export function checkIndexParameters(parameters: readonly StorageParameter[]): void {

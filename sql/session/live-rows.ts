@@ -28,6 +28,9 @@ import { microsOf } from './session-env.ts';
 import { ALL_SETTINGS } from './settings/setting-definitions.ts';
 import type { SettingDefinition } from './settings/setting-kinds.ts';
 import { SUPERUSER_SETTINGS } from './settings/superuser-settings.ts';
+import { run } from '../../src/base/steps.ts';
+import { allUpkeep, upkeepOf } from '../statistics/table-upkeep.ts';
+import { withCatalog } from './table-lookup.ts';
 
 type ServerRows = (ctx: SessionContext) => MaybePromise<Iterable<SystemRow>>;
 
@@ -143,6 +146,27 @@ async function progressRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
     });
 }
 
+/** Changes that other nodes have committed are among them once these have told them. */
+async function upkeepRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+  const { kv, catalogCache, changes } = ctx.shared;
+  const stored = await allUpkeep(kv, ctx.signal);
+  const all = await run(withCatalog(ctx, (catalog) => catalog.aside(catalog.all())));
+  return all
+    .filter((each) => each.kind === 'table')
+    .map((table) => {
+      const upkeep = upkeepOf(table, stored.get(table.id));
+      return {
+        relid: table.id,
+        n_live_tup: BigInt(catalogCache.statisticsOf(table)?.rows ?? 0),
+        n_mod_since_analyze: BigInt(upkeep.changes + (changes.byTable.get(table.id) ?? 0)),
+        last_analyze: table.analyses && microsOf(table.analyses.lastMs),
+        last_autoanalyze: upkeep.analyses && microsOf(upkeep.analyses.lastMs),
+        analyze_count: BigInt(table.analyses?.count ?? 0),
+        autoanalyze_count: BigInt(upkeep.analyses?.count ?? 0),
+      };
+    });
+}
+
 function encryptionOf(encryption: SessionEncryption | undefined): SystemRow {
   if (encryption === undefined) return { ssl: false };
   const { version, cipher, clientName } = encryption;
@@ -238,6 +262,7 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_show_all_settings: settingRows,
   pg_stat_get_activity: activityRows,
   pg_stat_get_progress_info: progressRows,
+  pg_stat_get_table_upkeep: upkeepRows,
   pg_timezone_abbrevs: abbreviationRows,
   pg_timezone_names: zoneRows,
 };

@@ -22,6 +22,7 @@ function noSession(): never {
 export const NO_RELATED: RelatedTables = {
   byId: noSession,
   forget: noSession,
+  countChanges: noSession,
   checksOf: noSession,
   defaultOf: noSession,
   get deferred(): never {

@@ -51,6 +51,7 @@ import { openSystemRows } from './system-rows.ts';
 import type { SystemCatalogs } from './system-rows.ts';
 import type { StatementPlanner } from '../plan/statement-planner.ts';
 import { TimeSlice } from '../exec/time-slice.ts';
+import type { ChangeCounts } from '../statistics/change-counts.ts';
 
 /** One per node. */
 export interface SharedState {
@@ -59,6 +60,8 @@ export interface SharedState {
   /** Unix milliseconds. */
   readonly startedMs: number;
   readonly catalogCache: CatalogCache;
+  /** Committed here, and not yet told to the cluster. */
+  readonly changes: ChangeCounts;
   readonly statements: StatementCache;
   readonly plans: PlanCache;
   readonly pointTexts: PointTexts;

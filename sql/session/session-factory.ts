@@ -35,6 +35,9 @@ import { QuorateSession } from './session.ts';
 import { StatementCache } from './run/statement-cache.ts';
 import { SystemCatalogs } from './system-rows.ts';
 import type { StatementPlanner } from '../plan/statement-planner.ts';
+import type { AutoAnalyzeOptions } from '../statistics/auto-analyze.ts';
+import { AutoAnalyze } from '../statistics/auto-analyze.ts';
+import { ChangeCounts } from '../statistics/change-counts.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -68,6 +71,7 @@ export class SqlSessionFactory implements SessionFactory {
       kv,
       env,
       catalogCache,
+      changes: new ChangeCounts(),
       planner: options.planner,
       clientRules: options.clientRules,
       scratch: options.scratch,
@@ -78,7 +82,7 @@ export class SqlSessionFactory implements SessionFactory {
       pointTexts: new PointTexts(),
       leaderRuns: new LeaderRuns(),
       sequences: new SequenceAllocator(kv, env),
-      systemCatalogs: new SystemCatalogs(env),
+      systemCatalogs: new SystemCatalogs(env, catalogCache),
       sessions: new Map(),
       objectIds: new ObjectIds(kv),
       notifications: new NotificationQueue(kv, env),
@@ -86,6 +90,11 @@ export class SqlSessionFactory implements SessionFactory {
     kv.onQuestion((question) => answerPeer(this.#shared, question));
     const peers = new PeerPrograms(this.#shared);
     kv.onProgram((program, txn) => peers.run(program, txn));
+  }
+
+  /** What keeps the statistics of these sessions' tables current, once it is started. */
+  autoAnalyze(options: AutoAnalyzeOptions): AutoAnalyze {
+    return new AutoAnalyze(this.#shared, options);
   }
 
   applicant(user: string): MaybePromise<Applicant> {

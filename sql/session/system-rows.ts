@@ -21,12 +21,15 @@ import type { RowSource } from '../exec/operators/scan-operators.ts';
 import { LruCache } from './lru-cache.ts';
 import type { SessionContext } from './session-context.ts';
 import { withCatalog } from './table-lookup.ts';
+import type { CatalogCache } from '../catalog/catalog-cache.ts';
 
 /** The newest, and those that transactions with older snapshots or changes of their own still see. */
 const STATES_MAX = 3;
 
 interface Decoded {
   readonly value: Uint8Array;
+  readonly stored: Descriptor;
+  /** With the newest statistics. */
   readonly descriptor: Descriptor;
 }
 
@@ -38,19 +41,21 @@ interface OwnState {
 /** What a node keeps: the newest states of the catalog by their versions, and what they were made from. */
 export class SystemCatalogs {
   readonly #work: LongWork;
+  readonly #cache: CatalogCache;
   readonly #tables: SystemTables;
   readonly #states = new LruCache<string, SystemCatalog>(STATES_MAX);
   /** Of transactions that have changed the schema: nobody else sees these. */
   readonly #own = new WeakMap<TxnCatalog, OwnState>();
   #decoded: ReadonlyMap<Key, Decoded> = new Map();
 
-  constructor(ports: LongWorkPorts) {
+  constructor(ports: LongWorkPorts, cache: CatalogCache) {
+    this.#cache = cache;
     this.#work = new LongWork(ports);
     this.#tables = new SystemTables(this.#work);
   }
 
   *seenBy(catalog: TxnCatalog): Steps<SystemCatalog> {
-    const version = yield* catalog.aside(catalog.version());
+    const version = `${yield* catalog.aside(catalog.version())} ${this.#cache.statisticsVersion}`;
     // NB: what others change meanwhile may be committed before this transaction, and its version is then that of all.
     if (catalog.hasChanged) return yield* this.#ownState(catalog, version);
     const known = this.#states.get(version);
@@ -84,13 +89,22 @@ export class SystemCatalogs {
     for (const { key, value } of rows) {
       let known = this.#decoded.get(key);
       if (known === undefined || Buffer.compare(known.value, value) !== 0) {
-        known = { value, descriptor: decodeDescriptor(value) };
+        const stored = decodeDescriptor(value);
+        known = { value, stored, descriptor: stored };
         yield* this.#work.giveWay();
       }
-      decoded.set(key, known);
+      decoded.set(key, this.#withStatistics(known));
     }
     this.#decoded = decoded;
     return [...decoded.values()].map(({ descriptor }) => descriptor);
+  }
+
+  #withStatistics(known: Decoded): Decoded {
+    const { stored, descriptor } = known;
+    if (stored.kind !== 'table' || descriptor.kind !== 'table') return known;
+    const statistics = this.#cache.statisticsOf(stored);
+    if (statistics === descriptor.statistics) return known;
+    return { ...known, descriptor: { ...stored, statistics } };
   }
 }
 

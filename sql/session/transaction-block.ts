@@ -20,6 +20,7 @@ import type { Notifications } from './notifications.ts';
 import type { SessionPortals } from './session-portals.ts';
 import type { SeenTransaction } from './session-context.ts';
 import type { Settings, SettingsMark } from './settings/settings.ts';
+import { ChangeCounts } from '../statistics/change-counts.ts';
 
 interface SavepointRecord {
   readonly name: string;
@@ -59,6 +60,8 @@ export class TransactionBlock {
   readonly asOf: Timestamp | undefined;
   readonly txn: SessionTxn;
   readonly catalog: TxnCatalog;
+  /** With those that a savepoint has taken back. */
+  readonly changes = new ChangeCounts();
   /** By LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
   #deferred: DeferredConstraints | undefined;

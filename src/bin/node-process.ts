@@ -50,6 +50,7 @@ import { damageIn, rebuildAdvice } from './rebuild.ts';
 import { EngineError } from '../../storage/engine/engine.ts';
 import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../storage/engine/level-engine.ts';
 import { LevelFiles } from '../../storage/engine/level-files.ts';
+import { must } from '../base/assert.ts';
 
 /** The exit code of a node that cannot keep its promises. */
 const CANNOT_GO_ON = 2;
@@ -78,24 +79,33 @@ export async function runNode(started: NodeProcess): Promise<number> {
     process.stderr.write(`quorate: node ${config.nodeId}: ${warning}\n`);
   }
   const certificates = await openCertificates(config, log);
-  const node = await openNode(started, { log, counters }, certificates).catch((error: unknown) => {
-    const damage = damageIn(error);
-    if (damage === undefined) throw error;
-    log.error({ error: (error as Error).stack }, 'node: its data is damaged');
-    const advice = config.members.length === 1 ? '' : `; ${rebuildAdvice(dir)}`;
-    process.stderr.write(`quorate: ${damage}${advice}\n`);
-    return undefined;
-  });
-  if (node === undefined) return CANNOT_GO_ON;
+  const opened = await openNode(started, { log, counters }, certificates).catch(
+    (error: unknown) => {
+      const damage = damageIn(error);
+      if (damage === undefined) throw error;
+      log.error({ error: (error as Error).stack }, 'node: its data is damaged');
+      const advice = config.members.length === 1 ? '' : `; ${rebuildAdvice(dir)}`;
+      process.stderr.write(`quorate: ${damage}${advice}\n`);
+      return undefined;
+    },
+  );
+  if (opened === undefined) return CANNOT_GO_ON;
+  const { node, sessions } = opened;
   const http = await openPages(node, config, { log, certificates });
   await node.start();
   const sweeper = new GarbageSweeper(node.kv, { clock: nodeClock, scheduler: nodeScheduler });
   sweeper.start();
+  const autoAnalyze = sessions.autoAnalyze({
+    isAnalyzing: config.settings.autovacuum,
+    onError: (error) => log.warn({ error: String(error) }, 'sql: a table could not be analyzed'),
+  });
+  autoAnalyze.start();
   log.info({ sqlPort: config.sqlPort, httpPort: config.httpPort }, 'node: started');
   process.on('SIGHUP', () => renewRules(node, started, log));
   const why = await Promise.race([nextSignal(), toldToDrain(dir)]);
   log.info({ why: why ?? 'drain' }, 'node: stopping');
   sweeper.stop();
+  autoAnalyze.stop();
   // Told a second time, it waits for nobody.
   if (why !== 'SIGINT') await Promise.race([node.drain(DRAIN_MAX_MS), nextSignal()]);
   await http.close();
@@ -138,10 +148,10 @@ async function openNode(
   started: NodeProcess,
   watched: { readonly log: Logger; readonly counters: Counters },
   certificates: NodeCertificates | undefined,
-): Promise<QuorateNode> {
+): Promise<{ readonly node: QuorateNode; readonly sessions: SqlSessionFactory }> {
   const { config, dir, lockedMs, rules } = started;
   const { log } = watched;
-  const opened: { node?: QuorateNode } = {};
+  const opened: { node?: QuorateNode; sessions?: SqlSessionFactory } = {};
   const env = { clock: nodeClock, random: nodeRandom, scheduler: nodeScheduler, ...watched };
   const peers = config.members.map(({ id, host, peerPort }) => ({
     id: nodeId(id),
@@ -177,7 +187,7 @@ async function openNode(
     usage: watchProcess(dir),
     networkStatus: () => networkStatusOf(config, certificates),
     makeSessions: (kv, isReady) =>
-      new SqlSessionFactory(kv, env, {
+      (opened.sessions = new SqlSessionFactory(kv, env, {
         planner: new Planner(),
         databases: DATABASES,
         isReady,
@@ -190,6 +200,7 @@ async function openNode(
           },
         },
         serverSettings: new Map([
+          ['autovacuum', config.settings.autovacuum ? 'on' : 'off'],
           ['data_directory', dir],
           ...listenSettings(config),
           ['ssl', certificates === undefined ? 'off' : 'on'],
@@ -197,7 +208,7 @@ async function openNode(
           ['superuser_reserved_connections', String(RESERVED_CONNECTIONS)],
           ['port', String(config.sqlPort)],
         ]),
-      }),
+      })),
     aloneSinceMs: lockedMs,
     isLossAccepted: () => takeAcceptance(dir),
     onFatal,
@@ -208,7 +219,7 @@ async function openNode(
     const node = await QuorateNode.open(config, ports);
     opened.node = node;
     files.watch(onFatal);
-    return node;
+    return { node, sessions: must(opened.sessions) };
   } catch (error) {
     if (isDiskFailure(error)) onFatal(error);
     throw error;

@@ -21,6 +21,7 @@ export const SETTING_FLAGS = {
   'raft-pipeline': { type: 'string' },
   'group-commit': { type: 'string' },
   'defer-updates': { type: 'string' },
+  autovacuum: { type: 'string' },
   retention: { type: 'string' },
   history: { type: 'string' },
   memory: { type: 'string' },
@@ -41,6 +42,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
   const raftBatch = limitOf(values, 'raft-batch', usualBatch, RAFT_BATCH_MAX);
   const raftPipeline = limitOf(values, 'raft-pipeline', usualPipeline, RAFT_PIPELINE_MAX);
   const groupCommit = switchOf(values, 'group-commit');
+  const autovacuum = switchOf(values, 'autovacuum');
   const isDeferring = switchOf(values, 'defer-updates');
   const deferAfterWaits = isDeferring === true ? DEFAULT_SETTINGS.deferAfterWaits : DEFER_NEVER;
   const retentionMs = millisecondsOf(values, 'retention', 1);
@@ -50,6 +52,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...(raftBatch === undefined ? {} : { raftBatch }),
     ...(raftPipeline === undefined ? {} : { raftPipeline }),
     ...(groupCommit === undefined ? {} : { groupCommit }),
+    ...(autovacuum === undefined ? {} : { autovacuum }),
     ...(isDeferring === undefined ? {} : { deferAfterWaits }),
     ...(retentionMs === undefined ? {} : { retentionMs }),
     ...(historyMs === undefined ? {} : { historyMs }),

@@ -42,6 +42,8 @@ export interface NodeSettings extends MemoryShares {
   readonly raftPipeline: number;
   /** Off: the log writes and syncs for each range apart. */
   readonly groupCommit: boolean;
+  /** Off: this node analyzes no table unasked. */
+  readonly autovacuum: boolean;
   /** 'lease': latest reads under the leader's lease; 'quorum': every read is a snapshot read. */
   readonly reads: 'lease' | 'quorum';
   readonly connectionsMax: number;
@@ -81,6 +83,7 @@ export const DEFAULT_SETTINGS: NodeSettings = {
   raftBatch: RAFT_BATCH_MAX,
   raftPipeline: 64,
   groupCommit: true,
+  autovacuum: true,
   reads: 'lease',
   connectionsMax: 1000,
   isNetworkInsecure: false,

@@ -47,17 +47,22 @@ const INDEX_IDENTITY = {
   indexrelname: 'i.relname',
 };
 
-/** Quorate counts nothing by table: the counters stand at 0. */
+/** What Quorate does not count stands at 0. */
 function counters(names: string): ViewQuery['columns'] {
   return Object.fromEntries(names.split(' ').map((name) => [name, '0']));
 }
 
 const TABLE_CHANGES = counters('n_tup_ins n_tup_upd n_tup_del n_tup_hot_upd');
 const TABLE_SCANS = counters('seq_scan seq_tup_read idx_scan idx_tup_fetch');
-const TABLE_UPKEEP = counters(
-  'n_live_tup n_dead_tup n_mod_since_analyze n_ins_since_vacuum ' +
-    'vacuum_count autovacuum_count analyze_count autoanalyze_count',
-);
+const TABLE_UPKEEP = {
+  ...counters('n_dead_tup n_ins_since_vacuum vacuum_count autovacuum_count'),
+  n_live_tup: 'coalesce(s.n_live_tup, 0)',
+  n_mod_since_analyze: 'coalesce(s.n_mod_since_analyze, 0)',
+  last_analyze: 's.last_analyze',
+  last_autoanalyze: 's.last_autoanalyze',
+  analyze_count: 'coalesce(s.analyze_count, 0)',
+  autoanalyze_count: 'coalesce(s.autoanalyze_count, 0)',
+};
 const TABLE_BLOCKS = counters('heap_blks_read heap_blks_hit idx_blks_read idx_blks_hit');
 const INDEX_SCANS = counters('idx_scan idx_tup_read idx_tup_fetch');
 const DATABASE_COUNTERS = counters(
@@ -225,6 +230,7 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
       n_distinct: 's.stadistinct',
       most_common_vals: 's.stavalues1',
       most_common_freqs: 's.stanumbers1',
+      correlation: 's.stanumbers3[1]',
     },
     from: `FROM pg_catalog.pg_statistic s JOIN pg_catalog.pg_class c ON c.oid = s.starelid
       JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum = s.staattnum
@@ -249,7 +255,8 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     'pg_stat',
     'tables',
     { ...TABLE_IDENTITY, ...TABLE_SCANS, ...TABLE_CHANGES, ...TABLE_UPKEEP },
-    TABLES,
+    `${NAMED_CLASS} LEFT JOIN pg_catalog.pg_stat_get_table_upkeep() s ON s.relid = c.oid
+      WHERE c.relkind = 'r'`,
   ),
   ...families(
     'pg_stat_xact',

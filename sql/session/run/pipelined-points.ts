@@ -100,6 +100,7 @@ export class PipelinedPoints {
       const program = must(programs[i]);
       // One behind others may only have come while one of them was waiting: alone it shows what it is.
       if (each.value || i === 0) leaderRuns.note(program, each.value);
+      if (each.value) ctx.shared.changes.add(program.table.tableId, 1);
       return each.value ? { tag: program.tag(1) } : undefined;
     });
   }

@@ -10,6 +10,7 @@ import { typeOfOid } from '../../types/sql-type.ts';
 import { LruCache } from '../lru-cache.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { SessionContext } from '../session-context.ts';
+import type { TableStatistics } from '../../catalog/statistics.ts';
 
 const PLANS_MAX = 4096;
 const SHORT_TEXT_MAX = 2048;
@@ -21,6 +22,8 @@ export class KnownPlan {
   readonly plan: Plan;
   readonly #catalog: CatalogCache;
   readonly #madeWith: readonly Descriptor[];
+  /** Of its tables. */
+  readonly #statistics: readonly (TableStatistics | undefined)[];
   /** Of the catalog cache, when the plan was last seen to hold. */
   #generation: number | undefined;
 
@@ -28,12 +31,17 @@ export class KnownPlan {
     this.plan = plan;
     this.#madeWith = madeWith;
     this.#catalog = catalog;
+    // NB: one row is found by its key whatever they say, and other nodes count on the plans of row programs being here.
+    const isPoint = plan.rowProgram !== undefined || plan.pointRead !== undefined;
+    this.#statistics = isPoint ? [] : plan.tables.map(catalog.statisticsOf);
   }
 
   get holds(): boolean {
     const { generation } = this.#catalog;
     if (this.#generation === generation) return true;
     if (!this.#madeWith.every((each) => this.#catalog.byId(each.id) === each)) return false;
+    const newest = this.plan.tables.map(this.#catalog.statisticsOf);
+    if (this.#statistics.some((each, i) => each !== newest[i])) return false;
     this.#generation = generation;
     return true;
   }

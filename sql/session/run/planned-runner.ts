@@ -211,6 +211,7 @@ export class PlannedRunner {
           evalContext,
           isCursor: source.isCursor,
           rights: names,
+          statisticsOf: shared.catalogCache.statisticsOf,
           ...once,
         });
         if (!isPrivate() && names.isCurrent) shared.plans.set(key, plan, names.others);

@@ -117,7 +117,7 @@ export class PointRunner {
     return thenMaybe(kv.runAtLeader(sent, ctx.signal), (isDone) => {
       leaderRuns.note(program, isDone);
       if (!isDone) return this.#runAsTransaction(call, program, sink);
-      return this.#complete('row at its leader', program.tag(1), sink);
+      return this.#changed('row at its leader', program, 1, sink);
     });
   }
 
@@ -139,7 +139,7 @@ export class PointRunner {
       return thenMaybe(program.run(this.#execution(parameters)), (count) =>
         thenMaybe(block.txn.commit(), () => {
           endCommitted(ctx, block);
-          return this.#complete('row in its own transaction', program.tag(count), sink);
+          return this.#changed('row in its own transaction', program, count, sink);
         }),
       );
     }, failed);
@@ -158,7 +158,7 @@ export class PointRunner {
       lockTimeoutMs: ctx.settings.config.lockTimeoutMs,
     });
     if (ctx.block?.txn.tryDefer(deferred) !== true) return this.#runInBlock(call, program, sink);
-    return this.#complete('row with the commit', program.tag(1), sink);
+    return this.#changed('row with the commit', program, 1, sink);
   }
 
   #runInBlock(
@@ -167,8 +167,15 @@ export class PointRunner {
     sink: ResultSink,
   ): MaybePromise<boolean> {
     return thenMaybe(program.run(this.#execution(parameters)), (count) => {
-      return this.#complete('row in the block', program.tag(count), sink);
+      return this.#changed('row in the block', program, count, sink);
     });
+  }
+
+  /** Without a block the change has been committed. */
+  #changed(route: RowRoute, program: PlannedProgram, count: number, sink: ResultSink): true {
+    const { block, shared } = this.#ctx;
+    (block ?? shared).changes.add(program.table.tableId, count);
+    return this.#complete(route, program.tag(count), sink);
   }
 
   #complete(route: RowRoute, tag: string, sink: ResultSink): true {

@@ -18,6 +18,7 @@ export function relatedTables(ctx: SessionContext): RelatedTables {
       return found?.kind === 'table' ? found : undefined;
     },
     forget: (id) => catalogCache.forget(id),
+    countChanges: (id, rows) => ctx.block?.changes.add(id, rows),
     checksOf: (table, evalContext): CompiledCheck[] =>
       table.checks.map((check) => ({
         name: check.name,

@@ -39,6 +39,9 @@ const SINCE_START = [
 const OF_CONFIGURATION = [
   ['authentication_timeout', '20s'],
   ['autovacuum', 'on'],
+  ['autovacuum_analyze_scale_factor', '0.1'],
+  ['autovacuum_analyze_threshold', '50'],
+  ['autovacuum_naptime', '15s'],
   ['fsync', 'on'],
   ['full_page_writes', 'on'],
   ['ssl', 'off'],

@@ -164,6 +164,7 @@ function* copyIn(
   const ports = { ...execPorts(ctx), format: evalContext, warn };
   const count = yield* copyFrom(target, input, format, ports);
   yield* references.finish();
+  block.changes.add(table.id, count);
   return `COPY ${count}`;
 }
 

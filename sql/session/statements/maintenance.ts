@@ -26,5 +26,7 @@ export function* maintain(
     const all = yield* withCatalog(ctx, (catalog) => catalog.all());
     for (const each of all) if (each.kind === 'table' && owns(ctx, each)) relations.push(each);
   }
-  yield* runSchemaStatement(ctx, job, { kind: 'analyze', relations }, mode);
+  const nowMs = ctx.time.statementMs;
+  yield* runSchemaStatement(ctx, job, { kind: 'analyze', relations, nowMs }, mode);
+  for (const { id } of relations) ctx.shared.changes.forget(id);
 }

@@ -181,6 +181,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
 /** After the block's transaction has committed. */
 export function endCommitted(ctx: SessionContext, block: TransactionBlock): void {
   block.catalog.onCommitted();
+  block.changes.addTo(ctx.shared.changes);
   ctx.block = undefined;
   ctx.contention.noteCommitted();
   ctx.portals.onCommitted();

@@ -77,6 +77,7 @@ describe('the flags of settings', () => {
     [{ 'raft-pipeline': '1025' }, '--raft-pipeline takes on, off or a whole number from 1 to 1024'],
     [{ 'raft-pipeline': '' }, '--raft-pipeline takes'],
     [{ 'raft-batch': '1.5' }, '--raft-batch takes'],
+    [{ autovacuum: 'no' }, '--autovacuum takes on or off'],
     [{ 'group-commit': '3' }, '--group-commit takes on or off'],
     [{ reads: 'stale' }, '--reads takes lease or quorum'],
     [{ retention: '0' }, '--retention takes a number of seconds'],

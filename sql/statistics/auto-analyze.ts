@@ -1,0 +1,215 @@
+/**
+ * ANALYZE by itself. From time to time each node adds the changes that it has committed to those of the cluster
+ * (table-upkeep.ts), and learns what has been found since. The node that leads the catalog's range analyzes the tables that
+ * have changed enough, one at a time.
+ *
+ * Nobody waits for it, or fails by it: it reads rows at snapshots, takes no lock, and writes neither descriptors nor fences.
+ * What fails is done in a later round. Counts that a node has not told when it ends are lost.
+ */
+import { run } from '../../src/base/steps.ts';
+import type { KvClient, KvTxn } from '../../src/kv/kv-client.ts';
+import { KvError } from '../../src/kv/kv-errors.ts';
+import type { CatalogCache } from '../catalog/catalog-cache.ts';
+import { UPKEEP_SPAN, statisticsKey, upkeepKey } from '../catalog/catalog-keys.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { AutoStatistics } from '../catalog/statistics.ts';
+import { newestById } from '../catalog/txn-catalog.ts';
+import { statisticsOf } from '../exec/table-sample.ts';
+import { analyzeThreshold } from '../schema/storage-parameters.ts';
+import type { SessionEnv, SessionTimer } from '../session/session-env.ts';
+import type { ChangeCounts } from './change-counts.ts';
+import type { TableUpkeep } from './table-upkeep.ts';
+import { allUpkeep, readJson, upkeepOf, writeJson } from './table-upkeep.ts';
+
+interface AutoAnalyzePorts {
+  readonly kv: KvClient;
+  readonly env: SessionEnv;
+  readonly catalogCache: CatalogCache;
+  readonly changes: ChangeCounts;
+}
+
+export interface AutoAnalyzeOptions {
+  /** False: this node counts changes and learns what others find, but analyzes nothing. */
+  readonly isAnalyzing: boolean;
+  /** Told of failures that are not the cluster's, such as a descriptor of a later version. */
+  readonly onError: (error: unknown) => void;
+}
+
+/** Between two rounds. */
+const NAP_MS = 15_000;
+/** A table is left alone for so long, and for so many times as long as it took to analyze it. */
+const REST_MS = 60_000;
+const REST_FACTOR = 200;
+/** After each piece of work others have the node for so many times as long. */
+const PAUSE_FACTOR = 4;
+/** A piece that took longer has waited, as for a leader. */
+const PIECE_MS_MAX = 100;
+/** Counts of so many tables are written together. */
+const TABLES_AT_ONCE = 100;
+const TXN_BYTES = 1 << 24;
+/** Of a transaction that meets those of other nodes. */
+const ATTEMPTS_MAX = 5;
+
+export class AutoAnalyze {
+  readonly #ports: AutoAnalyzePorts;
+  readonly #options: AutoAnalyzeOptions;
+  readonly #abort = new AbortController();
+  /** By table: the number of the analysis whose statistics this node knows. */
+  readonly #learned = new Map<number, number>();
+  #timer: SessionTimer | undefined;
+  /** Tables are being analyzed, which may take many rounds. */
+  #isBusy = false;
+
+  constructor(ports: AutoAnalyzePorts, options: AutoAnalyzeOptions) {
+    this.#ports = ports;
+    this.#options = options;
+  }
+
+  start(): void {
+    void this.#attempt(() => this.#round()).then(() => {
+      if (this.#abort.signal.aborted) return;
+      this.#timer = this.#ports.env.scheduler.after(NAP_MS, () => this.start());
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#abort.abort();
+  }
+
+  async #round(): Promise<void> {
+    const { kv } = this.#ports;
+    const { signal } = this.#abort;
+    await this.#attempt(() => this.#tellChanges());
+    const wasBusy = this.#isBusy;
+    const all = await allUpkeep(kv, signal);
+    await this.#learn(all);
+    if (wasBusy || all.size === 0) return;
+    const [range] = await kv.listRanges(UPKEEP_SPAN, signal);
+    if (range?.leader === kv.nodeId) void this.#tendAll(all.values());
+  }
+
+  async #tellChanges(): Promise<void> {
+    const { changes } = this.#ports;
+    const all = [...changes.byTable];
+    while (all.length > 0) {
+      const some = all.splice(0, TABLES_AT_ONCE);
+      await this.#inTxn(async (txn) => {
+        for (const [tableId, rows] of some) {
+          const table = await this.#table(tableId);
+          if (table === undefined) continue;
+          const upkeep = upkeepOf(table, await readJson(txn, upkeepKey(tableId)));
+          await writeJson(txn, upkeepKey(tableId), { ...upkeep, changes: upkeep.changes + rows });
+        }
+      });
+      for (const [tableId, rows] of some) changes.forget(tableId, rows);
+    }
+  }
+
+  async #learn(all: ReadonlyMap<number, TableUpkeep>): Promise<void> {
+    const { catalogCache } = this.#ports;
+    for (const tableId of this.#learned.keys()) {
+      if (all.has(tableId)) continue;
+      this.#learned.delete(tableId);
+      catalogCache.learnStatistics(tableId, undefined);
+    }
+    for (const upkeep of all.values()) await this.#learnOf(upkeep);
+  }
+
+  async #learnOf({ tableId, analyses }: TableUpkeep): Promise<void> {
+    if (analyses === undefined || analyses.count <= (this.#learned.get(tableId) ?? 0)) return;
+    const found = await this.#inTxn((txn) => readJson<AutoStatistics>(txn, statisticsKey(tableId)));
+    this.#learned.set(tableId, analyses.count);
+    this.#ports.catalogCache.learnStatistics(tableId, found);
+  }
+
+  async #tendAll(all: Iterable<TableUpkeep>): Promise<void> {
+    this.#isBusy = true;
+    for (const upkeep of all) await this.#attempt(() => this.#tend(upkeep));
+    this.#isBusy = false;
+  }
+
+  async #tend(stored: TableUpkeep): Promise<void> {
+    const { tableId } = stored;
+    const table = await this.#table(tableId);
+    if (table === undefined) {
+      await this.#inTxn(async (txn) => {
+        await txn.delete(upkeepKey(tableId), undefined);
+        await txn.delete(statisticsKey(tableId), undefined);
+      });
+      return;
+    }
+    const upkeep = upkeepOf(table, stored);
+    if (this.#options.isAnalyzing && this.#isDue(table, upkeep)) await this.#analyze(table, upkeep);
+  }
+
+  #isDue(table: TableDescriptor, { changes, analyses, workedMs = 0 }: TableUpkeep): boolean {
+    const { catalogCache, env } = this.#ports;
+    const rows = catalogCache.statisticsOf(table)?.rows ?? 0;
+    // NB: by the clock of another node, which may have been far ahead.
+    const restedMs = Math.abs(env.clock.wallMs() - (analyses?.lastMs ?? 0));
+    const hasRested = restedMs >= Math.max(REST_MS, workedMs * REST_FACTOR);
+    return hasRested && changes > analyzeThreshold(table, rows);
+  }
+
+  async #analyze(table: TableDescriptor, before: TableUpkeep): Promise<void> {
+    const { kv, env } = this.#ports;
+    const { clock, scheduler } = env;
+    let workedMs = 0;
+    let sinceMs = clock.monotonicMs();
+    const pause = async (): Promise<void> => {
+      const pieceMs = Math.min(clock.monotonicMs() - sinceMs, PIECE_MS_MAX);
+      workedMs += pieceMs;
+      await new Promise<void>((resolve) => scheduler.after(pieceMs * PAUSE_FACTOR, resolve));
+      sinceMs = clock.monotonicMs();
+    };
+    const statistics = await run(statisticsOf({ kv, pause, signal: this.#abort.signal }, table));
+    const found: AutoStatistics = { statistics, afterCount: before.afterCount };
+    const after = await this.#inTxn(async (txn) => {
+      const now = upkeepOf(table, await readJson(txn, upkeepKey(table.id)));
+      const upkeep: TableUpkeep = {
+        ...now,
+        // What was counted meanwhile may not have been seen.
+        changes: Math.max(0, now.changes - before.changes),
+        analyses: { count: (now.analyses?.count ?? 0) + 1, lastMs: clock.wallMs() },
+        workedMs,
+      };
+      await writeJson(txn, upkeepKey(table.id), upkeep);
+      await writeJson(txn, statisticsKey(table.id), found);
+      return upkeep;
+    });
+    await this.#learnOf(after);
+  }
+
+  async #table(id: number): Promise<TableDescriptor | undefined> {
+    const { kv, catalogCache } = this.#ports;
+    const found = catalogCache.byId(id) ?? (await run(newestById(kv, id, this.#abort.signal)));
+    return found?.kind === 'table' ? found : undefined;
+  }
+
+  async #inTxn<T>(work: (txn: KvTxn) => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+      const txn = this.#ports.kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#abort.signal });
+      try {
+        const result = await work(txn);
+        await txn.commit();
+        return result;
+      } catch (error) {
+        const hasLost = error instanceof KvError && error.code === 'conflict';
+        if (!hasLost || attempt === ATTEMPTS_MAX) throw error;
+      } finally {
+        txn.rollback();
+      }
+    }
+  }
+
+  /** Never rejects: statistics are no reason for a node to end. */
+  async #attempt(work: () => Promise<void>): Promise<void> {
+    try {
+      this.#abort.signal.throwIfAborted();
+      await work();
+    } catch (error) {
+      if (!(error instanceof KvError) && !this.#abort.signal.aborted) this.#options.onError(error);
+    }
+  }
+}

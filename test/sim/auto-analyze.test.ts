@@ -1,0 +1,88 @@
+/** Tables are analyzed unasked, by the changes of all nodes, and no transaction notices. */
+import { describe, expect, it } from 'vitest';
+import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { allUpkeep } from '../../sql/statistics/table-upkeep.ts';
+import { assert, must } from '../../src/base/assert.ts';
+import { Setting } from './setting.ts';
+
+/** Changes are told, the table is analyzed, and the others learn of it. */
+const THREE_ROUNDS_MS = 46_000;
+const UPKEEP = `SELECT relname, n_live_tup, n_mod_since_analyze, analyze_count, autoanalyze_count
+  FROM pg_stat_user_tables ORDER BY 1`;
+
+type Ask = (...texts: string[]) => Promise<string | undefined>;
+
+/** Clients at the two nodes that do not analyze; they give the answer to their last statement. */
+async function start(isAnalyzing = true): Promise<{ setting: Setting; one: Ask; two: Ask }> {
+  const setting = await Setting.start(1);
+  for (const { sessions } of setting.cluster.machines) {
+    assert(sessions instanceof SqlSessionFactory, 'sessions of SQL');
+    sessions.autoAnalyze({ isAnalyzing, onError: (error) => expect.fail(String(error)) }).start();
+  }
+  const connect = async (id: number): Promise<Ask> => {
+    const client = await setting.world.settle(setting.connect(id));
+    return async (...texts) => (await setting.all(client, texts)).at(-1);
+  };
+  return { setting, one: await connect(setting.others[0]), two: await connect(setting.others[1]) };
+}
+
+function fill(table: string, from: number, to: number): string {
+  return `INSERT INTO ${table} SELECT g, 0 FROM generate_series(${from}, ${to}) g`;
+}
+
+describe('automatic ANALYZE', () => {
+  it('changes the plans of all nodes, beside transactions that write rows and schema', async () => {
+    const { setting, one, two } = await start();
+    await one(
+      'CREATE TABLE t (id int PRIMARY KEY, v int, w int)',
+      'CREATE INDEX ON t (v)',
+      fill('t', 1, 1000),
+    );
+    const explain = 'EXPLAIN SELECT w FROM t WHERE v = 0';
+    expect(await two(explain)).toContain('t_v_idx');
+    await one('BEGIN', UPKEEP, 'UPDATE t SET w = 1 WHERE id = 1', 'ALTER TABLE t ADD x int');
+    await setting.world.run(THREE_ROUNDS_MS);
+    expect(await two(UPKEEP)).toBe('SELECT 1 t 1000 0 0 1');
+    expect(await two(explain)).not.toContain('t_v_idx');
+    expect(await one('COMMIT')).toBe('COMMIT');
+    const rows = `SELECT reltuples FROM pg_class WHERE relname = 't'`;
+    expect(await two(rows)).toBe('SELECT 1 1000');
+    await one('DELETE FROM t WHERE id > 990', 'ANALYZE t');
+    expect(await one(UPKEEP)).toBe('SELECT 1 t 990 0 1 1');
+    expect(await two(rows)).toBe('SELECT 1 990');
+  });
+
+  it('adds up what nodes have committed, and goes by the parameters of each table', async () => {
+    const { setting, one, two } = await start();
+    await one(
+      'CREATE TABLE a (id int PRIMARY KEY, v int)',
+      'CREATE TABLE b (id int, v int) WITH (autovacuum_enabled = off)',
+      'CREATE TABLE c (id int, v int) WITH (autovacuum_analyze_threshold = 60)',
+      fill('a', 1, 30),
+      fill('b', 1, 60),
+      fill('c', 1, 60),
+      'BEGIN',
+      fill('c', 1, 60),
+      'ROLLBACK',
+    );
+    await two(fill('a', 31, 60));
+    await setting.world.run(THREE_ROUNDS_MS);
+    expect(await two(UPKEEP)).toBe('SELECT 3 a 60 0 0 1 b 0 60 0 0 c 0 60 0 0');
+    await two('ALTER TABLE b RESET (autovacuum_enabled)', 'DROP TABLE c', fill('a', 61, 116));
+    await setting.world.run(THREE_ROUNDS_MS);
+    expect(await one(UPKEEP)).toBe('SELECT 2 a 60 56 0 1 b 60 0 0 1');
+    const kept = allUpkeep(must(setting.cluster.kv(1)), new AbortController().signal);
+    expect((await setting.world.settle(kept)).size).toBe(2);
+  });
+
+  it('counts changes by every route, and only counts when it is off', async () => {
+    const { setting, one, two } = await start(false);
+    const updates = [1, 2, 3, 4].map((id) => `UPDATE a SET v = 1 WHERE id = ${id}`);
+    await one('CREATE TABLE a (id int PRIMARY KEY, v int)', fill('a', 1, 60));
+    await one(...updates, 'BEGIN', ...updates, 'COMMIT');
+    await one('CREATE TABLE b (id int REFERENCES a ON DELETE CASCADE, v int)', fill('b', 1, 5));
+    await one('WITH gone AS (DELETE FROM a WHERE id < 3) SELECT 1');
+    await setting.world.run(THREE_ROUNDS_MS);
+    expect(await two(UPKEEP)).toBe('SELECT 2 a 0 70 0 0 b 0 7 0 0');
+  });
+});
