@@ -10,6 +10,9 @@ import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
 import type { Frame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
+import { resolveBinary } from '../functions/operators.ts';
+import { DATE } from '../types/sql-type.ts';
+import { MICROS_PER_DAY } from '../types/calendar.ts';
 
 export function foldConstants(rel: Rel, ctx: EvalContext): Rel {
   const inside = mapInputs(rel, (input) => foldConstants(input, ctx));
@@ -26,7 +29,7 @@ export function foldScalar(scalar: Scalar, ctx: EvalContext): Scalar {
   if (folded.kind === 'nullif' && [folded.left, folded.right].some(isNull)) return folded.left;
   const strict = nullAnyway(folded);
   if (strict !== undefined) return strict;
-  if (!isFoldable(folded)) return plainEquality(folded);
+  if (!isFoldable(folded)) return ofDates(plainEquality(folded));
   try {
     return constant(folded.type, compileScalar(folded, NOTHING)(NO_ROW, frameOf(ctx)));
   } catch (error) {
@@ -42,6 +45,18 @@ function plainEquality(scalar: Scalar): Scalar {
   const plain = (side: Scalar): Scalar =>
     side.kind === 'collate' && side.type.collation?.locale !== undefined ? side.operand : side;
   return { ...scalar, left: plain(scalar.left), right: plain(scalar.right) };
+}
+
+/** A date compared with a midnight, as in `day < date '2024-01-01' + interval '1 year'`, is compared with that date. */
+function ofDates(scalar: Scalar): Scalar {
+  if (scalar.kind !== 'binary' || scalar.type.name !== 'bool') return scalar;
+  const { left, right, operator } = scalar;
+  if (left.type.name !== 'date' || right.type.name !== 'timestamp' || right.kind !== 'constant')
+    return scalar;
+  const micros = right.value as bigint;
+  if (micros % MICROS_PER_DAY !== 0n) return scalar;
+  const date = constant(DATE, Number(micros / MICROS_PER_DAY));
+  return { ...scalar, operator: resolveBinary(operator.symbol, DATE, DATE), right: date };
 }
 
 /** A strict operation with a constant NULL is not done, and its operands are not looked at: NULL, whatever the row is. */

@@ -1,23 +1,48 @@
 /**
  * Keys of rows for hashing: two rows have the same key exactly if their values are equal (NULL equal to NULL), as
- * grouping, DISTINCT and set operations compare. One column's key is used as it is; several are joined to a string.
+ * grouping, DISTINCT and set operations compare. One column's key is used as it is; several are joined to a string,
+ * or two small integers to a number.
  */
 import type { Datum } from '../types/datum.ts';
 import { groupKeyFor } from '../types/compare.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import { isIntegerType } from '../types/sql-type.ts';
 
 export type RowKey = string | number | bigint | null;
 export type RowKeyOf = (values: readonly Datum[]) => RowKey;
 
+const SMALL = 2 ** 26;
+/** Odd, so that the low bits of a pair's key depend on both. */
+const PAIR_FACTOR = SMALL + 15;
+
+/** Of a value that is not NULL. That of bigint takes integers of any width. */
+export function valueKeyFor(type: SqlType): (value: Datum) => NonNullable<RowKey> {
+  if (type.name !== 'int8') return groupKeyFor(type);
+  return (value) => {
+    const number = Number(value);
+    return Number.isSafeInteger(number) ? number : (value as bigint);
+  };
+}
+
 export function rowKeyFor(types: readonly SqlType[]): RowKeyOf {
   const [only] = types;
   if (types.length === 1 && only !== undefined) {
-    const keyOf = groupKeyFor(only);
+    const keyOf = valueKeyFor(only);
     return (values) => {
       const value = values[0] ?? null;
       return value === null ? null : keyOf(value);
     };
   }
+  const joined = joinedKeyFor(types);
+  if (types.length !== 2 || !types.every(isIntegerType)) return joined;
+  return (values) => {
+    const a = Number(values[0] ?? -1);
+    const b = Number(values[1] ?? -1);
+    return a >= 0 && a < SMALL && b >= 0 && b < SMALL ? a * PAIR_FACTOR + b : joined(values);
+  };
+}
+
+function joinedKeyFor(types: readonly SqlType[]): RowKeyOf {
   const keyOf = types.map((type) => groupKeyFor(type));
   return (values) => {
     let joined = '';

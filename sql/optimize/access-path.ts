@@ -24,6 +24,8 @@ import { regexOf } from '../functions/regex-functions.ts';
 import { conjunctsOf } from './conditions.ts';
 import {
   TABLE_ROWS,
+  correlationOf,
+  dependenceOf,
   distinctIn,
   fractionOf,
   fractionOfValues,
@@ -35,6 +37,7 @@ import { standInFor } from './index-terms.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import type { SqlType, TypeName } from '../types/sql-type.ts';
 import { TEXT, isIntegerType } from '../types/sql-type.ts';
+import { keyKeepsValue } from '../rowcodec/row-key.ts';
 
 export interface Bound {
   readonly expr: Scalar;
@@ -72,6 +75,10 @@ export interface AccessPath {
   readonly isOrdered: boolean;
   /** Rows read, roughly. */
   readonly rows: number;
+  /** The entries of a secondary index have all that is wanted: no row is fetched. */
+  readonly isIndexOnly: boolean;
+  /** Of one of its rows, in rows read in their place. */
+  readonly rowCost: number;
 }
 
 export interface OrderWish {
@@ -90,20 +97,25 @@ const OPEN_RANGE_FRACTION = 0.3;
 const SOME_FRACTION = 0.1;
 /** Reading a row through a secondary index costs so much more than reading it in its place. */
 const LOOKUP_COST = 4;
+/** The same where the rows are known to lie all over a large table. */
+export const SCATTERED_COST = 10;
+/** An entry has less than a row, but those of the table are more likely to be in memory. */
+export const ENTRY_COST = 1.05;
 /** Above the number of parameters that a statement can have. */
 const COMBINATIONS_MAX = 65_536;
 /** An array whose length is not known has about so many elements, and so many combinations are left to it. */
 const ARRAY_ELEMENTS = 10;
 const ARRAY_COMBINATIONS = 1000;
 
-/** By these conditions, and those of the scan's guard. */
+/** By these conditions, and those of the scan's guard. `wanted`: the columns that are, beside those of the conditions. */
 export function chooseAccess(
   scan: ScanRel,
   others: readonly Scalar[],
   wish?: OrderWish,
+  wanted?: ReadonlySet<ColumnId>,
 ): AccessPath {
   const conjuncts = [...conjunctsOf(scan.guard), ...others];
-  const path = leastAccess(scan, conjuncts, wish);
+  const path = leastAccess(scan, conjuncts, wish, wanted);
   if (!isAnalyzed(scan) || isLarge(scan)) return path;
   const rows = path.isPoint ? path.rows : tableRows(scan) * fractionOf(scan, [...path.covered]);
   return { ...path, rows: Math.max(1, rows) };
@@ -113,15 +125,21 @@ function leastAccess(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
   wish: OrderWish | undefined,
+  wanted: ReadonlySet<ColumnId> | undefined,
 ): AccessPath {
   const { table } = scan;
   const conditions = conditionsByColumn(scan, conjuncts);
   const complete = table.indexes.filter((index) => index.isBuilding !== true);
-  const paths = [table.primary, ...complete].flatMap((index) =>
-    isPlainIndex(index)
-      ? pathOf(scan, index, conditions, wish)
-      : (pathByParts(scan, index, conjuncts, wish) ?? []),
-  );
+  const paths = [table.primary, ...complete]
+    .flatMap((index) =>
+      isPlainIndex(index)
+        ? pathOf(scan, index, conditions, wish)
+        : (pathByParts(scan, index, conjuncts, wish) ?? []),
+    )
+    .map((path) => {
+      const isIndexOnly = wanted !== undefined && hasAll(scan, path, conjuncts, wanted);
+      return isIndexOnly ? { ...path, isIndexOnly, rowCost: ENTRY_COST } : path;
+    });
   let best = must(paths[0]);
   const cost = (path: AccessPath): number => {
     return costOf(path, wish, path.covered.size < conjuncts.length ? ROWS_PER_MATCH : 1);
@@ -133,7 +151,35 @@ function leastAccess(
   const open =
     secondary.find(isBounded) ?? secondary.find(({ index }) => index.where !== undefined);
   if (open === undefined) return best;
+  if (open.isIndexOnly) return open;
   return { ...open, isTentative: true, isOrdered: false, isReverse: false };
+}
+
+/** Whether the entries of an index say exactly what the columns are that somebody looks at. */
+function hasAll(
+  scan: ScanRel,
+  { index, isPrimary, covered }: AccessPath,
+  conjuncts: readonly Scalar[],
+  wanted: ReadonlySet<ColumnId>,
+): boolean {
+  if (isPrimary || isSystemRelation(scan.table)) return false;
+  const used = new Set(wanted);
+  for (const conjunct of conjuncts) if (!covered.has(conjunct)) columnsIn(conjunct, used);
+  const kept = [...index.columns, ...scan.table.primary.columns]
+    .filter(({ expression }) => expression === undefined)
+    .map((column) => idOf(scan, column));
+  return [...scan.columns, scan.keyColumn].every(({ id, type }) => {
+    return !used.has(id) || (kept.includes(id) && keyKeepsValue(type));
+  });
+}
+
+/** All ways to find rows by some of the conditions, of indexes over columns. */
+export function boundedPaths(scan: ScanRel, conjuncts: readonly Scalar[]): AccessPath[] {
+  const conditions = conditionsByColumn(scan, conjuncts);
+  return [scan.table.primary, ...scan.table.indexes]
+    .filter((index) => index.isBuilding !== true && isPlainIndex(index))
+    .map((index) => pathOf(scan, index, conditions, undefined))
+    .filter(isBounded);
 }
 
 export function isBounded({ equal, low, high }: AccessPath): boolean {
@@ -168,12 +214,8 @@ export function wholeTable(scan: ScanRel): AccessPath {
 /** In order, reading ends with the limit: so many rows are read for each one that passes the other conditions. */
 const ROWS_PER_MATCH = 10;
 
-export function costOf(
-  path: AccessPath,
-  wish: OrderWish | undefined,
-  rowsPerMatch: number,
-): number {
-  const perRow = path.isPrimary ? 1 : LOOKUP_COST;
+function costOf(path: AccessPath, wish: OrderWish | undefined, rowsPerMatch: number): number {
+  const perRow = path.rowCost;
   if (wish === undefined || !path.isOrdered) return path.rows * perRow;
   const { limit } = wish;
   const read = limit === undefined ? path.rows : Math.min(path.rows, limit * rowsPerMatch);
@@ -468,6 +510,7 @@ function pathOf(
       : Math.max(1, rows * equalFraction) * countOf(chosen);
     cover(chosen);
   }
+  if (isKnown) rows *= dependenceOf(scan, [...covered]);
   const isPoint =
     index.isUnique &&
     equal.length === index.columns.length &&
@@ -496,9 +539,17 @@ function pathOf(
     high: boundOf(high),
     isPresent: present !== undefined,
     isTentative: false,
+    isIndexOnly: false,
+    rowCost: isPrimary ? 1 : fetchCost(scan, index),
     isReverse: order === 'reverse',
     isOrdered: order !== undefined,
   };
+}
+
+/** Rows that lie side by side are fetched from the same blocks, and from one range. */
+function fetchCost(scan: ScanRel, { columns }: IndexDescriptor): number {
+  const correlation = isLarge(scan) ? correlationOf(scan, idOf(scan, must(columns[0]))) : undefined;
+  return SCATTERED_COST - (SCATTERED_COST - LOOKUP_COST) * (correlation ?? 1) ** 2;
 }
 
 function fractionOfKey(scan: ScanRel, id: ColumnId, part: KeyPart): number {
@@ -521,7 +572,7 @@ function boundOf(condition: Condition | undefined): Bound | undefined {
     : { expr, isInclusive: condition.isInclusive };
 }
 
-function idOf(scan: ScanRel, column: IndexColumn): ColumnId {
+export function idOf(scan: ScanRel, column: IndexColumn): ColumnId {
   return scan.columns[ordinalIn(scan, column)]?.id ?? -1;
 }
 

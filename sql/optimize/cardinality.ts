@@ -128,6 +128,8 @@ export function distinctOf(rel: Rel, id: ColumnId): number {
 export function distinctTogether(rel: Rel, ids: readonly ColumnId[]): number {
   const { scan, rows } = tableIn(rel);
   if (scan !== undefined && isKey(scan, ids)) return rows;
+  const found = scan && distinctIn(scan, ids);
+  if (found !== undefined) return found;
   return Math.min(
     rows,
     ids.reduce((combinations, id) => combinations * distinctOf(rel, id), 1),

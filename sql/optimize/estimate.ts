@@ -9,6 +9,7 @@ import type { ColumnStatistics } from '../catalog/statistics.ts';
 import { commutatorOf } from '../functions/operators.ts';
 import type { KnownColumn } from './value-fractions.ts';
 import { fractionBelow, fractionWith } from './value-fractions.ts';
+import { isEquality } from './conditions.ts';
 
 /** Of a table that nothing is known of. */
 export const TABLE_ROWS = 100_000;
@@ -49,7 +50,54 @@ export function fractionOf(scan: ScanRel, conjuncts: readonly Scalar[]): number 
     else ranges.set(bound.id, within(ranges.get(bound.id), bound));
   }
   for (const range of ranges.values()) fraction *= rangeFraction(range);
-  return fraction;
+  return fraction * dependenceOf(scan, conjuncts);
+}
+
+/** How many times more rows fulfil the equalities than would if their columns had nothing to do with each other. */
+export function dependenceOf(scan: ScanRel, conjuncts: readonly Scalar[]): number {
+  if (conjuncts.length < 2) return 1;
+  const fractions = new Map<ColumnId, number>();
+  for (const equality of conjuncts.filter(isEquality)) {
+    const [own, other] = [equality.left, equality.right].flatMap((side) => {
+      const column = side.kind === 'cast' ? side.operand : side;
+      return column.kind === 'column' && statisticsOf(scan, column.id) ? column.id : [];
+    });
+    if (own !== undefined && other === undefined) fractions.set(own, comparison(scan, equality));
+  }
+  const key = keyAmong(scan, [...fractions.keys()]);
+  if (key === undefined) return 1;
+  // No more rows fulfil all of them than the rarest one.
+  const [, ...others] = key.ids.map((id) => fractions.get(id) ?? 1).sort((a, b) => a - b);
+  return Math.min(key.dependence, 1 / productOf(others));
+}
+
+interface KnownKey {
+  readonly ids: readonly ColumnId[];
+  /** Of the combinations that their values could make, one in so many is there. */
+  readonly dependence: number;
+}
+
+/** The most of these columns that ANALYZE has looked at together. */
+function keyAmong(scan: ScanRel, among: readonly ColumnId[]): KnownKey | undefined {
+  const { table, columns, statistics } = scan;
+  let best: KnownKey | undefined;
+  for (const { columnIds, distinct } of statistics?.keys ?? []) {
+    const ids = columnIds.map(
+      (id) => columns[table.columns.findIndex((c) => c.id === id)]?.id ?? NaN,
+    );
+    if (ids.length <= (best?.ids.length ?? 0) || !ids.every((id) => among.includes(id))) continue;
+    const apart = productOf(ids.map((id) => statisticsOf(scan, id)?.distinct ?? 1));
+    best = { ids, dependence: Math.max(1, apart / distinct) };
+  }
+  return best;
+}
+
+function productOf(factors: readonly number[]): number {
+  return factors.reduce((product, factor) => product * factor, 1);
+}
+
+export function correlationOf(scan: ScanRel, id: ColumnId): number | undefined {
+  return statisticsOf(scan, id)?.correlation;
 }
 
 /** Of the rows of an analyzed table, how many have one of the values in a column; undefined is NULL. */
@@ -71,7 +119,7 @@ export function fractionOfValues(
 export function distinctIn(rel: Rel, ids: readonly ColumnId[]): number | undefined {
   if (rel.kind === 'scan') {
     const found = ids.map((id) => statisticsOf(rel, id)?.distinct ?? NaN);
-    const product = found.reduce((combinations, distinct) => combinations * distinct, 1);
+    const product = productOf(found) / (keyAmong(rel, ids)?.dependence ?? 1);
     return Number.isNaN(product) ? undefined : Math.min(product, tableRows(rel));
   }
   let combinations = 1;

@@ -10,8 +10,6 @@ import { FEW_ROWS, isAnalyzed, tableRows } from './estimate.ts';
 
 /** To find a row by a key costs as much as to read so many one after the other. */
 export const LOOKUP_COST = 20;
-/** The same for a row that an entry of a secondary index leads to. */
-const SECONDARY_COST = 10;
 /** More left rows than this are joined by hash rather than by looking each one up, where nothing tells better. */
 const LOOKUP_ROWS_MAX = 2000;
 
@@ -65,7 +63,7 @@ export interface LookUpCost {
 
 export function lookUpCost(scan: ScanRel, path: AccessPath): LookUpCost {
   if (!isAnalyzed(scan)) return { cost: LOOKUP_COST, forRowsMax: LOOKUP_ROWS_MAX };
-  const cost = LOOKUP_COST + path.rows * (path.isPrimary ? 1 : SECONDARY_COST);
+  const cost = LOOKUP_COST + path.rows * path.rowCost;
   const most = Math.max(FEW_ROWS, tableRows(scan)) / cost;
   return { cost, forRowsMax: path.isPoint ? most : Math.min(most, LOOKUP_ROWS_MAX) };
 }

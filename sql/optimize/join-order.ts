@@ -253,14 +253,11 @@ function nodeOf({ rel, join }: Leaf, at: number, needs: readonly number[], ties:
   return { rows, factor, cost, needs, lookUps: lookUpsOf(rel, at, ties) };
 }
 
-/** A row read through an index costs so much more. */
-const INDEXED_COST = 4;
-
 function readCost(rel: Rel): number {
   const found = scanOf(rel);
   if (found === undefined) return rowsOf(rel);
-  const { rows, isPrimary } = chooseAccess(found.scan, found.conjuncts);
-  return rows * (isPrimary ? 1 : INDEXED_COST);
+  const { rows, rowCost } = chooseAccess(found.scan, found.conjuncts);
+  return rows * rowCost;
 }
 
 /** Sets of more equalities than these are not looked at one by one. */

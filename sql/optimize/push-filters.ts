@@ -208,7 +208,7 @@ function alternativesWithout(conjunct: Scalar, others: ReadonlySet<ColumnId>): S
 }
 
 /** A query that takes something from outside. */
-function runsForEachRow(scalar: Scalar): boolean {
+export function runsForEachRow(scalar: Scalar): boolean {
   return someScalar(scalar, (part) => part.kind === 'subquery' && freeColumns(part.query).size > 0);
 }
 

@@ -4,13 +4,14 @@
  * one too: a NULL among its rows makes it never true, which no join says.
  */
 import type { ColumnId, Scalar, SubqueryScalar } from '../algebra/scalar.ts';
-import type { JoinRel, Rel } from '../algebra/rel.ts';
+import type { JoinRel, ProjectRel, Rel } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
 import {
   columnsIn,
   freeColumns,
   hasSubquery,
   inputsOf,
+  isSilent,
   isVolatile,
   mapInputs,
   mapScalars,
@@ -19,8 +20,9 @@ import {
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/predicates.ts';
+import { rowsOf } from './cardinality.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
-import { filtered, split } from './push-filters.ts';
+import { filtered, runsForEachRow, split } from './push-filters.ts';
 
 export function makeSemiJoins(rel: Rel): Rel {
   const inside = mapScalars(mapInputs(rel, makeSemiJoins), (scalar) =>
@@ -110,6 +112,23 @@ function join(
   };
 }
 
+/** Where the left rows are few, subqueries that test the right ones run only for those that have a partner. */
+export function testedLate(rel: JoinRel): JoinRel {
+  const { joinKind, right } = rel;
+  const own = conjunctsOf(rel.condition);
+  if ((joinKind !== 'semi' && joinKind !== 'anti') || !own.some(isHashable)) return rel;
+  if (right.kind !== 'project' || right.input.kind !== 'filter' || right.isBarrier === true)
+    return rel;
+  const { input, condition } = right.input;
+  const { yes: late, no: early } = split(conjunctsOf(condition), runsForEachRow);
+  // NB: what may fail is for rows that have passed.
+  const isPlain = right.items.every(({ expr }) => isSilent(expr)) && own.every(isSilent);
+  if (late.length === 0 || !isPlain || isVolatile(condition) || rowsOf(rel.left) >= rowsOf(right))
+    return rel;
+  const pulled = projected(right, { rel: filtered(input, early), conditions: late });
+  return { ...rel, right: pulled.rel, condition: and([...own, ...late]) };
+}
+
 /** An equality that leaves few pairs for conditions that are slow to evaluate. */
 function isHashable(conjunct: Scalar): boolean {
   return isEquality(conjunct) && !mayWait(conjunct);
@@ -140,22 +159,26 @@ function pullConditions(rel: Rel, outside: ReadonlySet<ColumnId>): Pulled | unde
       if (rel.items.some(({ expr }) => uses(expr, outside))) return undefined;
       const inner = pullConditions(rel.input, outside);
       if (inner === undefined) return undefined;
-      // The conditions may need columns that the projection drops.
-      const made = new Set(rel.items.map((item) => item.column.id));
-      const kept = [...inner.conditions.flatMap((c) => [...columnsIn(c)])];
-      const given = outputIds(inner.rel);
-      const more = [...new Set(kept)].filter((id) => given.has(id) && !made.has(id));
-      const passing = more.map((id) => passThrough(inner.rel, id)).filter((i) => i !== undefined);
-      return {
-        rel: { ...rel, input: inner.rel, items: [...rel.items, ...passing] },
-        conditions: inner.conditions,
-      };
+      return projected(rel, inner);
     }
     case 'sort':
       return pullConditions(rel.input, outside);
     default:
       return undefined;
   }
+}
+
+/** The conditions may need columns that the projection drops. */
+function projected(rel: ProjectRel, inner: Pulled): Pulled {
+  const made = new Set(rel.items.map((item) => item.column.id));
+  const kept = [...inner.conditions.flatMap((c) => [...columnsIn(c)])];
+  const given = outputIds(inner.rel);
+  const more = [...new Set(kept)].filter((id) => given.has(id) && !made.has(id));
+  const passing = more.map((id) => passThrough(inner.rel, id)).filter((i) => i !== undefined);
+  return {
+    rel: { ...rel, input: inner.rel, items: [...rel.items, ...passing] },
+    conditions: inner.conditions,
+  };
 }
 
 function passThrough(

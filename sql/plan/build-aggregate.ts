@@ -15,6 +15,10 @@ import { columnScalar } from '../binder/bind-context.ts';
 import { onlyWhere } from '../binder/predicates.ts';
 import { AggregateOperator } from '../exec/operators/aggregate-operator.ts';
 import type { AggregateCall, GroupBy } from '../exec/operators/aggregate-operator.ts';
+import { GroupAggregateOperator } from '../exec/operators/group-aggregate.ts';
+import type { OrderWish } from '../optimize/access-path.ts';
+import { rowsOf } from '../optimize/cardinality.ts';
+import { groupOrder } from '../optimize/sorted-inputs.ts';
 import { GroupingSetsOperator } from '../exec/operators/grouping-sets-operator.ts';
 import type { Evaluate } from '../exec/operator.ts';
 import type { RowKeyOf } from '../exec/row-keys.ts';
@@ -30,10 +34,8 @@ import { showScalar } from './show-scalar.ts';
 import { compileSortKeys } from './sort-keys.ts';
 import { aggregateCost } from './explain-costs.ts';
 
-const GROUP_FRACTION = 0.1;
-
 interface Builder {
-  build(rel: Rel, columns: ReadonlySet<ColumnId>): PlanNode;
+  build(rel: Rel, columns: ReadonlySet<ColumnId>, order?: OrderWish): PlanNode;
   env(columns: readonly ColumnId[]): RowEnv;
 }
 
@@ -42,6 +44,7 @@ export function buildAggregate(
   builder: Builder,
   given: AggregateRel,
   wanted: ReadonlySet<ColumnId>,
+  wish: OrderWish | undefined,
 ): PlanNode {
   const beside = besideKeys(given);
   const used = new Set(wanted);
@@ -51,7 +54,9 @@ export function buildAggregate(
   const keys = items.flatMap((item, i) => (beside.has(item) ? [] : [i]));
   const columns = new Set<ColumnId>();
   for (const scalar of scalarsOf(rel)) columnsIn(scalar, columns);
-  const input = builder.build(rel.input, columns);
+  const sorted = groupOrder(rel, wish);
+  const input = builder.build(rel.input, columns, sorted?.order);
+  const isSorted = sorted !== undefined && input.isOrdered;
   const env = builder.env(input.columns);
   const groupBy = rel.groupBy.map((item) => env.compile(item.expr));
   const { sets } = rel;
@@ -72,17 +77,18 @@ export function buildAggregate(
   const keysOfSets = sets?.members ?? [items.map((item) => !beside.has(item))];
   return {
     columns: outputColumns(rel).map((column) => column.id),
-    rows: isWhole ? 1 : Math.max(1, input.rows * GROUP_FRACTION),
-    isOrdered: false,
+    rows: rowsOf(rel),
+    isOrdered: isSorted && sorted.isWished,
     children: [input],
-    title: isWhole ? 'Aggregate' : 'Hash Aggregate',
-    cost: aggregateCost,
+    title: isWhole ? 'Aggregate' : isSorted ? 'Group Aggregate' : 'Hash Aggregate',
+    cost: isSorted ? undefined : aggregateCost,
     details: isWhole ? [] : keysOfSets.map((members) => showKey(items, members)),
     open: (frame) => {
       const { execution } = frame;
       const rows = input.open(frame);
       const opened = calls.map((call) => aggregateCall(call, frame));
       const by = { values: groupBy.map((c) => evaluateIn(c, frame)), keyOf };
+      if (isSorted) return new GroupAggregateOperator(rows, by, opened, execution);
       if (sets === undefined) return new AggregateOperator(rows, by, opened, execution);
       const repeated = new GroupingSetsOperator(rows, sets.members.length, execution);
       const bySet = groupedBySet(by, sets, input.columns.length);

@@ -1,6 +1,6 @@
 /**
  * Joins. A right side that is found by a key of the left rows is looked up for each of them, if they are few; else
- * equalities make a hash join; else all pairs are compared.
+ * equalities make a merge join of large tables that are in their order, or a hash join; else all pairs are compared.
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { JoinRel, Rel } from '../algebra/rel.ts';
@@ -10,11 +10,14 @@ import { and } from '../binder/predicates.ts';
 import type { Operator } from '../exec/operator.ts';
 import { AlternativesIndex } from '../exec/operators/alternatives-index.ts';
 import type { JoinShape } from '../exec/operators/join-operators.ts';
-import {
-  HashJoinOperator,
-  LookupJoinOperator,
-  LoopJoinOperator,
-} from '../exec/operators/join-operators.ts';
+import { HashJoinOperator } from '../exec/operators/hash-join.ts';
+import { LookupJoinOperator, LoopJoinOperator } from '../exec/operators/loop-joins.ts';
+import { NEEDS_RIGHT } from '../exec/operators/join-operators.ts';
+import { MergeJoinOperator } from '../exec/operators/merge-join.ts';
+import { mergeOrder } from '../optimize/sorted-inputs.ts';
+import { comparatorFor } from '../types/compare.ts';
+import { must } from '../../src/base/assert.ts';
+import type { Row } from '../types/datum.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
 import { canLookUp, scanOf } from '../optimize/join-look-ups.ts';
@@ -53,6 +56,11 @@ export function buildJoin(
   const isLateral = [...free].some((id) => leftIds.has(id));
   for (const id of free) wanted.add(id);
   const kept = order !== undefined && keepsOrder(join, order) ? order : undefined;
+  if (!isLateral && kept === undefined) {
+    const better =
+      lookUpLeft(builder, join, { needs, wanted }) ?? mergeJoin(builder, join, { needs, wanted });
+    if (better !== undefined) return better;
+  }
   const left = builder.build(join.left, wanted, kept);
   if (isLateral) return lookupJoin(builder, join, left, { needs, wanted, isLateral });
   if (kept !== undefined && left.isOrdered) {
@@ -174,10 +182,70 @@ function lookupJoin(
   };
 }
 
+/** `id IN (SELECT ...)` with few values: each of them, once, finds its left rows by key. */
+function lookUpLeft(builder: JoinBuilder, join: JoinRel, facts: Wanted): PlanNode | undefined {
+  if (join.joinKind !== 'semi' || canLookUp(join, rowsOf(join.left))) return undefined;
+  const ids = { left: outputIds(join.left), right: outputIds(join.right) };
+  const conjuncts = conjunctsOf(join.condition);
+  const on = conjuncts.flatMap((conjunct) => equiKey(conjunct, ids)?.right ?? []);
+  const rows = rowsOf(join.right);
+  if (on.length < conjuncts.length || conjuncts.some(isVolatile) || rows >= rowsOf(join.left))
+    return undefined;
+  const values: Rel = { kind: 'distinct', input: join.right, on };
+  const turned: JoinRel = { ...join, joinKind: 'inner', left: values, right: join.left };
+  if (!canLookUp(turned, rows)) return undefined;
+  return lookupJoin(builder, turned, builder.build(values, facts.wanted), {
+    ...facts,
+    isLateral: false,
+  });
+}
+
 /** Says of a left row alone whether it can have partners. */
 function isOfLeft(condition: Scalar, left: readonly ColumnId[]): boolean {
   const columns = [...columnsIn(condition)];
   return columns.length > 0 && columns.every((id) => left.includes(id)) && !isVolatile(condition);
+}
+
+// -- merging --------------------------------------------------------------------------------------------------------
+
+function mergeJoin(builder: JoinBuilder, join: JoinRel, facts: Wanted): PlanNode | undefined {
+  const turned: JoinRel = { ...join, left: join.right, right: join.left };
+  const ways = join.joinKind === 'inner' ? [join, turned] : [join];
+  for (const way of ways) {
+    const order = mergeOrder(way, facts.wanted);
+    if (order === undefined || ways.some((each) => canLookUp(each, rowsOf(each.left)))) continue;
+    const left = builder.build(way.left, facts.wanted, order.left);
+    const right = builder.build(way.right, facts.wanted, order.right);
+    if (!left.isOrdered || !right.isOrdered) continue;
+    const keys = order.pairs.map((pair, i) => ({
+      leftSlot: left.columns.indexOf(pair.left.id),
+      rightSlot: right.columns.indexOf(pair.right.id),
+      compare: comparatorFor(pair.right.type),
+      isDescending: must(order.right.keys[i]).isDescending,
+    }));
+    const { shape, details, columns } = shapeOf(
+      builder,
+      way.joinKind,
+      { left, right, needs: facts.needs },
+      order.rest,
+    );
+    return {
+      columns,
+      rows: rowsOf(join),
+      isOrdered: false,
+      children: [left, right],
+      title: `Merge Join (${way.joinKind})`,
+      details: [`Merge Cond: ${order.pairs.map(shownKey).join(' AND ')}`, ...details],
+      open: (frame) =>
+        new MergeJoinOperator(
+          opened({ left, right }, frame),
+          keys,
+          shapeIn(shape, frame),
+          frame.execution,
+        ),
+    };
+  }
+  return undefined;
 }
 
 // -- joins that keep the right side -----------------------------------------------------------------------------------
@@ -204,13 +272,9 @@ function storedJoin(
     if (key === undefined) rest.push(conjunct);
     else keys.push(key);
   }
-  const isTest = !['inner', 'left', 'right', 'full'].includes(joinKind);
-  const slots = slotsOf(left, right, wantedAbove(isTest ? [] : needs, rest));
-  const condition = rest.length === 0 ? undefined : builder.env(slots.columns).compile(and(rest));
-  const shape = { kind: joinKind, slots, condition, mayWait: rest.some(mayWait) };
-  const details = rest.length === 0 ? [] : [`Join Filter: ${rest.map(showScalar).join(' AND ')}`];
+  const { shape, details, columns } = shapeOf(builder, joinKind, { left, right, needs }, rest);
   const facts = {
-    columns: columnsGiven(joinKind, { left, right }, slots),
+    columns,
     rows: rowsOf(rel),
     isOrdered: false,
     children: [left, right],
@@ -259,22 +323,44 @@ function storedJoin(
   const rightKeys = keys.map((key) => rightEnv.compile(key.right));
   const types = keys.map((key) => key.type);
   const shown = keys.map(shownKey);
+  const slots = keys.map((key) =>
+    key.left.kind === 'column' ? left.columns.indexOf(key.left.id) : -1,
+  );
+  const canSift = NEEDS_RIGHT.has(joinKind) && !slots.includes(-1);
   return {
     ...facts,
     title: `Hash Join (${joinKind})`,
     cost: hashJoinCost,
     details: [`Hash Cond: ${shown.join(' AND ')}`, ...details],
-    open: (frame) =>
-      new HashJoinOperator(
-        opened({ left, right }, frame),
+    open: (frame) => {
+      const sieve = canSift ? { slots, passes: (row: Row) => operator.mayMatch(row) } : undefined;
+      const operator: HashJoinOperator = new HashJoinOperator(
+        { left: left.open(frame, sieve), right: right.open(frame) },
         { left: keyOfRow(leftKeys, types, frame), right: keyOfRow(rightKeys, types, frame) },
         shapeIn(shape, frame),
         frame.execution,
-      ),
+      );
+      return operator;
+    },
   };
 }
 
-function shownKey({ left, right }: EquiKey): string {
+/** `rest`: the conditions that are asked of each pair. */
+function shapeOf(
+  builder: JoinBuilder,
+  joinKind: JoinShape['kind'],
+  { left, right, needs }: Sides,
+  rest: readonly Scalar[],
+): Pick<PlanNode, 'columns' | 'details'> & { readonly shape: Shape } {
+  const isTest = !['inner', 'left', 'right', 'full'].includes(joinKind);
+  const slots = slotsOf(left, right, wantedAbove(isTest ? [] : needs, rest));
+  const condition = rest.length === 0 ? undefined : builder.env(slots.columns).compile(and(rest));
+  const shape = { kind: joinKind, slots, condition, mayWait: rest.some(mayWait) };
+  const details = rest.length === 0 ? [] : [`Join Filter: ${rest.map(showScalar).join(' AND ')}`];
+  return { shape, details, columns: columnsGiven(joinKind, { left, right }, slots) };
+}
+
+function shownKey({ left, right }: Omit<EquiKey, 'type'>): string {
   return `${showScalar(left)} = ${showScalar(right)}`;
 }
 

@@ -4,7 +4,7 @@ import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { LockTarget, ScanRel } from '../algebra/rel.ts';
-import { columnsIn, isActing, isSilent, mayWait } from '../algebra/walk.ts';
+import { columnsIn, isActing, isSilent, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
 import { and } from '../binder/predicates.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { internalError } from '../errors/sql-error.ts';
@@ -17,6 +17,13 @@ import {
   ScanOperator,
 } from '../exec/operators/scan-operators.ts';
 import type { RowSource, ScanSpec } from '../exec/operators/scan-operators.ts';
+import { BitmapScan } from '../exec/operators/bitmap-scan.ts';
+import { entryReaderOf } from '../exec/entry-readers.ts';
+import type { Sieve } from '../exec/sieve.ts';
+import { PackedSieve } from '../exec/sieve.ts';
+import { chooseBitmap } from '../optimize/bitmap-path.ts';
+import { bitmapCost } from './explain-costs.ts';
+import { buildBitmap } from './build-bitmap.ts';
 import { TentativeScan } from '../exec/operators/tentative-scan.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
@@ -24,7 +31,7 @@ import { fractionOf, isLarge } from '../optimize/estimate.ts';
 import { split } from '../optimize/push-filters.ts';
 import type { Row } from '../types/datum.ts';
 import type { AccessPath, OrderWish } from '../optimize/access-path.ts';
-import { chooseAccess, costOf, isSingle, wholeTable } from '../optimize/access-path.ts';
+import { chooseAccess, isBounded, isSingle, wholeTable } from '../optimize/access-path.ts';
 import type { Access, CompiledAccess } from './compile-access.ts';
 import { compileAccess } from './compile-access.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
@@ -53,6 +60,12 @@ export interface ScanNode extends PlanNode {
   readonly readsMany: boolean;
 }
 
+interface ScanBuilder {
+  readonly makeEnv: (columns: readonly ColumnId[]) => RowEnv;
+  /** Has a node measure what it does, where that is wanted. */
+  readonly watched: (node: PlanNode) => PlanNode;
+}
+
 /** To read them takes longer than to plan. */
 const MANY_ROWS = 1000;
 
@@ -60,14 +73,19 @@ export function buildScan(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
   needs: ScanNeeds,
-  makeEnv: (columns: readonly ColumnId[]) => RowEnv,
+  { makeEnv, watched }: ScanBuilder,
 ): ScanNode {
   const { lock } = needs;
-  const path = chooseAccess(scan, conjuncts, needs.order);
+  const path = chooseAccess(scan, conjuncts, needs.order, needs.columns);
   const all = [...conjunctsOf(scan.guard), ...conjuncts];
+  const limit = needs.order === undefined || path.isOrdered ? needs.limit : Infinity;
+  const bitmap =
+    path.isIndexOnly && isBounded(path) ? undefined : chooseBitmap(scan, all, path, limit);
+  // A bitmap's rows are asked all conditions again.
+  const mayCoverNone = path.isTentative || bitmap !== undefined;
   const rest = all.filter((c) => !path.covered.has(c));
   // NB: a tentative path may turn out to be the whole table, where nothing is covered; the rows are to be the same.
-  const ordinals = wantedOrdinals(scan, needs.columns, path.isTentative ? all : rest);
+  const ordinals = wantedOrdinals(scan, needs.columns, mayCoverNone ? all : rest);
   const columns = ordinals.map((ordinal) => must(scan.columns[ordinal]).id);
   if (needs.columns.has(scan.keyColumn.id)) columns.push(scan.keyColumn.id);
   const env = makeEnv(columns);
@@ -79,7 +97,7 @@ export function buildScan(
       ordinals,
     });
   const compiled = compileWith(path);
-  const whole = path.isTentative ? compileWith(wholeTable(scan)) : undefined;
+  const whole = mayCoverNone ? compileWith(wholeTable(scan)) : undefined;
   const isOne = path.equal.every(isSingle);
   const isSystem = isSystemRelation(scan.table);
   const isNow = scan.asOf === undefined;
@@ -88,7 +106,9 @@ export function buildScan(
   const isWaiting = [...path.covered].some(mayWait);
   const isPlain = isPoint && !isWaiting;
   const isBatched = path.isPoint && waiting.length === 0 && !isRowWise && !isWaiting;
-  return {
+  const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS;
+  const mayFit = !readsMany || isBounded(path);
+  const node: ScanNode = {
     columns,
     path,
     isOrdered: path.isOrdered,
@@ -96,13 +116,41 @@ export function buildScan(
     point: isPlain ? pointScan(compiled) : undefined,
     lookUps: isBatched ? (frames) => lookUpPoints(compiled, frames) : undefined,
     rows: Math.max(1, path.rows * fractionOf(scan, rest)),
-    isSingleRequest: path.isPrimary && isOne && lock === undefined && !isSystem && isNow,
-    readsMany: isLarge(scan) && path.rows > MANY_ROWS,
+    isSingleRequest: path.isPrimary && isOne && lock === undefined && !isSystem && isNow && mayFit,
+    readsMany,
     title: titleOf(scan, path, isRowWise),
     details: detailsOf(scan, path, { rest, needs }),
-    cost: () => ({ startup: 0, total: costOf(path, undefined, 1) }),
-    open: (frame) => openScan(compiled, frame, whole),
+    cost: () => ({ startup: 0, total: path.rows * path.rowCost }),
+    open: (frame, sieve) => openScan(compiled, frame, path.isTentative ? whole : undefined, sieve),
   };
+  if (bitmap === undefined) return node;
+  const parts = { scan, env, watched, sourceOf: (frame: Frame) => sourceOf(compiled, frame) };
+  const keys = buildBitmap(bitmap, parts);
+  return {
+    ...node,
+    isOrdered: path.isOrdered && path.isPrimary && !path.isReverse,
+    children: [keys],
+    rows: Math.min(node.rows, keys.rows),
+    cost: bitmapCost,
+    isSingleRequest: false,
+    readsMany: false,
+    title: `Bitmap Heap Scan on ${shownName(scan)}`,
+    details: [`Recheck Cond: ${all.map(showScalar).join(' AND ')}`],
+    open: (frame) => {
+      const inputs = {
+        keys: keys.open(frame),
+        fetch: (pieces: readonly string[]) => openRows(must(whole), pieces, frame),
+        instead: () => node.open(frame),
+      };
+      return new BitmapScan(inputs, frame.execution);
+    },
+  };
+}
+
+/** Of the whole table, those with these primary keys. */
+function openRows(whole: CompiledScan, pieces: readonly string[], frame: Frame): Operator {
+  const keys = pieces.map((each) => whole.spec.codec.keyOfPieces(each));
+  return openScan({ ...whole, access: () => ({ kind: 'points', keys }) }, frame);
 }
 
 interface CompiledScan {
@@ -111,6 +159,10 @@ interface CompiledScan {
   /** Checked behind the scan, one after the other. */
   readonly behind: readonly Behind[];
   readonly spec: ScanSpec;
+  /** By what ANALYZE has found. */
+  readonly isLong: boolean;
+  /** Undefined: too few rows are read for that, or no rows of the table. */
+  readonly sievesOf: SievesOf | undefined;
   readonly asOf: number | undefined;
   readonly limit: number;
   readonly lock: LockTarget | undefined;
@@ -149,10 +201,48 @@ function compileScan(
       return { condition: env.compile(and(conditions)), isActing: conditions.some(isActing) };
     }),
     spec: specOf(scan, path, ordinals, withKey),
+    sievesOf:
+      path.isPrimary && path.rows > MANY_ROWS && !rest.some(isVolatile)
+        ? compileSieves(scan, ordinals, early, env)
+        : undefined,
+    isLong: isLarge(scan) && path.rows >= MANY_ROWS && !isBounded(path) && needs.limit === Infinity,
     asOf: scan.asOf,
     limit: rest.length === 0 ? needs.limit : Infinity,
     lock: needs.lock,
   };
+}
+
+/** `given`: by who takes the rows. */
+type SievesOf = (frame: Frame, given: Sieve | undefined) => readonly PackedSieve[];
+
+/** Their values are decoded without making anything. */
+const CHEAP_TYPES: ReadonlySet<string> = new Set(['bool', 'int2', 'int4', 'date']);
+
+function compileSieves(
+  scan: ScanRel,
+  ordinals: readonly number[],
+  conjuncts: readonly Scalar[],
+  env: RowEnv,
+): SievesOf {
+  const { yes: costly, no: cheap } = split(conjuncts.filter(isSilent), (conjunct) => {
+    return someScalar(
+      conjunct,
+      ({ kind, type }) => kind === 'column' && !CHEAP_TYPES.has(type.name),
+    );
+  });
+  const own = [cheap, costly]
+    .filter((some) => some.length > 0)
+    .map((some) => ({
+      slots: [...columnsIn(and(some))].flatMap((id) => env.slotOf(id) ?? []),
+      condition: env.compile(and(some)),
+    }));
+  return (frame, given) =>
+    [
+      ...(given === undefined ? [] : [given]),
+      ...own.map(({ slots, condition }) => ({ slots, passes: predicateIn(condition, frame) })),
+    ]
+      .filter(({ slots }) => slots.length < ordinals.length)
+      .map((sieve) => new PackedSieve(codecOf(scan.table), ordinals, sieve));
 }
 
 /** The others are evaluated only where the first are true. */
@@ -169,7 +259,7 @@ function inTurn(
 }
 
 /** `whole` reads the table in its order, for a range of an index that turns out to be large. */
-function openScan(scan: CompiledScan, frame: Frame, whole?: CompiledScan): Operator {
+function openScan(scan: CompiledScan, frame: Frame, whole?: CompiledScan, sieve?: Sieve): Operator {
   const { execution } = frame;
   const { spec, limit, lock } = scan;
   const access = (): Access => scan.access(frame);
@@ -177,7 +267,14 @@ function openScan(scan: CompiledScan, frame: Frame, whole?: CompiledScan): Opera
   let operator: Operator;
   if (lock === undefined) {
     const source = sourceOf(scan, frame);
-    const input = { access, predicate, source, limit };
+    const input = {
+      access,
+      predicate,
+      source,
+      limit,
+      isLong: scan.isLong,
+      sieves: scan.sievesOf?.(frame, sieve),
+    };
     operator =
       whole === undefined
         ? new ScanOperator(spec, input, execution)
@@ -239,6 +336,10 @@ function specOf(
   withKey: boolean,
 ): ScanSpec {
   const codec = codecOf(scan.table);
+  if (path.isIndexOnly) {
+    const read = entryReaderOf(scan.table, path.index, ordinals);
+    return { codec, withKey, isPrimary: true, isReverse: path.isReverse, read };
+  }
   const isAll = ordinals.length === scan.columns.length;
   return {
     codec,
@@ -261,11 +362,16 @@ function wantedOrdinals(
 
 // -- EXPLAIN --------------------------------------------------------------------------------------------------------
 
+function shownName({ table, alias }: ScanRel): string {
+  return alias === table.name ? table.name : `${table.name} ${alias}`;
+}
+
 function titleOf(scan: ScanRel, path: AccessPath, isLocked: boolean): string {
-  const { table, alias } = scan;
-  const shown = alias === table.name ? table.name : `${table.name} ${alias}`;
+  const { table } = scan;
+  const shown = shownName(scan);
   const direction = path.isReverse ? ' backward' : '';
   const isWhole = path.equal.length === 0 && path.low === undefined && path.high === undefined;
+  if (path.isIndexOnly) return `Index Only Scan${direction} on ${shown} using ${path.index.name}`;
   if (path.isPoint) {
     return `${isLocked ? 'Locked ' : ''}Point Read on ${shown} using ${path.index.name}`;
   }

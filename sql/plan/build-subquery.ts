@@ -1,17 +1,18 @@
 /**
  * Subqueries in expressions. An expression cannot wait: a subquery that has to throws `EvaluationWait`, runs to its end,
  * and the expression is evaluated again. Results are kept by the values taken from outside, a bounded number of them.
+ * One that is evaluated for many rows may be run once for all of them: hashed-subquery.ts.
  */
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { resumed } from '../../src/base/steps.ts';
-import type { SubqueryScalar } from '../algebra/scalar.ts';
+import type { ColumnId, SubqueryScalar } from '../algebra/scalar.ts';
 import type { EvaluationRecord } from '../exec/evaluation-wait.ts';
 import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Operator } from '../exec/operator.ts';
-import { Breather } from '../exec/operator.ts';
-import { onlyRow } from '../exec/operators/row-operators.ts';
+import { Breather, visitRows } from '../exec/operator.ts';
+import { onlyRow, tooManyRows } from '../exec/operators/row-operators.ts';
 import type { RowKey } from '../exec/row-keys.ts';
 import { rowKeyFor } from '../exec/row-keys.ts';
 import type { Datum, Row } from '../types/datum.ts';
@@ -23,6 +24,13 @@ import { NO_ROW } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { OuterColumns, RowEnv } from '../compile/row-env.ts';
 import { KeySet } from '../exec/key-map.ts';
+import { outputIds } from '../algebra/rel.ts';
+import { columnsIn } from '../algebra/walk.ts';
+import { decorrelate } from '../optimize/decorrelate.ts';
+import type { ScanNode } from './build-scan.ts';
+import type { Gather, HashedPlan, ResultOf } from './hashed-subquery.ts';
+import { hashedResults } from './hashed-subquery.ts';
+import type { PlanBuilder } from './plan-builder.ts';
 
 /** A query planned on its own, with the columns that it takes from outside. */
 export interface Subplan {
@@ -45,24 +53,96 @@ export function subplanFrames(
   return (row, frame) => ({ ...frame, outer: columns.map((column) => column(row, frame)) });
 }
 
+interface SubqueryPlans {
+  /** For one row outside. */
+  readonly subplan: Subplan;
+  /** For all of them. */
+  readonly hashed: HashedPlan | undefined;
+}
+
+/** To run a subplan at all, in rows read. */
+const RUN_COST = 100;
+/** Who has read all of a table is in conflict with all who write it, however small it is. */
+const HASHED_COST_MIN = 5000;
+
+export function planSubquery(builder: PlanBuilder, scalar: SubqueryScalar): SubqueryPlans {
+  const { found } = builder;
+  const columns = subqueryColumns(scalar);
+  const first = found.scans.length;
+  const subplan = builder.subplan(scalar.query, columns);
+  const own = found.scans.slice(first);
+  const whole = decorrelate(scalar.query, () => -++found.made);
+  const keys = (whole?.ties ?? []).flatMap(({ outer, inner }) => {
+    const type = keyType(outer.type, inner.type);
+    return type === undefined ? [] : { left: outer, right: inner, type };
+  });
+  if (keys.length !== whole?.ties.length) return { subplan, hashed: undefined };
+  const wanted = new Set(columns);
+  for (const { right } of keys) columnsIn(right, wanted);
+  const { node, env, outer } = builder.subplan(whole.rel, wanted);
+  // What it reads says nothing of the statement, which may never come to it.
+  const cost = costOf(found.scans.splice(first + own.length));
+  // NB: a query of WITH may take columns from outside, too.
+  if (outer.columns.length > 0) return { subplan, hashed: undefined };
+  found.keyed++;
+  const costOfOne = RUN_COST + costOf(own.filter(({ readsMany }) => readsMany));
+  const afterRuns = Math.max(cost, HASHED_COST_MIN) / costOfOne;
+  return {
+    subplan,
+    hashed: {
+      node,
+      env,
+      keys,
+      afterRuns,
+      isFirstOnly: whole.isFirstOnly === true || scalar.mode === 'exists',
+    },
+  };
+}
+
+function costOf(scans: readonly ScanNode[]): number {
+  return scans.reduce((sum, { path }) => sum + path.rows * path.rowCost, 0);
+}
+
+function subqueryColumns(scalar: SubqueryScalar): ReadonlySet<ColumnId> {
+  const columns = new Set<ColumnId>();
+  if (scalar.column !== undefined) columns.add(scalar.column.id);
+  const given = outputIds(scalar.query);
+  for (const { right } of scalar.comparisons) {
+    for (const id of columnsIn(right)) if (given.has(id)) columns.add(id);
+  }
+  return columns;
+}
+
+/** In place of the value of a key that has several rows. */
+const SEVERAL = Symbol('several rows');
+
 export function compileSubquery(
   scalar: SubqueryScalar,
-  subplan: Subplan,
+  plans: SubqueryPlans,
   env: CompileEnv,
 ): Compiled {
   switch (scalar.mode) {
     case 'exists':
-      return memoized(subplan, env, runExists, (found) => found);
+      return resultsOf(plans, env, runExists, () => () => true);
     case 'scalar': {
-      const slot = must(subplan.env.slotOf(must(scalar.column).id));
+      const slotIn = (of: CompileEnv): number => must(of.slotOf(must(scalar.column).id));
+      const slot = slotIn(plans.subplan.env);
       const run = function* (operator: Operator): Steps<Datum> {
         const row = yield* onlyRow(operator);
         return row?.[slot] ?? null;
       };
-      return memoized(subplan, env, run, (value) => value);
+      const valueOf = resultsOf<Datum | typeof SEVERAL>(plans, env, run, (of) => {
+        const at = slotIn(of);
+        return (known, row) => (known === undefined ? (row[at] ?? null) : SEVERAL);
+      });
+      return (row, frame) => {
+        const value = valueOf(row, frame);
+        if (value === SEVERAL) throw tooManyRows();
+        return value;
+      };
     }
     case 'any':
-      return compileAny(scalar, subplan, env);
+      return compileAny(scalar, plans, env);
   }
 }
 
@@ -74,16 +154,31 @@ function* runExists(operator: Operator): Steps<Datum> {
   }
 }
 
-/** `run` makes a result of the rows, `use` the value of it for the row outside. */
+/** `run` makes a result of the rows of the subplan; what `gatherIn` gives does so of those of the hashed one. */
+function resultsOf<T>(
+  { subplan, hashed }: SubqueryPlans,
+  env: CompileEnv,
+  run: (operator: Operator, frame: Frame) => Steps<T>,
+  gatherIn: (env: CompileEnv) => Gather<T>,
+): ResultOf<T> {
+  if (hashed === undefined) return memoized(subplan, env, run);
+  return hashedResults(
+    hashed,
+    env,
+    (beforeRun) => memoized(subplan, env, run, beforeRun),
+    gatherIn(hashed.env),
+  );
+}
+
 function memoized<T>(
   subplan: Subplan,
   env: CompileEnv,
   run: (operator: Operator, frame: Frame) => Steps<T>,
-  use: (result: T, row: Row, frame: Frame) => Datum,
-): Compiled {
+  beforeRun?: (frame: Frame) => void,
+): ResultOf<T> {
   const frameFor = subplanFrames(subplan, env);
   if (subplan.isVolatile && subplan.outer.columns.length > 0) {
-    return eachTime(subplan, frameFor, run, use);
+    return eachTime(subplan, frameFor, run);
   }
   const keyOf = rowKeyFor(subplan.outer.columns.map((column) => column.type));
   return (row, frame) => {
@@ -92,7 +187,8 @@ function memoized<T>(
     if (results === undefined) frame.memo.set(subplan, (results = new Map()));
     const key = keyOf(inner.outer);
     const known = results.get(key);
-    if (known !== undefined || results.has(key)) return use(known as T, row, frame);
+    if (known !== undefined) return known;
+    beforeRun?.(frame);
     const kept = results;
     const keep = (result: T): void => {
       if (kept.size >= RESULTS_MAX) kept.clear();
@@ -106,7 +202,7 @@ function memoized<T>(
       });
     }
     keep(first.value);
-    return use(first.value, row, frame);
+    return first.value;
   };
 }
 
@@ -120,12 +216,11 @@ function eachTime<T>(
   subplan: Subplan,
   frameFor: (row: Row, frame: Frame) => Frame,
   run: (operator: Operator, frame: Frame) => Steps<T>,
-  use: (result: T, row: Row, frame: Frame) => Datum,
-): Compiled {
+): ResultOf<T> {
   return (row, frame) => {
     const record = evaluationRecord();
     const known = frame.memo.get(subplan) as Result<T> | undefined;
-    if (known !== undefined && known.record === record) return use(known.value, row, frame);
+    if (known !== undefined && known.record === record) return known.value;
     const inner = frameFor(row, frame);
     throw new EvaluationWait(function* (): Steps<void> {
       const value = yield* run(subplan.node.open(inner), inner);
@@ -136,50 +231,56 @@ function eachTime<T>(
 
 /** The rows of a query that something is compared with. */
 interface Compared {
-  readonly rows: readonly (readonly Datum[])[];
+  readonly rows: Row[];
   /** Of rows without NULL, where all comparisons are equalities. */
   readonly keys: KeySet | undefined;
   /** Rows with a NULL, which no key finds. */
-  readonly keyless: readonly (readonly Datum[])[];
+  readonly keyless: Row[];
 }
 
-function compileAny(scalar: SubqueryScalar, subplan: Subplan, env: CompileEnv): Compiled {
+function compileAny(scalar: SubqueryScalar, plans: SubqueryPlans, env: CompileEnv): Compiled {
+  const { subplan } = plans;
   const { comparisons } = scalar;
   const lefts = comparisons.map((comparison) => compileScalar(comparison.left, env));
-  const rights = comparisons.map((comparison) => compileScalar(comparison.right, subplan.env));
   const impls = comparisons.map((comparison) => comparison.operator.impl);
   const types = comparisons.flatMap(({ operator, left, right }) => {
     return operator.symbol === '=' ? (keyType(left.type, right.type) ?? []) : [];
   });
   const keyOf = types.length === comparisons.length ? matchKeyFor(types) : undefined;
 
+  const none = (): Compared => ({ rows: [], keyless: [], keys: keyOf && new KeySet() });
+  const gatherIn = (of: CompileEnv): Gather<Compared> => {
+    const rights = comparisons.map((comparison) => compileScalar(comparison.right, of));
+    return (known, row, frame) => {
+      const compared = known ?? none();
+      const values = rights.map((right) => right(row, frame));
+      compared.rows.push(values);
+      const key = keyOf?.(values);
+      if (key === undefined) compared.keyless.push(values);
+      else compared.keys?.add(key);
+      return compared;
+    };
+  };
+  const gather = gatherIn(subplan.env);
+
   const run = function* (operator: Operator, frame: Frame): Steps<Compared> {
-    const rows: Datum[][] = [];
-    const keyless: Datum[][] = [];
-    const keys = new KeySet();
     const { execution } = frame;
     const { workMemBytes } = execution;
     const isOnce = subplan.outer.columns.length === 0;
     const budget = MemoryBudget.ofNode('subquery', isOnce ? execution : { workMemBytes });
     // It goes with what the frame keeps.
     if (isOnce) frame.memo.set(budget, budget);
-    const breather = new Breather(execution);
+    const compared = none();
+    const take = (row: Row): void => {
+      budget.addRow(row);
+      gather(compared, row, frame);
+    };
     try {
-      for (let b = yield* operator.next(); b !== undefined; b = yield* operator.next()) {
-        for (const row of b) {
-          const values = rights.map((right) => right(row, frame));
-          rows.push(values);
-          budget.addRow(values);
-          const key = keyOf?.(values);
-          if (key === undefined) keyless.push(values);
-          else keys.add(key);
-        }
-        yield* breather.after(b.length);
-      }
+      yield* visitRows(operator, take, new Breather(execution));
     } finally {
       operator.close();
     }
-    return { rows, keyless, keys: keyOf === undefined ? undefined : keys };
+    return compared;
   };
 
   const use = ({ rows, keys, keyless }: Compared, row: Row, frame: Frame): Datum => {
@@ -204,5 +305,6 @@ function compileAny(scalar: SubqueryScalar, subplan: Subplan, env: CompileEnv): 
     }
     return result;
   };
-  return memoized(subplan, env, run, use);
+  const comparedOf = resultsOf(plans, env, run, gatherIn);
+  return (row, frame) => use(comparedOf(row, frame), row, frame);
 }

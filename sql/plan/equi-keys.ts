@@ -1,11 +1,12 @@
 /** Equalities that tie rows of one relation to another's, and the keys by which hashing finds them. */
+import { must } from '../../src/base/assert.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, mayWait } from '../algebra/walk.ts';
 import type { JoinKeyOf } from '../exec/operators/join-operators.ts';
 import type { RowKey } from '../exec/row-keys.ts';
-import { rowKeyFor } from '../exec/row-keys.ts';
+import { rowKeyFor, valueKeyFor } from '../exec/row-keys.ts';
 import { isEquality } from '../optimize/conditions.ts';
-import type { Datum } from '../types/datum.ts';
+import type { Datum, Row } from '../types/datum.ts';
 import { FLOAT8, INT8, isIntegerType } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
@@ -52,17 +53,7 @@ export function matchKeyFor(
   types: readonly SqlType[],
 ): (values: readonly Datum[]) => RowKey | undefined {
   const keyOf = rowKeyFor(types);
-  const isWide = types.map((type) => type.name === 'int8');
-  return (values) => {
-    if (values.includes(null)) return undefined;
-    // Integers of different widths meet as bigints.
-    const key = keyOf(
-      values.map((value, i) =>
-        isWide[i] === true && typeof value === 'number' ? BigInt(value) : value,
-      ),
-    );
-    return key === null ? undefined : key;
-  };
+  return (values) => (values.includes(null) ? undefined : (keyOf(values) ?? undefined));
 }
 
 /** The same for rows, of which it is computed. */
@@ -71,6 +62,27 @@ export function keyOfRow(
   types: readonly SqlType[],
   frame: Frame,
 ): JoinKeyOf {
+  const keyOf = compileKey(compiled, types);
+  return (row) => keyOf(row, frame);
+}
+
+/** The same in any frame. */
+export function compileKey(
+  compiled: readonly Compiled[],
+  types: readonly SqlType[],
+): (row: Row, frame: Frame) => RowKey | undefined {
+  const [only] = compiled;
+  if (only !== undefined && compiled.length === 1) {
+    const keyOfValue = valueKeyFor(must(types[0]));
+    return (row, frame) => {
+      const value = only(row, frame);
+      return value === null ? undefined : keyOfValue(value);
+    };
+  }
   const keyOf = matchKeyFor(types);
-  return (row) => keyOf(compiled.map((compute) => compute(row, frame)));
+  const values = new Array<Datum>(compiled.length).fill(null);
+  return (row, frame) => {
+    for (let i = 0; i < values.length; i++) values[i] = must(compiled[i])(row, frame);
+    return keyOf(values);
+  };
 }

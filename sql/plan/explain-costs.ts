@@ -3,6 +3,7 @@
  * row read from a table in its order. No plan is chosen by these sums.
  */
 import { BUILD_COST, MADE_COST, PAIR_COST, PROBE_COST } from '../optimize/join-search.ts';
+import { SCATTERED_COST } from '../optimize/access-path.ts';
 import { LOOKUP_COST } from '../optimize/join-look-ups.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeLength } from '../types/sql-type.ts';
@@ -34,6 +35,11 @@ export const aggregateCost: CostOf = ([input = NOTHING], rows) => {
   const startup = input.total + input.rows * PROBE_COST;
   return { startup, total: startup + rows * MADE_COST };
 };
+
+export const bitmapCost: CostOf = ([keys = NOTHING]) => ({
+  startup: keys.total,
+  total: keys.total + keys.rows * SCATTERED_COST,
+});
 
 export function sortCost(limit = Infinity): CostOf {
   return ([input = NOTHING], rows) => {

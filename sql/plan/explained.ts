@@ -27,6 +27,8 @@ export interface ExplainedSubplan {
   readonly cte?: string;
   /** It runs for each row. */
   readonly isRepeated: boolean;
+  /** What runs once instead, when the rows turn out to be many. */
+  readonly hashed?: Explained | undefined;
 }
 
 export interface ExplainedHow {
@@ -78,13 +80,16 @@ function describe(plan: Explained, how: ExplainedHow, count: { subplans: number 
   let { startup, total } = cost(inputs, rows);
   const before: Below[] = [];
   const after: Below[] = [];
-  for (const { plan: subplan, cte, isRepeated } of plan.subplans ?? []) {
+  for (const { plan: subplan, cte, isRepeated, hashed } of plan.subplans ?? []) {
     const node = describe(subplan, how, count);
     const relationship = isRepeated ? 'SubPlan' : 'InitPlan';
     const name = cte === undefined ? `${relationship} ${++count.subplans}` : `CTE ${cte}`;
     (isRepeated ? after : before).push({ node, relationship, name });
     if (!isRepeated) startup += node.total;
-    total += node.total * (isRepeated ? (inputs[0]?.rows ?? rows) : 1);
+    const once = hashed && describe(hashed, how, count);
+    if (once !== undefined) after.push({ node: once, relationship, name: `${name} (hashed)` });
+    const runs = isRepeated ? (inputs[0]?.rows ?? rows) : 1;
+    total += Math.min(node.total * runs, once?.total ?? Infinity);
   }
   const head = [titleFact(plan.title)];
   const body = plan.details.map(detailFact);

@@ -6,7 +6,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { Frame } from '../compile/frame.ts';
 import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Predicate } from '../exec/operator.ts';
-import type { LookUp } from '../exec/operators/join-operators.ts';
+import type { LookUp } from '../exec/operators/loop-joins.ts';
 import type { Row } from '../types/datum.ts';
 import type { LookUps, PlanNode } from './plan-node.ts';
 

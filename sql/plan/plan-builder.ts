@@ -3,7 +3,7 @@
  * its own, which gathers the columns taken from outside.
  */
 import { must, unreachable } from '../../src/base/assert.ts';
-import type { ColumnId, Scalar, SubqueryScalar } from '../algebra/scalar.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type {
   AggregateRel,
   DistinctRel,
@@ -37,6 +37,7 @@ import type { RowKeyOf } from '../exec/row-keys.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
 import { keepsOrder, orderBelow } from '../optimize/order-kept.ts';
 import { filtered, isOneTime, split } from '../optimize/push-filters.ts';
+import { testedLate } from '../optimize/semi-joins.ts';
 import { isSingle } from '../optimize/access-path.ts';
 import type { OrderWish } from '../optimize/access-path.ts';
 import { buildAggregate, precomputed } from './build-aggregate.ts';
@@ -54,7 +55,7 @@ import { buildShared, buildWith } from './build-shared.ts';
 import { buildWindow, comesInOrder } from './build-window.ts';
 import { buildScan } from './build-scan.ts';
 import type { Subplan } from './build-subquery.ts';
-import { compileSubquery } from './build-subquery.ts';
+import { compileSubquery, planSubquery } from './build-subquery.ts';
 import type { Frame } from '../compile/frame.ts';
 import { limitCost, sortCost, widthOf } from './explain-costs.ts';
 import type { ExplainedSubplan } from './explained.ts';
@@ -144,9 +145,10 @@ export class PlanBuilder {
 
   env(columns: readonly ColumnId[]): RowEnv {
     return new RowEnv(columns, this.#outer, (scalar, env) => {
-      const subplan = this.subplan(scalar.query, subqueryColumns(scalar));
-      const compiled = compileSubquery(scalar, subplan, env);
-      this.subqueries.push({ plan: subplan.node, isRepeated: subplan.outer.columns.length > 0 });
+      const { subplan, hashed } = planSubquery(this, scalar);
+      const compiled = compileSubquery(scalar, { subplan, hashed }, env);
+      const isRepeated = subplan.outer.columns.length > 0;
+      this.subqueries.push({ plan: subplan.node, isRepeated, hashed: hashed?.node });
       return compiled;
     });
   }
@@ -190,7 +192,7 @@ export class PlanBuilder {
       case 'function':
         return this.#function(rel);
       case 'join':
-        return buildJoin(this, rel, needs.columns, needs.order);
+        return buildJoin(this, testedLate(rel), needs.columns, needs.order);
       case 'aggregate':
         return this.#aggregate(rel, needs);
       case 'window':
@@ -236,7 +238,8 @@ export class PlanBuilder {
     const { columns, limit, order } = needs;
     const makeEnv = (ids: readonly ColumnId[]): RowEnv => this.env(ids);
     const first = this.subqueries.length;
-    const node = buildScan(rel, conjuncts, { columns, limit, order, lock }, makeEnv);
+    const watched = (part: PlanNode): PlanNode => this.#explainable(rel, part, Infinity);
+    const node = buildScan(rel, conjuncts, { columns, limit, order, lock }, { makeEnv, watched });
     this.found.scans.push(node);
     return this.#explainable(rel, node, first);
   }
@@ -362,7 +365,7 @@ export class PlanBuilder {
     const ready = precomputed(rel, () => -++this.found.made);
     const extremes = readExtremes(ready);
     return extremes === undefined
-      ? buildAggregate(this, ready, needs.columns)
+      ? buildAggregate(this, ready, needs.columns, needs.order)
       : this.#build(extremes, needs);
   }
 
@@ -552,16 +555,6 @@ export class PlanBuilder {
   }
 }
 
-function subqueryColumns(scalar: SubqueryScalar): ReadonlySet<ColumnId> {
-  const columns = new Set<ColumnId>();
-  if (scalar.column !== undefined) columns.add(scalar.column.id);
-  const given = outputIds(scalar.query);
-  for (const { right } of scalar.comparisons) {
-    for (const id of columnsIn(right)) if (given.has(id)) columns.add(id);
-  }
-  return columns;
-}
-
 /** Nothing but one table below: only then can an index give an order, and only then is planning it twice cheap. */
 function isOverScan(rel: Rel): boolean {
   switch (rel.kind) {
@@ -571,6 +564,7 @@ function isOverScan(rel: Rel): boolean {
     case 'project':
     case 'lock':
     case 'limit':
+    case 'aggregate':
       return isOverScan(rel.input);
     default:
       return false;

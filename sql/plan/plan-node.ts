@@ -5,6 +5,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { Operator } from '../exec/operator.ts';
+import type { Sieve } from '../exec/sieve.ts';
 import type { Row } from '../types/datum.ts';
 import type { Frame } from '../compile/frame.ts';
 import type { Explained } from './explained.ts';
@@ -17,7 +18,8 @@ export interface PlanNode extends Explained {
   /** The rows come in the order that was wished for. */
   readonly isOrdered: boolean;
   readonly children: readonly PlanNode[];
-  open(frame: Frame): Operator;
+  /** `sieve`: rows that do not pass it may be left out. */
+  open(frame: Frame, sieve?: Sieve): Operator;
   /** The same for what gives at most one row, as a plain call. Never with subqueries or functions that wait. */
   readonly point?: PointSource | undefined;
   /** The same for several frames at once, where each finds its rows by keys. */

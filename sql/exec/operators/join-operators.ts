@@ -2,24 +2,16 @@
  * Joins. A joined row has columns of both sides, left first; the condition sees it. A semi or anti join gives left rows
  * only, as they are, and the right one of each gives right rows. What has no partner in an outer join is filled with NULLs.
  *
- * `HashJoin` keeps the right side by key; `LoopJoin` keeps the right side as a list (or asks for it anew per left row
- * when it depends on it: `LookupJoin`, for some left rows together where they find theirs by keys).
+ * Here is what all joins share. They differ in how the candidates of a left row are found: hash-join.ts, loop-joins.ts,
+ * merge-join.ts.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
-import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
-import { BATCH_ROWS, Breather, visitBatches, visitRows } from '../operator.ts';
+import { BATCH_ROWS, Breather, visitRows } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
-import { ChunkedJoin } from '../spill/chunked-join.ts';
-import { PartedSides } from '../spill/parted-sides.ts';
-import type { RowIndex } from './kept-rows.ts';
-import { KeptRows } from './kept-rows.ts';
-import { LEVELS_MAX } from '../spill/partitions.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import { KeyMap } from '../key-map.ts';
 
 export type JoinKind =
   'inner' | 'left' | 'right' | 'full' | 'semi' | 'anti' | 'right semi' | 'right anti';
@@ -41,7 +33,7 @@ export interface JoinShape {
 export type JoinKeyOf = (row: Row) => RowKey | undefined;
 
 /** With as many candidates for each left row they are joined as they are read. */
-const FEW_ROWS = 8;
+export const FEW_ROWS = 8;
 
 export interface JoinKeys {
   readonly left: JoinKeyOf;
@@ -56,8 +48,6 @@ export interface RightRow {
 /** A left row on its way through its candidates. */
 interface Probe {
   readonly left: Row;
-  readonly candidates: readonly RightRow[];
-  at: number;
   isMatched: boolean;
 }
 
@@ -67,6 +57,8 @@ export abstract class JoinBase implements Operator {
   protected readonly breather: Breather;
   /** A row of both sides, which is written over. */
   readonly #pair: Datum[];
+  readonly #needsRight: boolean;
+  readonly #marksRight: boolean;
   #pending: Batch = [];
   #at = 0;
   #isLeftDone = false;
@@ -77,15 +69,23 @@ export abstract class JoinBase implements Operator {
     this.left = left;
     this.shape = shape;
     this.breather = new Breather(ports);
+    this.#needsRight = NEEDS_RIGHT.has(shape.kind);
+    this.#marksRight = shape.kind === 'full' || shape.kind.startsWith('right');
     this.#pair = nulls(shape.leftSlots.length + shape.rightSlots.length);
   }
 
   protected abstract prepare(): Steps<void>;
-  /** Right rows that may match. */
-  protected abstract candidates(left: Row): Steps<readonly RightRow[]>;
-  /** The same where the right side is at hand. */
-  protected candidatesNow?(left: Row): readonly RightRow[];
-  protected abstract allRight(): Iterable<RightRow>;
+  /**
+   * Turns to the right rows that may match, and says how many these are at most. Undefined: they are not at hand, and it is to
+   * be asked again after `fetch`.
+   */
+  protected abstract seek(left: Row): number | undefined;
+  protected fetch?(left: Row): Steps<void>;
+  /** The next of these; it may be written over by the one after. */
+  protected abstract nextCandidate(): Row | undefined;
+  /** Notes that it has a partner; true: its first. With `rightRows` for the kinds that give right rows on their own. */
+  protected markCandidate?(): boolean;
+  protected rightRows?(): Iterator<RightRow>;
   /** Whether it is known that there is no right row at all. */
   protected abstract hasNoRight(): boolean;
   abstract close(): void;
@@ -100,7 +100,7 @@ export abstract class JoinBase implements Operator {
     return out.length === 0 ? undefined : out;
   }
 
-  /** Whether a left row has so few candidates that many of these rows can be joined before others have a turn. */
+  /** Whether a left row has so few candidates, all at hand, that many of these rows can be joined before others have a turn. */
   protected hasFewEach(): boolean {
     return false;
   }
@@ -113,7 +113,9 @@ export abstract class JoinBase implements Operator {
     }
     if (this.#isInVain) return;
     const join = (row: Row): void => {
-      this.breather.note(this.#joinNow(row, this.candidatesNow?.(row) ?? NONE, visit) - 1);
+      const count = must(this.seek(row));
+      if (count > 1) this.breather.note(count);
+      if (count > 0 || !this.#needsRight) this.#joinNow(row, visit);
     };
     for (; this.#at < this.#pending.length; this.#at++) join(must(this.#pending[this.#at]));
     if (!this.#isLeftDone) yield* visitRows(this.left, join, this.breather);
@@ -121,14 +123,14 @@ export abstract class JoinBase implements Operator {
     yield* this.#visitRest(visit, () => true);
   }
 
-  /** Nothing has to wait between two rows. */
+  /** Nothing has to wait between two candidates. */
   get #isDirect(): boolean {
-    return this.candidatesNow !== undefined && this.shape.mayWait !== true;
+    return this.shape.condition === undefined || this.shape.mayWait !== true;
   }
 
   /** Without right rows there are none at all. */
   get #isInVain(): boolean {
-    return NEEDS_RIGHT.has(this.shape.kind) && this.hasNoRight();
+    return this.#needsRight && this.hasNoRight();
   }
 
   /** The left row that candidates are asked for, and those known to come after it. */
@@ -154,43 +156,40 @@ export abstract class JoinBase implements Operator {
         this.#isLeftDone = batch === undefined;
         continue;
       }
-      const candidates = this.candidatesNow?.(left) ?? (yield* this.candidates(left));
-      let looked = 1;
-      if (isDirect && candidates.length <= FEW_ROWS)
-        looked = this.#joinNow(left, candidates, visit);
-      else this.#probe = { left, candidates, at: 0, isMatched: false };
-      if (this.breather.isDue(looked)) yield* this.breather.giveWay();
+      let count = this.seek(left);
+      for (; count === undefined; count = this.seek(left)) yield* must(this.fetch?.(left));
+      const isQuick = count === 0 || (isDirect && count <= FEW_ROWS);
+      if (isQuick) this.#joinNow(left, visit);
+      else this.#probe = { left, isMatched: false };
+      if (this.breather.isDue(isQuick ? count + 1 : 1)) yield* this.breather.giveWay();
     }
     if (this.#isLeftDone) yield* this.#visitRest(visit, isWanted);
   }
 
-  #joinNow(left: Row, candidates: readonly RightRow[], visit: Visit): number {
-    const { condition, kind } = this.shape;
-    if (candidates.length === 0 && NEEDS_RIGHT.has(kind)) return 1;
+  #joinNow(left: Row, visit: Visit): void {
+    const { condition } = this.shape;
     this.#setLeft(left);
     let isMatched = false;
-    for (const right of candidates) {
-      this.#setRight(right.row);
+    for (let right = this.nextCandidate(); right !== undefined; right = this.nextCandidate()) {
+      this.#setRight(right);
       if (condition !== undefined && !condition(this.#pair)) continue;
       isMatched = true;
       if (!this.#visitPair(right, visit)) break;
     }
     this.#visitLeft(left, isMatched, visit);
-    return candidates.length + 1;
   }
 
   /** The same where something may have to wait, or there are many candidates. */
   *#joinProbe(probe: Probe, visit: Visit, isWanted: () => boolean): Steps<void> {
     const { condition } = this.shape;
-    const { left, candidates } = probe;
+    const { left } = probe;
     const isDirect = this.#isDirect;
     const holds = (): boolean => condition === undefined || condition(this.#pair);
     this.#setLeft(left);
-    while (probe.at < candidates.length) {
+    for (let right = this.nextCandidate(); right !== undefined; right = this.nextCandidate()) {
       if (this.breather.isDue()) yield* this.breather.giveWay();
-      const right = must(candidates[probe.at++]);
-      this.#setRight(right.row);
-      if (!(isDirect || condition === undefined ? holds() : yield* evaluating(holds))) continue;
+      this.#setRight(right);
+      if (!(isDirect ? holds() : yield* evaluating(holds))) continue;
       probe.isMatched = true;
       if (!this.#visitPair(right, visit)) break;
       if (!isWanted()) return;
@@ -213,11 +212,11 @@ export abstract class JoinBase implements Operator {
   }
 
   /** The pair matches. False: that is all there is to know of the left row. */
-  #visitPair(right: RightRow, visit: Visit): boolean {
+  #visitPair(right: Row, visit: Visit): boolean {
     const { kind } = this.shape;
     if (kind === 'semi' || kind === 'anti') return false;
-    if (kind === 'right semi' && !right.isMatched) visit(right.row);
-    right.isMatched = true;
+    const isFirst = this.#marksRight && this.markCandidate?.() === true;
+    if (isFirst && kind === 'right semi') visit(right);
     if (kind !== 'right semi' && kind !== 'right anti') visit(this.#pair);
     return true;
   }
@@ -236,7 +235,7 @@ export abstract class JoinBase implements Operator {
   *#visitRest(visit: Visit, isWanted: () => boolean): Steps<void> {
     const { kind } = this.shape;
     if (kind !== 'right' && kind !== 'full' && kind !== 'right anti') return;
-    this.#unmatched ??= this.allRight()[Symbol.iterator]();
+    this.#unmatched ??= must(this.rightRows?.());
     this.#setLeft([]);
     while (isWanted()) {
       if (this.breather.isDue()) yield* this.breather.giveWay();
@@ -254,259 +253,13 @@ export abstract class JoinBase implements Operator {
 }
 
 /** They give nothing where there are no right rows. */
-const NEEDS_RIGHT: ReadonlySet<JoinKind> = new Set([
+export const NEEDS_RIGHT: ReadonlySet<JoinKind> = new Set([
   'inner',
   'semi',
   'right',
   'right semi',
   'right anti',
 ]);
-const NONE: readonly RightRow[] = [];
-
-/** Where the right side is larger than memory, both sides are joined in parts. */
-export class HashJoinOperator extends JoinBase {
-  readonly #right: Operator;
-  readonly #keys: JoinKeys;
-  readonly #ports: ExecPorts;
-  readonly #level: number;
-  readonly #keepsKeyless: boolean;
-  readonly #budget: MemoryBudget;
-  #table: KeyMap<RightRow[]> | undefined;
-  /** Rows whose key has a NULL: they match nothing, and an outer join still gives them. */
-  #keyless: RightRow[] = [];
-  #aside: PartedSides | ChunkedJoin | undefined;
-  /** The most rows that one key has. */
-  #most = 0;
-
-  constructor(
-    inputs: { readonly left: Operator; readonly right: Operator },
-    keys: JoinKeys,
-    shape: JoinShape,
-    ports: ExecPorts,
-    level = 0,
-  ) {
-    super(inputs.left, shape, ports);
-    this.#right = inputs.right;
-    this.#keys = keys;
-    this.#ports = ports;
-    this.#level = level;
-    this.#keepsKeyless = ['right', 'full', 'right anti'].includes(shape.kind);
-    this.#budget = new MemoryBudget('hash join', ports);
-  }
-
-  override *next(): Steps<Batch | undefined> {
-    yield* this.prepare();
-    return yield* this.#aside === undefined ? super.next() : this.#aside.next();
-  }
-
-  override *visit(visit: Visit): Steps<void> {
-    yield* this.prepare();
-    if (this.#aside === undefined) yield* super.visit(visit);
-    else yield* visitBatches(this, visit, this.breather);
-  }
-
-  close(): void {
-    this.left.close();
-    this.#right.close();
-    this.#table?.clear();
-    this.#aside?.close();
-    this.#budget.reset();
-  }
-
-  protected *prepare(): Steps<void> {
-    if (this.#table !== undefined) return;
-    const table = new KeyMap<RightRow[]>();
-    this.#table = table;
-    for (let b = yield* this.#right.next(); b !== undefined; b = yield* this.#right.next()) {
-      for (const row of b) {
-        if (this.breather.isDue()) yield* this.breather.giveWay();
-        const key = this.#keys.right(row);
-        if (key === undefined && !this.#keepsKeyless) continue;
-        if (this.#aside === undefined && !this.#budget.tryAddRows([row]))
-          yield* this.#putAside(row, table);
-        this.#addRight(row, key, table);
-      }
-    }
-    const aside = this.#aside;
-    if (aside === undefined) return;
-    yield* visitRows(this.left, (row) => aside.addLeft(row, this.#keys.left(row)), this.breather);
-  }
-
-  #addRight(row: Row, key: RowKey | undefined, table: KeyMap<RightRow[]>): void {
-    if (this.#aside !== undefined) {
-      this.#aside.addRight(row, key);
-      return;
-    }
-    const entry = { row, isMatched: false };
-    if (key === undefined) {
-      this.#keyless.push(entry);
-      return;
-    }
-    const bucket = table.get(key);
-    if (bucket === undefined) table.set(key, [entry]);
-    else bucket.push(entry);
-    this.#most = Math.max(this.#most, bucket?.length ?? 1);
-  }
-
-  protected override hasFewEach(): boolean {
-    return this.#most <= FEW_ROWS;
-  }
-
-  /** There is no room for the row: all go to the parts. */
-  *#putAside(next: Row, table: KeyMap<RightRow[]>): Steps<void> {
-    const { scratch } = this.#ports;
-    if (scratch === undefined) {
-      this.#budget.addRow(next);
-      return;
-    }
-    const aside = this.#level < LEVELS_MAX ? this.#parted(scratch) : this.#inChunks(scratch);
-    this.#aside = aside;
-    yield* this.breather.each(this.#keyless, ({ row }) => aside.addRight(row, undefined));
-    for (const [key, bucket] of table) {
-      for (const { row } of bucket) {
-        aside.addRight(row, key);
-        if (this.breather.isDue()) yield* this.breather.giveWay();
-      }
-    }
-    this.#keyless = [];
-    table.clear();
-    this.#budget.reset();
-  }
-
-  #parted(scratch: ScratchFiles): PartedSides {
-    return new PartedSides(scratch, this.#level, (left, right) => {
-      const inputs = { left, right };
-      return new HashJoinOperator(inputs, this.#keys, this.shape, this.#ports, this.#level + 1);
-    });
-  }
-
-  /** What still is too much has one key, or very few. */
-  #inChunks(scratch: ScratchFiles): ChunkedJoin {
-    return new ChunkedJoin(scratch, this.shape, this.#keys, this.#ports);
-  }
-
-  protected *candidates(left: Row): Steps<readonly RightRow[]> {
-    return this.candidatesNow(left);
-  }
-
-  protected override candidatesNow(left: Row): readonly RightRow[] {
-    const key = this.#keys.left(left);
-    return key === undefined ? NONE : (this.#table?.get(key) ?? NONE);
-  }
-
-  protected hasNoRight(): boolean {
-    return this.#table?.size === 0 && this.#keyless.length === 0;
-  }
-
-  protected *allRight(): Iterable<RightRow> {
-    for (const bucket of this.#table?.values() ?? []) yield* bucket;
-    yield* this.#keyless;
-  }
-}
-
-/** Looks at all pairs, or at those that an index knows. */
-export class LoopJoinOperator extends JoinBase {
-  readonly #kept: KeptRows;
-
-  constructor(
-    inputs: { readonly left: Operator; readonly right: Operator },
-    shape: JoinShape,
-    ports: ExecPorts,
-    index?: RowIndex,
-  ) {
-    super(inputs.left, shape, ports);
-    this.#kept = new KeptRows(inputs, shape, ports, index);
-  }
-
-  override *next(): Steps<Batch | undefined> {
-    yield* this.prepare();
-    return yield* this.#kept.aside === undefined ? super.next() : this.#kept.aside.next();
-  }
-
-  override *visit(visit: Visit): Steps<void> {
-    yield* visitBatches(this, visit, this.breather);
-  }
-
-  close(): void {
-    this.left.close();
-    this.#kept.close();
-  }
-
-  protected *prepare(): Steps<void> {
-    yield* this.#kept.fill();
-  }
-
-  protected *candidates(left: Row): Steps<readonly RightRow[]> {
-    return this.candidatesNow(left);
-  }
-
-  protected override candidatesNow(left: Row): readonly RightRow[] {
-    return this.#kept.candidatesOf(left);
-  }
-
-  protected allRight(): Iterable<RightRow> {
-    return this.#kept.rows;
-  }
-
-  protected hasNoRight(): boolean {
-    return this.#kept.rows.length === 0;
-  }
-}
-
-/** How right rows are found: for one left row, or for some together, of which the first at least are answered. */
-export type LookUp =
-  | { readonly kind: 'each'; readonly find: (left: Row) => Steps<readonly Row[]> }
-  | {
-      readonly kind: 'batch';
-      readonly find: (lefts: readonly Row[]) => Steps<readonly (() => readonly Row[])[]>;
-    };
-
-/** Left rows looked up together. */
-const LOOKUPS_MAX = 128;
-
-/** The right side is made anew for each left row: index lookups, LATERAL. Never right or full. */
-export class LookupJoinOperator extends JoinBase {
-  readonly #lookUp: LookUp;
-  /** Answers for the left rows that come next, with the next one last. */
-  #ready: (() => readonly Row[])[] = [];
-
-  constructor(left: Operator, lookUp: LookUp, shape: JoinShape, ports: ExecPorts) {
-    super(left, shape, ports);
-    this.#lookUp = lookUp;
-  }
-
-  close(): void {
-    this.left.close();
-    this.#ready = [];
-  }
-
-  protected *prepare(): Steps<void> {
-    // Nothing is kept of the right side.
-  }
-
-  protected *candidates(left: Row): Steps<readonly RightRow[]> {
-    const rows = yield* this.#find(left);
-    return rows.map((row) => ({ row, isMatched: false }));
-  }
-
-  protected allRight(): Iterable<RightRow> {
-    return [];
-  }
-
-  protected hasNoRight(): boolean {
-    return false;
-  }
-
-  *#find(left: Row): Steps<readonly Row[]> {
-    if (this.#lookUp.kind === 'each') return yield* this.#lookUp.find(left);
-    let next = this.#ready.pop();
-    if (next === undefined) {
-      this.#ready = (yield* this.#lookUp.find(this.upcoming(LOOKUPS_MAX))).toReversed();
-      next = must(this.#ready.pop());
-    }
-    return next();
-  }
-}
 
 function nulls(width: number): Datum[] {
   return new Array<Datum>(width).fill(null);

@@ -299,7 +299,11 @@ export function* onlyRow(operator: Operator): Steps<Row | undefined> {
   } finally {
     operator.close();
   }
-  throw new SqlError(
+  throw tooManyRows();
+}
+
+export function tooManyRows(): SqlError {
+  return new SqlError(
     SQLSTATE.CARDINALITY_VIOLATION,
     'more than one row returned by a subquery used as an expression',
   );

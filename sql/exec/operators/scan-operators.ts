@@ -26,6 +26,8 @@ import type { Datum } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
 import { Breather } from '../operator.ts';
+import type { PackedSieve } from '../sieve.ts';
+import { isDropped } from '../sieve.ts';
 import type { RowReader, TableCodec } from '../table-codec.ts';
 import { IndexCodec } from '../table-codec.ts';
 
@@ -41,7 +43,7 @@ export type ScanAccess =
 
 export interface ScanSpec {
   readonly codec: TableCodec;
-  /** False: the entries are those of a secondary index. */
+  /** False: the entries are those of a secondary index, and their rows are to be fetched. */
   readonly isPrimary: boolean;
   readonly isReverse: boolean;
   readonly read: RowReader;
@@ -55,6 +57,9 @@ export interface ScanInput {
   readonly source: RowSource;
   /** What the rows must fulfil besides. Never waits. */
   readonly predicate: Predicate | undefined;
+  /** Many rows are expected: they are taken packed from the first on. */
+  readonly isLong?: boolean;
+  readonly sieves?: readonly PackedSieve[] | undefined;
   /** No more rows than this are needed; Infinity: all. */
   readonly limit: number;
 }
@@ -180,6 +185,8 @@ export class ScanOperator implements Operator {
         this.#nextSpan++;
         const options = isBounded ? { reverse: isReverse, limit } : { reverse: isReverse };
         this.#cursor = source.scan(span, codec.fence, options);
+        this.#isLong = this.#input.isLong === true && this.#spec.isPrimary && !isReverse;
+        if (this.#isLong) return [];
       }
       const rows = yield* wait(this.#cursor.next());
       this.#isLong = rows !== undefined && this.#spec.isPrimary && !isReverse && !isBounded;
@@ -216,11 +223,12 @@ export class ScanOperator implements Operator {
 
   /** All in one array, one after the other. */
   #visitPacked({ rows, from, to }: PackedPart, visit: Visit): void {
-    const { predicate } = this.#input;
+    const { predicate, sieves } = this.#input;
     const { read, withKey } = this.#spec;
     const { width } = read;
     const row = new Array<Datum>(withKey ? width + 1 : width).fill(null);
     for (let i = from; i < to; i++) {
+      if (sieves !== undefined && isDropped(sieves, rows, i, row)) continue;
       read.readPacked(rows, i, row);
       if (withKey) row[width] = rows.key(i);
       if (predicate === undefined || predicate(row)) visit(row);

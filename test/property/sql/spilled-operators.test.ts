@@ -14,7 +14,8 @@ import { AlternativesIndex } from '../../../sql/exec/operators/alternatives-inde
 import { GroupingSetsOperator } from '../../../sql/exec/operators/grouping-sets-operator.ts';
 import { DistinctOperator, SetOperator } from '../../../sql/exec/operators/hash-operators.ts';
 import type { JoinKind } from '../../../sql/exec/operators/join-operators.ts';
-import { HashJoinOperator, LoopJoinOperator } from '../../../sql/exec/operators/join-operators.ts';
+import { HashJoinOperator } from '../../../sql/exec/operators/hash-join.ts';
+import { LoopJoinOperator } from '../../../sql/exec/operators/loop-joins.ts';
 import { RowsOperator } from '../../../sql/exec/operators/row-operators.ts';
 import { SortOperator } from '../../../sql/exec/operators/sort-operator.ts';
 import { compareKeys } from '../../../sql/exec/key-order.ts';

@@ -7,11 +7,8 @@ import { drain } from '../../../../sql/exec/operator.ts';
 import { AggregateOperator } from '../../../../sql/exec/operators/aggregate-operator.ts';
 import { DistinctOperator, SetOperator } from '../../../../sql/exec/operators/hash-operators.ts';
 import type { JoinKind } from '../../../../sql/exec/operators/join-operators.ts';
-import {
-  HashJoinOperator,
-  LoopJoinOperator,
-  LookupJoinOperator,
-} from '../../../../sql/exec/operators/join-operators.ts';
+import { HashJoinOperator } from '../../../../sql/exec/operators/hash-join.ts';
+import { LoopJoinOperator, LookupJoinOperator } from '../../../../sql/exec/operators/loop-joins.ts';
 import {
   AppendOperator,
   FilterOperator,

@@ -1,0 +1,54 @@
+/** Entries of an index, read as if they were rows: see table-codec.ts for what they hold. */
+import type { PackedRows } from '../../src/base/packed-rows.ts';
+import { indexPrefix } from '../../src/kv/keyspace.ts';
+import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { compileKeyDecoder } from '../rowcodec/row-key.ts';
+import type { Datum } from '../types/datum.ts';
+import type { RowReader, TableCodec } from './table-codec.ts';
+import { IndexCodec, keyColumnsOf, ordinalOf } from './table-codec.ts';
+
+/** Of these columns of the table, in this order: each is one of the secondary index, or of the primary key. */
+export function entryReaderOf(
+  table: TableDescriptor,
+  index: IndexDescriptor,
+  ordinals: readonly number[],
+): RowReader {
+  const decoderOf = (of: IndexDescriptor): ReturnType<typeof compileKeyDecoder> | undefined => {
+    const slots = of.columns.map(({ columnId, expression }) => {
+      return expression === undefined ? ordinals.indexOf(ordinalOf(table, columnId)) : -1;
+    });
+    return slots.some((slot) => slot >= 0)
+      ? compileKeyDecoder(keyColumnsOf(table, of), slots)
+      : undefined;
+  };
+  const [decodeOwn, decodePrimary] = [decoderOf(index), decoderOf(table.primary)];
+  const start = indexPrefix(table.id, index.id).length;
+  const width = ordinals.length;
+  const read = (entry: KvRow): Datum[] => {
+    const out = new Array<Datum>(width).fill(null);
+    decodeOwn?.(entry.key, start, out);
+    decodePrimary?.(IndexCodec.primaryPieces(entry), 0, out);
+    return out;
+  };
+  const readPacked: RowReader['readPacked'] = (rows, row, out) => {
+    decodeOwn?.(rows.keys, (rows.keyStarts[row] ?? 0) + start, out);
+    decodePrimary?.(piecesAt(rows, row), 0, out);
+  };
+  return Object.assign(read, { readPacked, width });
+}
+
+/** Of one column: the pieces of the primary key, as a string. */
+export function piecesReaderOf(codec: TableCodec, isPrimary: boolean): RowReader {
+  const read = (entry: KvRow): Datum[] => [
+    isPrimary ? codec.piecesOfKey(entry.key) : IndexCodec.primaryPieces(entry),
+  ];
+  const readPacked: RowReader['readPacked'] = (rows, row, out) => {
+    out[0] = isPrimary ? codec.piecesOfKey(rows.key(row)) : piecesAt(rows, row);
+  };
+  return Object.assign(read, { readPacked, width: 1 });
+}
+
+function piecesAt({ values, valueStarts }: PackedRows, row: number): string {
+  return values.latin1Slice(valueStarts[row], valueStarts[row + 1]);
+}

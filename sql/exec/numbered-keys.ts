@@ -1,0 +1,68 @@
+/**
+ * Numbers the keys that it is given, from 0. Small integers, which most keys are, lie in one typed array with open
+ * addressing: finding one touches one place in memory, where a `Map` touches three. Its user bounds it.
+ */
+import { KeyMap } from './key-map.ts';
+import type { RowKey } from './row-keys.ts';
+
+export const ABSENT = -1;
+
+const FIRST_BITS = 3;
+/** More are kept with the others: to move them all at once would hold the event loop. */
+const SMALL_MAX = 1 << 19;
+
+export class NumberedKeys {
+  size = 0;
+  /** Pairs of a key and its number plus one; at most half of them are taken. */
+  #places = new Int32Array(2 << FIRST_BITS);
+  #bits = FIRST_BITS;
+  #smallCount = 0;
+  readonly #others = new KeyMap<number>();
+
+  find(key: RowKey): number {
+    if (isSmall(key)) {
+      const number = (this.#places[this.#placeOf(key) + 1] ?? 0) - 1;
+      if (number !== ABSENT || this.#smallCount < SMALL_MAX) return number;
+    }
+    return this.#others.get(key) ?? ABSENT;
+  }
+
+  /** Of a key that is absent. */
+  add(key: RowKey): number {
+    const number = this.size++;
+    if (!isSmall(key) || this.#smallCount === SMALL_MAX) this.#others.set(key, number);
+    else {
+      if (++this.#smallCount * 4 > this.#places.length) this.#grow();
+      this.#put(key, number + 1);
+    }
+    return number;
+  }
+
+  /** Where the key is, or would be. */
+  #placeOf(key: number): number {
+    const places = this.#places;
+    const mixed = Math.imul(key ^ (key >>> 16), 0x9e3779b1);
+    let at = (mixed >>> (32 - this.#bits)) << 1;
+    while (places[at + 1] !== 0 && places[at] !== key) at = (at + 2) & (places.length - 1);
+    return at;
+  }
+
+  #put(key: number, value: number): void {
+    const at = this.#placeOf(key);
+    this.#places[at] = key;
+    this.#places[at + 1] = value;
+  }
+
+  #grow(): void {
+    const before = this.#places;
+    this.#places = new Int32Array(2 << ++this.#bits);
+    for (let at = 0; at < before.length; at += 2) {
+      const value = before[at + 1] ?? 0;
+      if (value !== 0) this.#put(before[at] ?? 0, value);
+    }
+  }
+}
+
+function isSmall(key: RowKey): key is number {
+  return typeof key === 'number' && (key | 0) === key;
+}

@@ -1,0 +1,102 @@
+/**
+ * Rows that several indexes name (sql/optimize/bitmap-path.ts), in the order of the primary key. Rows have no numbers here,
+ * so the bitmap is a set of their keys. Where it gets too large the table is read as it would have been without.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { BITMAP_ROWS_MAX } from '../../optimize/bitmap-path.ts';
+import { mergeSort } from '../merge-sort.ts';
+import { MemoryBudget } from '../memory-budget.ts';
+import type { Batch, ExecPorts, Operator } from '../operator.ts';
+import { Breather } from '../operator.ts';
+
+export interface BitmapInputs {
+  /** Gives pieces of primary keys, in rows of one column. */
+  readonly keys: Operator;
+  /** The rows of these keys that fulfil all conditions. */
+  fetch(pieces: readonly string[]): Operator;
+  instead(): Operator;
+}
+
+const KEYS_AT_ONCE = 500;
+
+export class BitmapScan implements Operator {
+  readonly #inputs: BitmapInputs;
+  readonly #ports: ExecPorts;
+  readonly #breather: Breather;
+  /** Not yet fetched. */
+  #pieces: string[] | undefined;
+  #rows: Operator | undefined;
+
+  constructor(inputs: BitmapInputs, ports: ExecPorts) {
+    this.#inputs = inputs;
+    this.#ports = ports;
+    this.#breather = new Breather(ports);
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#pieces === undefined) {
+      const { named, isComplete } = yield* bitmapOf(this.#inputs.keys, this.#ports);
+      this.#inputs.keys.close();
+      this.#pieces = isComplete ? [...named] : [];
+      if (!isComplete) this.#rows = this.#inputs.instead();
+      yield* this.#breather.through(mergeSort(this.#pieces, (a, b) => (a < b ? -1 : 1)));
+    }
+    for (;;) {
+      const batch = this.#rows && (yield* this.#rows.next());
+      if (batch !== undefined || this.#pieces.length === 0) return batch;
+      this.#rows?.close();
+      this.#rows = this.#inputs.fetch(this.#pieces.splice(0, KEYS_AT_ONCE));
+    }
+  }
+
+  close(): void {
+    this.#inputs.keys.close();
+    this.#rows?.close();
+    this.#pieces = [];
+  }
+}
+
+/** Those keys of `more` that `fewer` gives too; all of them, if it gives too many to keep. */
+export class BitmapAnd implements Operator {
+  readonly #fewer: Operator;
+  readonly #more: Operator;
+  readonly #ports: ExecPorts;
+  #bitmap: Bitmap | undefined;
+
+  constructor(fewer: Operator, more: Operator, ports: ExecPorts) {
+    this.#fewer = fewer;
+    this.#more = more;
+    this.#ports = ports;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    const { named, isComplete } = (this.#bitmap ??= yield* bitmapOf(this.#fewer, this.#ports));
+    if (!isComplete) return yield* this.#more.next();
+    while (named.size > 0) {
+      const batch = (yield* this.#more.next())?.filter((row) => named.has(row[0] as string));
+      if (batch?.length !== 0) return batch;
+    }
+    return undefined;
+  }
+
+  close(): void {
+    this.#fewer.close();
+    this.#more.close();
+  }
+}
+
+interface Bitmap {
+  readonly named: ReadonlySet<string>;
+  readonly isComplete: boolean;
+}
+
+function* bitmapOf(keys: Operator, { workMemBytes }: ExecPorts): Steps<Bitmap> {
+  // NB: not by what the node has left: read again, the rows have to come in the same order.
+  const budget = new MemoryBudget('bitmap scan', { workMemBytes });
+  const named = new Set<string>();
+  for (let b = yield* keys.next(); b !== undefined; b = yield* keys.next()) {
+    if (named.size > BITMAP_ROWS_MAX || !budget.tryAddRows(b)) return { named, isComplete: false };
+    for (const row of b) named.add(row[0] as string);
+  }
+  return { named, isComplete: true };
+}

@@ -1,0 +1,149 @@
+/** A join that keeps its right side by key. Where that is larger than memory, both sides are joined in parts. */
+import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { Row } from '../../types/datum.ts';
+import { MemoryBudget, rowBytes } from '../memory-budget.ts';
+import { ABSENT } from '../numbered-keys.ts';
+import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
+import { visitBatches, visitRows } from '../operator.ts';
+import { ChunkedJoin } from '../spill/chunked-join.ts';
+import { PartedSides } from '../spill/parted-sides.ts';
+import { LEVELS_MAX } from '../spill/partitions.ts';
+import type { JoinKeys, JoinShape, RightRow } from './join-operators.ts';
+import { FEW_ROWS, JoinBase } from './join-operators.ts';
+import { JoinTable } from './join-table.ts';
+
+export class HashJoinOperator extends JoinBase {
+  readonly #right: Operator;
+  readonly #keys: JoinKeys;
+  readonly #ports: ExecPorts;
+  readonly #level: number;
+  /** Rows whose key has a NULL match nothing, and an outer join still gives them. */
+  readonly #keepsKeyless: boolean;
+  /** All that matters of a key is whether it is there. */
+  readonly #keepsOne: boolean;
+  readonly #budget: MemoryBudget;
+  #isPrepared = false;
+  #table = new JoinTable();
+  #aside: PartedSides | ChunkedJoin | undefined;
+  /** By row of the table. */
+  #matched: Uint8Array | undefined;
+  /** The candidate that was given last, and the one that comes next. */
+  #given = ABSENT;
+  #next = ABSENT;
+
+  constructor(
+    inputs: { readonly left: Operator; readonly right: Operator },
+    keys: JoinKeys,
+    shape: JoinShape,
+    ports: ExecPorts,
+    level = 0,
+  ) {
+    super(inputs.left, shape, ports);
+    this.#right = inputs.right;
+    this.#keys = keys;
+    this.#ports = ports;
+    this.#level = level;
+    this.#keepsKeyless = ['right', 'full', 'right anti'].includes(shape.kind);
+    this.#keepsOne = ['semi', 'anti'].includes(shape.kind) && shape.condition === undefined;
+    this.#budget = new MemoryBudget('hash join', ports);
+  }
+
+  override *next(): Steps<Batch | undefined> {
+    yield* this.prepare();
+    return yield* this.#aside === undefined ? super.next() : this.#aside.next();
+  }
+
+  override *visit(visit: Visit): Steps<void> {
+    yield* this.prepare();
+    if (this.#aside === undefined) yield* super.visit(visit);
+    else yield* visitBatches(this, visit, this.breather);
+  }
+
+  close(): void {
+    this.left.close();
+    this.#right.close();
+    this.#table = new JoinTable();
+    this.#aside?.close();
+    this.#budget.reset();
+  }
+
+  /** False: the left row has no partner. Only its key is looked at. */
+  mayMatch(left: Row): boolean {
+    return this.#aside !== undefined || this.#table.first(this.#keys.left(left)) !== ABSENT;
+  }
+
+  protected *prepare(): Steps<void> {
+    if (this.#isPrepared) return;
+    this.#isPrepared = true;
+    yield* visitRows(this.#right, (row) => this.#addRight(row), this.breather);
+    const aside = this.#aside;
+    if (aside === undefined) return;
+    for (const { row } of this.rightRows()) {
+      aside.addRight(row, this.#keys.right(row));
+      if (this.breather.isDue()) yield* this.breather.giveWay();
+    }
+    this.#table = new JoinTable();
+    this.#budget.reset();
+    yield* visitRows(this.left, (row) => aside.addLeft(row, this.#keys.left(row)), this.breather);
+  }
+
+  #addRight(row: Row): void {
+    const key = this.#keys.right(row);
+    if (key === undefined && !this.#keepsKeyless) return;
+    if (this.#keepsOne && this.#table.first(key) !== ABSENT) return;
+    if (this.#aside === undefined && !this.#budget.tryAdd(rowBytes(row))) {
+      const { scratch } = this.#ports;
+      if (scratch === undefined) this.#budget.addRow(row);
+      else this.#aside = this.#level < LEVELS_MAX ? this.#parted(scratch) : this.#inChunks(scratch);
+    }
+    if (this.#aside === undefined) this.#table.add(key, row);
+    else this.#aside.addRight(row, key);
+  }
+
+  #parted(scratch: ScratchFiles): PartedSides {
+    return new PartedSides(scratch, this.#level, (left, right) => {
+      const inputs = { left, right };
+      return new HashJoinOperator(inputs, this.#keys, this.shape, this.#ports, this.#level + 1);
+    });
+  }
+
+  /** What still is too much has one key, or very few. */
+  #inChunks(scratch: ScratchFiles): ChunkedJoin {
+    return new ChunkedJoin(scratch, this.shape, this.#keys, this.#ports);
+  }
+
+  protected override hasFewEach(): boolean {
+    return this.#table.most <= FEW_ROWS;
+  }
+
+  protected seek(left: Row): number {
+    this.#next = this.#table.first(this.#keys.left(left));
+    if (this.#next === ABSENT) return 0;
+    return this.#table.next(this.#next) === ABSENT ? 1 : this.#table.most;
+  }
+
+  protected nextCandidate(): Row | undefined {
+    this.#given = this.#next;
+    if (this.#given === ABSENT) return undefined;
+    this.#next = this.#table.next(this.#given);
+    return this.#table.row(this.#given);
+  }
+
+  protected override markCandidate(): boolean {
+    this.#matched ??= new Uint8Array(this.#table.count);
+    const isFirst = this.#matched[this.#given] === 0;
+    this.#matched[this.#given] = 1;
+    return isFirst;
+  }
+
+  protected override *rightRows(): Generator<RightRow> {
+    for (let at = 0; at < this.#table.count; at++) {
+      yield { row: this.#table.row(at), isMatched: this.#matched?.[at] === 1 };
+    }
+  }
+
+  protected hasNoRight(): boolean {
+    return this.#table.count === 0;
+  }
+}

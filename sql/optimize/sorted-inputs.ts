@@ -1,0 +1,155 @@
+/**
+ * Groups and joins that need no hash table, because indexes give their rows in the order of their keys. Nothing is sorted
+ * for them: that would cost more than hashing does.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { AggregateRel, JoinRel, ScanRel, SortKeyRel } from '../algebra/rel.ts';
+import { outputIds } from '../algebra/rel.ts';
+import type { ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
+import { columnsIn, scalarsOf } from '../algebra/walk.ts';
+import type { IndexDescriptor } from '../catalog/descriptors.ts';
+import { isPlainIndex } from '../catalog/descriptors.ts';
+import { isIntegerType } from '../types/sql-type.ts';
+import type { OrderWish } from './access-path.ts';
+import { chooseAccess, idOf } from './access-path.ts';
+import { rowsOf } from './cardinality.ts';
+import { conjunctsOf, isEquality } from './conditions.ts';
+import { isLarge } from './estimate.ts';
+import type { ScanFound } from './join-look-ups.ts';
+import { scanOf } from './join-look-ups.ts';
+import { orderBelow } from './order-kept.ts';
+
+/** A hash table of fewer groups, or rows, costs as little. */
+const GROUPS_MIN = 1000;
+const MERGED_ROWS_MIN = 5000;
+
+export interface GroupOrder {
+  readonly order: OrderWish;
+  /** The groups then come as they were wished for. */
+  readonly isWished: boolean;
+}
+
+/** In which the input is to be read, so that its rows come group by group; undefined: they are hashed. */
+export function groupOrder(rel: AggregateRel, wish: OrderWish | undefined): GroupOrder | undefined {
+  const found = scanOf(rel.input);
+  const columns = rel.groupBy.map(({ expr }) => expr).filter((expr) => expr.kind === 'column');
+  const keepsRows = rel.calls.some(({ isDistinct, orderBy, aggregate }) => {
+    return isDistinct || orderBy.length > 0 || aggregate.keepsRows;
+  });
+  const isByColumns = columns.length > 0 && columns.length === rel.groupBy.length;
+  if (found === undefined || !isByColumns || keepsRows || rel.sets !== undefined) return undefined;
+  const wanted = new Set<ColumnId>();
+  for (const scalar of scalarsOf(rel)) columnsIn(scalar, wanted);
+  const areMany = isLarge(found.scan) && rowsOf(rel) >= GROUPS_MIN;
+  const wished = orderBelow({ kind: 'project', input: rel.input, items: rel.groupBy }, wish);
+  const starts = [
+    ...(wished !== undefined && (areMany || wished.limit !== undefined) ? [wished.keys] : []),
+    ...(areMany ? indexesOf(found.scan).map((index) => keysBy(found.scan, index, columns)) : []),
+  ];
+  for (const start of starts) {
+    const isWished = start === wished?.keys;
+    const rest = columns.filter(({ id }) => !start.some(({ expr }) => columnsIn(expr).has(id)));
+    const groups = isWished ? wished.limit : undefined;
+    const limit = groups && (groups * rowsOf(rel.input)) / rowsOf(rel);
+    const order = { keys: [...start, ...rest.map(ascending)], limit };
+    if (givesOrder(found, order, wanted)) return { order, isWished };
+  }
+  return undefined;
+}
+
+export interface MergeOrder {
+  readonly left: OrderWish;
+  readonly right: OrderWish;
+  /** One for each key of these orders. */
+  readonly pairs: readonly Pair[];
+  /** Conditions beside the equalities of these keys. */
+  readonly rest: readonly Scalar[];
+}
+
+/** Of two large tables, by a unique key of the right one: so no more than one of its rows has to be held. */
+export function mergeOrder(join: JoinRel, wanted: ReadonlySet<ColumnId>): MergeOrder | undefined {
+  const [left, right] = [scanOf(join.left), scanOf(join.right)];
+  if (left === undefined || right === undefined) return undefined;
+  if (join.joinKind === 'full' || join.joinKind === 'right') return undefined;
+  const fewest = Math.min(rowsOf(join.left), rowsOf(join.right));
+  if (!isLarge(left.scan) || !isLarge(right.scan) || fewest < MERGED_ROWS_MIN) return undefined;
+  const pairs = pairsOf(join);
+  for (const index of indexesOf(right.scan).filter(({ isUnique }) => isUnique)) {
+    const keys = keysBy(
+      right.scan,
+      index,
+      pairs.map((pair) => pair.right),
+    );
+    if (keys.length < index.columns.length) continue;
+    const used = keys.map(({ expr }) => must(pairs.find((pair) => pair.right === expr)));
+    const orders = {
+      left: {
+        keys: keys.map((key, i) => ({ ...key, expr: must(used[i]).left })),
+        limit: undefined,
+      },
+      right: { keys, limit: undefined },
+    };
+    if (!givesOrder(left, orders.left, wanted) || !givesOrder(right, orders.right, wanted))
+      continue;
+    const rest = conjunctsOf(join.condition).filter(
+      (c) => !used.some((pair) => pair.equality === c),
+    );
+    return { ...orders, pairs: used, rest };
+  }
+  return undefined;
+}
+
+interface Pair {
+  readonly equality: Scalar;
+  readonly left: ColumnScalar;
+  readonly right: ColumnScalar;
+}
+
+/** Columns that are to be equal, and have one order. */
+function pairsOf(join: JoinRel): readonly Pair[] {
+  const onLeft = outputIds(join.left);
+  return conjunctsOf(join.condition)
+    .filter(isEquality)
+    .flatMap((equality) => {
+      const { left: a, right: b } = equality;
+      if (a.kind !== 'column' || b.kind !== 'column') return [];
+      const [left, right] = onLeft.has(a.id) ? [a, b] : [b, a];
+      const areAlike =
+        a.type.oid === b.type.oid || (isIntegerType(a.type) && isIntegerType(b.type));
+      const isCollated = (a.type.collation ?? b.type.collation) !== undefined;
+      return onLeft.has(left.id) && areAlike && !isCollated ? { equality, left, right } : [];
+    });
+}
+
+function indexesOf({ table }: ScanRel): readonly IndexDescriptor[] {
+  return [table.primary, ...table.indexes].filter(
+    (index) => isPlainIndex(index) && index.isBuilding !== true,
+  );
+}
+
+/** Those of the columns that the index has, as it has them. */
+function keysBy(
+  scan: ScanRel,
+  index: IndexDescriptor,
+  columns: readonly ColumnScalar[],
+): SortKeyRel[] {
+  return index.columns.flatMap((column) => {
+    const expr = columns.find(({ id }) => id === idOf(scan, column));
+    const { isDescending, isNullsFirst } = column;
+    return expr === undefined ? [] : { expr, isDescending, isNullsFirst };
+  });
+}
+
+function ascending(expr: Scalar): SortKeyRel {
+  return { expr, isDescending: false, isNullsFirst: false };
+}
+
+/** By the path that is the cheapest anyway, or nearly. Backwards rows are read one by one, which pays only for a few. */
+function givesOrder(
+  { scan, conjuncts }: ScanFound,
+  order: OrderWish,
+  wanted: ReadonlySet<ColumnId>,
+): boolean {
+  const { isOrdered, isReverse } = chooseAccess(scan, conjuncts, order, wanted);
+  return isOrdered && (!isReverse || order.limit !== undefined);
+}
