@@ -47,7 +47,7 @@ export interface ScanRequest extends Routed {
   /**
    * A replica of this process answers with packed rows, as many as it likes. Not sent to others, who answer with rows.
    */
-  readonly isPacked?: boolean;
+  readonly isPacked?: boolean | undefined;
 }
 
 /**

@@ -274,6 +274,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         limitBytes: request.limitBytes,
         fences: request.fences,
         openedBy: request.openedBy,
+        isPacked: request.isPacked,
       };
     case 'lock':
       return {
