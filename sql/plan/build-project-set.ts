@@ -1,5 +1,5 @@
 /** Set-returning functions over the rows of a relation: see `ProjectSetRel`. */
-import type { ProjectSetRel, Rel } from '../algebra/rel.ts';
+import type { ProjectSetRel, Rel, SetCallRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import { columnsIn, scalarsOf } from '../algebra/walk.ts';
 import { ProjectSetOperator } from '../exec/operators/project-set-operator.ts';
@@ -9,7 +9,7 @@ import { evaluateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
 
 interface Builder {
-  build(rel: Rel, columns: ReadonlySet<ColumnId>): PlanNode;
+  build(rel: Rel, columns: ReadonlySet<ColumnId>, order: undefined, limit: number): PlanNode;
   env(columns: readonly ColumnId[]): RowEnv;
 }
 
@@ -19,10 +19,13 @@ export function buildProjectSet(
   builder: Builder,
   rel: ProjectSetRel,
   needs: ReadonlySet<ColumnId>,
+  limit: number,
 ): PlanNode {
   const wanted = new Set(needs);
   for (const arg of scalarsOf(rel)) columnsIn(arg, wanted);
-  const input = builder.build(rel.input, wanted);
+  // Where each row makes one at least, no more are needed than are taken.
+  const needed = rel.calls.some(isNeverEmpty) ? limit : Infinity;
+  const input = builder.build(rel.input, wanted, undefined, needed);
   const env = builder.env(input.columns);
   const calls = rel.calls.map(({ fn, args }) => ({
     fn,
@@ -47,4 +50,10 @@ export function buildProjectSet(
         frame.execution,
       ),
   };
+}
+
+function isNeverEmpty({ fn, args }: SetCallRel): boolean {
+  if (fn.name !== 'generate_series' || args.length !== 2) return false;
+  const [from, to] = args.map((arg) => (arg.kind === 'constant' ? arg.value : null));
+  return typeof from === 'number' && typeof to === 'number' && from <= to;
 }

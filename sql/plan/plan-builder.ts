@@ -139,8 +139,13 @@ export class PlanBuilder {
   }
 
   /** A node that gives at least `columns`. */
-  build(rel: Rel, columns: ReadonlySet<ColumnId> = outputIds(rel), order?: OrderWish): PlanNode {
-    return this.#build(rel, { columns, order, limit: Infinity });
+  build(
+    rel: Rel,
+    columns: ReadonlySet<ColumnId> = outputIds(rel),
+    order?: OrderWish,
+    limit = Infinity,
+  ): PlanNode {
+    return this.#build(rel, { columns, order, limit });
   }
 
   env(columns: readonly ColumnId[]): RowEnv {
@@ -186,7 +191,7 @@ export class PlanBuilder {
       case 'project':
         return this.#project(rel, needs);
       case 'project set':
-        return buildProjectSet(this, rel, needs.columns);
+        return buildProjectSet(this, rel, needs.columns, needs.limit);
       case 'values':
         return this.#values(rel);
       case 'function':

@@ -11,6 +11,7 @@ import * as decorrelation from '../../../sql/optimize/decorrelate.ts';
 import * as optimizer from '../../../sql/optimize/optimizer.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import { Setting } from '../../sim/setting.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
@@ -165,5 +166,14 @@ describe('the optimizer', () => {
     const { session } = await setting.world.settle(setting.connect(setting.others[0]));
     const split = 'ALTER TABLE a SPLIT AT VALUES (20), (70); ALTER TABLE b SPLIT AT VALUES (500)';
     await compare((text) => setting.world.settle(ask(session, text)), `${split}; ANALYZE`);
+  });
+
+  it('has a long scan read pages at the leader too', async () => {
+    const setting = await Setting.start(1);
+    const client = await setting.world.settle(setting.connect(setting.leader));
+    await setting.all(client, [tables('') + ROWS, 'ANALYZE']);
+    const scanPacked = vi.spyOn(MvccStore.prototype, 'scanPacked');
+    expect(await setting.all(client, ['SELECT count(*) FROM a'])).toEqual(['SELECT 1 1200']);
+    expect(scanPacked).toHaveBeenCalled();
   });
 });
