@@ -219,13 +219,16 @@ export function bindLike(binder: ExprBinder, expr: Like): Scalar {
   }
   const type = left.scalar.type.name === 'bytea' ? BYTEA : TEXT;
   const fn = must(resolveFunction(ESCAPE_FUNCTIONS[`${expr.caseInsensitive}`], [type, type, type]));
-  const args = [left, right, binder.placed(expr.escape)];
+  // Padding counts, which a cast to text would cut off.
+  const subject =
+    left.scalar.type.name === 'bpchar' ? left.scalar : coerceArgument(ctx, left, type);
+  const args = [right, binder.placed(expr.escape)];
   return not(
     {
       kind: 'call',
       type: BOOL,
       fn,
-      args: args.map((arg) => coerceArgument(ctx, arg, type)),
+      args: [subject, ...args.map((arg) => coerceArgument(ctx, arg, type))],
     },
     expr.negated,
   );

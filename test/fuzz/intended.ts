@@ -18,6 +18,14 @@ const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolea
   'a parameter before IN has the type of the list': apartFrom((answer) =>
     answer.replace(/^\$ .*/, (types) => types.replaceAll(' 1043', ' 25')),
   ),
+  'infinity has no age': (ours, theirs) =>
+    ours === 'ERROR 22008 timestamp out of range' && /\b29\d{4} years/.test(theirs),
+  'a parameter has the type of its first use': (ours, theirs) =>
+    !FAILED.test(ours) && theirs.startsWith('ERROR 42P08'),
+  'DISCARD ALL forgets settings of an application': (ours, theirs) =>
+    (ours.endsWith('parameter "my.own"') && !FAILED.test(theirs)) ||
+    ours.replace(/^(current_setting \S+\n)NULL/, '$1') === theirs,
+  'a name has letters beyond ASCII': apartFrom((answer) => answer.replaceAll('StraßE', 'Straße')),
   'the version is 15.0': apartFrom((answer) => answer.replace(/\b1500\d\d\b/g, '150000')),
   'a series is computed beyond its LIMIT': (ours, theirs) =>
     ours === 'ERROR 22008 timestamp out of range' &&
@@ -29,9 +37,10 @@ const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolea
       .replace(/parameter "\w+"/, (name) => name.toLowerCase());
   }),
   'of two faults of CREATE TABLE the other is reported': (ours, theirs) =>
-    /^ERROR (42701|42P07)/.test(ours) && /(named in key|"nosuch") does not exist$/.test(theirs),
+    /^ERROR (42701|42P07)/.test(ours) &&
+    /(named in key|"nosuch") does not exist$|^ERROR 42601 .* of table "b"$/.test(theirs),
   'a CASE has the length of a type only if all branches have': apartFrom((answer) =>
-    answer.replace(/\b(case \d+):\d+/g, '$1:-1'),
+    answer.replace(/\b((?:case|text\d) \d+):\d+/g, '$1:-1'),
   ),
   'types that do not go together are no internal error': (ours, theirs) =>
     ours.startsWith('ERROR 42') && theirs.startsWith('ERROR XX000 failed to find conversion'),

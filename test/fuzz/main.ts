@@ -108,12 +108,13 @@ async function compareQuery(tree: Tree): Promise<void> {
   const text = render(tree);
   if (text.length > TEXT_MAX) return;
   queryCount++;
+  // Drawn whatever the answers are: a seed gives the same statements after a fault is mended.
+  const withParameters = generator.withParameters(text);
   const compared = await comparison.ask({ text });
   if (isSame(compared)) {
     counts.same++;
     recorder.query(tree, { text }, compared.theirs);
-    if (!compared.theirs.startsWith('ERROR 42601'))
-      await compareParameters(tree, generator.withParameters(text));
+    if (!compared.theirs.startsWith('ERROR 42601')) await compareParameters(tree, withParameters);
   } else if (isExplained(compared)) return;
   else if (await comparison.isOfOrder(tree, compared)) counts['of order']++;
   else {

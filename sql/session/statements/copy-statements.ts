@@ -250,6 +250,7 @@ function* copySource(
     throw notSupported('COPY query must have a RETURNING clause');
   }
   const { columns } = plan;
+  if (plan.asksForNames) yield* evalContext.findObjects();
   const memory = ctx.shared.memory.share();
   let rows: Operator | undefined;
   try {
