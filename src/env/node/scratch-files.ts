@@ -15,6 +15,8 @@ import { ScratchError } from '../../base/scratch.ts';
 const WAITING_BYTES_MAX = 16 << 20;
 /** Written between two looks at how much is free. */
 const CHECK_BYTES = 64 << 20;
+/** One piece of no more than this is not worth opening a file. */
+const UNWRITTEN_BYTES_MAX = 8 << 10;
 const FREE_SHARE_MIN = 0.1;
 const FREE_BYTES_ENOUGH = 2 ** 30;
 
@@ -77,7 +79,10 @@ interface Owner {
 
 class NodeScratchFile implements ScratchFile {
   readonly #owner: Owner;
-  readonly #opened: Promise<fs.promises.FileHandle>;
+  readonly #name: string;
+  #opened: Promise<fs.promises.FileHandle> | undefined;
+  /** All there is, while that is one small piece. */
+  #unwritten: Uint8Array | undefined;
   /** What is written, one after the other. Rejects once something could not be. */
   #written: Promise<void> = Promise.resolve();
   #size = 0;
@@ -85,13 +90,22 @@ class NodeScratchFile implements ScratchFile {
 
   constructor(name: string, owner: Owner) {
     this.#owner = owner;
-    this.#opened = openNameless(name);
-    this.#opened.catch(() => undefined);
+    this.#name = name;
   }
 
   append(bytes: Uint8Array): void {
     const offset = this.#size;
     this.#size += bytes.length;
+    if (offset === 0 && bytes.length <= UNWRITTEN_BYTES_MAX) {
+      this.#unwritten = bytes;
+      return;
+    }
+    if (this.#unwritten !== undefined) this.#writeLater(this.#unwritten, 0);
+    this.#unwritten = undefined;
+    this.#writeLater(bytes, offset);
+  }
+
+  #writeLater(bytes: Uint8Array, offset: number): void {
     this.#owner.begin(bytes.length);
     this.#written = this.#written
       .then(() => this.#write(bytes, offset))
@@ -101,9 +115,13 @@ class NodeScratchFile implements ScratchFile {
   }
 
   async read(offset: number, length: number): Promise<Uint8Array> {
+    if (this.#isClosed) throw new ScratchError('scratch_io', 'a scratch file is closed');
+    const unwritten = this.#unwritten?.subarray(offset, offset + length);
+    if (unwritten?.length === length) return Buffer.from(unwritten);
     try {
       await this.#written;
       const handle = await this.#opened;
+      if (handle === undefined) throw new ScratchError('scratch_io', 'a scratch file ends early');
       const into = Buffer.allocUnsafeSlow(length);
       for (let done = 0; done < length;) {
         const { bytesRead } = await handle.read(into, done, length - done, offset + done);
@@ -119,7 +137,7 @@ class NodeScratchFile implements ScratchFile {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    const close = async (): Promise<void> => (await this.#opened).close();
+    const close = async (): Promise<void> => (await this.#opened)?.close();
     this.#written.then(close, close).catch(() => undefined);
   }
 
@@ -127,7 +145,7 @@ class NodeScratchFile implements ScratchFile {
     // Nobody will read it.
     if (this.#isClosed) return;
     await this.#owner.check(bytes.length);
-    const handle = await this.#opened;
+    const handle = await (this.#opened ??= openNameless(this.#name));
     for (let done = 0; done < bytes.length;) {
       const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, offset + done);
       done += bytesWritten;

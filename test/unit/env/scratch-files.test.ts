@@ -31,6 +31,14 @@ describe('scratch files', () => {
     other.close();
   });
 
+  it('do not go to the disk for one small piece', async () => {
+    const file = new NodeScratchFiles(directory, () => Promise.resolve(false)).open();
+    file.append(Buffer.from('little'));
+    expect(Buffer.from(await file.read(1, 2)).toString()).toBe('it');
+    await expect(file.read(1, 6)).rejects.toMatchObject({ code: 'scratch_io' });
+    file.close();
+  });
+
   it('make those wait who write faster than the disk', async () => {
     const scratch = new NodeScratchFiles(directory);
     const file = scratch.open();
