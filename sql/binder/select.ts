@@ -115,8 +115,8 @@ class SelectBinder {
             position: having.position,
             scalar: this.#aggregating('HAVING').condition(having, 'HAVING'),
           };
-    let distinctOn = distinct === undefined || distinct === 'all' ? [] : this.#distinctOn(items);
     let keys = this.#sortKeys(items);
+    let distinctOn = distinct === undefined || distinct === 'all' ? [] : this.#distinctOn(items);
     const windows = this.#windowCalls.define(this.#grouped(WINDOW_DEFINITION));
     const hasCalls = this.#collector.calls.length + this.#collector.groupings.length > 0;
     if (hasCalls && goesOn(this.#from.rel)) {

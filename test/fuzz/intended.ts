@@ -39,13 +39,13 @@ const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolea
   'of two faults of CREATE TABLE the other is reported': (ours, theirs) =>
     /^ERROR (42701|42P07)/.test(ours) &&
     /(named in key|"nosuch") does not exist$|^ERROR 42601 .* of table "b"$/.test(theirs),
-  'a CASE has the length of a type only if all branches have': apartFrom((answer) =>
-    answer.replace(/\b((?:case|text\d) \d+):\d+/g, '$1:-1'),
+  'a CASE or COALESCE has the length of a type only if all branches have': apartFrom((answer) =>
+    answer.replace(/\b((?:case|coalesce|text\d) \d+):\d+/g, '$1:-1'),
   ),
   'types that do not go together are no internal error': (ours, theirs) =>
     ours.startsWith('ERROR 42') && theirs.startsWith('ERROR XX000 failed to find conversion'),
   'an UPDATE passes unique values on in another order': (ours, theirs) =>
-    /^k 23:-1\|v 23:-1\n.*UPDATE [2-9]$/s.test(ours) && /^ERROR 23505 .*"a_v_key"/.test(theirs),
+    /^(k 23:-1\|v 23:-1\n.*)?UPDATE [2-9]$/s.test(ours) && /^ERROR 23505 .*"a_v_key"/.test(theirs),
   'the ESCAPE of a LIKE is not looked at beside NULL': (ours, theirs) =>
     !FAILED.test(ours) && theirs === 'ERROR 22025 invalid escape string',
 };
