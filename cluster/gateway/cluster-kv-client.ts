@@ -243,11 +243,8 @@ export class ClusterKvClient implements KvClient {
       this.#lastUniqueMs++;
       this.#uniqueCounter = 0;
     }
-    return (
-      (BigInt(this.#lastUniqueMs) << 22n) |
-      (BigInt(this.#uniqueCounter) << 12n) |
-      BigInt(this.nodeId & 0xfff)
-    );
+    const low = (this.#uniqueCounter << 12) | (this.nodeId & 0xfff);
+    return (BigInt(this.#lastUniqueMs) << 22n) | BigInt(low);
   }
 
   /* ---------- administration ---------- */

@@ -69,7 +69,7 @@ export class ClusterTxn implements SessionTxn {
   readonly #services: TxnServices;
   readonly #options: BeginOptions;
   #cancellation: Cancellation;
-  readonly #writes = new WriteBuffer();
+  readonly #writes: WriteBuffer;
   readonly #reads = new ReadSet();
   readonly #deferred: DeferredPrograms;
   readonly #followerReads: FollowerReads;
@@ -85,6 +85,7 @@ export class ClusterTxn implements SessionTxn {
 
   constructor(services: TxnServices, options: BeginOptions) {
     this.#services = services;
+    this.#writes = new WriteBuffer(services.writeRoom);
     this.#followerReads = new FollowerReads(services);
     this.#options = options;
     this.#grants = new Grants(options.group);
@@ -183,7 +184,7 @@ export class ClusterTxn implements SessionTxn {
     table: TableFence | undefined,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     if (table !== undefined) this.#reads.addTable(table.tableId);
-    for (const key of keys) this.#reads.addPoint(key);
+    this.#reads.addPoints(keys);
     return this.#valuesOf(keys, table);
   }
 
@@ -604,6 +605,7 @@ export class ClusterTxn implements SessionTxn {
     this.#isEnded = true;
     const { router, census, env } = this.#services;
     env.counters.txnsEnded++;
+    this.#writes.close();
     this.#snapshot.close(this.#outcome);
     if (this.#grants.release(router, this.txnId, isAwaited)) census.leave(this.txnId);
   }

@@ -31,6 +31,9 @@ import { meterRound } from './metering.ts';
 
 const REGROUPS_MAX = 10;
 const STAGE_PART_BYTES = 1 << 20;
+/** What staging one part may take, and how many fit into half of the horizon then. */
+const STAGING_PART_MS = 250;
+const QUICK_PARTS = 120;
 const RETRY_MS = 20;
 /** What applying one staged part may take on a busy disk. */
 const STAGED_PART_MS = 1000;
@@ -68,7 +71,8 @@ async function commitSlow(
   regroups: number,
 ): Promise<Timestamp> {
   if (regroups > 0) reached('commit: regrouped after a split');
-  const attemptId = services.ids.next();
+  const partCount = Math.floor(input.writes.sizeBytes / STAGE_PART_BYTES);
+  const attemptId = services.ids.next(Math.max(0, partCount - QUICK_PARTS) * STAGING_PART_MS);
   const participants = participantsOf(services.router, input);
   const writers = participants.filter((each) => each.writes.length > 0 || isStaged(input, each));
   const anchor = firstKeyWritten(input, writers[0] ?? must(participants[0]));

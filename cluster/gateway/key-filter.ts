@@ -1,36 +1,53 @@
 /**
- * Remembers keys approximately, in a fixed amount of memory (a Bloom filter): `mayHave` is true for every key that was
- * added, and for few others as long as there are no more than some millions.
+ * Remembers keys approximately, in two bytes each (a Bloom filter): `mayHave` is true for every key that was added, and for
+ * one in a hundred of the others. All bits of a key are in one word, so that it costs one miss of the processor's cache. When
+ * it is full a filter of twice the size takes the keys that follow.
  */
 import type { Key } from '../../src/base/span.ts';
 
-const BITS = 1 << 24;
+const KEYS_PER_WORD = 2;
 
 export class KeyFilter {
-  readonly #words = new Int32Array(BITS / 32);
+  readonly #full: Int32Array[] = [];
+  #words: Int32Array;
+  #count = 0;
 
-  add(key: Key): void {
-    const hash = hashOf(key);
-    const other = secondOf(hash);
-    this.#words[hash >>> 13] = (this.#words[hash >>> 13] ?? 0) | (1 << (hash >>> 8));
-    this.#words[other >>> 13] = (this.#words[other >>> 13] ?? 0) | (1 << (other >>> 8));
+  constructor(expectedCount: number) {
+    this.#words = new Int32Array(Math.ceil((expectedCount + 1) / KEYS_PER_WORD));
   }
 
-  mayHave(key: Key): boolean {
-    const hash = hashOf(key);
-    if (((this.#words[hash >>> 13] ?? 0) & (1 << (hash >>> 8))) === 0) return false;
-    const other = secondOf(hash);
-    return ((this.#words[other >>> 13] ?? 0) & (1 << (other >>> 8))) !== 0;
+  add(hash: number): void {
+    if (++this.#count > this.#words.length * KEYS_PER_WORD) {
+      this.#full.push(this.#words);
+      this.#words = new Int32Array(this.#words.length * 2);
+      this.#count = 1;
+    }
+    const at = hash % this.#words.length;
+    this.#words[at] = (this.#words[at] ?? 0) | bitsOf(hash);
+  }
+
+  mayHave(hash: number): boolean {
+    if (has(this.#words, hash)) return true;
+    for (const words of this.#full) if (has(words, hash)) return true;
+    return false;
   }
 }
 
-/** FNV-1a, with its upper bits mixed: those are what counts. */
-function hashOf(key: Key): number {
-  let hash = 0x811c9dc5;
+/** What filters know a key by: 31 bits of FNV-1a, mixed. */
+export function hashOf(key: Key): number {
+  let hash = 0x811c9dc5 | 0;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
-  return Math.imul(hash ^ (hash >>> 15), 0x85ebca6b);
+  return Math.imul(hash ^ (hash >>> 15), 0x85ebca6b) >>> 1;
 }
 
-function secondOf(hash: number): number {
-  return Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+function has(words: Int32Array, hash: number): boolean {
+  const bits = bitsOf(hash);
+  return ((words[hash % words.length] ?? 0) & bits) === bits;
+}
+
+function bitsOf(hash: number): number {
+  const mixed = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return (
+    (1 << (mixed >>> 27)) | (1 << (mixed >>> 22)) | (1 << (mixed >>> 17)) | (1 << (mixed >>> 12))
+  );
 }

@@ -5,6 +5,7 @@
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import {
+  hasPrefix,
   isPresence,
   keyAfter,
   pointSpan,
@@ -13,6 +14,7 @@ import {
   spanContains,
   spanCovers,
 } from '../../src/base/span.ts';
+import { indexPrefixOf } from '../../src/kv/keyspace.ts';
 
 /** A COPY or an INSERT of some thousand new rows is not to conflict with others between its keys. */
 const SPANS_MAX = 5000;
@@ -52,6 +54,25 @@ export class ReadSet {
     } else if (this.#points.has(key)) return;
     else this.#points.add(key);
     this.#push({ start: key, end: keyAfter(key) });
+  }
+
+  /** Where points are being merged anyway, a batch of them counts as the span that it covers in each index. */
+  addPoints(keys: readonly Key[]): void {
+    if (this.#count < 2 * SPANS_MAX || this.#mergedAt === 0 || keys.length <= FEW_SPANS) {
+      for (const key of keys) this.addPoint(key);
+      return;
+    }
+    const covers: { readonly prefix: Key; low: Key; high: Key }[] = [];
+    for (const key of keys) {
+      const cover = covers.find(({ prefix }) => hasPrefix(key, prefix));
+      if (cover === undefined) {
+        const prefix = indexPrefixOf(key);
+        if (prefix === undefined) this.addPoint(key);
+        else covers.push({ prefix, low: key, high: key });
+      } else if (key > cover.high) cover.high = key;
+      else if (key < cover.low) cover.low = key;
+    }
+    for (const { low, high } of covers) this.#push({ start: low, end: keyAfter(high) });
   }
 
   /** Of keys of which there is a row, no more than that; the absence of the others. Gives the rows back. */

@@ -1,6 +1,7 @@
 /** What the transactions of a node share. */
 import type { AttemptId, NodeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
+import { addMs } from '../../src/base/timestamp.ts';
 import { makeAttemptId } from '../../src/base/ids.ts';
 import type { Env } from '../../src/env/env.ts';
 import type { NodeInfo } from '../../src/kv/kv-client.ts';
@@ -13,6 +14,7 @@ import type { DeadlockDetector } from './locks/deadlock.ts';
 import type { ContendedTables } from './contended-tables.ts';
 import type { LockCensus } from './locks/lock-census.ts';
 import type { OpenSnapshots } from './reads/open-snapshots.ts';
+import type { WriteRoom } from './page-store.ts';
 import type { PeerQuestions } from './peer-questions.ts';
 import type { Recovery } from './recovery.ts';
 import type { SchemaNews } from './schema-news.ts';
@@ -38,6 +40,7 @@ export interface TxnServices {
   readonly contendedTables: ContendedTables;
   readonly snapshots: OpenSnapshots;
   readonly wakeUps: WakeUps;
+  readonly writeRoom: WriteRoom;
   /** All members, as this one knows them. */
   readonly nodes: () => readonly NodeInfo[];
 }
@@ -53,9 +56,10 @@ export class IdSource {
     this.#hlc = hlc;
   }
 
-  next(): AttemptId {
+  /** `aheadMs`: of an attempt that needs so long to come to its prepare, which the horizon must not pass (TXN-12). */
+  next(aheadMs = 0): AttemptId {
     this.#counter = (this.#counter + 1) % 0x100000000;
-    return makeAttemptId(this.#hlc.read(), this.#self, this.#counter);
+    return makeAttemptId(addMs(this.#hlc.read(), aheadMs), this.#self, this.#counter);
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * The writes of a transaction before it commits, in key order, each with a sequence number, so that ROLLBACK TO and a
  * restarted statement can drop those above theirs. Recent writes live in a sorted map; when that has grown it is frozen
- * into a *run*: one byte string outside the JavaScript heap with an index of offsets (write-run.ts), so that a million small
+ * into a *run*: pages of bytes outside the JavaScript heap, or in a scratch file (write-run.ts), so that a million small
  * rows cost their bytes and little more. Once there are many, a write behind all others of its index goes straight to a run
  * that is still open, the index's *tail*: rows that are loaded in the order of their keys are written down once.
  *
@@ -12,15 +12,18 @@ import { assert, must } from '../../src/base/assert.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../src/base/span.ts';
+import { hasPrefix } from '../../src/base/span.ts';
 import { indexPrefixOf } from '../../src/kv/keyspace.ts';
-import { ChunkBuilder } from '../../storage/codec/write-chunk.ts';
 import { SortedMap, entryAt, moveNext, positionOf } from '../../storage/engine/sorted-map.ts';
 import type { Write } from '../protocol/requests.ts';
-import { KeyFilter } from './key-filter.ts';
-import type { Version } from './write-run.ts';
+import { KeyFilter, hashOf } from './key-filter.ts';
+import type { WriteRoom } from './page-store.ts';
+import { PageStore } from './page-store.ts';
+import type { WriteSource } from './write-merge.ts';
+import { mergedChunks, mergedWrites } from './write-merge.ts';
 import { RunSource, WriteRun } from './write-run.ts';
 
-/** Bytes of recent writes beyond which they are frozen, and of a tail beyond which there is a new one. */
+/** Bytes of recent writes beyond which they are frozen. */
 const RUN_BYTES = 4 << 20;
 /** Above this parts are staged. */
 const LARGE_BYTES = 1 << 20;
@@ -28,13 +31,23 @@ const LARGE_BYTES = 1 << 20;
 const ENTRY_OVERHEAD_BYTES = 120;
 /** Indexes whose rows are written down at once. */
 const TAILS_MAX = 8;
+/** Of the first filter. */
+const FILTER_KEYS = 1 << 20;
+
+interface Version {
+  readonly seq: number;
+  readonly value: Uint8Array | null;
+}
 
 interface Tail {
   readonly prefix: Key;
-  run: WriteRun;
+  readonly run: WriteRun;
 }
 
 export class WriteBuffer {
+  readonly #room: WriteRoom;
+  /** Made with the first run. */
+  #store: PageStore | undefined;
   /** Versions of a key, oldest first. */
   #active = new SortedMap<readonly Version[]>();
   #activeBytes = 0;
@@ -46,6 +59,15 @@ export class WriteBuffer {
   /** All keys of runs and tails, those that were rolled back included: new rows need not be searched for. */
   #packedKeys: KeyFilter | undefined;
   #seq = 0;
+
+  constructor(room: WriteRoom) {
+    this.#room = room;
+  }
+
+  /** Nothing is read from now on, of its copies neither. */
+  close(): void {
+    this.#store?.close();
+  }
 
   /** The sequence number of the newest write: a mark. */
   get seq(): number {
@@ -74,6 +96,7 @@ export class WriteBuffer {
 
   set(key: Key, value: Uint8Array | null): void {
     const seq = ++this.#seq;
+    if (this.#store === undefined && this.isLarge) this.#freeze();
     if (this.isLarge && this.#tryAppend(key, value, seq)) return;
     const version: Version = { seq, value };
     const known = this.#active.get(key);
@@ -87,13 +110,16 @@ export class WriteBuffer {
   get(key: Key): Uint8Array | null | undefined {
     const newest = this.#active.get(key)?.at(-1);
     if (newest !== undefined) return newest.value;
-    if (this.#packedKeys?.mayHave(key) !== true) return undefined;
+    if (this.#packedKeys === undefined) return undefined;
+    const hash = hashOf(key);
+    if (!this.#packedKeys.mayHave(hash)) return undefined;
     for (const { run } of this.#tails) {
       const found = run.get(key);
       if (found !== undefined) return found;
     }
     for (let i = this.#runs.length - 1; i >= 0; i--) {
-      const found = must(this.#runs[i]).get(key);
+      const run = must(this.#runs[i]);
+      const found = run.filter?.mayHave(hash) === false ? undefined : run.get(key);
       if (found !== undefined) return found;
     }
     return undefined;
@@ -117,7 +143,20 @@ export class WriteBuffer {
 
   /** Is anything written in the span? */
   touches(span: Span): boolean {
-    return this.iterate(span).next().done !== true;
+    if (activeSource(this.#active, span).key !== undefined) return true;
+    return this.#runsIn(span).some((run) => new RunSource(run, span).key !== undefined);
+  }
+
+  /** The beginning of the span, or its end, with no more of the writes than can be listed at once. */
+  firstPartOf(span: Span, isReverse: boolean): Span {
+    let { start, end } = span;
+    for (const run of this.#runsIn(span)) {
+      const key = isReverse ? run.keyBefore(end) : run.keyBehind(start);
+      if (key === undefined || key <= start || key >= end) continue;
+      if (isReverse) start = key;
+      else end = key;
+    }
+    return { start, end };
   }
 
   /** Drops every write above the mark. */
@@ -137,17 +176,17 @@ export class WriteBuffer {
     this.#active = kept;
     this.#activeBytes = bytes;
     this.#activeCount = count;
-    this.#runs = this.#runs.map((run) => run.upTo(seq)).filter((run) => run.count > 0);
+    this.#runs = this.#runs.map((run) => run.upTo(seq)).filter((run) => !run.isEmpty);
     this.#runBytes = this.#runs.reduce((sum, run) => sum + run.sizeBytes, 0);
     this.#tails = this.#tails
       .map(({ prefix, run }) => ({ prefix, run: run.upTo(seq) }))
-      .filter(({ run }) => run.count > 0);
+      .filter(({ run }) => !run.isEmpty);
   }
 
   /** A copy with the writes up to the mark, for reading. */
   upTo(seq: number): WriteBuffer {
     this.#closeTails();
-    const copy = new WriteBuffer();
+    const copy = new WriteBuffer(this.#room);
     copy.#active = this.#active;
     copy.#runs = [...this.#runs];
     copy.#packedKeys = this.#packedKeys;
@@ -170,40 +209,27 @@ export class WriteBuffer {
   }
 
   /** The newest write of each key of the span, ascending. Not to be changed meanwhile. */
-  *iterate(span: Span): Generator<Write, void> {
-    const sources = this.#sources(span);
-    for (;;) {
-      const lowest = lowestOf(sources)?.key;
-      if (lowest === undefined) return;
-      yield { key: lowest, value: takeNewest(sources, lowest) };
-    }
+  iterate(span: Span): Iterable<Write> {
+    return mergedWrites(this.#sources(span));
   }
 
-  /** The same as chunks of about `bytesMax`. What one run has alone is copied as it lies there. */
-  *chunks(span: Span, bytesMax: number): Generator<Buffer, void> {
-    const sources = this.#sources(span);
-    let chunk = new ChunkBuilder();
-    for (;;) {
-      const lowest = lowestOf(sources);
-      if (lowest === undefined) break;
-      const { source, key, next } = lowest;
-      if (source instanceof RunSource && key !== next && source.isDistinct) {
-        source.takeBelow(next ?? span.end, bytesMax - chunk.sizeBytes, chunk);
-      } else chunk.add(key, takeNewest(sources, key));
-      if (chunk.sizeBytes < bytesMax) continue;
-      yield chunk.finish();
-      chunk = new ChunkBuilder();
-    }
-    if (chunk.count > 0) yield chunk.finish();
+  /** The same as chunks of about `bytesMax`. */
+  chunks(span: Span, bytesMax: number): Iterable<Buffer> {
+    return mergedChunks(this.#sources(span), span.end, bytesMax);
   }
 
   /** Later ones hold later writes. */
-  #sources(span: Span): Source[] {
+  #sources(span: Span): WriteSource[] {
     return [
-      ...this.#runs.map((run) => run.source(span)),
-      ...this.#tails.map(({ run }) => run.source(span)),
+      ...this.#runsIn(span).map((run) => new RunSource(run, span)),
       activeSource(this.#active, span),
     ];
+  }
+
+  #runsIn(span: Span): WriteRun[] {
+    return [...this.#runs, ...this.#tails.map(({ run }) => run)].filter((run) =>
+      run.overlaps(span),
+    );
   }
 
   /** False: the index has later keys, or there is a newer place for it. */
@@ -212,32 +238,34 @@ export class WriteBuffer {
     if (tail === undefined || !tail.run.isBehind(key)) return false;
     if (this.#activeCount > 0 && this.#active.get(key) !== undefined) return false;
     tail.run.append(key, value, seq);
-    this.#packedKeys ??= new KeyFilter();
-    this.#packedKeys.add(key);
-    if (tail.run.sizeBytes > RUN_BYTES) {
-      this.#addRun(tail.run);
-      tail.run = new WriteRun();
-    }
+    must(this.#packedKeys).add(hashOf(key));
     return true;
   }
 
   #tailOf(key: Key): Tail | undefined {
-    for (const tail of this.#tails) if (key.startsWith(tail.prefix)) return tail;
+    for (const tail of this.#tails) if (hasPrefix(key, tail.prefix)) return tail;
     const prefix = this.#tails.length < TAILS_MAX ? indexPrefixOf(key) : undefined;
     if (prefix === undefined) return undefined;
-    const tail = { prefix, run: new WriteRun() };
+    const tail = { prefix, run: new WriteRun(must(this.#store)) };
     this.#tails.push(tail);
     return tail;
   }
 
   #freeze(): void {
     this.#closeTails();
-    const run = new WriteRun();
-    this.#packedKeys ??= new KeyFilter();
+    this.#store ??= new PageStore(this.#room);
+    this.#packedKeys ??= new KeyFilter(FILTER_KEYS);
+    const filter = new KeyFilter(this.#activeCount);
+    const run = new WriteRun(this.#store, filter);
     for (const [key, versions] of entriesOf(this.#active)) {
-      this.#packedKeys.add(key);
+      const hash = hashOf(key);
+      this.#packedKeys.add(hash);
+      filter.add(hash);
       // Every version is kept, oldest first, so that a rollback finds the one before.
-      for (const { seq, value } of versions) run.append(key, value, seq);
+      versions.forEach(({ seq, value }, i) => {
+        if (i === 0) run.append(key, value, seq);
+        else run.appendVersion(value, seq);
+      });
     }
     this.#addRun(run);
     this.#active = new SortedMap();
@@ -246,11 +274,12 @@ export class WriteBuffer {
   }
 
   #closeTails(): void {
-    for (const { run } of this.#tails) if (run.count > 0) this.#addRun(run);
+    for (const { run } of this.#tails) if (!run.isEmpty) this.#addRun(run);
     this.#tails = [];
   }
 
   #addRun(run: WriteRun): void {
+    run.close();
     this.#runs.push(run);
     this.#runBytes += run.sizeBytes;
   }
@@ -269,48 +298,7 @@ function* entriesOf(
   }
 }
 
-/** A position in one sorted source; `key` undefined at the end. */
-interface Source {
-  readonly key: Key | undefined;
-  value(): Uint8Array | null;
-  advance(): void;
-}
-
-interface Lowest {
-  readonly source: Source;
-  readonly key: Key;
-  /** The lowest of the other sources. */
-  readonly next: Key | undefined;
-}
-
-function lowestOf(sources: readonly Source[]): Lowest | undefined {
-  let lowest: Source | undefined;
-  let key: Key | undefined;
-  let next: Key | undefined;
-  for (const source of sources) {
-    const at = source.key;
-    if (at === undefined) continue;
-    if (key === undefined || at < key) {
-      next = key;
-      key = at;
-      lowest = source;
-    } else if (next === undefined || at < next) next = at;
-  }
-  return lowest === undefined || key === undefined ? undefined : { source: lowest, key, next };
-}
-
-/** Moves all sources past the key. */
-function takeNewest(sources: readonly Source[], key: Key): Uint8Array | null {
-  let value: Uint8Array | null = null;
-  for (const source of sources) {
-    if (source.key !== key) continue;
-    value = source.value();
-    source.advance();
-  }
-  return value;
-}
-
-function activeSource(map: SortedMap<readonly Version[]>, span: Span): Source {
+function activeSource(map: SortedMap<readonly Version[]>, span: Span): WriteSource {
   const state = map.state();
   const position = positionOf(state, span.start);
   const at = (): Key | undefined => {

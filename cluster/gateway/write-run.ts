@@ -1,144 +1,198 @@
 /**
- * Writes of a transaction in ascending key order, packed as a chunk has them (write-chunk.ts), so that what is staged is a
- * copy of bytes. Beside them their sequence numbers, and where each begins. Appended to at its end, until it is closed.
+ * Writes of a transaction in ascending key order, in pages (write-page.ts), which may lie on disk (page-store.ts). All
+ * versions of a key are in one page. Appended to at its end, until it is closed.
  */
 import { must } from '../../src/base/assert.ts';
-import { ByteWriter } from '../../src/base/bytes.ts';
+import { ScratchError } from '../../src/base/scratch.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { ChunkBuilder } from '../../storage/codec/write-chunk.ts';
-import { encodeWrite, firstAtOrAbove, keyAt, valueAt } from '../../storage/codec/write-chunk.ts';
+import type { KeyFilter } from './key-filter.ts';
+import type { PageStore } from './page-store.ts';
+import type { WritePage } from './write-page.ts';
+import { PageBuilder } from './write-page.ts';
 
-export interface Version {
-  readonly seq: number;
-  readonly value: Uint8Array | null;
+const PAGE_BYTES = 32 << 10;
+
+/** What is known of a page without reading it. */
+interface PageInfo {
+  readonly first: Key;
+  readonly last: Key;
+  readonly seqMin: number;
+  readonly seqMax: number;
+  readonly sizeBytes: number;
+  readonly read: () => WritePage;
 }
 
-const INITIAL_BYTES = 64 << 10;
-const INITIAL_WRITES = 1024;
-/** Of an offset and a sequence number. */
-const WRITE_OVERHEAD_BYTES = 12;
-
 export class WriteRun {
-  readonly #out = new ByteWriter(INITIAL_BYTES);
-  /** What was written, until more is. */
-  #view: Buffer | undefined;
-  #offsets = new Uint32Array(INITIAL_WRITES);
-  readonly #seqs: number[] = [];
-  #seqMax = 0;
+  readonly #store: PageStore;
+  readonly #pages: PageInfo[] = [];
+  #pageBytes = 0;
+  /** The page behind these. */
+  #open: PageBuilder | undefined;
+  #first: Key | undefined;
   #last: Key | undefined;
+  #seqMax = 0;
+  /** Of its keys, where they are scattered among those of other runs. */
+  readonly filter: KeyFilter | undefined;
   /** No key is there twice. */
   isDistinct = true;
 
-  get count(): number {
-    return this.#seqs.length;
+  constructor(store: PageStore, filter?: KeyFilter) {
+    this.#store = store;
+    this.filter = filter;
+  }
+
+  get isEmpty(): boolean {
+    return this.#last === undefined;
   }
 
   get sizeBytes(): number {
-    return this.#out.length + this.count * WRITE_OVERHEAD_BYTES;
-  }
-
-  get #bytes(): Buffer {
-    return (this.#view ??= this.#out.view());
+    return this.#pageBytes + (this.#open?.sizeBytes ?? 0);
   }
 
   isBehind(key: Key): boolean {
     return this.#last === undefined || this.#last < key;
   }
 
-  /** Not below the last; of one key the versions come oldest first. */
+  overlaps({ start, end }: Span): boolean {
+    return !this.isBehind(start) && must(this.#first) < end;
+  }
+
+  /** Behind all others. */
   append(key: Key, value: Uint8Array | null, seq: number): void {
-    const { count } = this;
-    if (count === this.#offsets.length) {
-      const grown = new Uint32Array(count * 2);
-      grown.set(this.#offsets);
-      this.#offsets = grown;
-    }
-    this.#offsets[count] = this.#out.length;
-    encodeWrite(this.#out, key, value);
-    this.#seqs.push(seq);
-    this.#view = undefined;
-    if (key === this.#last) this.isDistinct = false;
+    this.#open ??= new PageBuilder();
+    if (this.#open.sizeBytes >= PAGE_BYTES) this.#finishPage(this.#open);
+    this.#open.append(key, value, seq);
+    this.#first ??= key;
     this.#last = key;
     if (seq > this.#seqMax) this.#seqMax = seq;
   }
 
-  /** Itself, if it has nothing above the mark. */
+  /** A newer version of the last key. */
+  appendVersion(value: Uint8Array | null, seq: number): void {
+    must(this.#open).append(must(this.#last), value, seq);
+    this.isDistinct = false;
+    if (seq > this.#seqMax) this.#seqMax = seq;
+  }
+
+  close(): void {
+    if (this.#open !== undefined) this.#finishPage(this.#open);
+    this.#open = undefined;
+  }
+
+  /** Itself, if it has nothing above the mark. Only pages with writes on both sides of it are read. */
   upTo(seq: number): WriteRun {
     if (this.#seqMax <= seq) return this;
-    const rest = new WriteRun();
-    for (let i = 0; i < this.count; i++) {
-      const own = must(this.#seqs[i]);
-      if (own <= seq) rest.append(this.keyOf(i), this.valueOf(i), own);
+    const rest = new WriteRun(this.#store, this.filter);
+    rest.isDistinct = this.isDistinct;
+    for (const info of this.#pages) {
+      if (info.seqMax <= seq) {
+        rest.close();
+        rest.#addPage(info);
+      } else if (info.seqMin <= seq) rest.#cutPage(info, seq);
     }
+    if (this.#open !== undefined) rest.#appendUpTo(this.#open.view(), seq);
     return rest;
   }
 
   /** The last version of the key; null: deleted, undefined: not here. */
   get(key: Key): Uint8Array | null | undefined {
-    const index = this.lastOf(this.lowerBound(key));
-    if (index >= this.count || this.keyOf(index) !== key) return undefined;
-    return this.valueOf(index);
+    if (this.isBehind(key) || key < must(this.#first)) return undefined;
+    const info = this.#pages[this.pageFor(key)];
+    if (info !== undefined) return info.read().get(key);
+    // NB: the memory of the open page is used again.
+    const value = this.#open?.view().get(key);
+    return value && Buffer.from(value);
   }
 
-  source(span: Span): RunSource {
-    return new RunSource(this, span);
-  }
-
-  keyOf(index: number): Key {
-    return keyAt(this.#bytes, must(this.#offsets[index]));
-  }
-
-  valueOf(index: number): Buffer | null {
-    return valueAt(this.#bytes, must(this.#offsets[index]));
-  }
-
-  lowerBound(key: Key, from = 0): number {
-    return firstAtOrAbove(this.#bytes, this.#offsets, key, { from, to: this.count });
-  }
-
-  /** The last version of the key at `index`. */
-  lastOf(index: number): number {
-    if (this.isDistinct || index >= this.count) return index;
-    const key = this.keyOf(index);
-    let last = index;
-    while (last + 1 < this.count && this.keyOf(last + 1) === key) last++;
-    return last;
-  }
-
-  /** As they lie there: from `from` on up to `to`, but no more than that many bytes, or one. */
-  copyTo(chunk: ChunkBuilder, from: number, to: number, bytesMax: number): number {
-    const start = must(this.#offsets[from]);
-    let low = from + 1;
-    let high = to;
+  /** The first page that ends at or above the key; behind all finished ones comes the open one. */
+  pageFor(key: Key): number {
+    let low = 0;
+    let high = this.#pages.length;
     while (low < high) {
-      const middle = (low + high + 1) >>> 1;
-      if (this.#endOf(middle - 1) - start <= bytesMax) low = middle;
-      else high = middle - 1;
+      const middle = (low + high) >>> 1;
+      if (must(this.#pages[middle]).last < key) low = middle + 1;
+      else high = middle;
     }
-    chunk.addPacked(
-      this.#bytes.subarray(start, this.#endOf(low - 1)),
-      low - from,
-      this.keyOf(low - 1),
-    );
     return low;
   }
 
-  #endOf(index: number): number {
-    return index + 1 < this.count ? must(this.#offsets[index + 1]) : this.#out.length;
+  page(at: number): WritePage | undefined {
+    return at === this.#pages.length ? this.#open?.view().copy() : this.#pages[at]?.read();
+  }
+
+  /** Where the page behind that of the key ends. */
+  keyBehind(key: Key): Key | undefined {
+    return this.#pages[this.pageFor(key) + 1]?.last;
+  }
+
+  /** Where the page before that of the key begins. */
+  keyBefore(key: Key): Key | undefined {
+    return this.#pages[this.pageFor(key) - 1]?.first;
+  }
+
+  /** A rollback cannot fail: a page that cannot be read stays so, and the transaction will not commit. */
+  #cutPage(info: PageInfo, seq: number): void {
+    try {
+      this.#appendUpTo(info.read(), seq);
+    } catch (error) {
+      if (!(error instanceof ScratchError)) throw error;
+      const read = (): never => {
+        throw error;
+      };
+      this.close();
+      this.#addPage({ ...info, read });
+    }
+  }
+
+  #appendUpTo(page: WritePage, seq: number): void {
+    for (let i = 0; i < page.count; i++) {
+      if (page.seqOf(i) > seq) continue;
+      const key = page.keyOf(i);
+      if (key === this.#last) this.appendVersion(page.valueOf(i), page.seqOf(i));
+      else this.append(key, page.valueOf(i), page.seqOf(i));
+    }
+  }
+
+  #finishPage(open: PageBuilder): void {
+    const page = open.view();
+    const { seqMin, seqMax, sizeBytes } = open;
+    const read = this.#store.keep(page);
+    this.#addPage({
+      first: page.keyOf(0),
+      last: page.keyOf(page.count - 1),
+      seqMin,
+      seqMax,
+      sizeBytes,
+      read,
+    });
+    open.reset();
+  }
+
+  #addPage(info: PageInfo): void {
+    this.#pages.push(info);
+    this.#pageBytes += info.sizeBytes;
+    this.#first ??= info.first;
+    this.#last = info.last;
+    this.#seqMax = Math.max(this.#seqMax, info.seqMax);
   }
 }
 
-/** A position in a run; `key` undefined at the end of the span. */
+/** A position in a run, at the last version of a key; `key` undefined at the end of the span. */
 export class RunSource {
   readonly #run: WriteRun;
   readonly #end: Key;
+  #at: number;
+  #page: WritePage | undefined;
   #index: number;
   key: Key | undefined;
 
   constructor(run: WriteRun, { start, end }: Span) {
     this.#run = run;
     this.#end = end;
-    this.#index = run.lastOf(run.lowerBound(start));
+    this.#at = run.pageFor(start);
+    this.#page = run.page(this.#at);
+    this.#index = this.#page?.lowerBound(start) ?? 0;
     this.#settle();
   }
 
@@ -147,23 +201,31 @@ export class RunSource {
   }
 
   value(): Uint8Array | null {
-    return this.#run.valueOf(this.#index);
+    return must(this.#page).valueOf(this.#index);
   }
 
   advance(): void {
-    this.#index = this.#run.lastOf(this.#index + 1);
+    this.#index++;
     this.#settle();
   }
 
-  /** Moves the writes below `end` to a chunk, up to that many bytes, at least one. */
-  takeBelow(end: Key, bytesMax: number, chunk: ChunkBuilder): void {
-    const to = this.#run.lowerBound(end, this.#index);
-    this.#index = this.#run.copyTo(chunk, this.#index, to, bytesMax);
+  /** Moves the writes below `end` to a chunk, as far as they are in one page. */
+  takeBelow(end: Key, chunk: ChunkBuilder): void {
+    const page = must(this.#page);
+    const to = page.lowerBound(end, this.#index);
+    page.copyTo(chunk, this.#index, to);
+    this.#index = to;
     this.#settle();
   }
 
   #settle(): void {
-    const key = this.#index < this.#run.count ? this.#run.keyOf(this.#index) : undefined;
+    if (this.#index === this.#page?.count) {
+      this.#page = this.#run.page(++this.#at);
+      this.#index = 0;
+    }
+    const key = this.#page?.keyOf(this.#index);
     this.key = key !== undefined && key < this.#end ? key : undefined;
+    if (key !== undefined && !this.isDistinct)
+      this.#index = must(this.#page).lastOf(this.#index, key);
   }
 }

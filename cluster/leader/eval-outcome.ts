@@ -24,7 +24,7 @@ import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
 
 /** Staged bytes that a range takes at once, over all transactions. */
-const STAGED_BYTES_MAX = 512 * 1024 * 1024;
+const STAGED_BYTES_MAX = 32 * 2 ** 30;
 
 /** Applies the decision; answers with what was applied, which an earlier decision may have fixed. */
 export function resolveTxn(

@@ -2,6 +2,7 @@
  * The only translation of key-value failures to what a client sees. `snapshot_moved` and `schema_mismatch` are
  * answered inside the session by running something again; when that is no longer possible, they are 40001.
  */
+import { ScratchError } from '../../src/base/scratch.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import { SqlError, serializationFailure } from './sql-error.ts';
 import { SQLSTATE } from './sqlstate.ts';
@@ -9,9 +10,22 @@ import { SQLSTATE } from './sqlstate.ts';
 /** The error to report: an `SqlError` as it is, a `KvError` translated, anything else unchanged (a bug). */
 export function fromKv(error: unknown): unknown {
   if (error instanceof KvError) return sqlErrorOf(error);
+  if (error instanceof ScratchError) return notKept(error);
   return isTextTooLong(error)
     ? new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'requested length too large', { cause: error })
     : error;
+}
+
+function notKept(error: ScratchError): SqlError {
+  const isFull = error.code === 'scratch_full';
+  return new SqlError(
+    isFull ? SQLSTATE.DISK_FULL : SQLSTATE.IO_ERROR,
+    `could not keep rows in a scratch file: ${error.message}`,
+    {
+      hint: isFull ? 'Make room on the disk of the node, or write less at once.' : undefined,
+      cause: error,
+    },
+  );
 }
 
 /** Texts of 2^29 characters cannot be made, whatever function or operator tries. */

@@ -12,7 +12,7 @@ import { BinaryCopyInput } from './copy-binary.ts';
 import type { CopyInput, CopyRow } from './copy-input.ts';
 import type { CopyFormat } from './copy-options.ts';
 import { TextCopyInput } from './copy-text-input.ts';
-import { evaluating } from './evaluation-wait.ts';
+import { evaluatingEach } from './evaluation-wait.ts';
 import type { ExecPorts, Predicate } from './operator.ts';
 import { Breather, ROWS_PER_WRITE } from './operator.ts';
 import type { TableWriter } from './table-writer.ts';
@@ -56,9 +56,9 @@ export function* copyFrom(
       const chunk = yield* nextChunk(chunks, input);
       if (chunk.done === true) input.finish();
       else input.push(chunk.value);
-      const count = yield* insertRows(input, inserter);
+      yield* insertRows(inserter, breather);
       if (chunk.done === true) break;
-      yield* breather.after(count);
+      yield* breather.after(1);
     }
     yield* inserter.flush();
     const doubt = input.doubt();
@@ -73,6 +73,7 @@ export function* copyFrom(
 class Inserter {
   readonly #target: CopyTarget;
   readonly #input: CopyInput;
+  readonly #empty: readonly Datum[];
   #rows: Datum[][] = [];
   #lines: number[] = [];
   count = 0;
@@ -80,15 +81,25 @@ class Inserter {
   constructor(target: CopyTarget, input: CopyInput) {
     this.#target = target;
     this.#input = input;
+    this.#empty = emptyRow(target.writer.table);
   }
 
-  *add({ line, values }: CopyRow): Steps<void> {
-    const { writer, ordinals } = this.#target;
-    const row = emptyRow(writer.table);
-    for (const [i, ordinal] of ordinals.entries()) row[ordinal] = values[i] ?? null;
-    this.#rows.push(row);
-    this.#lines.push(line);
-    if (this.#rows.length >= BATCH_ROWS) yield* this.flush();
+  /** Takes rows from the input until the batch is full; false: it has none left for the moment. */
+  fill(): boolean {
+    while (this.#rows.length < BATCH_ROWS) {
+      const read = this.#input.next();
+      if (read === undefined) return false;
+      this.#rows.push(this.#rowOf(read));
+      this.#lines.push(read.line);
+    }
+    return true;
+  }
+
+  #rowOf({ values }: CopyRow): Datum[] {
+    const { ordinals } = this.#target;
+    const row = this.#empty.slice();
+    for (let i = 0; i < ordinals.length; i++) row[ordinals[i] ?? 0] = values[i] ?? null;
+    return row;
   }
 
   *flush(): Steps<void> {
@@ -115,14 +126,15 @@ class Inserter {
     this.#lines = [];
     if (defaults.length === 0 && where === undefined) return { rows: read, lines };
     const kept = { rows: [] as Datum[][], lines: [] as number[] };
-    for (const [i, row] of read.entries()) {
-      for (const { ordinal, evaluate } of defaults) {
-        row[ordinal] = yield* evaluating(evaluate, read.length - i);
+    let at = 0;
+    yield* evaluatingEach(read, (row) => {
+      for (const { ordinal, evaluate } of defaults) row[ordinal] = evaluate();
+      if (where === undefined || where(row)) {
+        kept.rows.push(row);
+        kept.lines.push(lines[at] ?? 0);
       }
-      if (where !== undefined && !(yield* evaluating(() => where(row)))) continue;
-      kept.rows.push(row);
-      kept.lines.push(lines[i] ?? 0);
-    }
+      at++;
+    });
     return kept;
   }
 }
@@ -138,13 +150,12 @@ function* nextChunk(
   }
 }
 
-/** All that have come in; returns their number. */
-function* insertRows(input: CopyInput, inserter: Inserter): Steps<number> {
+/** All that have come in, as far as they fill batches. */
+function* insertRows(inserter: Inserter, breather: Breather): Steps<void> {
   try {
-    for (let count = 0; ; count++) {
-      const row = input.next();
-      if (row === undefined) return count;
-      yield* inserter.add(row);
+    while (inserter.fill()) {
+      yield* inserter.flush();
+      yield* breather.after(BATCH_ROWS);
     }
   } catch (error) {
     // Rows before this one may have an error too: the first is told.

@@ -125,7 +125,7 @@ export class CopyReader {
     const { delimiter, null: nullText } = this.#format;
     const isPlain = !line.includes('\\');
     const fields: (string | null)[] = isPlain
-      ? line.split(delimiter)
+      ? split(line, delimiter)
       : splitEscaped(line, delimiter);
     for (let i = 0; i < fields.length; i++) {
       const field = fields[i] ?? null;
@@ -138,7 +138,7 @@ export class CopyReader {
   #csvFields(text: string): (string | null)[] {
     const { delimiter, quote, null: nullText } = this.#format;
     if (!text.includes(quote)) {
-      const fields: (string | null)[] = text.split(delimiter);
+      const fields: (string | null)[] = split(text, delimiter);
       for (let i = 0; i < fields.length; i++) {
         if (fields[i] === nullText) fields[i] = this.#nullField(i, false);
       }
@@ -216,6 +216,16 @@ export function fieldsOfLine(
     if (error instanceof SqlError) return undefined;
     throw error;
   }
+}
+
+/** NB: `String.split` leaves compiled code, and takes twice as long for short lines. */
+function split(line: string, delimiter: string): string[] {
+  const pieces: string[] = [];
+  let start = 0;
+  for (let end; (end = line.indexOf(delimiter, start)) >= 0; start = end + 1)
+    pieces.push(line.slice(start, end));
+  pieces.push(line.slice(start));
+  return pieces;
 }
 
 /** Cuts at delimiters that no backslash precedes; the escapes stay in the pieces. */

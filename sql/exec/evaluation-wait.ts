@@ -30,6 +30,12 @@ export class EvaluationRecord {
     this.#at = 0;
   }
 
+  /** Another evaluation begins. */
+  clear(): void {
+    if (this.#done.length > 0) this.#done.length = 0;
+    this.#at = 0;
+  }
+
   /** The result of an action that an earlier run has done at this point. */
   replay(action: string): bigint | undefined {
     const done = this.#done[this.#at];
@@ -64,6 +70,29 @@ export function* evaluating<T>(evaluate: () => T, rows?: number): Steps<T> {
     } catch (error) {
       if (!(error instanceof EvaluationWait) || waits >= WAITS_MAX) throw error;
       yield* error.resolve(rows);
+      record.rewind();
+    }
+  }
+}
+
+/** As `evaluating` for each item, without a generator for each. */
+export function* evaluatingEach<T>(items: readonly T[], evaluate: (item: T) => void): Steps<void> {
+  let at = 0;
+  let waits = 0;
+  const record = new EvaluationRecord();
+  const evaluateRest = (): void => {
+    for (; at < items.length; at++) {
+      evaluate(items[at] as T);
+      record.clear();
+      waits = 0;
+    }
+  };
+  while (at < items.length) {
+    try {
+      recorded(record, evaluateRest);
+    } catch (error) {
+      if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;
+      yield* error.resolve(items.length - at);
       record.rewind();
     }
   }

@@ -7,9 +7,10 @@
  * Postgres. Single rows lock their keys, so that a rival is waited for rather than lost to. Batches do not, but for one
  * row in a block: until it commits, changes of the schema wait for whoever has locked a row.
  */
+import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../src/base/maybe-promise.ts';
+import { eachMaybe, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { KvRow, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
@@ -72,6 +73,13 @@ interface Claim {
   readonly key: Key;
 }
 
+interface CheckedRows {
+  readonly claims: readonly Claim[];
+  /** The row of each claim. */
+  readonly owners: readonly number[];
+  readonly failure: { readonly row: number; readonly error: unknown } | undefined;
+}
+
 export class TableWriter {
   readonly table: TableDescriptor;
   readonly codec: TableCodec;
@@ -110,41 +118,40 @@ export class TableWriter {
 
   /** Inserts rows that have to be new: 23505 for the first that is not. `locks`: one row, whose keys are locked. */
   *insert(rows: readonly Row[], locks: boolean): Steps<void> {
-    const claims: Claim[] = [];
-    const owners: number[] = [];
-    let failure: { readonly row: number; readonly error: unknown } | undefined;
-    for (const [i, row] of rows.entries()) {
-      // What a row before it collides with comes first.
-      try {
-        this.checkRow(row);
-      } catch (error) {
-        failure = { row: i, error };
-        break;
-      }
-      for (const claim of this.#claims(row)) {
-        claims.push(claim);
-        owners.push(i);
-      }
-    }
+    const { claims, owners, failure } = this.#checkRows(rows);
     const first = failure?.row === 0 ? undefined : rows[0];
     const { lock } = this.#ports;
     const claiming = { ...lock, isClaim: true };
     const taken = yield* locks ? this.#read(claims, claiming) : this.#readBatch(claims, first);
-    const claimed = new Set<Key>();
-    for (const [i, { index, key }] of claims.entries()) {
-      if (taken[i] === undefined && !claimed.has(key)) claimed.add(key);
-      else {
-        this.failedRow = owners[i] ?? 0;
-        throw this.#duplicate(index, rows[this.failedRow] ?? []);
-      }
+    const lost = firstLost(claims, taken);
+    if (lost !== undefined) {
+      this.failedRow = owners[lost] ?? 0;
+      throw this.#duplicate(must(claims[lost]).index, rows[this.failedRow] ?? []);
     }
     if (failure !== undefined) {
       this.failedRow = failure.row;
       throw failure.error;
     }
-    for (const row of rows) yield* wait(this.#putNew(row));
+    yield* wait(eachMaybe(rows, (row) => this.#putNew(row)));
     const { watcher } = this.#ports;
     if (watcher !== undefined) yield* watcher.rest();
+  }
+
+  /** Up to the first row that fails its checks: what a row before it collides with comes first. */
+  #checkRows(rows: readonly Row[]): CheckedRows {
+    const claims: Claim[] = [];
+    const owners: number[] = [];
+    for (let i = 0; i < rows.length; i++) {
+      const row = rows[i] ?? [];
+      try {
+        this.checkRow(row);
+      } catch (error) {
+        return { claims, owners, failure: { row: i, error } };
+      }
+      this.#claims(row, claims);
+      while (owners.length < claims.length) owners.push(i);
+    }
+    return { claims, owners, failure: undefined };
   }
 
   /**
@@ -302,9 +309,8 @@ export class TableWriter {
   }
 
   /** A hidden row id is unique by its making: nobody else can have claimed it. */
-  #claims(row: Row): Claim[] {
+  #claims(row: Row, claims: Claim[] = []): Claim[] {
     const { codec } = this;
-    const claims: Claim[] = [];
     if (this.table.hasPrimaryKey) {
       claims.push({ index: this.table.primary, key: codec.primaryKey(row) });
     }
@@ -361,6 +367,19 @@ export class TableWriter {
     const detail = keyDetail(this.table, index, row, this.#ports.format);
     return uniqueViolation(this.table, index.name, detail);
   }
+}
+
+/** The first claim whose key is taken, or that of a claim before it. */
+function firstLost(
+  claims: readonly Claim[],
+  taken: readonly (Uint8Array | undefined)[],
+): number | undefined {
+  const areRising = claims.every(({ key }, i) => i === 0 || must(claims[i - 1]).key < key);
+  const claimed = new Set<Key>();
+  const lost = claims.findIndex(
+    ({ key }, i) => taken[i] !== undefined || (!areRising && claimed.add(key).size === i),
+  );
+  return lost < 0 ? undefined : lost;
 }
 
 /** A row of the table's width with NULL everywhere. */

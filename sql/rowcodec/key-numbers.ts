@@ -68,12 +68,33 @@ export function encodeKeyBigint(value: bigint): string {
   if (value >= -0xffffffffffffn && value <= 0xffffffffffffn) {
     return encodeKeyInteger(Number(value));
   }
+  if (value >= 0x100000000000000n && value <= 0xffffffffffffffffn) return encodeEightBytes(value);
   let limit = 1n << 56n;
   let count = 7;
   for (const size = value < 0n ? -value : value; size >= limit; count++) limit <<= 8n;
   const hex = (value < 0n ? value + limit : value).toString(16).padStart(count * 2, '0');
   const header = String.fromCharCode(value < 0n ? ZERO - count : ZERO + count);
   return header + Buffer.from(hex, 'hex').latin1Slice();
+}
+
+const eightBytes = new DataView(new ArrayBuffer(8));
+
+/** Hidden row ids have as many. */
+function encodeEightBytes(value: bigint): string {
+  eightBytes.setBigUint64(0, value);
+  const high = eightBytes.getInt32(0);
+  const low = eightBytes.getInt32(4);
+  return String.fromCharCode(
+    ZERO + 8,
+    high >>> 24,
+    (high >>> 16) & 255,
+    (high >>> 8) & 255,
+    high & 255,
+    low >>> 24,
+    (low >>> 16) & 255,
+    (low >>> 8) & 255,
+    low & 255,
+  );
 }
 
 /** Where a piece that was read ended. The caller reads it before the next call. */

@@ -3,7 +3,7 @@
  * payload ends within the row; a kind that the type cannot have throws `ByteDecodeError`.
  */
 import { ByteDecodeError, utf8Text } from '../../src/base/bytes.ts';
-import { formatUuid, padCharacters } from '../types/characters.ts';
+import { blanks, formatUuid, padCharacters } from '../types/characters.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import {
   DECIMAL_INFINITY,
@@ -69,10 +69,10 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
     case 'bpchar': {
       const length = characterLimit(type);
       if (length < 0) return readText;
-      const blanks = ' '.repeat(length);
+      const empty = blanks(length);
       return (bytes, start, kind, end) => {
         const text = readText(bytes, start, kind, end);
-        if (text === '') return blanks;
+        if (text === '') return empty;
         // A unit for each byte: nothing but ASCII, whose characters need no counting.
         const isAscii = text.length === end - contentStart(start, kind);
         return isAscii ? text.padEnd(length) : padCharacters(text, length);

@@ -2,6 +2,8 @@
  * Writes the entries of a row value (format: row-value.ts) into a scratch buffer that grows and is reused. Not
  * reentrant: one row at a time, synchronously.
  */
+import { copyBytes } from '../../src/base/bytes.ts';
+import { blanks } from '../types/characters.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/decimal.ts';
@@ -37,7 +39,7 @@ export class RowScratch {
   /** A copy; a scratch grown by one large row is given up again. */
   finish(): Buffer {
     const out = Buffer.allocUnsafe(this.#length);
-    this.#buffer.copy(out, 0, 0, this.#length);
+    copyBytes(this.#buffer, 0, this.#length, out, 0);
     if (this.#buffer.length > MAX_KEPT_BYTES) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
     return out;
   }
@@ -104,6 +106,22 @@ export class RowScratch {
     this.#lengthOf(idDelta, value.length);
     this.#buffer.set(value, this.#length);
     this.#length += value.length;
+  }
+
+  /** As `decimalBytes` has it; most have a magnitude that needs no bigint. */
+  decimal(idDelta: number, value: Decimal): void {
+    const unscaled = Number(value.unscaled);
+    const magnitude = Math.abs(unscaled);
+    if (value.kind !== 'finite' || magnitude >= 2 ** 48) {
+      this.bytes(idDelta, decimalBytes(value));
+      return;
+    }
+    let size = 1;
+    for (let limit = 256; magnitude >= limit; limit *= 256) size++;
+    this.#lengthOf(idDelta, 3 + size);
+    this.#buffer[this.#length] = unscaled < 0 ? DECIMAL_FLAG.negative : DECIMAL_FLAG.positive;
+    this.#buffer.writeUInt16BE(value.scale, this.#length + 1);
+    this.#length = this.#buffer.writeUIntBE(magnitude, this.#length + 3, size);
   }
 
   uuid(idDelta: number, value: string): void {
@@ -187,10 +205,13 @@ export function payloadWriterFor(type: SqlType): PayloadWriter {
       return (out, delta, datum) => out.float8(delta, datum as number);
     case 'float4':
       return (out, delta, datum) => out.float4(delta, datum as number);
-    case 'bpchar':
-      return characterLimit(type) < 0
-        ? (out, delta, datum) => out.text(delta, datum as string)
-        : (out, delta, datum) => out.text(delta, trimBlanks(datum as string));
+    case 'bpchar': {
+      const length = characterLimit(type);
+      if (length < 0) return (out, delta, datum) => out.text(delta, datum as string);
+      const empty = blanks(length);
+      return (out, delta, datum) =>
+        out.text(delta, datum === empty ? '' : trimBlanks(datum as string));
+    }
     case 'text':
     case 'varchar':
     case 'enum':
@@ -208,7 +229,7 @@ export function payloadWriterFor(type: SqlType): PayloadWriter {
     case 'uuid':
       return (out, delta, datum) => out.uuid(delta, datum as string);
     case 'numeric':
-      return (out, delta, datum) => out.bytes(delta, decimalBytes(datum as Decimal));
+      return (out, delta, datum) => out.decimal(delta, datum as Decimal);
     case 'interval':
       return (out, delta, datum) => out.bytes(delta, intervalBytes(datum as Interval));
     case 'array':

@@ -59,7 +59,13 @@ function isSpace(code: number): boolean {
 export function padCharacters(text: string, length: number): string {
   if (text.length >= length * 2) return text;
   const missing = length - characterCount(text);
-  return missing > 0 ? text + ' '.repeat(missing) : text;
+  return missing > 0 ? text + blanks(missing) : text;
+}
+
+const BLANKS = Array.from({ length: 256 }, (_, count) => ' '.repeat(count));
+
+export function blanks(count: number): string {
+  return BLANKS[count] ?? ' '.repeat(count);
 }
 
 /** Sixteen bytes as a uuid is held: lower case with dashes. */

@@ -100,9 +100,25 @@ export function tryParseDecimal(text: string): Decimal | undefined {
 
 /** As `tryParseDecimal`, or 22P02. */
 export function parseDecimal(text: string): Decimal {
-  const value = tryParseDecimal(text);
+  const value = tryParseShort(text) ?? tryParseDecimal(text);
   if (value === undefined) throw invalidTextRepresentation('numeric', text);
   return value;
+}
+
+/** The common case without a regular expression: digits that a float holds exactly, perhaps a minus and a point. */
+function tryParseShort(text: string): Decimal | undefined {
+  const { length } = text;
+  const first = text.charCodeAt(0) === 45 ? 1 : 0;
+  if (length === first || length > 15) return undefined;
+  let digits = 0;
+  let point = -1;
+  for (let i = first; i < length; i++) {
+    const code = text.charCodeAt(i);
+    if (code >= 48 && code <= 57) digits = digits * 10 + code - 48;
+    else if (code === 46 && point < 0 && i > first) point = i;
+    else return undefined;
+  }
+  return makeDecimal(BigInt(first === 0 ? digits : -digits), point < 0 ? 0 : length - point - 1);
 }
 
 /** `mantissa` is `[+-]digits[.digits]`. */

@@ -23,6 +23,23 @@ export class ByteDecodeError extends Error {
 /** Below this many bytes or units a loop beats the native coders. */
 const SHORT_TEXT = 16;
 
+/** The same for a copy, which the native way begins by making a view. */
+const SHORT_COPY = 64;
+
+/** Copies `source[from, to)` to `at`. Returns where it ends there. */
+export function copyBytes(
+  source: Buffer,
+  from: number,
+  to: number,
+  target: Buffer,
+  at: number,
+): number {
+  if (to - from > SHORT_COPY) return at + source.copy(target, at, from, to);
+  let next = at;
+  for (let i = from; i < to; i++) target[next++] = source[i] ?? 0;
+  return next;
+}
+
 /** Text in UTF-8. */
 export function utf8Text(bytes: Buffer, from: number, to: number): string {
   if (to - from > SHORT_TEXT) return bytes.utf8Slice(from, to);
@@ -105,9 +122,17 @@ export class ByteWriter {
   /** A length and a binary string: one byte a character. */
   key(value: Key | string): void {
     this.varint(value.length);
-    this.#reserve(value.length);
-    this.#buffer.latin1Write(value, this.#length);
-    this.#length += value.length;
+    this.latin1(value);
+  }
+
+  latin1(value: string): void {
+    const { length } = value;
+    this.#reserve(length);
+    const buffer = this.#buffer;
+    const at = this.#length;
+    if (length > SHORT_TEXT) buffer.latin1Write(value, at);
+    else for (let i = 0; i < length; i++) buffer[at + i] = value.charCodeAt(i);
+    this.#length = at + length;
   }
 
   /** A byte length and UTF-8. */

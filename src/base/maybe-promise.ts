@@ -14,3 +14,16 @@ export function thenMaybe<T, U>(
 ): MaybePromise<U> {
   return value instanceof Promise ? value.then(next) : next(value);
 }
+
+/** One item after the other, without a promise as long as none has to be waited for. */
+export function eachMaybe<T>(
+  items: readonly T[],
+  visit: (item: T) => MaybePromise<void>,
+  from = 0,
+): MaybePromise<void> {
+  for (let i = from; i < items.length; i++) {
+    const done = visit(items[i] as T);
+    if (isPromise(done)) return done.then(() => eachMaybe(items, visit, i + 1));
+  }
+  return undefined;
+}

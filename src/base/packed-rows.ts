@@ -2,6 +2,7 @@
  * Rows in the order of their keys, one behind the other in a few large pieces of memory: who reads a million of them
  * makes no object for each. Never changed; what differs in some rows is packed anew (`patched`).
  */
+import { must } from './assert.ts';
 import type { Key, Span } from './span.ts';
 
 /** Of a row: its key and its value. */
@@ -10,10 +11,10 @@ interface PackedRow {
   readonly value: Uint8Array;
 }
 
-/** What has become of a key; `value` undefined: no row. */
+/** What has become of a key; without a value: no row. */
 export interface KeyChange {
   readonly key: Key;
-  readonly value: Uint8Array | undefined;
+  readonly value: Uint8Array | null | undefined;
 }
 
 export class PackedRows {
@@ -67,6 +68,10 @@ export interface PackedPart {
   readonly to: number;
 }
 
+export function allOf(rows: PackedRows): PackedPart {
+  return { rows, from: 0, to: rows.count };
+}
+
 /** Those in the span. */
 export function partOf(rows: PackedRows, { start, end }: Span): PackedPart {
   return { rows, from: rows.firstFrom(start), to: rows.firstFrom(end) };
@@ -86,15 +91,41 @@ export function packRows(rows: readonly PackedRow[]): PackedRows {
 
 /** `changes` in the order of their keys. */
 export function patched(rows: PackedRows, changes: readonly KeyChange[]): PackedRows {
+  return patchedPart(allOf(rows), changes);
+}
+
+/** The same of parts in key order; those without a change stay as they are. */
+export function patchedParts(
+  parts: readonly PackedPart[],
+  changes: readonly KeyChange[],
+): readonly PackedPart[] {
+  if (changes.length === 0) return parts;
+  let next = 0;
+  const all = parts.filter(hasRows).map((part) => {
+    const first = next;
+    const last = part.rows.key(part.to - 1);
+    while (next < changes.length && must(changes[next]).key <= last) next++;
+    return next === first ? part : allOf(patchedPart(part, changes.slice(first, next)));
+  });
+  return [...all, allOf(patched(packRows([]), changes.slice(next)))].filter(hasRows);
+}
+
+function hasRows({ from, to }: PackedPart): boolean {
+  return from < to;
+}
+
+/** No change lies behind a row that follows the part. */
+function patchedPart(part: PackedPart, changes: readonly KeyChange[]): PackedRows {
+  const { rows, to } = part;
   const packer = new Packer(rows.count + changes.length, rows.values.length + bytesOf(changes));
-  let from = 0;
+  let { from } = part;
   for (const { key, value } of changes) {
-    const at = rows.firstFrom(key);
+    const at = Math.max(from, rows.firstFrom(key));
     packer.addRange(rows, from, at);
-    from = at < rows.count && rows.key(at) === key ? at + 1 : at;
-    if (value !== undefined) packer.add(key, value);
+    from = at < to && rows.key(at) === key ? at + 1 : at;
+    if (value !== undefined && value !== null) packer.add(key, value);
   }
-  packer.addRange(rows, from, rows.count);
+  packer.addRange(rows, from, to);
   return packer.finish();
 }
 

@@ -14,6 +14,8 @@ export interface ScratchFile {
   append(bytes: Uint8Array): void;
   /** What was appended there, all of it. */
   read(offset: number, length: number): Promise<Uint8Array>;
+  /** The same at once, of what one call has appended, in memory of its own: for little, and for who cannot wait. */
+  readSync(offset: number, length: number): Uint8Array;
   /** Gives the room back. */
   close(): void;
 }

@@ -106,3 +106,12 @@ export function readTouches(read: Span, span: Span): boolean {
 export function formatKey(k: Key): string {
   return Buffer.from(k, 'latin1').toString('hex');
 }
+
+/** As `startsWith`, which takes longer to begin than this takes for the few bytes of an index's prefix. */
+export function hasPrefix(key: Key, prefix: Key): boolean {
+  if (key.length < prefix.length) return false;
+  for (let i = prefix.length - 1; i >= 0; i--) {
+    if (key.charCodeAt(i) !== prefix.charCodeAt(i)) return false;
+  }
+  return true;
+}

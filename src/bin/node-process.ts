@@ -184,6 +184,7 @@ async function openNode(
       cacheBytes: blockCacheBytes,
       writeBufferBytes,
     }),
+    scratch,
     usage: watchProcess(dir),
     networkStatus: () => networkStatusOf(config, certificates),
     makeSessions: (kv, isReady) =>

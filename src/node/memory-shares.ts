@@ -35,7 +35,7 @@ export interface MemoryShares {
   readonly raftUncommittedBytes: number;
   /** Frames that wait for slow peers, all peers together. */
   readonly peerQueuesBytes: number;
-  /** What one transaction may write: the default of `txn_max_bytes`. */
+  /** What transactions have written and not committed: see `txnMemoryOf` and `txnMaxOf`. */
   readonly txnBytes: number;
   /** What one operator of a statement may hold, within the old space: the default of `work_mem`. */
   readonly workMemBytes: number;
@@ -70,7 +70,6 @@ const SHARES: Readonly<Record<Bounded, Share>> = {
   raftTailsBytes: { parts: 8, maxBytes: 512 * MIB, times: 1 },
   raftUncommittedBytes: { parts: 4, maxBytes: 256 * MIB, times: 0 },
   peerQueuesBytes: { parts: 6, maxBytes: 1024 * MIB, times: 1 },
-  // A range takes 512 MiB of one transaction.
   txnBytes: { parts: 16, maxBytes: 512 * MIB, times: 1 },
   workMemBytes: { parts: 4, maxBytes: 256 * MIB, times: 0 },
   // Half of the old space: sizes are estimates, and it has more to hold.
@@ -117,6 +116,16 @@ export function sharesOf(budgetBytes: number): MemoryShares {
   };
   const cacheBytes = wholeMib(BLOCK_CACHE_PARTS * partBytes + leftBytes);
   return { ...shares, blockCacheBytes: Math.min(cacheBytes, BLOCK_CACHE_MAX_BYTES) };
+}
+
+/** What one transaction keeps in memory of its writes; the rest goes to a scratch file. */
+export function txnMemoryOf({ txnBytes }: MemoryShares): number {
+  return txnBytes / 4;
+}
+
+/** The default of `txn_max_bytes`: what it takes to find a key among so many writes fits into the share. */
+export function txnMaxOf({ txnBytes }: MemoryShares): number {
+  return txnBytes * 16;
 }
 
 /** What all shares come to at most, the process itself included. */

@@ -13,6 +13,7 @@ import { isBroken } from '../base/mutant.ts';
 import { KEY_MAX, KEY_MIN } from '../base/span.ts';
 import type { Timestamp } from '../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../base/timestamp.ts';
+import type { ScratchFiles } from '../base/scratch.ts';
 import type { Disk } from '../env/disk.ts';
 import type { Env, Network } from '../env/env.ts';
 import type { Sockets } from '../env/sockets.ts';
@@ -72,6 +73,7 @@ import { Membership } from './membership.ts';
 import { statusOf } from './node-status.ts';
 import { acceptorsOf } from './placement.ts';
 import { Rebuild } from './rebuild.ts';
+import { txnMemoryOf } from './memory-shares.ts';
 import { limitsOf, withDefaults } from './session-defaults.ts';
 import { RAFT_BATCH_MAX } from './config.ts';
 
@@ -83,6 +85,8 @@ export interface NodePorts {
   readonly rules?: AccessRules;
   readonly disk: Disk;
   readonly engine: Engine;
+  /** For what transactions write beyond their memory. */
+  readonly scratch?: ScratchFiles;
   readonly usage: () => ProcessUsage;
   /** Undefined where there is no network. */
   readonly networkStatus?: () => NetworkStatus;
@@ -416,6 +420,7 @@ export class QuorateNode {
         groupOf: (txnId) => census.groupOf(txnId),
       }),
       ids: new IdSource(self, hlc),
+      writeRoom: { memoryBytes: txnMemoryOf(this.#config.settings), scratch: this.#ports.scratch },
       gate: new ContentionGate(env),
       contendedTables: new ContendedTables(env.clock, this.#config.settings.deferAfterWaits),
       snapshots: this.#snapshots,

@@ -4,12 +4,13 @@
  */
 import type { SessionFactory } from '../../sql/session/session-api.ts';
 import type { MemoryShares } from './memory-shares.ts';
+import { txnMaxOf } from './memory-shares.ts';
 
 /** As `SET` takes them: a number without a unit is in kB. */
-export function limitsOf({ txnBytes, workMemBytes }: MemoryShares): ReadonlyMap<string, string> {
+export function limitsOf(shares: MemoryShares): ReadonlyMap<string, string> {
   return new Map([
-    ['txn_max_bytes', String(txnBytes / 1024)],
-    ['work_mem', String(workMemBytes / 1024)],
+    ['txn_max_bytes', String(txnMaxOf(shares) / 1024)],
+    ['work_mem', String(shares.workMemBytes / 1024)],
   ]);
 }
 

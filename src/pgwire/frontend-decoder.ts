@@ -6,6 +6,7 @@
  *
  * Byte arrays in messages are views of the chunk they came in: a consumer that keeps one copies it.
  */
+import { copyBytes } from '../base/bytes.ts';
 import { QuorateError } from '../base/errors.ts';
 import { protocolOf } from '../base/wrong-port.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
@@ -73,6 +74,7 @@ const GSSENC_REQUEST = 80877104;
 
 /** How TLS begins. As a length these bytes are too much. */
 const TLS_HANDSHAKE = 0x1603;
+const COPY_DATA = 0x64;
 
 export class FrontendDecoder {
   #buffer: Buffer = Buffer.alloc(0);
@@ -162,12 +164,38 @@ export class FrontendDecoder {
     }
     const type = this.#buffer[this.#offset] ?? 0;
     const end = this.#offset + 1 + length;
+    if (type === COPY_DATA && this.#copyDataEnd(end) !== undefined) return this.#takeCopyData();
     const reader = new MessageReader(this.#buffer, this.#offset + 5, end, this.encoding);
     this.#offset += length + 1;
     this.#lastType = type;
     const message = decodeMessage(type, reader);
     reader.end();
     return message;
+  }
+
+  /** Many clients send a message for each row: those that are here become one. */
+  #takeCopyData(): FrontendMessage {
+    let size = 0;
+    for (let at = this.#offset, end; (end = this.#copyDataEnd(at)) !== undefined; at = end)
+      size += end - at - 5;
+    const bytes = Buffer.allocUnsafe(size);
+    for (
+      let at = 0, end;
+      (end = this.#copyDataEnd(this.#offset)) !== undefined;
+      this.#offset = end
+    ) {
+      at = copyBytes(this.#buffer, this.#offset + 5, end, bytes, at);
+    }
+    this.#lastType = COPY_DATA;
+    return { kind: 'copyData', bytes };
+  }
+
+  /** Undefined: no whole CopyData begins there. */
+  #copyDataEnd(at: number): number | undefined {
+    const buffer = this.#buffer;
+    if (at + 5 > buffer.length || buffer[at] !== COPY_DATA) return undefined;
+    const end = at + 1 + buffer.readUInt32BE(at + 1);
+    return end >= at + 5 && end <= buffer.length ? end : undefined;
   }
 
   /** Is the next whole message a Sync? Looks without taking. */

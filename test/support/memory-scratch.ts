@@ -1,4 +1,5 @@
 /** Scratch files in memory. */
+import { ByteWriter } from '../../src/base/bytes.ts';
 import type { ScratchFile, ScratchFiles } from '../../src/base/scratch.ts';
 
 export class MemoryScratch implements ScratchFiles {
@@ -7,14 +8,16 @@ export class MemoryScratch implements ScratchFiles {
 
   open(): ScratchFile {
     this.openCount++;
-    let content: Buffer = Buffer.alloc(0);
+    const content = new ByteWriter();
     let isOpen = true;
     return {
       append: (bytes) => {
         this.bytes += bytes.length;
-        content = Buffer.concat([content, bytes]);
+        content.raw(bytes);
       },
-      read: (offset, length) => Promise.resolve(content.subarray(offset, offset + length)),
+      read: (offset, length) => Promise.resolve(content.view().subarray(offset, offset + length)),
+      readSync: (offset, length) =>
+        new Uint8Array(content.view().subarray(offset, offset + length)),
       close: () => {
         if (isOpen) this.openCount--;
         isOpen = false;

@@ -7,7 +7,7 @@ import type { Cancellation } from '../../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { packRows, unpacked } from '../../../src/base/packed-rows.ts';
+import { packRows, patchedParts, unpacked } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { intersectSpans, keyAfter } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
@@ -16,14 +16,7 @@ import type { KvCursor, KvRow, ScanOptions, TableFence } from '../../../src/kv/k
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
-import type {
-  PackedReply,
-  RangeReply,
-  RowsReply,
-  ScanRequest,
-  Unrouted,
-  Write,
-} from '../../protocol/requests.ts';
+import type { RangeReply, ScanRequest, Unrouted, Write } from '../../protocol/requests.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
@@ -114,9 +107,11 @@ export class TxnCursor implements KvCursor {
     return thenMaybe(reply, (answer) => this.#take(span, answer, ts));
   }
 
-  /** What the first range of a span holds of it. */
+  /** What the first range of a span holds of it, as far as the own writes there make one batch. */
   #partOf(span: Span): Span | undefined {
-    return span.start < span.end ? intersectSpans(span, this.#rangeOf(span)) : undefined;
+    const part = span.start < span.end ? intersectSpans(span, this.#rangeOf(span)) : undefined;
+    const writes = this.#ports.writes();
+    return part !== undefined && writes.isLarge ? writes.firstPartOf(part, this.#isReverse) : part;
   }
 
   #rangeOf(span: Span): RangeDescriptor {
@@ -168,14 +163,18 @@ export class TxnCursor implements KvCursor {
     const covered = coveredPart(span, reply.resume, this.#isReverse);
     const writes = this.#ports.writes();
     const own = writes.isEmpty ? [] : [...writes.iterate(covered)];
-    const isAsItIs = reply.kind === 'packed' && own.length === 0;
-    const batch = isAsItIs ? reply : this.#limited(overlay(rowsOf(reply), own, this.#isReverse));
+    const batch =
+      reply.kind === 'packed'
+        ? { parts: patchedParts(reply.parts, own) }
+        : this.#limited(overlay(reply.rows, own, this.#isReverse));
     const isEnded = this.#limit <= 0 && !('parts' in batch);
     this.#ports.onRead(isEnded ? upTo(covered, batch, this.#isReverse) : covered);
     this.#left = this.#behind(covered);
     this.#ahead.note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;
-    return isEmpty ? this.#next() : batch;
+    if (!isEmpty) return batch;
+    // Own deletions may empty more batches than the stack has room for.
+    return writes.isLarge ? Promise.resolve().then(() => this.#next()) : this.#next();
   }
 
   #limited(rows: readonly KvRow[]): readonly KvRow[] {
@@ -183,10 +182,6 @@ export class TxnCursor implements KvCursor {
     this.#limit -= within.length;
     return within;
   }
-}
-
-function rowsOf(reply: RowsReply | PackedReply): readonly KvRow[] {
-  return reply.kind === 'rows' ? reply.rows : reply.parts.flatMap(unpacked);
 }
 
 /** What a batch stands for: up to where the next begins. */

@@ -79,7 +79,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('idle_session_timeout'),
   milliseconds('tcp_user_timeout'),
   milliseconds('client_connection_check_interval'),
-  bytes('txn_max_bytes', '256MB'),
+  bytes('txn_max_bytes', '4GB'),
   bytes('work_mem', '64MB', 64),
   {
     ...enumerated('client_min_messages', 'notice', MESSAGE_LEVELS),

@@ -85,6 +85,12 @@ class NodeScratchFile implements ScratchFile {
   #unwritten: Uint8Array | undefined;
   /** What is written, one after the other. Rejects once something could not be. */
   #written: Promise<void> = Promise.resolve();
+  /** What waits to be written, by its offset. */
+  readonly #waiting = new Map<number, Uint8Array>();
+  /** Known once something has been written. */
+  #descriptor = -1;
+  #writtenBytes = 0;
+  #failure: ScratchError | undefined;
   #size = 0;
   #isClosed = false;
 
@@ -107,9 +113,17 @@ class NodeScratchFile implements ScratchFile {
 
   #writeLater(bytes: Uint8Array, offset: number): void {
     this.#owner.begin(bytes.length);
+    this.#waiting.set(offset, bytes);
     this.#written = this.#written
       .then(() => this.#write(bytes, offset))
-      .finally(() => this.#owner.end(bytes.length));
+      .catch((error: unknown) => {
+        this.#failure = scratchError(error);
+        throw this.#failure;
+      })
+      .finally(() => {
+        this.#waiting.delete(offset);
+        this.#owner.end(bytes.length);
+      });
     // Whoever reads, or asks how far it is, hears of a failure.
     this.#written.catch(() => undefined);
   }
@@ -134,6 +148,21 @@ class NodeScratchFile implements ScratchFile {
     }
   }
 
+  readSync(offset: number, length: number): Uint8Array {
+    // NB: its descriptor may be that of another file by now.
+    if (this.#isClosed) throw new ScratchError('scratch_io', 'a scratch file is closed');
+    const waiting = this.#waiting.get(offset);
+    if (waiting !== undefined) return new Uint8Array(waiting);
+    if (this.#failure !== undefined && offset + length > this.#writtenBytes) throw this.#failure;
+    try {
+      const into = Buffer.allocUnsafeSlow(length);
+      if (fs.readSync(this.#descriptor, into, 0, length, offset) === length) return into;
+      throw new ScratchError('scratch_io', 'a scratch file ends early');
+    } catch (error) {
+      throw scratchError(error);
+    }
+  }
+
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -150,6 +179,8 @@ class NodeScratchFile implements ScratchFile {
       const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, offset + done);
       done += bytesWritten;
     }
+    this.#descriptor = handle.fd;
+    this.#writtenBytes = offset + bytes.length;
   }
 }
 

@@ -168,9 +168,9 @@ describe('the limits of sessions', () => {
   it('follow from the budget, but for what the client asks for', async () => {
     const settings = await settingsWith(1024 * MIB, [['work_mem', '1MB']]);
     expect(settings.show('work_mem')).toBe('1MB');
-    expect(settings.show('txn_max_bytes')).toBe('123MB');
+    expect(settings.show('txn_max_bytes')).toBe('1968MB');
     settings.set('txn_max_bytes', '1GB', false);
     settings.set('txn_max_bytes', undefined, false);
-    expect(settings.show('txn_max_bytes')).toBe('123MB');
+    expect(settings.show('txn_max_bytes')).toBe('1968MB');
   });
 });

@@ -9,6 +9,7 @@ import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
 /** Twenty of them are more than is kept as recent writes. */
 const LARGE = 256 << 10;
 
+const IN_MEMORY = { memoryBytes: 0, scratch: undefined };
 const ALL = { start: KEY_MIN, end: KEY_MAX };
 
 type Step = { kind: 'set'; key: number; isDeletion: boolean } | { kind: 'rollback'; share: number };
@@ -39,7 +40,7 @@ describe('WriteBuffer', () => {
     const values = Array.from({ length: 256 }, (_, i) => Buffer.alloc(LARGE, i));
     fc.assert(
       fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
-        const buffer = new WriteBuffer();
+        const buffer = new WriteBuffer(IN_MEMORY);
         let written: { seq: number; key: Key; value: Buffer | null }[] = [];
         for (const [i, each] of steps.entries()) {
           if (each.kind === 'set') {
@@ -76,7 +77,7 @@ describe('WriteBuffer', () => {
   });
 
   it('stays readable as it was at a mark while rows are added behind the others', () => {
-    const buffer = new WriteBuffer();
+    const buffer = new WriteBuffer(IN_MEMORY);
     const value = Buffer.alloc(LARGE);
     for (let i = 0; i < 10; i++) buffer.set(name(i), value);
     const { seq } = buffer;

@@ -1,0 +1,63 @@
+/** Merges sorted sources: a binary heap by their current keys. Of equal keys that of the earlier source comes first. */
+import { must } from './assert.ts';
+import type { Key } from './span.ts';
+
+interface Keyed {
+  /** Undefined at the end. */
+  readonly key: Key | undefined;
+}
+
+interface Place<T> {
+  readonly source: T;
+  readonly rank: number;
+  key: Key;
+}
+
+export class KeyHeap<T extends Keyed> {
+  readonly #places: Place<T>[];
+
+  constructor(sources: readonly T[]) {
+    this.#places = sources
+      .flatMap((source, rank) =>
+        source.key === undefined ? [] : [{ source, rank, key: source.key }],
+      )
+      .sort((a, b) => (isBefore(a, b) ? -1 : 1));
+  }
+
+  /** The source with the lowest key. Whoever moves it calls `settle`. */
+  get top(): T | undefined {
+    return this.#places[0]?.source;
+  }
+
+  /** The lowest key of all other sources. */
+  get nextKey(): Key | undefined {
+    return this.#places[this.#lowerChild(0)]?.key;
+  }
+
+  settle(): void {
+    const places = this.#places;
+    let moved = must(places[0]);
+    if (moved.source.key === undefined) moved = must(places.pop());
+    else moved.key = moved.source.key;
+    for (let at = 0; at < places.length;) {
+      const below = this.#lowerChild(at);
+      const child = places[below];
+      if (child === undefined || isBefore(moved, child)) {
+        places[at] = moved;
+        return;
+      }
+      places[at] = child;
+      at = below;
+    }
+  }
+
+  #lowerChild(at: number): number {
+    const left = 2 * at + 1;
+    const right = this.#places[left + 1];
+    return right !== undefined && isBefore(right, must(this.#places[left])) ? left + 1 : left;
+  }
+}
+
+function isBefore<T>(a: Place<T>, b: Place<T>): boolean {
+  return a.rank < b.rank ? a.key <= b.key : a.key < b.key;
+}

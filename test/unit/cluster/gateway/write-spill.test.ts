@@ -1,0 +1,110 @@
+/** Transactions that write more than they keep in memory. */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { WriteBuffer } from '../../../../cluster/gateway/write-buffer.ts';
+import { ScratchError } from '../../../../src/base/scratch.ts';
+import type { Key, Span } from '../../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
+import { indexPrefix, indexPrefixOf } from '../../../../src/kv/keyspace.ts';
+import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
+import { MemoryScratch } from '../../../support/memory-scratch.ts';
+
+const ALL = { start: KEY_MIN, end: KEY_MAX };
+/** Eight are a page, a thousand a run. */
+const VALUE_BYTES = 4000;
+const KEYS = 1500;
+
+function keyOf(index: number, number: number): Key {
+  return `${indexPrefix(5, index)}${String(number).padStart(5, '0')}\x01` as Key;
+}
+
+function valueOf(seq: number): Buffer {
+  const value = Buffer.alloc(VALUE_BYTES);
+  value.writeUInt32BE(seq);
+  return value;
+}
+
+function shown({ key, value }: { key: Key; value: Uint8Array | null | undefined }): string {
+  return `${key} ${String(value && Buffer.from(value.subarray(0, 4)).readUInt32BE())}`;
+}
+
+function inParts(buffer: WriteBuffer, isReverse: boolean): string[][] {
+  const parts: string[][] = [];
+  for (let left: Span = ALL; left.start < left.end;) {
+    const part = buffer.firstPartOf(left, isReverse);
+    parts.push([...buffer.iterate(part)].map(shown));
+    left = isReverse ? { ...left, end: part.start } : { ...left, start: part.end };
+  }
+  return isReverse ? parts.reverse() : parts;
+}
+
+const statement = fc.record({
+  index: fc.integer({ min: 1, max: 2 }),
+  from: fc.nat(KEYS),
+  stride: fc.constantFrom(1, 1, 0, 577),
+  count: fc.integer({ min: 200, max: 900 }),
+  undone: fc.constantFrom(0, 0, 3, 450),
+});
+
+it('reads, lists and stages the newest write of each key, after rollbacks too', () => {
+  let spilledBytes = 0;
+  fc.assert(
+    fc.property(fc.array(statement, { minLength: 4, maxLength: 8 }), (statements) => {
+      const scratch = new MemoryScratch();
+      const buffer = new WriteBuffer({ memoryBytes: 100_000, scratch });
+      let written: { seq: number; key: Key; value: Buffer | null }[] = [];
+      for (const { index, from, stride, count, undone } of statements) {
+        for (let i = 0; i < count; i++) {
+          const key = keyOf(index, (from + i * stride) % KEYS);
+          const value = i % 7 === 0 ? null : valueOf(buffer.seq);
+          buffer.set(key, value);
+          written.push({ seq: buffer.seq, key, value });
+        }
+        const mark = Math.max(0, buffer.seq - undone);
+        buffer.rollbackTo(mark);
+        written = written.filter(({ seq }) => seq <= mark);
+      }
+      const newest = new Map(written.map((write) => [write.key, shown(write)]));
+      const keys = Array.from({ length: KEYS }, (_, i) => keyOf(1, i));
+      expect(keys.map((key) => shown({ key, value: buffer.get(key) }))).toEqual(
+        keys.map((key) => newest.get(key) ?? `${key} undefined`),
+      );
+      const expected = [...newest.values()].sort();
+      expect(inParts(buffer, false).flat()).toEqual(expected);
+      expect(inParts(buffer, true).flat()).toEqual(expected);
+      const chunks = [...buffer.chunks(ALL, 1 << 20)].map((chunk) =>
+        new ChunkWrites(chunk).slice(0, Infinity),
+      );
+      expect(chunks.flat().map(shown)).toEqual(expected);
+      for (const chunk of chunks)
+        expect(new Set(chunk.map(({ key }) => indexPrefixOf(key))).size).toBe(1);
+      buffer.close();
+      expect(scratch.openCount).toBe(0);
+      spilledBytes += scratch.bytes;
+    }),
+    { numRuns: 15, seed: 3 },
+  );
+  expect(spilledBytes).toBeGreaterThan(50 << 20);
+});
+
+it('lists a few pages at a time', () => {
+  const buffer = new WriteBuffer({ memoryBytes: 0, scratch: undefined });
+  for (let i = 0; i < KEYS; i++) buffer.set(keyOf(1, i), valueOf(i));
+  for (const part of [...inParts(buffer, false), ...inParts(buffer, true)])
+    expect(part.length).toBeLessThan(40);
+});
+
+it('never stages what was rolled back while its file could not be read', () => {
+  const file = new MemoryScratch().open();
+  let isBroken = true;
+  const readSync = (offset: number, length: number): Uint8Array => {
+    if (isBroken) throw new ScratchError('scratch_io', 'broken');
+    return file.readSync(offset, length);
+  };
+  const scratch = { open: () => ({ ...file, readSync }), whenWritten: () => undefined };
+  const buffer = new WriteBuffer({ memoryBytes: 0, scratch });
+  for (let i = 0; i < KEYS; i++) buffer.set(keyOf(1, i), valueOf(i));
+  buffer.rollbackTo(3);
+  isBroken = false;
+  expect(() => [...buffer.chunks(ALL, 1 << 20)]).toThrow('broken');
+});
