@@ -228,9 +228,14 @@ export class ByteReader {
   }
 
   varint(): number {
-    let value = 0;
-    let factor = 1;
-    for (let i = 0; i < 8; i++) {
+    const first = this.u8();
+    return first < 128 ? first : this.#longVarint(first);
+  }
+
+  #longVarint(first: number): number {
+    let value = first & 127;
+    let factor = 128;
+    for (let i = 1; i < 8; i++) {
       const byte = this.u8();
       value += (byte & 127) * factor;
       if (byte < 128) {

@@ -72,6 +72,11 @@ export function allOf(rows: PackedRows): PackedPart {
   return { rows, from: 0, to: rows.count };
 }
 
+/** A copy, unless they are all. */
+export function rowsOfPart(part: PackedPart): PackedRows {
+  return part.to - part.from === part.rows.count ? part.rows : patchedPart(part, []);
+}
+
 /** Those in the span. */
 export function partOf(rows: PackedRows, { start, end }: Span): PackedPart {
   return { rows, from: rows.firstFrom(start), to: rows.firstFrom(end) };

@@ -1,6 +1,10 @@
 /** CRC-32 (of the Raft log and of stored entries) and CRC-32C (of LevelDB's files). */
+import zlib from 'node:zlib';
+
 export const POLYNOMIAL = 0xedb88320;
 const POLYNOMIAL_C = 0x82f63b78;
+/** From so many bytes on zlib's is faster, though it needs a view and a call. */
+const LONG_BYTES = 256;
 
 type Tables4 = [Uint32Array, Uint32Array, Uint32Array, Uint32Array];
 type Tables8 = [...Tables4, ...Tables4];
@@ -26,6 +30,7 @@ const [C0, C1, C2, C3, C4, C5, C6, C7] = makeTables(POLYNOMIAL_C, 8) as Tables8;
 
 /** The checksum of `bytes[start, end)`; `seed` chains checksums or binds them to something else. */
 export function crc32(bytes: Uint8Array, start: number, end: number, seed = 0): number {
+  if (end - start >= LONG_BYTES) return zlib.crc32(bytes.subarray(start, end), seed >>> 0);
   let crc = ~seed;
   let i = start;
   const wordsEnd = end - 3;

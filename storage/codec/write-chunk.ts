@@ -90,7 +90,8 @@ export function firstAtOrAbove(
   return low;
 }
 
-function isBelow(bytes: Buffer, offset: number, key: Key): boolean {
+/** Whether the key of the write that begins at `offset` is. */
+export function isBelow(bytes: Buffer, offset: number, key: Key): boolean {
   let start = offset + 1;
   let length = bytes[offset] ?? 0;
   if (length >= 128) {
@@ -119,6 +120,7 @@ export class ChunkWrites {
   readonly #bytes: Buffer;
   /** Where each write begins. */
   readonly #offsets: Uint32Array;
+  readonly hasDeletions: boolean = false;
 
   /** The bytes must never change. */
   constructor(chunk: Buffer) {
@@ -134,6 +136,7 @@ export class ChunkWrites {
       reader.skip(reader.varint());
       const size = reader.varint();
       if (size > 0) reader.skip(size - 1);
+      else this.hasDeletions = true;
     }
   }
 
@@ -161,6 +164,19 @@ export class ChunkWrites {
       writes.push({ key: this.keyOf(i), value: this.valueOf(i) });
     }
     return writes;
+  }
+
+  /** The writes from `from` on, and before `to`, as they lie there. */
+  packed(from: number, to: number): Buffer {
+    return this.#bytes.subarray(this.#offsets[from], this.#offsets[to]);
+  }
+
+  /** Where the writes from `from` on have that many bytes, or `to`. */
+  endOfBytes(from: number, to: number, bytes: number): number {
+    const limit = must(this.#offsets[from]) + bytes;
+    let end = from + 1;
+    while (end < to && (this.#offsets[end] ?? limit) < limit) end++;
+    return end;
   }
 
   /** As `firstAtOrAbove`. */

@@ -26,7 +26,7 @@ import type {
 } from './engine.ts';
 import { EngineError } from './engine.ts';
 import { openValue, sealValue, withoutHead } from './sealed-value.ts';
-import { readStateMark, writeStateMark } from './state-mark.ts';
+import { FORMAT_VERSION, readStateMark, writeStateMark } from './state-mark.ts';
 
 /** Behind all keys that anyone else uses. */
 const MARKS = '\xffbatch';
@@ -56,7 +56,8 @@ export class CheckedEngine implements Engine {
 
   /** Rejects with `engine_corrupt` when batches are missing, `engine_version` when a newer program wrote them. */
   async open(): Promise<void> {
-    const known = await readStateMark(this.#disk);
+    const mark = await readStateMark(this.#disk);
+    const known = mark?.batches;
     await this.#engine.open();
     const marks = await this.#readMarks();
     const [last = 0] = marks;
@@ -68,10 +69,11 @@ export class CheckedEngine implements Engine {
       );
     }
     this.#batches = last;
-    if (known !== undefined) return;
     // For the first batch to take away.
-    await this.#engine.batch([{ key: markKey(0), value: NO_VALUE }], { sync: true });
-    await writeStateMark(this.#disk, 0);
+    if (known === undefined)
+      await this.#engine.batch([{ key: markKey(0), value: NO_VALUE }], { sync: true });
+    // NB: before anything is written that an older program would overlook.
+    if (mark?.version !== FORMAT_VERSION) await writeStateMark(this.#disk, known ?? 0);
   }
 
   close(): Promise<void> {

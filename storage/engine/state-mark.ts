@@ -8,11 +8,13 @@ import type { Disk } from '../../src/env/disk.ts';
 import { crc32Text } from '../codec/checksum.ts';
 import { EngineError } from './engine.ts';
 
-export const FORMAT_VERSION = 2;
+export const FORMAT_VERSION = 3;
 const FILE = 'state-mark';
 
-/** The number of batches; undefined: there is no file. */
-export async function readStateMark(disk: Disk): Promise<number | undefined> {
+/** Undefined: there is no file. */
+export async function readStateMark(
+  disk: Disk,
+): Promise<{ readonly version: number; readonly batches: number } | undefined> {
   const text = (await disk.readAll(FILE))?.toString('latin1');
   if (text === undefined) return undefined;
   const match = /^(format (\d+), batches (\d+), checksum )(\d+)\n$/.exec(text);
@@ -27,7 +29,7 @@ export async function readStateMark(disk: Disk): Promise<number | undefined> {
         'start it with the program that wrote it, or with a newer one',
     );
   }
-  return Number(match[3]);
+  return { version, batches: Number(match[3]) };
 }
 
 /** Durable when it resolves. */

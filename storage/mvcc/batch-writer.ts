@@ -8,7 +8,10 @@
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { Scheduler } from '../../src/env/env.ts';
-import type { Engine, EngineWrite } from '../engine/engine.ts';
+import type { EngineWrite } from '../engine/engine.ts';
+import type { BulkPart } from './bulk-rows.ts';
+import { spanOfPart } from './bulk-rows.ts';
+import type { ExtentEngine } from './extent-engine.ts';
 import type { GarbageLists } from './garbage-list.ts';
 import { PendingGarbage } from './garbage-list.ts';
 import type { HeadCache } from './head-cache.ts';
@@ -24,7 +27,7 @@ export interface BatchLimits {
 const URGENT_FACTOR = 4;
 
 export interface BatchTarget {
-  readonly engine: Engine;
+  readonly engine: ExtentEngine;
   readonly heads: HeadCache;
   readonly lists: GarbageLists;
 }
@@ -68,6 +71,15 @@ export class BatchWriter {
     const engineKey = headKey(key);
     this.put(engineKey, encodeHead(version));
     if (version.value === undefined) this.list(engineKey, version.ts);
+  }
+
+  /** All its rows as heads, in a batch of their own; false where they cannot be. */
+  async tryPutPart(part: BulkPart): Promise<boolean> {
+    await this.flush();
+    if (!(await this.#target.engine.tryAdd(part))) return false;
+    this.#target.heads.forgetSpan(spanOfPart(part));
+    await turn(this.#scheduler);
+    return true;
   }
 
   /** A version of a key that has a newer one, which nobody needs once none reads below `due`. */

@@ -4,6 +4,7 @@
  * is written again becomes an entry like any other (memory-table.ts), which hides the one here.
  */
 import type { Key, Span } from '../../src/base/span.ts';
+import { keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { ChunkWrites } from '../codec/write-chunk.ts';
 import type { TableCursor } from './entry-blocks.ts';
@@ -11,7 +12,7 @@ import type { VersionInfo } from './mvcc-types.ts';
 import type { MemVersion, VersionId } from './version-rows.ts';
 
 /** The writes from `from` up to `to`, at least one. */
-interface Part {
+export interface BulkPart {
   readonly writes: ChunkWrites;
   readonly id: VersionId;
   readonly from: number;
@@ -19,9 +20,13 @@ interface Part {
   readonly first: Key;
 }
 
+export function spanOfPart({ first, writes, to }: BulkPart): Span {
+  return { start: first, end: keyAfter(writes.keyOf(to - 1)) };
+}
+
 export class BulkRows {
   /** In key order. */
-  #parts: Part[] = [];
+  #parts: BulkPart[] = [];
   #count = 0;
   #bytes = 0;
 
@@ -32,6 +37,22 @@ export class BulkRows {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  get parts(): readonly BulkPart[] {
+    return this.#parts;
+  }
+
+  firstIn(span: Span): BulkPart | undefined {
+    const at = this.#partFor(span.start);
+    return this.#parts.slice(at, at + 2).find((part) => overlaps(part, span));
+  }
+
+  /** As `cursorFrom`, over some of the parts. */
+  cursorOver(start: Key, isWanted: (part: BulkPart) => boolean): TableCursor {
+    const some = new BulkRows();
+    some.#parts = this.#parts.filter(isWanted);
+    return some.cursorFrom(start);
   }
 
   /** False: it would overlap another part. */
@@ -130,7 +151,7 @@ export class BulkRows {
   }
 }
 
-function overlaps(part: Part | undefined, { start, end }: Span): boolean {
+function overlaps(part: BulkPart | undefined, { start, end }: Span): boolean {
   return part !== undefined && part.first < end && part.writes.keyOf(part.to - 1) >= start;
 }
 
@@ -166,14 +187,14 @@ class BulkVersion implements MemVersion {
 }
 
 class BulkCursor implements TableCursor {
-  readonly #parts: readonly Part[];
+  readonly #parts: readonly BulkPart[];
   readonly #step: 1 | -1;
   #at: number;
   #index: number;
   key: Key | undefined;
 
   constructor(
-    parts: readonly Part[],
+    parts: readonly BulkPart[],
     place: { readonly part: number; readonly index: number; readonly step: 1 | -1 },
   ) {
     this.#parts = parts;

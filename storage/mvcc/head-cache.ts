@@ -160,6 +160,13 @@ export class HeadCache {
     }
   }
 
+  /** The same of a batch that wrote all over a span. */
+  forgetSpan({ start, end }: Span): void {
+    this.#generation++;
+    for (let run; (run = this.#runs.endingAbove(start)) !== undefined && run.start < end;)
+      this.#remove(run);
+  }
+
   #remove(run: Run): void {
     this.#runs.remove(run);
     this.#bytes -= run.bytes;

@@ -9,6 +9,7 @@
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { ChunkWrites, chunkSpan } from '../codec/write-chunk.ts';
+import type { BulkPart } from './bulk-rows.ts';
 import { BulkRows } from './bulk-rows.ts';
 import type { TableCursor } from './entry-blocks.ts';
 import { EntryBlocks } from './entry-blocks.ts';
@@ -51,6 +52,10 @@ export class MemoryTable {
   /** Keys. One that was written again after it had come in bulk counts twice. */
   get size(): number {
     return this.#numbers.size + this.#bulk.count;
+  }
+
+  get bulk(): Pick<BulkRows, 'parts' | 'firstIn'> {
+    return this.#bulk;
   }
 
   newest(key: Key): MemVersion | undefined {
@@ -188,6 +193,15 @@ export class MemoryTable {
     const entries = this.#blocks.cursorFrom(start);
     if (this.#bulk.count === 0) return entries;
     return new MergedCursor(entries, this.#bulk.cursorFrom(start), false);
+  }
+
+  /** The same, with only some of the parts that came in bulk. */
+  cursorOver(start: Key, isWanted: (part: BulkPart) => boolean): TableCursor {
+    return new MergedCursor(
+      this.#blocks.cursorFrom(start),
+      this.#bulk.cursorOver(start, isWanted),
+      false,
+    );
   }
 
   /** At the last entry below `end`, moving down. */

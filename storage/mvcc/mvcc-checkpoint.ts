@@ -2,6 +2,7 @@
  * Writes a frozen memory table into the engine: for each key the newest version becomes its head, what it replaces
  * and every other version goes to the history. But for what nobody reads any more: where the table holds a version at or
  * below the threshold of its key, nothing older is kept, and the head need not even be looked up (docs/protocol.md, old versions).
+ * Parts of large transactions that replace nothing go first, each as a whole (extent-engine.ts).
  *
  * Any prefix of these batches may be all that survives a crash. It is harmless, because the old range-local state is
  * still there and replay applies the same versions again before anything is read:
@@ -20,6 +21,7 @@
  */
 import type { Engine } from '../engine/engine.ts';
 import type { BatchWriter } from './batch-writer.ts';
+import type { BulkPart } from './bulk-rows.ts';
 import type { CheckpointPace } from './checkpoint-pace.ts';
 import type { MemoryTable } from './memory-table.ts';
 import type { Key } from '../../src/base/span.ts';
@@ -56,9 +58,18 @@ export async function writeTable(
   out: BatchWriter,
   options: TableWriteOptions,
 ): Promise<void> {
+  const whole = new Set<BulkPart>();
+  let done = 0;
+  for (const part of table.bulk.parts) {
+    if (!(await out.tryPutPart(part))) continue;
+    whole.add(part);
+    done += part.to - part.from;
+    await options.pace.rest(done / table.size);
+  }
+  // NB: a row of these that was written again is an entry, too, with all its versions.
+  const cursor = table.cursorOver(KEY_MIN, (part) => !whole.has(part));
   const heads = new HeadReader(engine, options.isEngineEmpty);
-  const cursor = table.cursorFrom(KEY_MIN);
-  for (let done = 0; ;) {
+  for (;;) {
     const group: MemEntry[] = [];
     while (group.length < GROUP_KEYS) {
       const { key } = cursor;

@@ -9,6 +9,9 @@
  *   0x03 name                                            a staged part of a large transaction
  *   0x04                                                 the highest timestamp ever applied (7 bytes)
  *   0x05 7 bytes number                                  a list of what will be garbage (garbage-list.ts)
+ *   0x06 7 bytes number                                  an extent: heads that came in bulk (extent.ts)
+ *   0x07 7 bytes number                                  the last key of each of its blocks
+ *   0x07 7 bytes number, 7 bytes place                   one of its blocks
  *
  * flag: 0 tombstone, 1 value. Escaping turns 0x00 into 0x00 0xff, so that with the terminator no escaped key is a
  * prefix of another, and escaped keys order like keys, those that are prefixes of others included. Versions of one
@@ -26,6 +29,8 @@ import type { VersionInfo } from './mvcc-types.ts';
 const HEAD = '\x01';
 const HISTORY = '\x02';
 const LIST = '\x05';
+const EXTENT = '\x06';
+const BLOCK = '\x07';
 const TERMINATOR = '\x00\x01';
 const TS_BYTES = 7;
 const HEAD_PREFIX_BYTES = 1 + TS_BYTES + ATTEMPT_ID_LENGTH;
@@ -37,6 +42,7 @@ export const LOCAL_SPAN: Span = { start: '\x00' as Key, end: '\x01' as Key };
 export const HIGHEST_TS_KEY = '\x04';
 /** All lists of garbage, oldest first. */
 export const LISTS_SPAN: Span = { start: LIST as Key, end: '\x06' as Key };
+export const EXTENTS_SPAN: Span = { start: EXTENT as Key, end: BLOCK as Key };
 
 /** The name of a piece of range-local state. */
 export function localKey(range: RangeId, name: string): Key {
@@ -122,13 +128,26 @@ export function listNumber(engineKey: string): number {
   return readTimestamp(engineKey, 1);
 }
 
+export function extentKey(number: number): string {
+  return EXTENT + timestampBytes(number);
+}
+
+export function blockIndexKey(extent: number): string {
+  return BLOCK + timestampBytes(extent);
+}
+
+export function blockKey(extent: number, place: number): string {
+  return blockIndexKey(extent) + timestampBytes(place);
+}
+
 export function encodeHead(version: VersionInfo): Buffer {
   const data = version.value;
   const out = Buffer.allocUnsafe(HEAD_PREFIX_BYTES + (data?.length ?? 0));
   out[0] = data === undefined ? 0 : 1;
   writeTimestamp(out, 1, version.ts);
   assert(version.attemptId.length === ATTEMPT_ID_LENGTH, 'attempt id has another length');
-  out.write(version.attemptId, 1 + TS_BYTES, 'latin1');
+  for (let i = 0; i < ATTEMPT_ID_LENGTH; i++)
+    out[1 + TS_BYTES + i] = version.attemptId.charCodeAt(i);
   if (data !== undefined) out.set(data, HEAD_PREFIX_BYTES);
   return out;
 }

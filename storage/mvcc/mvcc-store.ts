@@ -34,8 +34,10 @@ import { maxTimestamp, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Scheduler } from '../../src/env/env.ts';
 import { ChunkWrites, chunkSpan } from '../codec/write-chunk.ts';
 import type { Engine, EngineWrite } from '../engine/engine.ts';
+import { readEntries } from '../engine/read-entries.ts';
 import { BatchWriter, turn } from './batch-writer.ts';
 import { CheckpointPace } from './checkpoint-pace.ts';
+import { ExtentEngine } from './extent-engine.ts';
 import { GarbageLists } from './garbage-list.ts';
 import { HeadCache } from './head-cache.ts';
 import { isPoint, MemoryTable } from './memory-table.ts';
@@ -87,6 +89,8 @@ export const MVCC_DEFAULTS: MvccOptions = {
   headCacheBytes: 32 << 20,
   pageBytes: 128 << 20,
   pageRows: 1000,
+  blockBytes: 4 << 10,
+  extentBytesMin: 64 << 10,
   spreadMs: 0,
   nextFill: () => 1,
 };
@@ -95,14 +99,12 @@ export const MVCC_DEFAULTS: MvccOptions = {
 const RELIED_ON = { sync: true, isReliedOn: true };
 /** Writes of a staged part in one turn. */
 const BULK_SLICE = 500;
-/** Local state read at a time. */
-const LOCAL_ENTRIES = 1_000;
 /** More than a block of the engine's files has, of rows as they are. */
 const SMALL_ROWS = 200;
 
 export class MvccStore implements Mvcc {
   readonly #scheduler: Scheduler;
-  readonly #engine: Engine;
+  readonly #engine: ExtentEngine;
   readonly #options: MvccOptions;
   readonly #lock = new WriterLock();
   /** What scans have read from the engine. */
@@ -134,16 +136,19 @@ export class MvccStore implements Mvcc {
   /** The engine is open, and belongs to this store from now on. */
   static async open(
     scheduler: Scheduler,
-    engine: Engine,
-    options: Partial<MvccOptions> = {},
+    below: Engine,
+    given: Partial<MvccOptions> = {},
   ): Promise<MvccStore> {
+    const options = { ...MVCC_DEFAULTS, ...given };
+    const engine = new ExtentEngine(below, options);
+    await engine.open();
     const highest = engine.getSync(HIGHEST_TS_KEY);
     const { start, end } = headSpan({ start: KEY_MIN, end: KEY_MAX });
     const cursor = engine.iterate(start, end, { limit: 1 });
     const first = await cursor.nextBatch(1);
     await cursor.close();
     return new MvccStore(scheduler, engine, {
-      options: { ...MVCC_DEFAULTS, ...options },
+      options,
       highestTs: highest === undefined ? TS_ZERO : decodeTimestamp(highest),
       isEngineEmpty: first.length === 0,
       lists: await GarbageLists.open(engine),
@@ -152,7 +157,7 @@ export class MvccStore implements Mvcc {
 
   private constructor(
     scheduler: Scheduler,
-    engine: Engine,
+    engine: ExtentEngine,
     start: {
       options: MvccOptions;
       highestTs: Timestamp;
@@ -202,13 +207,21 @@ export class MvccStore implements Mvcc {
   }
 
   scanPacked(span: Span, ts: Timestamp): MaybePromise<PackedScanResult> {
-    return scanPacked(this, this.#pages, span, ts);
+    const layers = {
+      tables: this.#tables(),
+      engine: this.#engine,
+      pageRows: this.#options.pageRows,
+    };
+    return scanPacked({ versions: this, pages: this.#pages, layers }, span, ts);
   }
 
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {
     if (this.newerInMemory(span, afterTs)) return true;
     if (afterTs >= this.windowFloor() || this.#isEngineEmpty) return false;
-    if (!isPoint(span)) return hasNewerHead(this.#engine, span, afterTs);
+    if (!isPoint(span)) {
+      const areOlder = this.#engine.allIn(span).every(({ ts }) => ts <= afterTs);
+      return hasNewerHead(areOlder ? this.#engine.loose : this.#engine, span, afterTs);
+    }
     const head = this.#engine.getSync(headKey(span.start));
     return head !== undefined && headTimestamp(head) > afterTs;
   }
@@ -333,17 +346,8 @@ export class MvccStore implements Mvcc {
   }
 
   async readLocal(): Promise<readonly { readonly key: Key; readonly value: Buffer }[]> {
-    const cursor = this.#engine.iterate(LOCAL_SPAN.start, LOCAL_SPAN.end);
-    const found: { readonly key: Key; readonly value: Buffer }[] = [];
-    try {
-      for (;;) {
-        const entries = await cursor.nextBatch(LOCAL_ENTRIES);
-        if (entries.length === 0) return found;
-        for (const [key, value] of entries) found.push({ key: localFromEngine(key), value });
-      }
-    } finally {
-      await cursor.close();
-    }
+    const entries = await readEntries(this.#engine.iterate(LOCAL_SPAN.start, LOCAL_SPAN.end));
+    return entries.map(([key, value]) => ({ key: localFromEngine(key), value }));
   }
 
   writeLocal(writes: readonly LocalWrite[]): Promise<void> {

@@ -78,6 +78,10 @@ export interface MvccOptions {
   readonly pageBytes: number;
   /** Of which a page has so many when it is made. */
   readonly pageRows: number;
+  /** A block of an extent ends with the row that reaches this. */
+  readonly blockBytes: number;
+  /** Smaller parts are not worth the memory that an extent takes. */
+  readonly extentBytesMin: number;
   /** One engine batch of a checkpoint, snapshot or collection. */
   readonly batchBytesMax: number;
   readonly batchWritesMax: number;

@@ -1,14 +1,23 @@
 /**
  * Scans that read many rows: from page to page (row-pages.ts), at once as far as these are in memory. Where there is
- * none the versions are read as for any other scan, packed, and kept as pages if nothing has changed there since the
+ * none the versions are read as for any other scan, or as they came in bulk (bulk-scan.ts), packed, and kept as pages if nothing has changed there since the
  * snapshot. Where a page is newer than the snapshot they are read as well.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { PackedPart, PackedRows, KeyChange } from '../../src/base/packed-rows.ts';
-import { packRows, partOf, patched } from '../../src/base/packed-rows.ts';
+import {
+  allOf,
+  packRows,
+  partOf,
+  patched,
+  patchedParts,
+  rowsOfPart,
+} from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { BulkLayers, BulkStretch } from './bulk-scan.ts';
+import { firstStretch, readStretch } from './bulk-scan.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { PackedScanResult } from './mvcc-types.ts';
 import type { Page, RowPages } from './row-pages.ts';
@@ -20,12 +29,19 @@ const READ_PAGES = 8;
 
 type Versions = Pick<Mvcc, 'get' | 'scan' | 'newerInMemory' | 'windowFloor'>;
 
+interface Sources {
+  readonly versions: Versions;
+  readonly pages: RowPages;
+  /** As they are in the turn of the call. */
+  readonly layers: BulkLayers;
+}
+
 export function scanPacked(
-  versions: Versions,
-  pages: RowPages,
+  sources: Sources,
   span: Span,
   ts: Timestamp,
 ): MaybePromise<PackedScanResult> {
+  const { versions, pages } = sources;
   const parts: PackedPart[] = [];
   let bytes = 0;
   let { start } = span;
@@ -36,7 +52,7 @@ export function scanPacked(
       // What is at hand goes first.
       if (parts.length > 0) break;
       const end = least(span.end, isHere ? page.end : page?.start);
-      return readVersions(versions, pages, { start, end }, ts, span.end);
+      return readAndKeep(sources, { start, end }, ts, span.end);
     }
     const rows = rowsOf(versions, pages, page, ts);
     const rest = { start, end: least(span.end, page.end) };
@@ -74,7 +90,7 @@ function rowsOf(
   const found: KeyChange[] = [];
   for (const key of keys) {
     const value = versions.get(key, ts);
-    if (isPromise(value)) return patchedSlow(versions, rows, keys, ts);
+    if (isPromise(value)) return changesOf(versions, keys, ts).then((all) => patched(rows, all));
     found.push({ key, value });
   }
   const whole = patched(rows, found);
@@ -82,40 +98,74 @@ function rowsOf(
   return whole;
 }
 
-async function patchedSlow(
+async function changesOf(
   versions: Versions,
-  rows: PackedRows,
   keys: readonly Key[],
   ts: Timestamp,
-): Promise<PackedRows> {
+): Promise<KeyChange[]> {
   const found: KeyChange[] = [];
   for (const key of keys) found.push({ key, value: await versions.get(key, ts) });
-  return patched(rows, found);
+  return found;
+}
+
+/** All rows from the start of a span up to `until`, in pages of which none is empty. */
+interface Batch {
+  readonly packed: readonly PackedRows[];
+  readonly until: Key;
 }
 
 /** One batch from the start of the span. */
-function readVersions(
-  versions: Versions,
-  pages: RowPages,
+function readAndKeep(
+  sources: Sources,
   span: Span,
   ts: Timestamp,
   end: Key,
 ): MaybePromise<PackedScanResult> {
-  const { generation, rowsMax } = pages;
-  const batch = versions.scan(span, ts, { limitRows: READ_PAGES * rowsMax });
-  return thenMaybe(batch, ({ rows, resume }) => {
-    const read = { start: span.start, end: resume ?? span.end };
+  const { versions, pages, layers } = sources;
+  const { generation } = pages;
+  const stretch = firstStretch(layers, span);
+  const batch =
+    stretch?.start === span.start
+      ? readBulk(sources, stretch, ts)
+      : readVersions(sources, { start: span.start, end: stretch?.start ?? span.end }, ts);
+  return thenMaybe(batch, ({ packed, until }) => {
     // All versions above the snapshot are in memory: there are none in what was read.
-    const isNewest = versions.windowFloor() <= ts && !versions.newerInMemory(read, ts);
+    const isNewest =
+      versions.windowFloor() <= ts &&
+      !versions.newerInMemory({ start: span.start, end: until }, ts);
     const isKept = isNewest && pages.generation === generation;
-    const parts: PackedPart[] = [];
-    for (let from = 0, start = read.start; start < read.end; from += rowsMax) {
-      const next = rows[from + rowsMax]?.key ?? read.end;
-      const packed = packRows(rows.slice(from, from + rowsMax));
-      if (isKept) pages.add({ start, end: next }, packed, ts);
-      parts.push({ rows: packed, from: 0, to: packed.count });
+    for (let i = 0, { start } = span; isKept && start < until; i++) {
+      const next = packed[i + 1]?.key(0) ?? until;
+      pages.add({ start, end: next }, packed[i] ?? packRows([]), ts);
       start = next;
     }
-    return resultOf(parts, read.end, end);
+    return resultOf(packed.map(allOf), until, end);
   });
+}
+
+async function readBulk(sources: Sources, stretch: BulkStretch, ts: Timestamp): Promise<Batch> {
+  const read = await readStretch(sources.layers, stretch, ts);
+  if (read === undefined) return readVersions(sources, stretch, ts);
+  const changes = await changesOf(sources.versions, read.otherKeys, ts);
+  const parts = patchedParts(
+    read.pages.map((rows) => partOf(rows, stretch)),
+    changes,
+  );
+  return { packed: parts.map(rowsOfPart).filter(({ count }) => count > 0), until: stretch.end };
+}
+
+function readVersions(
+  { versions, pages: { rowsMax } }: Sources,
+  span: Span,
+  ts: Timestamp,
+): MaybePromise<Batch> {
+  return thenMaybe(
+    versions.scan(span, ts, { limitRows: READ_PAGES * rowsMax }),
+    ({ rows, resume }) => {
+      const packed: PackedRows[] = [];
+      for (let from = 0; from < rows.length; from += rowsMax)
+        packed.push(packRows(rows.slice(from, from + rowsMax)));
+      return { packed, until: resume ?? span.end };
+    },
+  );
 }

@@ -5,6 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { makeAttemptId, nodeId, rangeId } from '../../../src/base/ids.ts';
+import { unpacked } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, pointSpan } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
@@ -145,6 +146,10 @@ class Bench {
     await this.engine.open();
     this.#store = await MvccStore.open(this.scheduler, this.engine, {
       batchWritesMax: 2,
+      // Parts of any size are extents, and in turn each row is a block, or two share one.
+      blockBytes: this.log.length % 2 === 0 ? 0 : 6,
+      extentBytesMin: 0,
+      pageRows: 3,
       tableBytesMax: 1 << 20,
     });
     const local = await this.store.readLocal();
@@ -285,6 +290,10 @@ async function checkScan(
 ): Promise<void> {
   const ts = bench.readable(options.ts);
   const expected = bench.model.rows(whole, ts);
+  if (options.limit > 2) {
+    bench.now = Math.max(bench.now, ts);
+    expect(await packedRows(bench.store, whole, ts)).toEqual(expected);
+  }
   if (options.reverse) expected.reverse();
   const rows: ScanRow[] = [];
   for (let span = whole; ;) {
@@ -308,6 +317,18 @@ async function checkScan(
       : { start: batch.resume, end: span.end };
   }
   expect(rows.map(({ key, value }) => ({ key, value: text(value) }))).toEqual(expected);
+}
+
+async function packedRows(
+  store: MvccStore,
+  { start, end }: Span,
+  ts: Timestamp,
+): Promise<unknown[]> {
+  const { parts, resume } = await store.scanPacked({ start, end }, ts);
+  const rows = parts.flatMap(unpacked).map(({ key, value }) => ({ key, value: text(value) }));
+  return resume === undefined
+    ? rows
+    : [...rows, ...(await packedRows(store, { start: resume, end }, ts))];
 }
 
 describe('MvccStore against the model', () => {

@@ -63,11 +63,19 @@ describe('a checked engine', () => {
     expect(damageCount).toBeGreaterThan(10);
   });
 
+  it('takes the version of the program when it is opened, before anything is written', async () => {
+    const { disk, stored } = await written();
+    const older = 'format 2, batches 6, checksum ';
+    await disk.replace('state-mark', Buffer.from(`${older}${crc32Text(older)}\n`));
+    await new CheckedEngine(stored, { disk, onDamage: () => undefined }).open();
+    expect((await disk.readAll('state-mark'))?.toString()).toMatch(/^format 3, batches 6, /);
+  });
+
   it('is refused by a program that is older than its data', async () => {
     const { disk, stored } = await written();
     const text = (await disk.readAll('state-mark'))?.toString() ?? '';
-    expect(text).toMatch(/^format 2, batches 6, /);
-    const newer = 'format 3, batches 6, checksum ';
+    expect(text).toMatch(/^format 3, batches 6, /);
+    const newer = 'format 4, batches 6, checksum ';
     await disk.replace('state-mark', Buffer.from(`${newer}${crc32Text(newer)}\n`));
     const checked = new CheckedEngine(stored, { disk, onDamage: () => undefined });
     await expect(checked.open()).rejects.toMatchObject({

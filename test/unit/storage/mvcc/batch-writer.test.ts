@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import { CrashEngine } from '../../../../src/sim/crash-engine.ts';
 import { BatchWriter } from '../../../../storage/mvcc/batch-writer.ts';
+import { ExtentEngine } from '../../../../storage/mvcc/extent-engine.ts';
+import { MVCC_DEFAULTS } from '../../../../storage/mvcc/mvcc-store.ts';
 import { GarbageLists } from '../../../../storage/mvcc/garbage-list.ts';
 import { HeadCache } from '../../../../storage/mvcc/head-cache.ts';
 import { TurnScheduler } from '../../../support/turn-scheduler.ts';
@@ -8,7 +10,11 @@ import { TurnScheduler } from '../../../support/turn-scheduler.ts';
 it('makes larger batches while somebody waits', async () => {
   const engine = new CrashEngine();
   await engine.open();
-  const target = { engine, heads: new HeadCache(0), lists: await GarbageLists.open(engine) };
+  const target = {
+    engine: new ExtentEngine(engine, MVCC_DEFAULTS),
+    heads: new HeadCache(0),
+    lists: await GarbageLists.open(engine),
+  };
   let isUrgent = false;
   const limits = { batchBytesMax: 1000, batchWritesMax: 10 };
   const out = new BatchWriter(target, new TurnScheduler('automatic'), limits, () => isUrgent);

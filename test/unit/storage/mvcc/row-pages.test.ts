@@ -3,6 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { packRows, unpacked } from '../../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
+import { ExtentEngine } from '../../../../storage/mvcc/extent-engine.ts';
+import { MVCC_DEFAULTS } from '../../../../storage/mvcc/mvcc-store.ts';
 import type { MvccScanResult } from '../../../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../../../storage/mvcc/mvcc.ts';
 import { scanPacked } from '../../../../storage/mvcc/packed-scan.ts';
@@ -57,15 +60,20 @@ describe('pages', () => {
   it('are not made of what was read before its span was replaced', async () => {
     const pages = new RowPages({ pageBytes: 1 << 20, pageRows: 10 });
     let answer: (result: MvccScanResult) => void = () => undefined;
-    const versions: Parameters<typeof scanPacked>[0] = {
+    const versions: Parameters<typeof scanPacked>[0]['versions'] = {
       scan: () => new Promise((resolve) => (answer = resolve)),
       get: () => undefined,
       newerInMemory: () => false,
       windowFloor: () => ts(0),
     } satisfies Partial<Mvcc>;
+    const layers = {
+      tables: [],
+      engine: new ExtentEngine(new MemEngine(), MVCC_DEFAULTS),
+      pageRows: 10,
+    };
     const row = { key: key(1), value: Buffer.from('old'), ts: ts(1) };
     const read = async (replace: boolean): Promise<number> => {
-      const scan = scanPacked(versions, pages, span(0, 10), ts(5));
+      const scan = scanPacked({ versions, pages, layers }, span(0, 10), ts(5));
       if (replace) pages.removeSpan(span(0, 5));
       answer({ rows: [row] });
       const { parts } = await scan;

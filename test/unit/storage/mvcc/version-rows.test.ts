@@ -31,9 +31,10 @@ describe('VersionRows', () => {
         });
         added.forEach(({ value, id, isHistorical }, i) => {
           const found = RowVersion.at(rows, i);
-          expect(found?.info()).toEqual({
+          // As text: byte by byte the comparison takes a minute.
+          expect({ ...found?.info(), value: found?.value?.toString('hex') }).toEqual({
             ...id,
-            value: value === null ? undefined : Buffer.from(value),
+            value: value === null ? undefined : Buffer.from(value).toString('hex'),
           });
           expect(found?.isHistorical).toBe(isHistorical);
           expect(found?.older?.row ?? NO_ROW).toBe(i - 1);

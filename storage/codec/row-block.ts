@@ -1,0 +1,89 @@
+/**
+ * Rows in ascending key order, one behind the other as a chunk has its writes (write-chunk.ts), without a count or deletions:
+ * a piece of a chunk is a block as it is. Damage throws `ByteDecodeError`.
+ */
+import { ByteReader, ByteWriter, copyBytes } from '../../src/base/bytes.ts';
+import { PackedRows } from '../../src/base/packed-rows.ts';
+import type { Key } from '../../src/base/span.ts';
+import { encodeWrite, isBelow } from './write-chunk.ts';
+
+interface BlockRow {
+  readonly key: Key;
+  readonly value: Buffer;
+}
+
+/** A view. */
+export function findInBlock(block: Buffer, key: Key): Buffer | undefined {
+  const reader = new ByteReader(block);
+  while (reader.remaining > 0 && isBelow(block, reader.offset, key)) {
+    reader.skip(reader.varint());
+    reader.skip(reader.varint() - 1);
+  }
+  return reader.remaining > 0 && reader.key() === key ? reader.raw(reader.varint() - 1) : undefined;
+}
+
+export function decodeBlock(block: Buffer): BlockRow[] {
+  const reader = new ByteReader(block);
+  const rows: BlockRow[] = [];
+  while (reader.remaining > 0)
+    rows.push({ key: reader.key(), value: reader.raw(reader.varint() - 1) });
+  return rows;
+}
+
+export function encodeBlock(rows: readonly BlockRow[]): Buffer {
+  const out = new ByteWriter();
+  for (const { key, value } of rows) encodeWrite(out, key, value);
+  return out.view();
+}
+
+/** The rows of blocks that follow each other, without an object for any of them. */
+export function packBlocks(blocks: readonly Buffer[]): PackedRows {
+  const { count, keyBytes, valueBytes } = measure(blocks);
+  const keys = Buffer.allocUnsafe(keyBytes);
+  const values = Buffer.allocUnsafeSlow(valueBytes);
+  const keyStarts = new Uint32Array(count + 1);
+  const valueStarts = new Uint32Array(count + 1);
+  let row = 0;
+  for (const block of blocks) {
+    for (const reader = new ByteReader(block); reader.remaining > 0; row++) {
+      const keySize = reader.varint();
+      reader.skip(keySize);
+      keyStarts[row + 1] = copyBytes(
+        block,
+        reader.offset - keySize,
+        reader.offset,
+        keys,
+        keyStarts[row] ?? 0,
+      );
+      const size = reader.varint() - 1;
+      reader.skip(size);
+      valueStarts[row + 1] = copyBytes(
+        block,
+        reader.offset - size,
+        reader.offset,
+        values,
+        valueStarts[row] ?? 0,
+      );
+    }
+  }
+  return new PackedRows({ count, keys: keys.latin1Slice(), values, keyStarts, valueStarts });
+}
+
+function measure(blocks: readonly Buffer[]): {
+  count: number;
+  keyBytes: number;
+  valueBytes: number;
+} {
+  const sum = { count: 0, keyBytes: 0, valueBytes: 0 };
+  for (const block of blocks) {
+    for (const reader = new ByteReader(block); reader.remaining > 0; sum.count++) {
+      const keySize = reader.varint();
+      reader.skip(keySize);
+      const size = reader.varint() - 1;
+      reader.skip(size);
+      sum.keyBytes += keySize;
+      sum.valueBytes += size;
+    }
+  }
+  return sum;
+}

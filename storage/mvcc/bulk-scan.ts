@@ -1,0 +1,129 @@
+/**
+ * Reads rows that came in bulk as the bytes they are, out of a memory table (bulk-rows.ts) or an extent (extent.ts), and
+ * names the keys among them of which there are other versions. Tables are looked at, and the engine's snapshot is taken, in the
+ * turn of the call, as for any scan (mvcc-scan.ts).
+ */
+import type { PackedRows } from '../../src/base/packed-rows.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import { keyAfter } from '../../src/base/span.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { packBlocks } from '../codec/row-block.ts';
+import type { EngineSnapshot } from '../engine/engine.ts';
+import { readEntries } from '../engine/read-entries.ts';
+import type { BulkPart } from './bulk-rows.ts';
+import { spanOfPart } from './bulk-rows.ts';
+import type { ExtentEngine } from './extent-engine.ts';
+import type { Extent } from './extent.ts';
+import type { MemoryTable } from './memory-table.ts';
+import { blockKey, headSpan, keyOfHead } from './mvcc-key.ts';
+import type { VersionId } from './version-rows.ts';
+
+export interface BulkLayers {
+  readonly tables: readonly MemoryTable[];
+  readonly engine: ExtentEngine;
+  readonly pageRows: number;
+}
+
+/** Where the rows of one version lie. */
+export interface BulkStretch extends Span {
+  /** In pages; there may be rows outside of the span. */
+  read(snapshot: EngineSnapshot): Promise<PackedRows[]>;
+  readonly id: VersionId;
+}
+
+export interface BulkRead {
+  readonly pages: readonly PackedRows[];
+  /** In order. */
+  readonly otherKeys: readonly Key[];
+}
+
+/** The first in the span: at most what one part has. */
+export function firstStretch(
+  { tables, engine, pageRows }: BulkLayers,
+  span: Span,
+): BulkStretch | undefined {
+  const extent = engine.firstIn(span);
+  let first = extent && ofExtent(engine, extent, within(extent, span), pageRows);
+  for (const table of tables) {
+    const before = { start: span.start, end: first?.start ?? span.end };
+    const part = before.start < before.end ? table.bulk.firstIn(before) : undefined;
+    if (part?.writes.hasDeletions === false)
+      first = ofPart(part, within(spanOfPart(part), before), pageRows);
+  }
+  return first;
+}
+
+/** In the turn in which it was found. Undefined: it is newer than the snapshot, or too much has changed there. */
+export async function readStretch(
+  { tables, engine, pageRows }: BulkLayers,
+  stretch: BulkStretch,
+  ts: Timestamp,
+): Promise<BulkRead | undefined> {
+  if (stretch.id.ts > ts) return undefined;
+  // Each is looked up: where there are more, it is faster to merge all versions.
+  const limit = pageRows;
+  const isOther = ({ id }: BulkPart): boolean =>
+    id.ts !== stretch.id.ts || id.attemptId !== stretch.id.attemptId;
+  const others = new Set<Key>();
+  for (const table of tables) {
+    const cursor = table.cursorOver(stretch.start, isOther);
+    for (; cursor.key !== undefined && cursor.key < stretch.end; cursor.move()) {
+      if (others.add(cursor.key).size > limit) return undefined;
+    }
+  }
+  const snapshot = engine.loose.snapshot();
+  try {
+    const { start, end } = headSpan(stretch);
+    const loose = await readEntries(
+      engine.loose.iterate(start, end, { snapshot, limit: limit + 1 }),
+    );
+    for (const [key] of loose) others.add(keyOfHead(key));
+    if (others.size > limit) return undefined;
+    return { pages: await stretch.read(snapshot), otherKeys: [...others].sort() };
+  } finally {
+    await snapshot.close();
+  }
+}
+
+function within(a: Span, b: Span): Span {
+  return { start: a.start > b.start ? a.start : b.start, end: a.end < b.end ? a.end : b.end };
+}
+
+function ofPart(
+  { writes, id, from, to }: BulkPart,
+  { start, end }: Span,
+  pageRows: number,
+): BulkStretch {
+  const read = (): Promise<PackedRows[]> => {
+    const pages: PackedRows[] = [];
+    const last = writes.lowerBound(end, from, to);
+    for (let at = writes.lowerBound(start, from, to); at < last; at += pageRows) {
+      pages.push(packBlocks([writes.packed(at, Math.min(last, at + pageRows))]));
+    }
+    return Promise.resolve(pages);
+  };
+  return { start, end, id, read };
+}
+
+function ofExtent(
+  engine: ExtentEngine,
+  extent: Extent,
+  { start, end }: Span,
+  pageRows: number,
+): BulkStretch {
+  const { number, rowCount } = extent;
+  const index = engine.indexOf(extent);
+  const read = async (snapshot: EngineSnapshot): Promise<PackedRows[]> => {
+    if (index === undefined) return [];
+    const first = blockKey(number, index.lowerBound(start));
+    const last = blockKey(number, index.lowerBound(end)) as Key;
+    const entries = await readEntries(engine.loose.iterate(first, keyAfter(last), { snapshot }));
+    const blocks = entries.map(([, block]) => block);
+    const pageBlocks = Math.ceil((index.count * pageRows) / rowCount);
+    const pages: PackedRows[] = [];
+    for (let at = 0; at < blocks.length; at += pageBlocks)
+      pages.push(packBlocks(blocks.slice(at, at + pageBlocks)));
+    return pages;
+  };
+  return { start, end, id: extent, read };
+}

@@ -1,0 +1,221 @@
+/**
+ * An engine whose heads may lie in extents (extent.ts), over one that has an entry for each: LevelDB takes microseconds for
+ * every entry that it writes, merges or reads, whatever its size. To its user a row of an extent is a head like any other:
+ *
+ *   - An extent is added only where there is no head, in one batch.
+ *   - A head that is put later is an entry of its own, a *loose* one, and hides the row of the extent.
+ *   - The batch that deletes a head writes its block anew without the row, and takes away an extent that has none left.
+ *
+ * So a point read looks for the loose head first: if a batch has just deleted that, the block is without the row, too.
+ * Which extents there are is kept in memory, some 200 bytes for a megabyte of rows, and follows when a batch has ended.
+ * A cursor over heads begins and ends among them.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import { spanCovers } from '../../src/base/span.ts';
+import { decodeBlock, encodeBlock, findInBlock } from '../codec/row-block.ts';
+import { ChunkWrites } from '../codec/write-chunk.ts';
+import type {
+  BatchOptions,
+  Engine,
+  EngineCursor,
+  EngineSnapshot,
+  EngineWrite,
+  IterateOptions,
+} from '../engine/engine.ts';
+import { readEntries } from '../engine/read-entries.ts';
+import type { BulkPart } from './bulk-rows.ts';
+import { spanOfPart } from './bulk-rows.ts';
+import { ExtentCursor, ExtentSnapshot } from './extent-cursor.ts';
+import type { Extent } from './extent.ts';
+import { decodeExtent, firstEndingAbove, makeExtent, recordOf } from './extent.ts';
+import {
+  EXTENTS_SPAN,
+  blockIndexKey,
+  blockKey,
+  encodeHead,
+  headSpan,
+  isHeadKey,
+  keyOfHead,
+} from './mvcc-key.ts';
+import type { MvccOptions } from './mvcc-types.ts';
+
+/** Those of a gigabyte of rows. */
+const INDEX_BYTES_MAX = 4 << 20;
+
+type ExtentSizes = Pick<MvccOptions, 'blockBytes' | 'extentBytesMin'>;
+
+export class ExtentEngine implements Engine {
+  /** The engine below: of all heads it shows the loose ones. */
+  readonly loose: Engine;
+  readonly #sizes: ExtentSizes;
+  /** In key order. Replaced, not changed: snapshots keep theirs. */
+  #extents: readonly Extent[] = [];
+  #nextNumber = 0;
+  /** By the extent's number, oldest first. They never change. */
+  readonly #indexes = new Map<number, ChunkWrites>();
+  #indexBytes = 0;
+
+  constructor(loose: Engine, sizes: ExtentSizes) {
+    this.loose = loose;
+    this.#sizes = sizes;
+  }
+
+  /** The engine below is open. */
+  async open(): Promise<void> {
+    const records = await readEntries(this.loose.iterate(EXTENTS_SPAN.start, EXTENTS_SPAN.end));
+    const extents = records.map(([, record]) => decodeExtent(record));
+    this.#nextNumber = (extents.at(-1)?.number ?? -1) + 1;
+    this.#extents = extents.sort((a, b) => (a.start < b.start ? -1 : 1));
+  }
+
+  close(): Promise<void> {
+    return this.loose.close();
+  }
+
+  getSync(key: string): Buffer | undefined {
+    return this.loose.getSync(key) ?? this.#headInExtent(key);
+  }
+
+  async getMany(keys: readonly string[]): Promise<readonly (Buffer | undefined)[]> {
+    const values = await this.loose.getMany(keys);
+    return keys.map((key, i) => values[i] ?? this.#headInExtent(key));
+  }
+
+  async batch(writes: readonly EngineWrite[], options: BatchOptions): Promise<void> {
+    const deleted = new Map<Extent, Set<Key>>();
+    for (const { key, value } of writes) {
+      const extent = value === undefined ? this.#extentOf(key) : undefined;
+      if (extent !== undefined)
+        deleted.set(extent, (deleted.get(extent) ?? new Set<Key>()).add(keyOfHead(key)));
+    }
+    if (deleted.size === 0) return this.loose.batch(writes, options);
+    const all = [...writes];
+    const rests = new Map(
+      [...deleted].map(([extent, keys]) => [extent, this.#without(extent, keys, all)]),
+    );
+    await this.loose.batch(all, options);
+    this.#extents = this.#extents
+      .map((extent) => rests.get(extent) ?? extent)
+      .filter(({ rowCount }) => rowCount > 0);
+  }
+
+  /** Makes heads of the rows, durably; no other batch is written meanwhile. False: they are to be put one by one. */
+  async tryAdd(part: BulkPart): Promise<boolean> {
+    const span = spanOfPart(part);
+    const isLarge = part.writes.packed(part.from, part.to).length >= this.#sizes.extentBytesMin;
+    if (!isLarge || part.writes.hasDeletions || this.firstIn(span) !== undefined) return false;
+    const { start, end } = headSpan(span);
+    if ((await readEntries(this.loose.iterate(start, end, { limit: 1 }))).length > 0) return false;
+    const { extent, writes } = makeExtent(part, this.#nextNumber++, this.#sizes.blockBytes);
+    await this.loose.batch(writes, { sync: true });
+    this.#extents = this.#extents.toSpliced(firstEndingAbove(this.#extents, span.start), 0, extent);
+    return true;
+  }
+
+  snapshot(): EngineSnapshot {
+    return new ExtentSnapshot(this.loose.snapshot(), this.#extents);
+  }
+
+  iterate(start: string, end: string, options: IterateOptions = {}): EngineCursor {
+    const given = options.snapshot instanceof ExtentSnapshot ? options.snapshot : undefined;
+    const extents = given?.extents ?? this.#extents;
+    const span = { start: keyOfHead(start), end: keyOfHead(end) };
+    if (!isHeadKey(start) || firstIn(extents, span) === undefined) {
+      return this.loose.iterate(
+        start,
+        end,
+        given === undefined ? options : { ...options, snapshot: given.loose },
+      );
+    }
+    const snapshot = given ?? new ExtentSnapshot(this.loose.snapshot(), extents);
+    return new ExtentCursor(this, snapshot, span, options);
+  }
+
+  async approximateSize(start: string, end: string): Promise<number> {
+    const span = { start: keyOfHead(start), end: keyOfHead(end) };
+    let bytes = await this.loose.approximateSize(start, end);
+    for (const extent of isHeadKey(start) ? this.allIn(span) : []) {
+      const index = spanCovers(span, extent) ? undefined : this.indexOf(extent);
+      const share =
+        index === undefined
+          ? 1
+          : (index.lowerBound(span.end) - index.lowerBound(span.start)) / index.count;
+      bytes += Math.round(extent.sizeBytes * share);
+    }
+    return bytes;
+  }
+
+  firstIn(span: Span): Extent | undefined {
+    return firstIn(this.#extents, span);
+  }
+
+  allIn({ start, end }: Span): readonly Extent[] {
+    const extents = this.#extents;
+    const near = extents.slice(
+      firstEndingAbove(extents, start),
+      firstEndingAbove(extents, end) + 1,
+    );
+    return near.filter((extent) => extent.start < end);
+  }
+
+  /** Undefined: the extent is gone. */
+  indexOf({ number }: Extent): ChunkWrites | undefined {
+    const known = this.#indexes.get(number);
+    if (known !== undefined) return known;
+    const stored = this.loose.getSync(blockIndexKey(number));
+    if (stored === undefined) return undefined;
+    for (const [oldest, { sizeBytes }] of this.#indexes) {
+      if (this.#indexBytes <= INDEX_BYTES_MAX) break;
+      this.#indexes.delete(oldest);
+      this.#indexBytes -= sizeBytes;
+    }
+    const index = new ChunkWrites(stored);
+    this.#indexes.set(number, index);
+    this.#indexBytes += index.sizeBytes;
+    return index;
+  }
+
+  #extentOf(engineKey: string): Extent | undefined {
+    if (this.#extents.length === 0 || !isHeadKey(engineKey)) return undefined;
+    const key = keyOfHead(engineKey);
+    const extent = this.#extents[firstEndingAbove(this.#extents, key)];
+    return extent !== undefined && extent.start <= key ? extent : undefined;
+  }
+
+  #headInExtent(engineKey: string): Buffer | undefined {
+    const extent = this.#extentOf(engineKey);
+    const index = extent && this.indexOf(extent);
+    if (extent === undefined || index === undefined) return undefined;
+    const key = keyOfHead(engineKey);
+    const block = this.loose.getSync(blockKey(extent.number, index.lowerBound(key)));
+    const value = block && findInBlock(block, key);
+    return value && encodeHead({ ts: extent.ts, attemptId: extent.attemptId, value });
+  }
+
+  /** What is left of it once `out` is written. */
+  #without(extent: Extent, keys: ReadonlySet<Key>, out: EngineWrite[]): Extent {
+    const index = must(this.indexOf(extent));
+    let { rowCount, sizeBytes } = extent;
+    for (const place of new Set([...keys].map((key) => index.lowerBound(key)))) {
+      const key = blockKey(extent.number, place);
+      const block = this.loose.getSync(key);
+      if (block === undefined) continue;
+      const rows = decodeBlock(block);
+      const kept = rows.filter((row) => !keys.has(row.key));
+      if (kept.length === rows.length) continue;
+      const value = kept.length === 0 ? undefined : encodeBlock(kept);
+      out.push({ key, value });
+      rowCount -= rows.length - kept.length;
+      sizeBytes -= block.length - (value?.length ?? 0);
+    }
+    const rest = { ...extent, rowCount, sizeBytes };
+    out.push(...recordOf(rest));
+    return rest;
+  }
+}
+
+function firstIn(extents: readonly Extent[], { start, end }: Span): Extent | undefined {
+  const extent = extents[firstEndingAbove(extents, start)];
+  return extent !== undefined && extent.start < end && start < end ? extent : undefined;
+}

@@ -1,0 +1,85 @@
+/**
+ * An extent: the rows of one part of a large transaction in the engine, all of one version, in blocks of some kilobytes
+ * (row-block.ts) instead of an entry each. Its *index* has the key that each block ended with when it was written.
+ */
+import { must } from '../../src/base/assert.ts';
+import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
+import type { AttemptId } from '../../src/base/ids.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { ChunkBuilder } from '../codec/write-chunk.ts';
+import type { EngineWrite } from '../engine/engine.ts';
+import type { BulkPart } from './bulk-rows.ts';
+import { spanOfPart } from './bulk-rows.ts';
+import { blockIndexKey, blockKey, extentKey } from './mvcc-key.ts';
+import type { VersionId } from './version-rows.ts';
+
+export interface Extent extends Span, VersionId {
+  readonly number: number;
+  /** Of what is left in its blocks. */
+  readonly rowCount: number;
+  readonly sizeBytes: number;
+}
+
+/** With the entries that it is stored as. */
+export function makeExtent(
+  part: BulkPart,
+  number: number,
+  blockBytes: number,
+): { extent: Extent; writes: EngineWrite[] } {
+  const writes: EngineWrite[] = [];
+  const index = new ChunkBuilder();
+  for (let { from } = part; from < part.to;) {
+    const to = part.writes.endOfBytes(from, part.to, blockBytes);
+    writes.push({ key: blockKey(number, index.count), value: part.writes.packed(from, to) });
+    index.add(part.writes.keyOf(to - 1), null);
+    from = to;
+  }
+  const { start, end } = spanOfPart(part);
+  const { ts, attemptId } = part.id;
+  const sizeBytes = part.writes.packed(part.from, part.to).length;
+  const extent = { number, start, end, ts, attemptId, rowCount: part.to - part.from, sizeBytes };
+  writes.push({ key: blockIndexKey(number), value: index.finish() }, ...recordOf(extent));
+  return { extent, writes };
+}
+
+/** What says that it is there, or, once it has no rows, no longer. */
+export function recordOf(extent: Extent): EngineWrite[] {
+  const { number } = extent;
+  if (extent.rowCount === 0)
+    return [extentKey(number), blockIndexKey(number)].map((key) => ({ key, value: undefined }));
+  const out = new ByteWriter();
+  out.varint(number);
+  out.key(extent.start);
+  out.key(extent.end);
+  out.varint(extent.ts);
+  out.key(extent.attemptId);
+  out.varint(extent.rowCount);
+  out.varint(extent.sizeBytes);
+  return [{ key: extentKey(number), value: out.view() }];
+}
+
+export function decodeExtent(record: Buffer): Extent {
+  const reader = new ByteReader(record);
+  return {
+    number: reader.varint(),
+    start: reader.key(),
+    end: reader.key(),
+    ts: reader.varint() as Timestamp,
+    attemptId: reader.key() as string as AttemptId,
+    rowCount: reader.varint(),
+    sizeBytes: reader.varint(),
+  };
+}
+
+/** Of extents in key order, the first that holds the key or comes behind it. */
+export function firstEndingAbove(extents: readonly Extent[], key: Key): number {
+  let low = 0;
+  let high = extents.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (must(extents[middle]).end <= key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,86 @@
+/** `ExtentEngine` beside an engine that has an entry for each head: nobody can tell them apart. */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { makeAttemptId, nodeId } from '../../../src/base/ids.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { ChunkWrites, encodeChunk } from '../../../storage/codec/write-chunk.ts';
+import type { EngineCursor } from '../../../storage/engine/engine.ts';
+import { MemEngine } from '../../../storage/engine/mem-engine.ts';
+import { readEntries } from '../../../storage/engine/read-entries.ts';
+import { ExtentEngine } from '../../../storage/mvcc/extent-engine.ts';
+import { encodeHead, headKey } from '../../../storage/mvcc/mvcc-key.ts';
+
+const KEYS = Array.from({ length: 60 }, (_, i) => `k${i + 10}` as Key);
+const SIZES = { blockBytes: 16, extentBytesMin: 0 };
+const SYNC = { sync: true };
+
+const step = fc.record({
+  kind: fc.constantFrom('add', 'add', 'put', 'delete', 'open cursor', 'restart'),
+  from: fc.nat(KEYS.length - 1),
+  count: fc.integer({ min: 1, max: 20 }),
+  stride: fc.integer({ min: 1, max: 3 }),
+  reverse: fc.boolean(),
+  limit: fc.constantFrom(1, 4, Infinity),
+});
+
+async function shown(cursor: EngineCursor): Promise<string[]> {
+  return (await readEntries(cursor)).map(([key, value]) => `${key} ${value.toString('hex')}`);
+}
+
+it('reads the same, by cursors that were opened long before too, and leaves nothing behind', async () => {
+  let addedCount = 0;
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { minLength: 15, maxLength: 30 }), async (steps) => {
+      const [plain, below] = [new MemEngine(), new MemEngine()];
+      await Promise.all([plain.open(), below.open()]);
+      let engine = new ExtentEngine(below, SIZES);
+      const cursors: [EngineCursor, EngineCursor][] = [];
+      const compareCursors = async (): Promise<void> => {
+        for (const [a, b] of cursors.splice(0)) expect(await shown(a)).toEqual(await shown(b));
+      };
+      for (const [i, { kind, from, count, stride, reverse, limit }] of steps.entries()) {
+        const keys = KEYS.slice(from, from + count).filter((_, at) => at % stride === 0);
+        const id = { ts: i as Timestamp, attemptId: makeAttemptId(i as Timestamp, nodeId(1), i) };
+        const rows = keys.map((key, at) => ({ key, value: Buffer.alloc(at % 3, at) }));
+        const heads = rows.map(({ key, value }) => ({
+          key: headKey(key),
+          value: kind === 'delete' ? undefined : encodeHead({ ...id, value }),
+        }));
+        if (kind === 'add') {
+          const writes = new ChunkWrites(encodeChunk(rows));
+          if (
+            !(await engine.tryAdd({ writes, id, from: 0, to: rows.length, first: must(keys[0]) }))
+          )
+            continue;
+          addedCount++;
+          await plain.batch(heads);
+        } else if (kind === 'open cursor') {
+          const asked = [
+            headKey(must(keys[0])),
+            headKey(KEYS[from + count * stride] ?? ('z' as Key)),
+            { reverse, limit },
+          ] as const;
+          cursors.push([engine.iterate(...asked), plain.iterate(...asked)]);
+        } else if (kind === 'restart') {
+          await compareCursors();
+          engine = new ExtentEngine(below, SIZES);
+          await engine.open();
+        } else await Promise.all([engine.batch(heads, SYNC), plain.batch(heads)]);
+      }
+      const all = KEYS.map(headKey);
+      const expected = all.map((key) => plain.getSync(key)?.toString('hex'));
+      expect(all.map((key) => engine.getSync(key)?.toString('hex'))).toEqual(expected);
+      expect((await engine.getMany(all)).map((value) => value?.toString('hex'))).toEqual(expected);
+      await engine.batch(
+        all.map((key) => ({ key, value: undefined })),
+        SYNC,
+      );
+      expect(await shown(below.iterate('', '\xff'))).toEqual([]);
+      await compareCursors();
+    }),
+    { numRuns: 300, seed: 1 },
+  );
+  expect(addedCount).toBeGreaterThan(500);
+});
