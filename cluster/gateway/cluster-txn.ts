@@ -105,6 +105,10 @@ export class ClusterTxn implements SessionTxn {
     return usesOf(this.#reads, this.#writes, this.#fences, this.#grants.locks);
   }
 
+  get snapshotTs(): Timestamp | undefined {
+    return this.#snapshot.ts;
+  }
+
   get hasWrites(): boolean {
     return !this.#writes.isEmpty || this.#fences.hasBumps || !this.#deferred.isEmpty;
   }

@@ -31,6 +31,8 @@ const LARGE_BYTES = 1 << 20;
 const ENTRY_OVERHEAD_BYTES = 120;
 /** Indexes whose rows are written down at once. */
 const TAILS_MAX = 8;
+/** So many are searched whatever the filter says: what is loaded in the order of its keys needs none. */
+const FIRST_RUNS = 1 + TAILS_MAX;
 /** Of the first filter. */
 const FILTER_KEYS = 1 << 20;
 
@@ -56,7 +58,7 @@ export class WriteBuffer {
   /** Closed: they never change. */
   #runs: WriteRun[] = [];
   #runBytes = 0;
-  /** All keys of runs and tails, those that were rolled back included: new rows need not be searched for. */
+  /** The keys of all runs behind the first, those that were rolled back included: new rows need not be searched for. */
   #packedKeys: KeyFilter | undefined;
   #seq = 0;
 
@@ -110,14 +112,16 @@ export class WriteBuffer {
   get(key: Key): Uint8Array | null | undefined {
     const newest = this.#active.get(key)?.at(-1);
     if (newest !== undefined) return newest.value;
-    if (this.#packedKeys === undefined) return undefined;
-    const hash = hashOf(key);
-    if (!this.#packedKeys.mayHave(hash)) return undefined;
+    if (!this.isLarge) return undefined;
     for (const { run } of this.#tails) {
       const found = run.get(key);
       if (found !== undefined) return found;
     }
-    for (let i = this.#runs.length - 1; i >= 0; i--) {
+    const hash = hashOf(key);
+    const { length } = this.#runs;
+    const count =
+      length <= FIRST_RUNS || this.#packedKeys?.mayHave(hash) === true ? length : FIRST_RUNS;
+    for (let i = count - 1; i >= 0; i--) {
       const run = must(this.#runs[i]);
       const found = run.filter?.mayHave(hash) === false ? undefined : run.get(key);
       if (found !== undefined) return found;
@@ -238,7 +242,7 @@ export class WriteBuffer {
     if (tail === undefined || !tail.run.isBehind(key)) return false;
     if (this.#activeCount > 0 && this.#active.get(key) !== undefined) return false;
     tail.run.append(key, value, seq);
-    must(this.#packedKeys).add(hashOf(key));
+    if (this.#runs.length + TAILS_MAX > FIRST_RUNS) this.#notePacked(hashOf(key));
     return true;
   }
 
@@ -254,12 +258,11 @@ export class WriteBuffer {
   #freeze(): void {
     this.#closeTails();
     this.#store ??= new PageStore(this.#room);
-    this.#packedKeys ??= new KeyFilter(FILTER_KEYS);
     const filter = new KeyFilter(this.#activeCount);
     const run = new WriteRun(this.#store, filter);
     for (const [key, versions] of entriesOf(this.#active)) {
       const hash = hashOf(key);
-      this.#packedKeys.add(hash);
+      if (this.#runs.length >= FIRST_RUNS) this.#notePacked(hash);
       filter.add(hash);
       // Every version is kept, oldest first, so that a rollback finds the one before.
       versions.forEach(({ seq, value }, i) => {
@@ -271,6 +274,11 @@ export class WriteBuffer {
     this.#active = new SortedMap();
     this.#activeBytes = 0;
     this.#activeCount = 0;
+  }
+
+  #notePacked(hash: number): void {
+    this.#packedKeys ??= new KeyFilter(FILTER_KEYS);
+    this.#packedKeys.add(hash);
   }
 
   #closeTails(): void {

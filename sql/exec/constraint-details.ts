@@ -2,6 +2,8 @@
 import { must } from '../../src/base/assert.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { shownColumn } from '../catalog/index-parts.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Row } from '../types/datum.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import { encodeText } from '../types/text-format.ts';
@@ -39,4 +41,17 @@ function shown(table: TableDescriptor, row: Row, ordinal: number, format: Format
   const column = table.columns[ordinal];
   const value = row[ordinal] ?? null;
   return column === undefined || value === null ? 'null' : encodeText(column.type, value, format);
+}
+
+export function couldNotCreate(
+  table: TableDescriptor,
+  index: IndexDescriptor,
+  detail: string,
+): SqlError {
+  return new SqlError(SQLSTATE.UNIQUE_VIOLATION, `could not create unique index "${index.name}"`, {
+    schema: table.schema,
+    table: table.name,
+    constraint: index.name,
+    detail: detail.replace(/already exists\.$/, 'is duplicated.'),
+  });
 }

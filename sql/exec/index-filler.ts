@@ -1,39 +1,78 @@
 /**
- * Fills an index of a large table beside those who write to the table: transaction after transaction, each of some rows
- * as they are at its moment. Whoever writes meanwhile keeps the entries itself (index-build.ts), so a row that was changed
+ * Fills an index of a large table beside those who write to the table. Where they are in the way of sorted batches
+ * (sorted-fill.ts), it goes through the table: transaction after transaction, each of some rows as they are at its moment.
+ * Whoever writes meanwhile keeps the entries itself (index-build.ts), so a row that was changed
  * while its batch was on its way has the batch begin again, and one that comes or goes does not matter. Batches that lose
  * get smaller until they win.
  */
 import type { Key, Span } from '../../src/base/span.ts';
-import { keyAfter, prefixSpan } from '../../src/base/span.ts';
+import { keyAfter, prefixSpan, spanContains } from '../../src/base/span.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { indexPrefix } from '../../src/kv/keyspace.ts';
-import type { KvClient, KvRow, KvTxn } from '../../src/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import type { KvRow, KvTxn } from '../../src/kv/kv-client.ts';
+import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
 import type { IndexBuild } from '../schema/index-build.ts';
-import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { newestById } from '../catalog/txn-catalog.ts';
 import type { FormatContext } from '../types/format-context.ts';
-import { keyDetail } from './constraint-details.ts';
+import { couldNotCreate, keyDetail } from './constraint-details.ts';
+import { showEntries } from './index-entries.ts';
+import { Breather } from './operator.ts';
+import { eachPart } from './packed-parts.ts';
+import type { FillPorts } from './sorted-fill.ts';
+import { fillSorted, isLoss } from './sorted-fill.ts';
 import { IndexCodec, codecOf } from './table-codec.ts';
-import { couldNotCreate } from './table-rewrite.ts';
 
 const BATCH_ROWS_MAX = 4000;
 const TXN_BYTES = 64 << 20;
 
-export interface FillerPorts {
-  readonly kv: KvClient;
-  readonly signal: AbortSignal;
-  readonly format: FormatContext;
-  /** Called between batches. */
-  readonly pause: () => Promise<void>;
-  /** How many rows of the table have been looked at; of which index, since it has an OID. */
-  readonly onProgress: (index: IndexDescriptor, rowCount: number) => void;
+/** False: the index is gone. Throws 23505 where two rows have the same key of a unique index. */
+export function* fillIndex(ports: FillPorts, build: IndexBuild): Steps<boolean> {
+  const known = yield* findIndex(ports, build);
+  if (known === undefined) return false;
+  const { index } = known;
+  ports.onProgress?.(index, 0);
+  let gaps = yield* fillSorted(ports, index);
+  while (gaps.length > 0) {
+    if (!(yield* fillGaps(ports, build, gaps))) return false;
+    const isDone = !index.index.isUnique || (yield* hasAllRows(ports, build));
+    gaps = isDone ? [] : [prefixSpan(index.prefix)];
+  }
+  return true;
 }
 
-/** False: the index is gone. Throws 23505 where two rows have the same key of a unique index. */
-export function* fillIndex(ports: FillerPorts, build: IndexBuild): Steps<boolean> {
+/**
+ * While a row of a unique index has no entry, another may take its key; who then deletes the first takes away the entry of the
+ * second. No entry is ever there without its row, so it is enough to count.
+ */
+function* hasAllRows(ports: FillPorts, build: IndexBuild): Steps<boolean> {
+  const known = yield* findIndex(ports, build);
+  if (known === undefined) return false;
+  const { span, fence } = codecOf(known.table);
+  const txn = ports.kv.begin({ txnMaxBytes: 0, signal: ports.signal });
+  const breather = new Breather(ports);
+  let missing = 0;
+  try {
+    yield* eachPart(txn.scan(span, fence), (part) => {
+      showEntries(known.index, part, () => missing++);
+      return breather.after(part.to - part.from);
+    });
+    yield* eachPart(txn.scan(prefixSpan(known.index.prefix), fence), ({ from, to }) => {
+      missing -= to - from;
+      return breather.after(to - from);
+    });
+    return missing === 0;
+  } catch (error) {
+    if (error instanceof SchemaMismatch) return false;
+    throw error;
+  } finally {
+    txn.rollback();
+  }
+}
+
+/** Enters the rows whose entries lie in these spans. False: the index is gone. */
+function* fillGaps(ports: FillPorts, build: IndexBuild, gaps: readonly Span[]): Steps<boolean> {
   let known = yield* findIndex(ports, build);
   let from: Key | undefined;
   let rowCount = 0;
@@ -41,9 +80,9 @@ export function* fillIndex(ports: FillerPorts, build: IndexBuild): Steps<boolean
     const { table, index } = known;
     const { start, end } = prefixSpan(indexPrefix(table.id, table.primary.id));
     const span: Span = { start: from ?? start, end };
-    ports.onProgress(index.index, rowCount);
+    ports.onProgress?.(index, rowCount);
     try {
-      const { last, count } = yield* fillBatch(ports, { table, index, span, rows });
+      const { last, count } = yield* fillBatch(ports, { table, index, span, rows, gaps });
       if (last === undefined) return true;
       from = keyAfter(last);
       rowCount += count;
@@ -54,7 +93,7 @@ export function* fillIndex(ports: FillerPorts, build: IndexBuild): Steps<boolean
         // Rows that were written anew have been entered by whoever did that.
         if (now?.table.primary.id !== table.primary.id) return now !== undefined;
         known = now;
-      } else if (error instanceof KvError && (error.retry !== 'never' || error.ambiguous)) {
+      } else if (isLoss(error)) {
         rows = Math.max(1, rows >> 2);
       } else throw error;
     }
@@ -68,7 +107,7 @@ interface Known {
   readonly index: IndexCodec;
 }
 
-function* findIndex({ kv, signal }: FillerPorts, build: IndexBuild): Steps<Known | undefined> {
+function* findIndex({ kv, signal }: FillPorts, build: IndexBuild): Steps<Known | undefined> {
   const table = yield* newestById(kv, build.tableId, signal);
   if (table?.kind !== 'table') return undefined;
   const index = table.indexes.find(({ id }) => id === build.indexId);
@@ -78,6 +117,7 @@ function* findIndex({ kv, signal }: FillerPorts, build: IndexBuild): Steps<Known
 interface FillBatch extends Known {
   readonly span: Span;
   readonly rows: number;
+  readonly gaps: readonly Span[];
 }
 
 interface Filled {
@@ -86,7 +126,7 @@ interface Filled {
   readonly last: Key | undefined;
 }
 
-function* fillBatch({ kv, signal, format }: FillerPorts, batch: FillBatch): Steps<Filled> {
+function* fillBatch({ kv, signal, format }: FillPorts, batch: FillBatch): Steps<Filled> {
   const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
   try {
     const { table, span } = batch;
@@ -107,7 +147,7 @@ function* fillBatch({ kv, signal, format }: FillerPorts, batch: FillBatch): Step
 
 function* enter(
   txn: KvTxn,
-  { table, index }: Known,
+  { table, index, gaps }: FillBatch,
   rows: readonly KvRow[],
   format: FormatContext,
 ): Steps<void> {
@@ -116,8 +156,10 @@ function* enter(
     const row = codec.readRow(kvRow);
     const pieces = codec.piecesOfKey(kvRow.key);
     const entry = index.entry(row, pieces);
-    if (entry === undefined) return [];
-    return [{ row, pieces, isExclusive: index.isExclusive(row), ...entry }];
+    if (entry === undefined || !gaps.some((gap) => spanContains(gap, entry.key))) return [];
+    return [
+      { row, pieces, isExclusive: index.isExclusive(row), key: entry.key, value: entry.value },
+    ];
   });
   const exclusive = entries.filter((entry) => entry.isExclusive);
   const keys = exclusive.map((entry) => entry.key);

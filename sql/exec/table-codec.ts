@@ -109,6 +109,23 @@ export class TableCodec {
     return key.slice(this.prefix.length, -ROW_END.length);
   }
 
+  piecesOfPacked({ keys, keyStarts }: PackedRows, row: number): string {
+    return keys.slice(
+      (keyStarts[row] ?? 0) + this.prefix.length,
+      (keyStarts[row + 1] ?? 0) - ROW_END.length,
+    );
+  }
+
+  /** Whether the values of another schema's rows have all columns that those of this one have, in the same form. */
+  readsValuesOf(other: TableCodec): boolean {
+    const theirs = other.#valueColumns();
+    return this.#valueColumns().every(({ id, type, missing }) =>
+      theirs.some(
+        (column) => column.id === id && column.type === type && column.missing === missing,
+      ),
+    );
+  }
+
   encodeValue(row: Row): Uint8Array {
     return this.#encodeValue(row);
   }
@@ -208,14 +225,18 @@ export class IndexCodec {
 
   /** Undefined: the index does not have the row. */
   entry(row: Row, primaryPieces: string): IndexEntry | undefined {
+    const rest = this.restOfKey(row, primaryPieces);
+    if (rest === undefined) return undefined;
+    return { key: (this.prefix + rest) as Key, value: Buffer.from(primaryPieces, 'latin1') };
+  }
+
+  /** What follows the prefix in the key of that entry. */
+  restOfKey(row: Row, primaryPieces: string): string | undefined {
     if (this.#has?.(row) === false) return undefined;
     const key = this.#keyOf === undefined ? row : this.#keyOf(row);
     const pieces = this.#encode(key);
     const suffix = this.index.isUnique && this.#isKey(key) ? '' : primaryPieces;
-    return {
-      key: (this.prefix + pieces + suffix + ROW_END) as Key,
-      value: Buffer.from(primaryPieces, 'latin1'),
-    };
+    return pieces + suffix + ROW_END;
   }
 
   /** Of its columns. */

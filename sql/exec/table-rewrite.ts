@@ -3,7 +3,8 @@
  * constraints verified. Everything streams: a batch of rows is read, written and let go; what bounds it is
  * `txn_max_bytes`, which the buffer of the transaction enforces.
  */
-import { must } from '../../src/base/assert.ts';
+import { eachMaybe } from '../../src/base/maybe-promise.ts';
+import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
@@ -23,10 +24,13 @@ import { SqlError, uniqueViolation } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { ExecPorts } from './operator.ts';
-import { evaluating } from './evaluation-wait.ts';
+import { EntrySorter } from './entry-sorter.ts';
+import { evaluatingEach } from './evaluation-wait.ts';
 import { linkOf } from './foreign-key-link.ts';
+import { eachSortedEntries } from './index-entries.ts';
+import { eachPart } from './packed-parts.ts';
 import { Breather, ROWS_PER_WRITE } from './operator.ts';
-import { keyDetail } from './constraint-details.ts';
+import { couldNotCreate, keyDetail } from './constraint-details.ts';
 import type { ReadContext } from '../types/format-context.ts';
 import { codecOf, IndexCodec } from './table-codec.ts';
 import { statisticsOf } from './table-sample.ts';
@@ -84,52 +88,51 @@ export class TableRewrite implements SchemaRows {
     const { txn } = this.#ports;
     const codec = codecOf(table);
     const indexCodec = new IndexCodec(table, index);
-    yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
-      for (const kvRow of rows) {
-        const entry = indexCodec.entry(codec.readRow(kvRow), codec.piecesOfKey(kvRow.key));
-        if (entry !== undefined) yield* wait(txn.put(entry.key, entry.value, codec.fence));
-      }
-    });
-    yield* this.#verifyKey(table, indexCodec);
+    yield* eachSortedEntries(txn, indexCodec, this.#ports, (entries) =>
+      putAll(txn, entries, codec.fence),
+    );
+    if (index.timing !== undefined) yield* this.#verifyDeferrable(table, indexCodec);
   }
 
   *rewrite(
     from: TableDescriptor,
     to: TableDescriptor,
     change: (row: readonly Datum[]) => Datum[],
+    isConverting: boolean,
   ): Steps<void> {
     const { txn } = this.#ports;
     const reader = codecOf(from);
     const writer = codecOf(to);
     const notNull = to.columns.flatMap((column, i) => (column.isNotNull ? [{ column, i }] : []));
-    const isMoved = from.primary.id !== to.primary.id;
+    // Under a new key a row may keep its bytes: then only what is checked is read, which the key's columns are.
+    const keepsValues = !isConverting && writer.readsValuesOf(reader);
+    const checked = from.columns.flatMap(({ id }, i) =>
+      notNull.some(({ column }) => column.id === id) ? [i] : [],
+    );
+    const read = keepsValues ? reader.readerOf(checked) : reader.readRow;
     let count = 0;
     // Keys that only rise are all different; else what was written is counted afterwards.
     const keys = { last: '', areRising: true };
     yield* this.#eachBatch(from, writer.fence, function* (rows): Steps<void> {
-      for (const [i, kvRow] of rows.entries()) {
-        const row = yield* evaluating(() => change(reader.readRow(kvRow)), rows.length - i);
+      const changed: KvRow[] = [];
+      yield* evaluatingEach(rows, (kvRow) => {
+        const row = change(read(kvRow));
         for (const { column, i } of notNull) {
           if ((row[i] ?? null) === null) throw containsNull(to, column);
         }
-        const pieces = writer.primaryPieces(row);
-        keys.areRising &&= pieces > keys.last;
-        keys.last = pieces;
-        yield* wait(txn.put(writer.keyOfPieces(pieces), writer.encodeValue(row), writer.fence));
-        for (const index of writer.indexes) {
-          const entry = index.entry(row, pieces);
-          if (entry !== undefined) yield* wait(txn.put(entry.key, entry.value, writer.fence));
-        }
-      }
+        const key = writer.primaryKey(row);
+        keys.areRising &&= key > keys.last;
+        keys.last = key;
+        changed.push({ key, value: keepsValues ? kvRow.value : writer.encodeValue(row) });
+      });
+      yield* putAll(txn, changed, writer.fence);
       count += rows.length;
     });
-    if (isMoved && !keys.areRising) {
+    if (from.primary.id !== to.primary.id && !keys.areRising) {
       const written = yield* this.#count(to, writer.prefix);
       if (written !== count) throw yield* this.#duplicateIn(from, to, change);
     }
-    for (const index of writer.indexes) {
-      yield* this.#verifyKey(to, index);
-    }
+    for (const { index } of writer.indexes) yield* this.fillIndex(to, index);
   }
 
   *verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void> {
@@ -185,11 +188,6 @@ export class TableRewrite implements SchemaRows {
     });
   }
 
-  *#verifyKey(table: TableDescriptor, index: IndexCodec): Steps<void> {
-    if (index.index.isUnique) yield* this.#verifyUnique(table, index);
-    if (index.index.timing !== undefined) yield* this.#verifyDeferrable(table, index);
-  }
-
   /** Rows of one key stand next to each other. */
   *#verifyDeferrable(table: TableDescriptor, index: IndexCodec): Steps<void> {
     const codec = codecOf(table);
@@ -215,26 +213,6 @@ export class TableRewrite implements SchemaRows {
     }
   }
 
-  /** As many entries as there are rows without NULL in the index: else two of them had the same key. */
-  *#verifyUnique(table: TableDescriptor, index: IndexCodec): Steps<void> {
-    const codec = codecOf(table);
-    const { txn, format } = this.#ports;
-    yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
-      const read = rows.map((kvRow) => ({ row: codec.readRow(kvRow), key: kvRow.key }));
-      const checked = read.filter(({ row }) => index.isExclusive(row));
-      const keys = checked.map(({ row, key }) => {
-        return must(index.entry(row, codec.piecesOfKey(key))).key;
-      });
-      const values = yield* wait(txn.getMany(keys, codec.fence));
-      for (const [i, { row, key }] of checked.entries()) {
-        const value = values[i];
-        const owner = value === undefined ? '' : Buffer.from(value).latin1Slice();
-        if (owner === codec.piecesOfKey(key)) continue;
-        throw couldNotCreate(table, index.index, keyDetail(table, index.index, row, format));
-      }
-    });
-  }
-
   *#count(table: TableDescriptor, prefix: Key): Steps<number> {
     let count = 0;
     const codec = codecOf(table);
@@ -247,7 +225,7 @@ export class TableRewrite implements SchemaRows {
     return count;
   }
 
-  /** Some rows have got the same primary key: finds which, by reading again until a written row is not its own. */
+  /** Some rows have got the same primary key: finds which, by sorting the keys. */
   *#duplicateIn(
     from: TableDescriptor,
     to: TableDescriptor,
@@ -255,22 +233,34 @@ export class TableRewrite implements SchemaRows {
   ): Steps<SqlError> {
     const reader = codecOf(from);
     const writer = codecOf(to);
-    const { format } = this.#ports;
-    const seen = new Set<string>();
-    let found: SqlError | undefined;
-
-    yield* this.#eachBatch(from, writer.fence, function* (rows): Steps<void> {
-      for (const kvRow of rows) {
-        if (found !== undefined) return;
-        const row = change(reader.readRow(kvRow));
-        const pieces = writer.primaryPieces(row);
-        if (seen.has(pieces)) {
-          found = couldNotCreate(to, to.primary, keyDetail(to, to.primary, row, format));
+    const { txn, format } = this.#ports;
+    const sorter = new EntrySorter(writer.prefix, this.#ports);
+    const breather = new Breather(this.#ports);
+    try {
+      yield* this.#eachBatch(from, writer.fence, function* (rows): Steps<void> {
+        yield* evaluatingEach(rows, (row) =>
+          sorter.add(writer.primaryPieces(change(reader.readRow(row))) + ROW_END, ''),
+        );
+        yield* sorter.makeRoom();
+      });
+      let last: Key | undefined;
+      for (let entries = yield* sorter.next(); entries; entries = yield* sorter.next()) {
+        for (const { key } of entries) {
+          const value = key === last ? yield* wait(txn.get(key, writer.fence)) : undefined;
+          if (value !== undefined)
+            return couldNotCreate(
+              to,
+              to.primary,
+              keyDetail(to, to.primary, writer.readRow({ key, value }), format),
+            );
+          last = key;
         }
-        seen.add(pieces);
+        yield* breather.after(entries.length);
       }
-    });
-    return found ?? uniqueViolation(to, to.primary.name);
+      return uniqueViolation(to, to.primary.name);
+    } finally {
+      sorter.close();
+    }
   }
 
   *#eachBatch(
@@ -281,15 +271,15 @@ export class TableRewrite implements SchemaRows {
     const span = prefixSpan(indexPrefix(table.id, table.primary.id));
     const cursor = this.#ports.txn.scan(span, fence);
     const breather = new Breather(this.#ports, ROWS_PER_WRITE);
-    try {
-      for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-        yield* visit(rows);
-        yield* breather.after(rows.length);
-      }
-    } finally {
-      cursor.close();
-    }
+    yield* eachPart(cursor, function* (part): Steps<void> {
+      yield* visit(unpacked(part));
+      yield* breather.after(part.to - part.from);
+    });
   }
+}
+
+function putAll(txn: KvTxn, rows: readonly KvRow[], fence: TableFence): Steps<void> {
+  return wait(eachMaybe(rows, ({ key, value }) => txn.put(key, value, fence)));
 }
 
 function containsNull(table: TableDescriptor, column: ColumnDescriptor): SqlError {
@@ -298,17 +288,4 @@ function containsNull(table: TableDescriptor, column: ColumnDescriptor): SqlErro
     `column "${column.name}" of relation "${table.name}" contains null values`,
     { schema: table.schema, table: table.name, column: column.name },
   );
-}
-
-export function couldNotCreate(
-  table: TableDescriptor,
-  index: IndexDescriptor,
-  detail: string,
-): SqlError {
-  return new SqlError(SQLSTATE.UNIQUE_VIOLATION, `could not create unique index "${index.name}"`, {
-    schema: table.schema,
-    table: table.name,
-    constraint: index.name,
-    detail: detail.replace(/already exists\.$/, 'is duplicated.'),
-  });
 }

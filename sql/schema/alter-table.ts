@@ -221,7 +221,8 @@ function* finish(alteration: Alteration): Steps<void> {
   const given = [before.primary, ...before.indexes].filter((index) => !kept.has(index.id));
   yield* editor.discard(before, given);
   if (isMoved || rewrite !== undefined) {
-    yield* rows.rewrite(before, after, rowConversion(before, after, editor, rewrite ?? new Map()));
+    const change = rowConversion(before, after, editor, rewrite ?? new Map());
+    yield* rows.rewrite(before, after, change, (rewrite?.size ?? 0) > 0);
   } else {
     for (const index of alteration.newIndexes) yield* rows.fillIndex(after, index);
   }

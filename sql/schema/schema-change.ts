@@ -73,6 +73,8 @@ export interface SchemaRows {
     from: TableDescriptor,
     to: TableDescriptor,
     change: (row: readonly Datum[]) => Datum[],
+    /** False: `change` leaves the values of all columns as they are. */
+    isConverting: boolean,
   ): Steps<void>;
   /** Throws if a row violates the constraint: 23502, 23514. */
   verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void>;

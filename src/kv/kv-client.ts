@@ -109,8 +109,9 @@ export interface BeginOptions {
   /** Of its session. */
   readonly group?: LockGroup;
   /**
-   * Reads at this time and does nothing else: not above what `KvClient.now` has said. Its snapshot is kept from the
-   * beginning; what is too old fails with `too_old`.
+   * Reads at this time: not above what `KvClient.now` has said. Its snapshot is kept from the beginning; what is too old
+   * fails with `too_old`. It locks nothing, and writes only if this is the `snapshotTs` of another transaction: then it is one
+   * that began when that did.
    */
   readonly asOf?: Timestamp | undefined;
 }
@@ -213,6 +214,8 @@ export interface SessionTxn extends KvTxn {
   /** What its locks are known by: see `LockParty`. */
   readonly txnId: string;
   readonly hasWrites: boolean;
+  /** Undefined: it has read nothing yet. */
+  readonly snapshotTs: Timestamp | undefined;
   tableUses(): readonly TableUse[];
   /** Reads as now: what is written later is not seen. */
   view(): KvReads;

@@ -72,7 +72,7 @@ describe('an index of a large table', () => {
     }
     // Whoever has no right to see the session learns that there is one.
     expect([...shown].filter((said) => said !== 'SELECT 0')).toEqual(['SELECT 1 postgres   ']);
-    expect([...seen]).toContain('SELECT 1 t t_seen CREATE INDEX building index 4000');
+    expect([...seen]).toContain('SELECT 1 t t_seen CREATE INDEX building index 8000');
     expect(await watch()).toBe('SELECT 0');
     await run('DROP INDEX t_seen');
   });
@@ -112,7 +112,9 @@ describe('an index of a large table', () => {
     const [other] = setting.others;
     const lost = await connect(other);
     void lost.run('CREATE INDEX t_lost ON t (u, n)').catch(() => undefined);
-    await world.run(30);
+    const { session } = lost;
+    assert(session instanceof QuorateSession, 'a session of another kind');
+    await world.run(1000, () => session.activity().indexBuild !== undefined);
     cluster.crash(other);
     await world.run(5000);
     client = await connect(setting.leader);

@@ -102,6 +102,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.group = options.group;
   }
 
+  get snapshotTs(): Timestamp | undefined {
+    return this.#readTs as Timestamp | undefined;
+  }
+
   get txnId(): string {
     return String(this.order);
   }

@@ -3,14 +3,18 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { NamedBuild } from '../../schema/index-build.ts';
 import { BuildHold, abandonIndex, publishIndex } from '../../schema/index-build.ts';
-import type { IndexDescriptor } from '../../catalog/descriptors.ts';
 import { newestById } from '../../catalog/txn-catalog.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { fillIndex } from '../../exec/index-filler.ts';
+import type { IndexCodec } from '../../exec/table-codec.ts';
+import { execPorts } from '../run/execution.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { RunMode } from './statement-runner.ts';
 import { commitBlock } from './transaction-statements.ts';
+
+/** How soon a hold that was lost with its leader is taken again. */
+const RENEW_MS = 200;
 
 function* isComplete({ shared, signal }: SessionContext, build: NamedBuild): Steps<boolean> {
   const table = yield* newestById(shared.kv, build.tableId, signal);
@@ -31,11 +35,17 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild, mode: Run
     // NB: what has only just come to be nobody takes for left behind.
     yield* wait(hold.renew());
     const { format } = ctx.settings.config;
-    const pause = (): Promise<void> => hold.renew().then(ctx.pause);
-    const onProgress = ({ oid }: IndexDescriptor, rowCount: number): void => {
+    const { clock } = ctx.shared.env;
+    let renewedMs = clock.monotonicMs();
+    const pause = (): Promise<void> => {
+      if (clock.monotonicMs() - renewedMs < RENEW_MS) return ctx.pause();
+      renewedMs = clock.monotonicMs();
+      return hold.renew().then(ctx.pause);
+    };
+    const onProgress = ({ index: { oid } }: IndexCodec, rowCount: number): void => {
       ctx.indexBuild = { tableId: build.tableId, indexOid: oid ?? 0, rowCount };
     };
-    const isFilled = yield* fillIndex({ kv, signal, format, pause, onProgress }, build);
+    const isFilled = yield* fillIndex({ ...execPorts(ctx), kv, format, pause, onProgress }, build);
     if (isFilled && (yield* wait(publishIndex(kv, build)))) return;
     // Whoever has emptied the table, or written its rows anew, has made the index complete.
     if (yield* isComplete(ctx, build)) return;

@@ -108,3 +108,12 @@ it('never stages what was rolled back while its file could not be read', () => {
   isBroken = false;
   expect(() => [...buffer.chunks(ALL, 1 << 20)]).toThrow('broken');
 });
+
+it('finds its keys among many runs', () => {
+  const buffer = new WriteBuffer({ memoryBytes: 0, scratch: undefined });
+  const keys = Array.from({ length: 16_000 }, (_, i) =>
+    i % 2 === 0 ? keyOf(1, i) : keyOf(2, (i * 577) % 16_001),
+  );
+  for (const key of keys) buffer.set(key, valueOf(0));
+  expect(keys.filter((key) => buffer.get(key) === undefined)).toEqual([]);
+});

@@ -1,0 +1,89 @@
+/** The entries that a new index has for all rows of its table, as a transaction sees them, in the order of their keys. */
+import { must } from '../../src/base/assert.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import type { Key } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { KvReads } from '../../src/kv/kv-client.ts';
+import type { SqlError } from '../errors/sql-error.ts';
+import type { FormatContext } from '../types/format-context.ts';
+import { couldNotCreate, keyDetail } from './constraint-details.ts';
+import { EntrySorter } from './entry-sorter.ts';
+import type { ExecPorts } from './operator.ts';
+import { Breather } from './operator.ts';
+import { eachPart } from './packed-parts.ts';
+import type { IndexEntry } from './table-codec.ts';
+import { IndexCodec, codecOf } from './table-codec.ts';
+import { emptyRow } from './table-writer.ts';
+
+export interface EntryPorts extends ExecPorts {
+  readonly format: FormatContext;
+  /** How many rows have been looked at. */
+  readonly onProgress?: (index: IndexCodec, rowCount: number) => void;
+}
+
+/** Shows them batch by batch. Throws 23505 when it comes to a key of a unique index that two rows have. */
+export function* eachSortedEntries(
+  reads: KvReads,
+  index: IndexCodec,
+  ports: EntryPorts,
+  visit: (entries: readonly IndexEntry[]) => Steps<void>,
+): Steps<void> {
+  const { span, fence } = codecOf(index.table);
+  const sorter = new EntrySorter(index.prefix, ports);
+  const breather = new Breather(ports);
+  try {
+    let rowCount = 0;
+    yield* eachPart(reads.scan(span, fence), function* (part): Steps<void> {
+      showEntries(index, part, (rest, value) => sorter.add(rest, value));
+      rowCount += part.to - part.from;
+      ports.onProgress?.(index, rowCount);
+      yield* sorter.makeRoom();
+      yield* breather.after(part.to - part.from);
+    });
+    let last: Key | undefined;
+    for (let entries = yield* sorter.next(); entries; entries = yield* sorter.next()) {
+      for (const entry of index.index.isUnique ? entries : []) {
+        if (entry.key === last) throw yield* duplicate(reads, index, entry, ports.format);
+        last = entry.key;
+      }
+      yield* visit(entries);
+      yield* breather.after(entries.length);
+    }
+  } finally {
+    sorter.close();
+  }
+}
+
+/** Of each entry of some rows: its key without the index's prefix, and its value. */
+export function showEntries(
+  index: IndexCodec,
+  { rows, from, to }: PackedPart,
+  visit: (rest: string, value: string) => void,
+): void {
+  const codec = codecOf(index.table);
+  const { readPacked } = codec.readerOf(index.ordinals);
+  const row = emptyRow(index.table);
+  for (let i = from; i < to; i++) {
+    readPacked(rows, i, row);
+    const pieces = codec.piecesOfPacked(rows, i);
+    const rest = index.restOfKey(row, pieces);
+    if (rest !== undefined) visit(rest, pieces);
+  }
+}
+
+function* duplicate(
+  reads: KvReads,
+  { table, index }: IndexCodec,
+  entry: IndexEntry,
+  format: FormatContext,
+): Steps<SqlError> {
+  const codec = codecOf(table);
+  const key = codec.keyOfPieces(IndexCodec.primaryPieces(entry));
+  const value = must(yield* wait(reads.get(key, codec.fence)));
+  return couldNotCreate(
+    table,
+    index,
+    keyDetail(table, index, codec.readRow({ key, value }), format),
+  );
+}

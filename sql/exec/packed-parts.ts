@@ -1,0 +1,22 @@
+/** Goes through all rows of a cursor as packed parts, for who makes no object of each. The cursor is closed. */
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { allOf, packRows } from '../../src/base/packed-rows.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { KvCursor } from '../../src/kv/kv-client.ts';
+
+export function* eachPart(cursor: KvCursor, visit: (part: PackedPart) => Steps<void>): Steps<void> {
+  try {
+    for (let parts = yield* nextParts(cursor); parts; parts = yield* nextParts(cursor)) {
+      for (const part of parts) yield* visit(part);
+    }
+  } finally {
+    cursor.close();
+  }
+}
+
+function* nextParts(cursor: KvCursor): Steps<readonly PackedPart[] | undefined> {
+  if (cursor.nextPacked !== undefined) return yield* wait(cursor.nextPacked());
+  const rows = yield* wait(cursor.next());
+  return rows && [allOf(packRows(rows))];
+}

@@ -1,0 +1,41 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { EntrySorter } from '../../../../sql/exec/entry-sorter.ts';
+import type { Key } from '../../../../src/base/span.ts';
+import { run } from '../../../../src/base/steps.ts';
+import { MemoryScratch } from '../../../support/memory-scratch.ts';
+
+/** Many are equal, or begin with another. */
+const KEYS = fc.sample(
+  fc.string({ unit: fc.constantFrom('\0', 'a', '\x80', '\xff'), maxLength: 9 }),
+  { numRuns: 25_000, seed: 1 },
+);
+
+it.each([
+  { count: 0, workMemBytes: 0, spills: false },
+  { count: 20, workMemBytes: 0, spills: false },
+  { count: KEYS.length, workMemBytes: 64 << 20, spills: false },
+  { count: KEYS.length, workMemBytes: 0, spills: true },
+])('sorts $count entries within $workMemBytes bytes', async ({ count, workMemBytes, spills }) => {
+  const scratch = new MemoryScratch();
+  const { signal } = new AbortController();
+  const sorter = new EntrySorter('p' as Key, {
+    workMemBytes,
+    scratch,
+    signal,
+    pause: () => undefined,
+  });
+  const entries = KEYS.slice(0, count).map((key, i) => ({ key, value: String(i) }));
+  for (const { key, value } of entries) {
+    sorter.add(key, value);
+    await run(sorter.makeRoom());
+  }
+  const found: string[] = [];
+  for (let batch; (batch = await run(sorter.next()));) {
+    found.push(...batch.map(({ key, value }) => `${key} ${Buffer.from(value).toString()}`));
+  }
+  sorter.close();
+  entries.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key));
+  expect(found).toEqual(entries.map(({ key, value }) => `p${key} ${value}`));
+  expect([scratch.bytes > 0, scratch.openCount]).toEqual([spills, 0]);
+});

@@ -1,0 +1,85 @@
+/** CREATE INDEX on a large table, with other sessions' statements at chosen moments of it. */
+import { beforeEach, expect, it } from 'vitest';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import type { Harness } from '../../../support/sql-harness.ts';
+import { makeHarness } from '../../../support/sql-harness.ts';
+
+const ROWS = 6000;
+
+let harness: Harness;
+let creator: Session;
+let writer: Session;
+
+async function run(session: Session, text: string): Promise<string> {
+  const sink = new CollectingSink(() => session.format());
+  await session.simpleQuery(text, sink);
+  return sink.results.flatMap(({ rows }) => rows.flat()).join(' ');
+}
+
+/**
+ * Before the commits that fill the index, in turn. The first is that of the sorted entries; if it loses, the next are of the
+ * first 4,000 rows and of the rest.
+ */
+function interleave(texts: string[]): string[] {
+  const { kv } = harness;
+  const begin = kv.begin.bind(kv);
+  let isFilling = false;
+  kv.begin = (options) => {
+    const txn = begin(options);
+    isFilling ||= options.asOf !== undefined;
+    if (!isFilling || options.group !== undefined) return txn;
+    const commit = txn.commit.bind(txn);
+    txn.commit = async () => {
+      isFilling = false;
+      await run(writer, texts.shift() ?? '');
+      isFilling = true;
+      return commit();
+    };
+    return txn;
+  };
+  return texts;
+}
+
+async function expectComplete(): Promise<void> {
+  const byIndex = 'SELECT count(*), sum(id * u) FROM t WHERE u BETWEEN -10 AND 100000';
+  expect(await run(creator, `EXPLAIN ${byIndex}`)).toContain('t_u');
+  expect(await run(creator, byIndex)).toBe(
+    await run(creator, 'SELECT count(*), sum(id * u) FROM t'),
+  );
+}
+
+beforeEach(async () => {
+  harness = makeHarness();
+  creator = await harness.open();
+  writer = await harness.open();
+  await run(
+    creator,
+    `CREATE TABLE t (id int PRIMARY KEY, u int); INSERT INTO t SELECT g, g FROM generate_series(1, ${ROWS}) g`,
+  );
+});
+
+it.each([
+  'DELETE FROM t WHERE id = 7',
+  'UPDATE t SET u = -1 WHERE id = 7',
+  'INSERT INTO t VALUES (0, 9999)',
+])('has the rows of now, after %s behind its snapshot', async (text) => {
+  const left = interleave([text]);
+  await run(creator, 'CREATE INDEX t_u ON t (u)');
+  expect(left).toEqual([]);
+  await expectComplete();
+});
+
+it('finds a key that a row has taken while its owner had no entry', async () => {
+  interleave(['INSERT INTO t VALUES (0, 7)']);
+  await expect(run(creator, 'CREATE UNIQUE INDEX t_u ON t (u)')).rejects.toMatchObject({
+    sqlState: '23505',
+  });
+});
+
+it('has the entry of such a row when the owner is deleted', async () => {
+  const takeKey = `INSERT INTO t VALUES (-1, ${ROWS}); DELETE FROM t WHERE id = ${ROWS}`;
+  interleave(['DELETE FROM t WHERE id = 7', '', takeKey]);
+  await run(creator, 'CREATE UNIQUE INDEX t_u ON t (u)');
+  await expectComplete();
+});
