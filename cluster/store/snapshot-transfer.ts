@@ -1,6 +1,6 @@
 /**
- * Whole ranges from a leader to a peer that its log no longer reaches: the range's state, its versions in chunks, the
- * staged parts of large transactions. One transfer at a time to a peer, and one at a time is received; a chunk leaves
+ * Whole ranges from a leader to a peer that its log no longer reaches: the range's state, the staged parts of large
+ * transactions, its versions in chunks. One transfer at a time to a peer, and one at a time is received; a chunk leaves
  * when the one before is durable at the receiver, so nothing piles up.
  *
  * RANGE-2: while a split is in memory only, no snapshot is taken. A snapshot whose span overlaps another replica of the
@@ -140,15 +140,18 @@ export class SnapshotTransfer {
       const address = { rangeId: range, transfer };
       const begun = await call('snapshot.begin', { ...address, state });
       if (begun !== CONTINUE) return begun === 0 ? undefined : begun;
+      // First, for they go when their transaction ends: then the state is one that cannot be sent any more.
+      for (const name of staged) {
+        const chunk = this.#mvcc.staged(name);
+        if (chunk === undefined) return undefined;
+        if ((await call('snapshot.staged', { ...address, name, chunk })) !== CONTINUE)
+          return undefined;
+      }
       let number = 0;
       for (let batch = await stream.next(); batch !== undefined; batch = await stream.next()) {
         const versions = encodeVersions(batch);
         const answer = await call('snapshot.chunk', { ...address, number: number++, versions });
         if (answer !== CONTINUE) return undefined;
-      }
-      for (const name of staged) {
-        const chunk = this.#mvcc.staged(name);
-        if (chunk !== undefined) await call('snapshot.staged', { ...address, name, chunk });
       }
       const index = await call('snapshot.end', address);
       this.#env.log.info({ range, to, index }, 'snapshot: installed');
@@ -223,9 +226,14 @@ export class SnapshotTransfer {
     return { index: CONTINUE };
   }
 
-  #onStaged(from: NodeId, body: StagedBody): SnapshotAnswer {
-    if (this.#receivingOf(from, body) === undefined) return REFUSED;
-    this.#mvcc.stage(body.name as Key, Buffer.from(body.chunk));
+  async #onStaged(from: NodeId, body: StagedBody): Promise<SnapshotAnswer> {
+    const receiving = this.#receivingOf(from, body);
+    if (receiving === undefined) return REFUSED;
+    const chunk = Buffer.from(body.chunk);
+    receiving.group.noteInstallProgress();
+    const installation = await receiving.installation;
+    await installation.stage(body.name as Key, chunk);
+    receiving.heardMs = this.#env.clock.monotonicMs();
     return { index: CONTINUE };
   }
 

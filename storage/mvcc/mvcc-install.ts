@@ -18,14 +18,14 @@
  * Each step holds the store's writer lock, so a checkpoint falls between steps, never inside one; and checkpoints
  * carry nothing of the span, because nothing is applied there meanwhile.
  */
-import type { Span } from '../../src/base/span.ts';
+import type { Key, Span } from '../../src/base/span.ts';
 import { spanContains } from '../../src/base/span.ts';
 import { assert } from '../../src/base/assert.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Engine, EngineWrite } from '../engine/engine.ts';
 import type { BatchWriter } from './batch-writer.ts';
-import { headSpan, historySpan, isNewer, localToEngine } from './mvcc-key.ts';
+import { headSpan, historySpan, isNewer, localToEngine, stagedToEngine } from './mvcc-key.ts';
 import type { Installation, LocalWrite, VersionRecord } from './mvcc-types.ts';
 
 const DELETE_ENTRIES = 1_000;
@@ -62,6 +62,11 @@ export class SpanInstallation implements Installation {
       }
       await out.flush();
     });
+  }
+
+  stage(name: Key, value: Uint8Array): Promise<void> {
+    const writes = [{ key: stagedToEngine(name), value }];
+    return this.#host.exclusive(() => this.#host.engine.batch(writes, { sync: true }));
   }
 
   finish(local: readonly LocalWrite[], onDone?: () => void): Promise<void> {

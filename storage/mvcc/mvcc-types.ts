@@ -128,6 +128,8 @@ export interface Installation {
   readonly span: Span;
   /** In the order of a `VersionStream`; each call is durable when it resolves. One call at a time. */
   write(versions: readonly VersionRecord[]): Promise<void>;
+  /** A part that the snapshot's state has staged; durable when it resolves. */
+  stage(name: Key, bytes: Uint8Array): Promise<void>;
   /**
    * Makes it the replica's: one synced batch with the range-local state (and the removal of the mark). `onDone` runs
    * once it is durable, before any other checkpoint can begin.

@@ -1,0 +1,58 @@
+/** A node gets a snapshot of a range in which parts of a large transaction are staged. */
+import { expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import { Setting } from './setting.ts';
+
+const PADDING = "repeat('x', 50000)";
+
+const OLD_ROWS = 30;
+const NEW_ROWS = 60;
+
+it.each(['killed when it has the snapshot', 'paused within it until the commit is over'])(
+  'and is %s',
+  async (how) => {
+    const setting = await Setting.start(5, { logSegmentBytes: 1 << 17, checkpointSpreadMs: 0 });
+    const { world, cluster, leader } = setting;
+    const [away] = setting.others;
+    const groupOf = (id: number) => must([...must(cluster.at(id).node).store.groups()][0]);
+    const client = await world.settle(setting.connect(leader));
+    await setting.all(client, ['CREATE TABLE t (id int PRIMARY KEY, data text)']);
+    await world.run(1000);
+    cluster.crash(away);
+    await world.run(5000);
+    for (let id = 0; id < OLD_ROWS; id++) {
+      await setting.all(client, [`INSERT INTO t VALUES (${-id}, ${PADDING})`]);
+      await world.settle(must(cluster.at(leader).node).store.checkpoint());
+    }
+    await setting.all(client, [
+      'BEGIN',
+      `INSERT INTO t SELECT g, ${PADDING} FROM generate_series(1, ${NEW_ROWS}) g`,
+    ]);
+    const committing = client.run('COMMIT');
+    await world.run(1000, () => groupOf(leader).state.stagedBytes > 0);
+    // The commit waits for a majority until the node is back.
+    const [, other] = setting.others;
+    cluster.crash(other);
+    await cluster.boot(away);
+    expect(await world.run(5000, () => groupOf(away).isInstalling)).toBe(true);
+    if (how.startsWith('killed')) {
+      await world.run(5000, () => !groupOf(away).isInstalling);
+      expect(groupOf(away).state.stagedBytes).toBeGreaterThan(0);
+      cluster.crash(away);
+      await cluster.boot(away);
+    } else {
+      cluster.at(away).process?.pause();
+      await cluster.boot(other);
+      await world.settle(committing);
+      cluster.at(away).process?.resume();
+    }
+    expect(await world.settle(committing)).toBe('COMMIT');
+    await world.run(5000);
+    expect(cluster.fatal).toEqual([]);
+    const reader = await world.settle(setting.connect(away));
+    expect(await setting.all(reader, ["SELECT count(*) FROM t AS OF SYSTEM TIME '-1s'"])).toEqual([
+      `SELECT 1 ${OLD_ROWS + NEW_ROWS}`,
+    ]);
+    expect(groupOf(away).state.stagedBytes).toBe(0);
+  },
+);
