@@ -186,10 +186,13 @@ async function isUnchangedSlow(
   first: Promise<boolean>,
 ): Promise<boolean> {
   const { mvcc } = replica.host;
+  const freezes = mvcc.freezeCount();
   if (await first) return false;
   for (const span of spans.slice(1)) {
     if (!isPresence(span) && (await mvcc.hasNewer(span, fromTs))) return false;
   }
+  // What was applied meanwhile leaves memory with the second freeze, and the disk was asked before it came there.
+  if (mvcc.freezeCount() > freezes + 1) return false;
   return spans.every((span) => isStill(mvcc, span, fromTs));
 }
 

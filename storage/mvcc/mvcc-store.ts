@@ -118,6 +118,7 @@ export class MvccStore implements Mvcc {
   #frozen: MemoryTable | undefined;
   /** The frozen table is in the engine as a whole, its local state included. */
   #isFrozenFlushed = true;
+  #freezeCount = 0;
   #isCheckpointing = false;
   /** Soon to be closed: checkpoints do not rest. */
   #isHurried = false;
@@ -228,6 +229,10 @@ export class MvccStore implements Mvcc {
 
   newerInMemory(span: Span, afterTs: Timestamp): boolean {
     return this.#active.hasNewer(span, afterTs) || this.#frozen?.hasNewer(span, afterTs) === true;
+  }
+
+  freezeCount(): number {
+    return this.#freezeCount;
   }
 
   windowFloor(): Timestamp {
@@ -452,6 +457,7 @@ export class MvccStore implements Mvcc {
   #freeze(): MemoryTable {
     const table = this.#active;
     this.#frozen = table;
+    this.#freezeCount++;
     this.#isFrozenFlushed = false;
     this.#active = new MemoryTable(this.#highestTs);
     this.#wantedBytes = this.#options.tableBytesMax * this.#options.nextFill();

@@ -44,6 +44,8 @@ export interface Mvcc {
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean>;
   /** The same among the memory tables only: the re-check after an asynchronous answer. */
   newerInMemory(span: Span, afterTs: Timestamp): boolean;
+  /** How often a table has been frozen: a version stays in memory until the second time after it was applied. */
+  freezeCount(): number;
   /** For all ranges of the node: every version above it is in memory. */
   windowFloor(): Timestamp;
   /** The highest timestamp of any version ever applied or installed here. */

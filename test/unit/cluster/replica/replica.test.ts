@@ -460,3 +460,29 @@ describe('replica', () => {
     expect(await good).toMatchObject({ kind: 'committed' });
   });
 });
+
+it('TXN-7: a write is not missed that came, and left memory, while the disk was asked', async () => {
+  const { mvcc } = bench;
+  const flush = async (): Promise<void> => {
+    await mvcc.checkpoint(() => []);
+    await mvcc.checkpoint(() => []);
+  };
+  const readTs = bench.hlc.read();
+  await write(b, 'elsewhere');
+  await flush();
+  const ask = mvcc.hasNewer.bind(mvcc);
+  let answer = (): void => undefined;
+  const slowness = new Promise<void>((resolve) => (answer = resolve));
+  mvcc.hasNewer = async (span, ts) => (await Promise.all([ask(span, ts), slowness]))[0];
+  const reply = prepare({
+    readTs,
+    reads: [{ start: a, end: b }],
+    writes: [{ key: b, value: null }],
+  });
+  await write(a, 'phantom');
+  await flush();
+  answer();
+  await bench.settle();
+  await bench.commit();
+  expect(await reply).toMatchObject({ kind: 'refused' });
+});
