@@ -21,6 +21,7 @@ function meteredFile(file: ScratchFile, meter: Meter): ScratchFile {
       file.append(bytes);
     },
     read: (offset, length) => file.read(offset, read(length)),
+    readSync: (offset, length) => file.readSync(offset, read(length)),
     close: () => file.close(),
   };
 }

@@ -151,7 +151,7 @@ class NodeScratchFile implements ScratchFile {
   readSync(offset: number, length: number): Uint8Array {
     // NB: its descriptor may be that of another file by now.
     if (this.#isClosed) throw new ScratchError('scratch_io', 'a scratch file is closed');
-    const waiting = this.#waiting.get(offset);
+    const waiting = this.#unwritten ?? this.#waiting.get(offset);
     if (waiting !== undefined) return new Uint8Array(waiting);
     if (this.#failure !== undefined && offset + length > this.#writtenBytes) throw this.#failure;
     try {
