@@ -14,7 +14,7 @@ import type { WireClient } from '../../src/client/wire-client.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');
-const VERSIONS = [1, 2];
+const VERSIONS = [1, 2, 3];
 const QUERIES = [
   'SELECT * FROM kinds ORDER BY id',
   'SELECT count(*), min(id), max(id), sum(id), sum(age) FROM people',
@@ -124,6 +124,18 @@ it.each(VERSIONS)('version %i', async (version) => {
   cluster.startNode(1);
   await cluster.whenReady();
   await expect(await read()).toMatchFileSnapshot(path.join(FIXTURES, `format-${version}.txt`));
+});
+
+it('rows in blocks, of which some were changed and deleted', async () => {
+  cluster = await open('format-3');
+  const client = await cluster.connect(1);
+  expect(await rowsOf(client, "SELECT count(*) FROM loaded WHERE t = repeat('x', 500) || id")).toBe(
+    '2997',
+  );
+  expect(
+    await rowsOf(client, 'SELECT id, right(t, 7) FROM loaded WHERE id IN (7, 8, 9, 3000)'),
+  ).toBe('7 | changed\n3000 | xxx3000');
+  client.close();
 });
 
 function must<T>(value: T | undefined): T {

@@ -64,17 +64,18 @@ describe('scratch files', () => {
     expect(scratch.whenWritten()).toBeUndefined();
     file.close();
   });
-});
 
-it('a piece is read at once: while it is the only one, while it waits, and from the file', async () => {
-  const file = new NodeScratchFiles(directory).open();
-  const read = (offset: number): string => Buffer.from(file.readSync(offset, 3).buffer).toString();
-  file.append(Buffer.from('one'));
-  expect(read(0)).toBe('one');
-  file.append(Buffer.from('two'));
-  expect([read(0), read(3)]).toEqual(['one', 'two']);
-  await file.read(0, 6);
-  expect([read(0), read(3)]).toEqual(['one', 'two']);
-  file.close();
-  expect(() => read(0)).toThrow('closed');
+  it('a piece is read at once: while it is the only one, while it waits, and from the file', async () => {
+    const file = new NodeScratchFiles(directory).open();
+    const read = (offset: number): string =>
+      Buffer.from(file.readSync(offset, 3).buffer).toString();
+    file.append(Buffer.from('one'));
+    expect(read(0)).toBe('one');
+    file.append(Buffer.from('two'));
+    expect([read(0), read(3)]).toEqual(['one', 'two']);
+    await file.read(0, 6);
+    expect([read(0), read(3)]).toEqual(['one', 'two']);
+    file.close();
+    expect(() => read(0)).toThrow('closed');
+  });
 });
