@@ -94,7 +94,11 @@ module.exports = {
       from: { path: '^cluster/protocol/' },
       to: { path: '^cluster/(leader|replica|store|raft|clock)/' },
     },
-    only('storage', '^storage/', '^(src/(base|env)/|storage/|node_modules/(classic-level|@types)|zlib$)'),
+    only(
+      'storage',
+      '^storage/',
+      '^(src/(base|env)/|storage/|node_modules/(classic-level|@types)|zlib$)',
+    ),
     {
       name: 'one-home-of-classic-level',
       severity: 'error',

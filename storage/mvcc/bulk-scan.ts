@@ -67,8 +67,9 @@ export async function readStretch(
   const others = new Set<Key>();
   for (const table of tables) {
     const cursor = table.cursorOver(stretch.start, isOther);
-    for (; cursor.key !== undefined && cursor.key < stretch.end; cursor.move()) {
+    while (cursor.key !== undefined && cursor.key < stretch.end) {
       if (others.add(cursor.key).size > limit) return undefined;
+      cursor.move();
     }
   }
   const snapshot = engine.loose.snapshot();

@@ -103,7 +103,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   get snapshotTs(): Timestamp | undefined {
-    return this.#readTs as Timestamp | undefined;
+    return this.#readTs;
   }
 
   get txnId(): string {
