@@ -1,7 +1,6 @@
 /** The entries that a new index has for all rows of its table, as a transaction sees them, in the order of their keys. */
 import { must } from '../../src/base/assert.ts';
 import type { PackedPart } from '../../src/base/packed-rows.ts';
-import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { KvReads } from '../../src/kv/kv-client.ts';
@@ -22,7 +21,7 @@ export interface EntryPorts extends ExecPorts {
   readonly onProgress?: (index: IndexCodec, rowCount: number) => void;
 }
 
-/** Shows them batch by batch. Throws 23505 when it comes to a key of a unique index that two rows have. */
+/** Shows them batch by batch. Stops at a key of a unique index that two rows have, and throws 23505. */
 export function* eachSortedEntries(
   reads: KvReads,
   index: IndexCodec,
@@ -41,15 +40,18 @@ export function* eachSortedEntries(
       yield* sorter.makeRoom();
       yield* breather.after(part.to - part.from);
     });
-    let last: Key | undefined;
+    let last: IndexEntry | undefined;
+    /** Of the rows that share their key with another, the first of the table. */
+    let shared: IndexEntry | undefined;
     for (let entries = yield* sorter.next(); entries; entries = yield* sorter.next()) {
       for (const entry of index.index.isUnique ? entries : []) {
-        if (entry.key === last) throw yield* duplicate(reads, index, entry, ports.format);
-        last = entry.key;
+        if (entry.key === last?.key) shared = earlierOf(last, shared);
+        last = entry;
       }
-      yield* visit(entries);
+      if (shared === undefined) yield* visit(entries);
       yield* breather.after(entries.length);
     }
+    if (shared !== undefined) throw yield* duplicate(reads, index, shared, ports.format);
   } finally {
     sorter.close();
   }
@@ -70,6 +72,10 @@ export function showEntries(
     const rest = index.restOfKey(row, pieces);
     if (rest !== undefined) visit(rest, pieces);
   }
+}
+
+function earlierOf(entry: IndexEntry, other = entry): IndexEntry {
+  return Buffer.compare(entry.value, other.value) < 0 ? entry : other;
 }
 
 function* duplicate(
