@@ -17,11 +17,12 @@ import type {
   KvTxn,
   LatestGet,
   LatestScan,
+  LatestScanOptions,
   NodeInfo,
   ProgramRunner,
   RangeInfo,
   RowProgram,
-  ScanOptions,
+  ScanRunner,
   SchemaListener,
   SessionTxn,
   TableFence,
@@ -96,6 +97,10 @@ export class ClusterKvClient implements KvClient {
     this.#runner = runner;
   }
 
+  onScanProgram(runner: ScanRunner): void {
+    this.#services.leaderScans.runWith(this, runner);
+  }
+
   /** At the leader: what another gateway has sent. */
   runProgram(program: Uint8Array, txn: KvTxn): MaybePromise<boolean> {
     return this.#runner?.(program, txn) ?? false;
@@ -129,7 +134,7 @@ export class ClusterKvClient implements KvClient {
   latestScan(
     span: Span,
     table: TableFence,
-    options: ScanOptions,
+    options: LatestScanOptions,
     signal: AbortSignal,
   ): MaybePromise<LatestScan> {
     const descriptor = this.#services.router.find(span.start);
@@ -143,8 +148,12 @@ export class ClusterKvClient implements KvClient {
       limitRows: Math.min(limit, LATEST_ROWS),
       limitBytes: LATEST_BYTES,
       fences: [table],
+      isPacked: options.isPacked,
     };
     return thenMaybe(this.#latest(span.start, request, signal), (reply): LatestScan => {
+      if (reply?.kind === 'packed') {
+        return { rows: [], parts: reply.parts, isComplete: reply.resume === undefined };
+      }
       if (reply?.kind !== 'rows') return { rows: [], isComplete: false };
       const isComplete = reply.resume === undefined || reply.rows.length >= limit;
       return { rows: isComplete ? reply.rows : [], isComplete };

@@ -24,6 +24,7 @@ import type {
   KvCursor,
   KvMark,
   KvReads,
+  LeaderReads,
   LockOptions,
   LockedRow,
   NewFence,
@@ -53,6 +54,7 @@ import { ReadSet } from './read-set.ts';
 import { usesOf } from './table-uses.ts';
 import { revalidate } from './revalidation.ts';
 import { FollowerReads } from './reads/follower-reads.ts';
+import { SpreadScan, hasSeveralLeaders } from './reads/spread-scan.ts';
 import { TxnFences } from './txn-fences.ts';
 import { TxnCursor } from './reads/txn-cursor.ts';
 import type { TxnServices } from './txn-services.ts';
@@ -150,6 +152,18 @@ export class ClusterTxn implements SessionTxn {
 
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor {
     return this.#scan(span, table, options, () => this.#writes);
+  }
+
+  get atLeaders(): LeaderReads {
+    return {
+      maySpread: (span) => !this.hasWrites && hasSeveralLeaders(this.#services, span),
+      scan: (spans, table, program) =>
+        thenMaybe(this.#readTs(), (ts) => {
+          this.#reads.addTable(table.tableId);
+          for (const span of spans) this.#reads.addSpan(span);
+          return new SpreadScan(this.#services, spans, { program, table, ts }, this.#cancellation);
+        }),
+    };
   }
 
   view(): KvReads {

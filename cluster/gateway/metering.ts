@@ -1,9 +1,9 @@
 /** What requests and their answers count for on a `Meter`. */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { partBytes } from '../../src/base/packed-rows.ts';
 import type { Clock } from '../../src/env/env.ts';
-import type { Meter } from '../../src/kv/meter.ts';
+import type { Meter, Usage } from '../../src/kv/meter.ts';
 import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
 
 interface Sent extends Pick<RangeRequest, 'kind' | 'rangeId'> {
@@ -39,6 +39,25 @@ export function meterRequest(
   };
 }
 
+/** The same for a step of a scan program. */
+export async function meterStep<T extends { bytes: Uint8Array; readBytes: number }>(
+  meter: Meter | undefined,
+  charged: readonly Usage[],
+  { rangeId, isRemote }: Omit<Sent, 'kind'>,
+  asked: Promise<T | null>,
+): Promise<T | null> {
+  const answer = await (isRemote ? meterRound(meter, asked) : asked);
+  for (const usage of charged) {
+    usage.ranges.add(rangeId);
+    usage.requests++;
+    usage.readBytes += answer?.readBytes ?? 0;
+    if (!isRemote) continue;
+    usage.remoteRequests++;
+    usage.movedBytes += answer?.bytes.length ?? 0;
+  }
+  return answer;
+}
+
 /** An answer of other nodes, if it has to be waited for. */
 export function meterRound<T>(meter: Meter | undefined, answer: MaybePromise<T>): MaybePromise<T> {
   return meter !== undefined && isPromise(answer) ? meter.roundTrip(answer) : answer;
@@ -53,13 +72,8 @@ function bytesOf(reply: RangeReply): number {
     case 'rows':
       return reply.rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     case 'packed':
-      return reply.parts.reduce((sum, part) => sum + packedBytes(part), 0);
+      return reply.parts.reduce((sum, part) => sum + partBytes(part), 0);
     default:
       return 0;
   }
-}
-
-function packedBytes({ rows, from, to }: PackedPart): number {
-  const before = (row: number): number => (rows.keyStarts[row] ?? 0) + (rows.valueStarts[row] ?? 0);
-  return before(to) - before(from);
 }

@@ -13,6 +13,7 @@ import type { ContentionGate } from './contention-gate.ts';
 import type { DeadlockDetector } from './locks/deadlock.ts';
 import type { ContendedTables } from './contended-tables.ts';
 import type { LockCensus } from './locks/lock-census.ts';
+import type { LeaderScans } from './reads/leader-scans.ts';
 import type { OpenSnapshots } from './reads/open-snapshots.ts';
 import type { WriteRoom } from './page-store.ts';
 import type { PeerQuestions } from './peer-questions.ts';
@@ -36,6 +37,7 @@ export interface TxnServices {
   readonly ids: IdSource;
   readonly schemaNews: SchemaNews;
   readonly questions: PeerQuestions;
+  readonly leaderScans: LeaderScans;
   readonly gate: ContentionGate;
   readonly contendedTables: ContendedTables;
   readonly snapshots: OpenSnapshots;

@@ -4,6 +4,8 @@
  */
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { ByteDecodeError } from '../../src/base/bytes.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { PackedRows, allOf } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { KvRow } from '../../src/kv/kv-client.ts';
@@ -18,7 +20,7 @@ import {
   writePosition,
   writeValue,
 } from './codec-parts.ts';
-import type { LockedReply, RangeReply, RowsReply, ValuesReply } from './requests.ts';
+import type { LockedReply, PackedReply, RangeReply, RowsReply, ValuesReply } from './requests.ts';
 
 const OTHER = 0;
 const VALUES = 1;
@@ -28,6 +30,7 @@ const COMMITTED = 4;
 const DONE = 5;
 const ROWS = 6;
 const REVALIDATED = 7;
+const PACKED = 8;
 
 export function writeReply(out: ByteWriter, reply: RangeReply): void {
   switch (reply.kind) {
@@ -57,6 +60,10 @@ export function writeReply(out: ByteWriter, reply: RangeReply): void {
     case 'rows':
       out.u8(ROWS);
       writeRows(out, reply);
+      return;
+    case 'packed':
+      out.u8(PACKED);
+      writePacked(out, reply);
       return;
     case 'revalidated':
       out.u8(REVALIDATED);
@@ -90,6 +97,8 @@ export function readReply(reader: ByteReader): RangeReply {
       return { kind: 'done' };
     case ROWS:
       return readRows(reader);
+    case PACKED:
+      return readPacked(reader);
     case REVALIDATED:
       return { kind: 'revalidated', isUnchanged: reader.u8() === 1 };
     default:
@@ -141,10 +150,8 @@ function readLocked(reader: ByteReader): LockedReply {
 
 /** The keys as one string, which the reader slices: it asks the buffer once, and not for each. */
 function writeRows(out: ByteWriter, reply: RowsReply): void {
-  const { rows, resume, closedBehind } = reply;
-  writePosition(out, closedBehind);
-  out.u8(resume === undefined ? 0 : 1);
-  if (resume !== undefined) out.key(resume);
+  const { rows } = reply;
+  writeBatchEnd(out, reply);
   let keys = '';
   for (const { key } of rows) keys += key;
   out.key(keys);
@@ -157,8 +164,7 @@ function writeRows(out: ByteWriter, reply: RowsReply): void {
 }
 
 function readRows(reader: ByteReader): RowsReply {
-  const closedBehind = readPosition(reader);
-  const resume = reader.u8() === 1 ? reader.key() : undefined;
+  const { resume, closedBehind } = readBatchEnd(reader);
   const keys: string = reader.key();
   let at = 0;
   const rows = readList(reader, (from): KvRow => {
@@ -170,8 +176,61 @@ function readRows(reader: ByteReader): RowsReply {
   return { kind: 'rows', rows, resume, closedBehind, openedAt: readOpenedAt(reader) };
 }
 
+/** Keys and values as they lie in memory, and how long each is. */
+function writePacked(out: ByteWriter, reply: PackedReply): void {
+  writeBatchEnd(out, reply);
+  out.varint(reply.parts.length);
+  for (const { rows, from, to } of reply.parts) {
+    const { keyStarts, valueStarts } = rows;
+    out.key(rows.keys.slice(keyStarts[from], keyStarts[to]));
+    out.bytes(rows.values.subarray(valueStarts[from], valueStarts[to]));
+    out.varint(to - from);
+    for (const starts of [keyStarts, valueStarts]) {
+      for (let row = from; row < to; row++) out.varint((starts[row + 1] ?? 0) - (starts[row] ?? 0));
+    }
+  }
+  writeOpenedAt(out, reply);
+}
+
+function readPacked(reader: ByteReader): PackedReply {
+  const { resume, closedBehind } = readBatchEnd(reader);
+  const parts = readList(reader, readPart);
+  return { kind: 'packed', parts, resume, closedBehind, openedAt: readOpenedAt(reader) };
+}
+
+function readPart(reader: ByteReader): PackedPart {
+  const keys = reader.key();
+  const values = reader.bytes();
+  const count = reader.varint();
+  if (count > reader.remaining) throw new ByteDecodeError('more rows than bytes');
+  const keyStarts = readStarts(reader, count, keys.length);
+  const valueStarts = readStarts(reader, count, values.length);
+  return allOf(new PackedRows({ count, keys, values, keyStarts, valueStarts }));
+}
+
+function readStarts(reader: ByteReader, count: number, total: number): Uint32Array {
+  const starts = new Uint32Array(count + 1);
+  let at = 0;
+  for (let row = 1; row <= count; row++) starts[row] = at += reader.varint();
+  if (at !== total) throw new ByteDecodeError('packed rows of other lengths');
+  return starts;
+}
+
+type BatchEnd = Pick<RowsReply, 'resume' | 'closedBehind'>;
+
+function writeBatchEnd(out: ByteWriter, { resume, closedBehind }: BatchEnd): void {
+  writePosition(out, closedBehind);
+  out.u8(resume === undefined ? 0 : 1);
+  if (resume !== undefined) out.key(resume);
+}
+
+function readBatchEnd(reader: ByteReader): BatchEnd {
+  const closedBehind = readPosition(reader);
+  return { closedBehind, resume: reader.u8() === 1 ? reader.key() : undefined };
+}
+
 /** At the end, and only in answers to those who know it. */
-function writeOpenedAt(out: ByteWriter, { openedAt }: ValuesReply | RowsReply): void {
+function writeOpenedAt(out: ByteWriter, { openedAt }: Pick<ValuesReply, 'openedAt'>): void {
   if (openedAt !== undefined) out.f64(openedAt);
 }
 

@@ -55,6 +55,11 @@ const SCAN = 6;
 const REVALIDATE = 7;
 const RESOLVE = 8;
 
+/** Of a scan. Releases that do not know the last take all but `REVERSE` for `FORWARD`. */
+const FORWARD = 0;
+const REVERSE = 1;
+const FORWARD_PACKED = 2;
+
 const STRENGTHS: readonly LockStrength[] = ['update', 'share', 'no key update', 'key share'];
 const WAITS: readonly LockRequest['wait'][] = ['block', 'nowait', 'skip'];
 
@@ -180,7 +185,7 @@ export function readRequest(reader: ByteReader): RangeRequest {
 function writeScan(out: ByteWriter, request: ScanRequest): void {
   writeSpan(out, request.span);
   out.f64(request.ts);
-  out.u8(request.reverse ? 1 : 0);
+  out.u8(request.reverse ? REVERSE : request.isPacked === true ? FORWARD_PACKED : FORWARD);
   out.varint(request.limitRows);
   out.varint(request.limitBytes);
   writeFences(out, request.fences);
@@ -188,13 +193,17 @@ function writeScan(out: ByteWriter, request: ScanRequest): void {
 }
 
 function readScan(reader: ByteReader, rangeId: number, generation: number): ScanRequest {
+  const span = readSpan(reader);
+  const ts = readTs(reader);
+  const way = reader.u8();
   return {
     kind: 'scan',
     rangeId,
     generation,
-    span: readSpan(reader),
-    ts: readTs(reader),
-    reverse: reader.u8() === 1,
+    span,
+    ts,
+    reverse: way === REVERSE,
+    isPacked: way === FORWARD_PACKED,
     limitRows: reader.varint(),
     limitBytes: reader.varint(),
     fences: readFences(reader),

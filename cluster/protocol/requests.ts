@@ -44,9 +44,7 @@ export interface ScanRequest extends Routed {
   readonly limitBytes: number;
   readonly fences: readonly TableFence[];
   readonly openedBy?: NodeId | undefined;
-  /**
-   * A replica of this process answers with packed rows, as many as it likes. Not sent to others, who answer with rows.
-   */
+  /** Of a forward scan: the answer may be packed rows, however many. Releases that do not know it answer with rows. */
   readonly isPacked?: boolean | undefined;
 }
 
@@ -326,7 +324,6 @@ export interface RowsReply {
   readonly closedBehind: LogPosition | undefined;
   readonly openedAt?: Timestamp | undefined;
 }
-/** Within a process only. */
 export interface PackedReply extends Pick<RowsReply, 'resume' | 'closedBehind' | 'openedAt'> {
   readonly kind: 'packed';
   readonly parts: readonly PackedPart[];

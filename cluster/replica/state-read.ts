@@ -54,9 +54,12 @@ export function rowsAt(
     const rowSpan = withoutFence(span, replica.state.descriptor.start);
     const { mvcc } = replica.host;
     if (request.isPacked === true) {
-      return thenMaybe(mvcc.scanPacked(rowSpan, ts), ({ parts, resume }): PackedReply => {
-        return { kind: 'packed', parts, resume, closedBehind };
-      });
+      return thenMaybe(
+        mvcc.scanPacked(rowSpan, ts, limitBytes),
+        ({ parts, resume }): PackedReply => {
+          return { kind: 'packed', parts, resume, closedBehind };
+        },
+      );
     }
     const batch = mvcc.scan(rowSpan, ts, { limitRows, limitBytes, reverse });
     return thenMaybe(batch, ({ rows, resume }): RowsReply => {

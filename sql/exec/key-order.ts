@@ -2,6 +2,7 @@
 import type { Comparator } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Evaluate } from './operator.ts';
+import type { Selection } from './vectors/selection.ts';
 
 export interface SortKey {
   readonly evaluate: Evaluate;
@@ -9,6 +10,8 @@ export interface SortKey {
   readonly compare: Comparator;
   readonly isDescending: boolean;
   readonly isNullsFirst: boolean;
+  /** Takes out rows whose value is behind this one, as far as that is quickly seen. */
+  readonly cutOff?: ((selection: Selection, last: Datum) => void) | undefined;
 }
 
 /** Compares evaluated sort keys, nulls placed as the keys say. */

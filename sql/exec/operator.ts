@@ -12,23 +12,31 @@ import { wait } from '../../src/base/steps.ts';
 import type { MemoryPorts } from './memory-budget.ts';
 import type { TimeSlice } from './time-slice.ts';
 import { SLICE_MS } from './time-slice.ts';
+import type { Narrow } from './vectors/selection.ts';
 
 export type Batch = Row[];
 
 export interface Operator {
   next(): Steps<Batch | undefined>;
   /** As `visitRows`, where rows can be shown without being made. */
-  visit?(visit: Visit): Steps<void>;
+  visit?(visit: Visit, first?: Narrow): Steps<void>;
   close(): void;
+  /** For EXPLAIN: what it has the leaders of ranges do. */
+  readonly atLeaders?: string | undefined;
 }
 
 /** Is shown a row, which it does not keep: the next one may come in the same array. */
 export type Visit = (row: Row) => void;
 
-/** Shows all rows that are left. */
-export function* visitRows(operator: Operator, visit: Visit, breather: Breather): Steps<void> {
+/** Shows all rows that are left. Where they come as selections `first` has these, and what it takes out is not shown. */
+export function* visitRows(
+  operator: Operator,
+  visit: Visit,
+  breather: Breather,
+  first?: Narrow,
+): Steps<void> {
   if (operator.visit === undefined) yield* visitBatches(operator, visit, breather);
-  else yield* operator.visit(visit);
+  else yield* operator.visit(visit, first);
 }
 
 export function* visitBatches(operator: Operator, visit: Visit, breather: Breather): Steps<void> {

@@ -46,6 +46,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { AggregateSteps } from './aggregate-steps.ts';
 import { GATHER_ARRAYS, GATHER_VALUES } from './array-aggregate.ts';
 import { checkInt8 } from './arithmetic.ts';
+import { BIG_SUM, COUNT, DECIMAL_SUM, INT_SUM, decimalSumOf, intSumOf } from './exact-sums.ts';
 import { FLOAT_STATS, floatSum } from './float-aggregates.ts';
 import type { FloatStats } from './float-aggregates.ts';
 import type { ResolvedAggregate, Signature } from './function-types.ts';
@@ -149,13 +150,14 @@ export function resolveAggregate(name: string, argTypes: readonly SqlType[]): Re
     const collation = argTypes[i]?.collation;
     return collation === undefined ? type : { ...type, collation };
   });
-  const { init, step, merge, final, stepFloats } = overload.stepsFor(ordered);
+  const { init, step, merge, final, stepFloats, stepNumbers } = overload.stepsFor(ordered);
   return {
     name,
     init,
     merge,
     final,
     stepFloats,
+    stepNumbers,
     argTypes: choice.argTypes,
     argCasts: argTypes.map((type, i) => castOrNone(type, choice.argTypes[i] ?? type)),
     resultType: closeResult(overload.resultType, choice.declared, choice.argTypes),
@@ -172,90 +174,6 @@ const UNSTEPPED = {
   step: (state: unknown): unknown => state,
   merge: (state: unknown): unknown => state,
   final: (): Datum => null,
-};
-
-interface Count {
-  count: number;
-}
-
-const COUNT: AggregateSteps<Count> = {
-  init: () => ({ count: 0 }),
-  step: (state) => {
-    state.count++;
-    return state;
-  },
-  merge: (state, other) => {
-    state.count += other.count;
-    return state;
-  },
-  final: (state) => BigInt(state.count),
-};
-
-/** Sums of int2 and int4: exact in a float up to 2^53, then carried into the bigint. */
-interface IntSum {
-  low: number;
-  high: bigint;
-  count: number;
-}
-
-const CARRY = 2 ** 52;
-
-function addInt(state: IntSum, value: number): IntSum {
-  state.low += value;
-  state.count++;
-  if (state.low > CARRY || state.low < -CARRY) {
-    state.high += BigInt(state.low);
-    state.low = 0;
-  }
-  return state;
-}
-
-const INT_SUM: Omit<AggregateSteps<IntSum>, 'final'> = {
-  init: () => ({ low: 0, high: 0n, count: 0 }),
-  step: (state, value) => addInt(state, value as number),
-  merge: (state, other) => {
-    state.high += other.high + BigInt(other.low);
-    state.count += other.count;
-    return state;
-  },
-};
-
-interface BigSum {
-  sum: bigint;
-  count: number;
-}
-
-const BIG_SUM: Omit<AggregateSteps<BigSum>, 'final'> = {
-  init: () => ({ sum: 0n, count: 0 }),
-  step: (state, value) => {
-    state.sum += value as bigint;
-    state.count++;
-    return state;
-  },
-  merge: (state, other) => {
-    state.sum += other.sum;
-    state.count += other.count;
-    return state;
-  },
-};
-
-interface DecimalSum {
-  sum: Decimal;
-  count: number;
-}
-
-const DECIMAL_SUM: Omit<AggregateSteps<DecimalSum>, 'final'> = {
-  init: () => ({ sum: DECIMAL_ZERO, count: 0 }),
-  step: (state, value) => {
-    state.sum = addDecimals(state.sum, value as Decimal);
-    state.count++;
-    return state;
-  },
-  merge: (state, other) => {
-    state.sum = addDecimals(state.sum, other.sum);
-    state.count += other.count;
-    return state;
-  },
 };
 
 /** Exact sums for the numeric variants. */
@@ -294,26 +212,29 @@ function defineSums(): void {
   for (const type of [INT2, INT4]) {
     define('sum', [type], INT8, {
       ...INT_SUM,
-      final: (s) => (s.count === 0 ? null : checkInt8(s.high + BigInt(s.low))),
+      final: (s) => (s.count === 0 ? null : checkInt8(intSumOf(s))),
     });
     define('avg', [type], NUMERIC, {
       ...INT_SUM,
-      final: (s) => average(decimalOfBigint(s.high + BigInt(s.low)), s.count),
+      final: (s) => average(decimalOfBigint(intSumOf(s)), s.count),
     });
   }
   define('sum', [INT8], NUMERIC, {
     ...BIG_SUM,
-    final: (s) => (s.count === 0 ? null : decimalOfBigint(s.sum)),
+    final: (s) => (s.count === 0 ? null : decimalOfBigint(intSumOf(s))),
   });
   define('avg', [INT8], NUMERIC, {
     ...BIG_SUM,
-    final: (s) => average(decimalOfBigint(s.sum), s.count),
+    final: (s) => average(decimalOfBigint(intSumOf(s)), s.count),
   });
   define('sum', [NUMERIC], NUMERIC, {
     ...DECIMAL_SUM,
-    final: (s) => (s.count === 0 ? null : s.sum),
+    final: (s) => (s.count === 0 ? null : decimalSumOf(s)),
   });
-  define('avg', [NUMERIC], NUMERIC, { ...DECIMAL_SUM, final: (s) => average(s.sum, s.count) });
+  define('avg', [NUMERIC], NUMERIC, {
+    ...DECIMAL_SUM,
+    final: (s) => average(decimalSumOf(s), s.count),
+  });
   for (const type of [FLOAT4, FLOAT8]) {
     define('sum', [type], type, floatSum(type === FLOAT4));
     define('avg', [type], FLOAT8, {

@@ -6,7 +6,7 @@
 import type { Cast } from '../types/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { StepFloats } from './aggregate-steps.ts';
+import type { StepFloats, StepNumbers } from './aggregate-steps.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { OfSortedGroup } from './ordered-sets.ts';
 import type { DeclaredType } from './open-types.ts';
@@ -98,6 +98,7 @@ export interface ResolvedAggregate {
     { readonly isHypothetical: boolean; readonly result: OfSortedGroup } | undefined;
   /** See `AggregateSteps`. */
   readonly stepFloats: StepFloats<unknown> | undefined;
+  readonly stepNumbers?: StepNumbers<unknown> | undefined;
   init(): unknown;
   step(state: unknown, args: readonly Datum[]): unknown;
   merge(state: unknown, other: unknown): unknown;

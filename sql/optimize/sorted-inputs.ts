@@ -3,7 +3,7 @@
  * for them: that would cost more than hashing does.
  */
 import { must } from '../../src/base/assert.ts';
-import type { AggregateRel, JoinRel, ScanRel, SortKeyRel } from '../algebra/rel.ts';
+import type { AggregateRel, JoinRel, Rel, ScanRel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, scalarsOf } from '../algebra/walk.ts';
@@ -14,7 +14,7 @@ import type { OrderWish } from './access-path.ts';
 import { chooseAccess, idOf } from './access-path.ts';
 import { rowsOf } from './cardinality.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
-import { isLarge } from './estimate.ts';
+import { isLarge, tableRows } from './estimate.ts';
 import type { ScanFound } from './join-look-ups.ts';
 import { scanOf } from './join-look-ups.ts';
 import { orderBelow } from './order-kept.ts';
@@ -22,6 +22,8 @@ import { orderBelow } from './order-kept.ts';
 /** A hash table of fewer groups, or rows, costs as little. */
 const GROUPS_MIN = 1000;
 const MERGED_ROWS_MIN = 5000;
+/** A hash table of a small part of a table lets the scan of the other side pass over most rows before they are made. */
+const SIFTING = { rows: 100_000, part: 1 / 4 };
 
 export interface GroupOrder {
   readonly order: OrderWish;
@@ -73,6 +75,7 @@ export function mergeOrder(join: JoinRel, wanted: ReadonlySet<ColumnId>): MergeO
   if (join.joinKind === 'full' || join.joinKind === 'right') return undefined;
   const fewest = Math.min(rowsOf(join.left), rowsOf(join.right));
   if (!isLarge(left.scan) || !isLarge(right.scan) || fewest < MERGED_ROWS_MIN) return undefined;
+  if (isSifting(join.left, left.scan) || isSifting(join.right, right.scan)) return undefined;
   const pairs = pairsOf(join);
   for (const index of indexesOf(right.scan).filter(({ isUnique }) => isUnique)) {
     const keys = keysBy(
@@ -97,6 +100,10 @@ export function mergeOrder(join: JoinRel, wanted: ReadonlySet<ColumnId>): MergeO
     return { ...orders, pairs: used, rest };
   }
   return undefined;
+}
+
+function isSifting(side: Rel, scan: ScanRel): boolean {
+  return rowsOf(side) < Math.min(SIFTING.rows, tableRows(scan) * SIFTING.part);
 }
 
 interface Pair {

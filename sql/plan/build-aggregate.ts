@@ -7,14 +7,13 @@ import type {
   GroupingSetsRel,
   ProjectItem,
   Rel,
-  SortKeyRel,
 } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import { columnsIn, mayWait, relsIn, scalarsOf } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { onlyWhere } from '../binder/predicates.ts';
 import { AggregateOperator } from '../exec/operators/aggregate-operator.ts';
-import type { AggregateCall, GroupBy } from '../exec/operators/aggregate-operator.ts';
+import type { GroupBy } from '../exec/operators/aggregate-operator.ts';
 import { GroupAggregateOperator } from '../exec/operators/group-aggregate.ts';
 import type { OrderWish } from '../optimize/access-path.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
@@ -23,15 +22,13 @@ import { GroupingSetsOperator } from '../exec/operators/grouping-sets-operator.t
 import type { Evaluate } from '../exec/operator.ts';
 import type { RowKeyOf } from '../exec/row-keys.ts';
 import { rowKeyFor } from '../exec/row-keys.ts';
-import type { SortKey } from '../exec/key-order.ts';
-import { compareKeys } from '../exec/key-order.ts';
-import type { Row } from '../types/datum.ts';
-import type { Compiled, Frame } from '../compile/frame.ts';
+import { hasParts } from '../functions/partial-aggregates.ts';
+import { compileCall, groupColumns, mergingCall } from './aggregate-calls.ts';
+import type { Pushed } from './fragments/spread.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { RowEnv } from '../compile/row-env.ts';
-import { evaluateIn, predicateIn } from '../compile/row-env.ts';
+import { evaluateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
-import { compileSortKeys } from './sort-keys.ts';
 import { aggregateCost } from './explain-costs.ts';
 
 interface Builder {
@@ -65,19 +62,22 @@ export function buildAggregate(
       ? keyOfSome(items, keys)
       : rowKeyFor([...items, ...sets.marks.slice(0, 1)].map((item) => item.column.type));
   const columnsOfGroup = [...items, ...(sets?.marks ?? [])].map((item) => item.column.id);
-  const calls = rel.calls.map((call) => ({
-    call,
-    direct: compileDirect(call, builder.env(columnsOfGroup)),
-    args: call.args.map((arg) => env.compile(arg)),
-    filter: call.filter === undefined ? undefined : env.compile(call.filter),
-    distinct: call.isDistinct ? rowKeyFor(call.args.map((arg) => arg.type)) : undefined,
-    orderBy: compileSortKeys(aggregateOrder(call), env),
-  }));
+  const calls = rel.calls.map((call) => compileCall(call, env, builder.env(columnsOfGroup)));
+  const exprs = items.map(({ expr }) => expr);
+  const keyColumns = groupColumns(exprs, env);
+  const rows = rowsOf(rel);
+  const isParted =
+    sets === undefined && !isSorted && beside.size === 0 && rel.calls.every(isPartial);
+  const pushed: Pushed = {
+    reduction: { kind: 'groups', groupBy: exprs, calls: rel.calls },
+    env,
+    rows,
+  };
   const isWhole = groupBy.length === 0 && sets === undefined;
   const keysOfSets = sets?.members ?? [items.map((item) => !beside.has(item))];
   return {
     columns: outputColumns(rel).map((column) => column.id),
-    rows: rowsOf(rel),
+    rows,
     isOrdered: isSorted && sorted.isWished,
     children: [input],
     title: isWhole ? 'Aggregate' : isSorted ? 'Group Aggregate' : 'Hash Aggregate',
@@ -85,16 +85,30 @@ export function buildAggregate(
     details: isWhole ? [] : keysOfSets.map((members) => showKey(items, members)),
     open: (frame) => {
       const { execution } = frame;
-      const rows = input.open(frame);
-      const opened = calls.map((call) => aggregateCall(call, frame));
-      const by = { values: groupBy.map((c) => evaluateIn(c, frame)), keyOf };
-      if (isSorted) return new GroupAggregateOperator(rows, by, opened, execution);
-      if (sets === undefined) return new AggregateOperator(rows, by, opened, execution);
-      const repeated = new GroupingSetsOperator(rows, sets.members.length, execution);
+      const parts = isParted ? input.spread?.(frame, pushed) : undefined;
+      if (parts !== undefined) {
+        const values = items.map(
+          (_, slot): Evaluate =>
+            (row) =>
+              row[slot] ?? null,
+        );
+        const merging = rel.calls.map((call, i) => mergingCall(call, items.length + i, frame));
+        return new AggregateOperator(parts, { values, keyOf }, merging, execution);
+      }
+      const source = input.open(frame);
+      const opened = calls.map((call) => call(frame));
+      const by = { values: groupBy.map((c) => evaluateIn(c, frame)), keyOf, columns: keyColumns };
+      if (isSorted) return new GroupAggregateOperator(source, by, opened, execution);
+      if (sets === undefined) return new AggregateOperator(source, by, opened, execution);
+      const repeated = new GroupingSetsOperator(source, sets.members.length, execution);
       const bySet = groupedBySet(by, sets, input.columns.length);
       return new AggregateOperator(repeated, bySet, opened, execution);
     },
   };
+}
+
+function isPartial({ aggregate, isDistinct, orderBy }: AggregateCallRel): boolean {
+  return hasParts(aggregate) && !isDistinct && orderBy.length === 0;
 }
 
 function showKey(items: readonly ProjectItem[], members: readonly boolean[]): string {
@@ -178,60 +192,4 @@ export function precomputed(rel: AggregateRel, newId: () => ColumnId): Aggregate
   const passed = outputColumns(rel.input).map((column) => ({ column, expr: columnScalar(column) }));
   const input: Rel = { kind: 'project', input: rel.input, items: [...passed, ...made] };
   return { ...rel, input, groupBy, calls };
-}
-
-/** What DISTINCT leaves is in order where the aggregate shows it. */
-function aggregateOrder({
-  aggregate,
-  args,
-  isDistinct,
-  orderBy,
-}: AggregateCallRel): readonly SortKeyRel[] {
-  if (!isDistinct || !aggregate.keepsRows) return orderBy;
-  const byValue = args.map((expr) => ({ expr, isDescending: false, isNullsFirst: false }));
-  return [...orderBy, ...byValue];
-}
-
-/** Of a row that may be among the others, what it is compared by. */
-function compileDirect(
-  { aggregate, direct = [], orderBy }: AggregateCallRel,
-  env: RowEnv,
-): readonly ((frame: Frame) => Evaluate)[] {
-  if (aggregate.ofSorted?.isHypothetical === true) {
-    const keys = orderBy.map((key, i) => ({ ...key, expr: must(direct[i]) }));
-    return compileSortKeys(keys, env).map((key) => (frame) => key(frame).evaluate);
-  }
-  return direct.map((each) => {
-    const compiled = env.compile(each);
-    return (frame) => evaluateIn(compiled, frame);
-  });
-}
-
-interface CompiledCall {
-  readonly direct: readonly ((frame: Frame) => Evaluate)[];
-  readonly call: AggregateRel['calls'][number];
-  readonly args: readonly Compiled[];
-  readonly filter: Compiled | undefined;
-  readonly distinct: RowKeyOf | undefined;
-  readonly orderBy: readonly ((frame: Frame) => SortKey)[];
-}
-
-function aggregateCall(compiled: CompiledCall, frame: Frame): AggregateCall {
-  const { aggregate } = compiled.call;
-  const { ofSorted } = aggregate;
-  const orderBy = compiled.orderBy.map((key) => key(frame));
-  const compare = (a: Row, b: Row): number => compareKeys(orderBy, a, b);
-  return {
-    ...(ofSorted && {
-      ofSorted: {
-        direct: compiled.direct.map((each) => each(frame)),
-        start: (count, direct) => ofSorted.result({ count, direct, compare }),
-      },
-    }),
-    aggregate: { ...aggregate, final: (state) => aggregate.final(state, frame.ctx) },
-    args: compiled.args.map((arg) => evaluateIn(arg, frame)),
-    filter: compiled.filter === undefined ? undefined : predicateIn(compiled.filter, frame),
-    distinct: compiled.distinct,
-    orderBy,
-  };
 }

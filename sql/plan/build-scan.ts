@@ -4,27 +4,25 @@ import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { LockTarget, ScanRel } from '../algebra/rel.ts';
-import { columnsIn, isActing, isSilent, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
+import { columnsIn, isActing, isSilent, isVolatile, mayWait } from '../algebra/walk.ts';
 import { and } from '../binder/predicates.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { Operator } from '../exec/operator.ts';
 import { decodePoints, fetchPoints } from '../exec/operators/point-lookups.ts';
 import { FilterOperator } from '../exec/operators/row-operators.ts';
-import {
-  LatestSource,
-  LockedPointsOperator,
-  ScanOperator,
-} from '../exec/operators/scan-operators.ts';
-import type { RowSource, ScanSpec } from '../exec/operators/scan-operators.ts';
+import { LatestSource, NeedsSnapshot } from '../exec/operators/latest-source.ts';
+import { LockedPointsOperator, ScanOperator } from '../exec/operators/scan-operators.ts';
+import type { RowSource, ScanLength, ScanSpec } from '../exec/operators/scan-operators.ts';
 import { BitmapScan } from '../exec/operators/bitmap-scan.ts';
 import { entryReaderOf } from '../exec/entry-readers.ts';
-import type { Sieve } from '../exec/sieve.ts';
-import { PackedSieve } from '../exec/sieve.ts';
+import type { Sieve } from '../exec/vectors/row-tests.ts';
+import { ScanColumns } from '../exec/vectors/scan-columns.ts';
 import { chooseBitmap } from '../optimize/bitmap-path.ts';
 import { bitmapCost } from './explain-costs.ts';
 import { buildBitmap } from './build-bitmap.ts';
 import { TentativeScan } from '../exec/operators/tentative-scan.ts';
+import type { RowReader } from '../exec/table-codec.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
 import { fractionOf, isLarge } from '../optimize/estimate.ts';
@@ -36,10 +34,13 @@ import type { Access, CompiledAccess } from './compile-access.ts';
 import { compileAccess } from './compile-access.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { lockOptionsOf, txnOf } from '../compile/frame.ts';
+import { spreadOf } from './fragments/spread.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { pointScan } from './point-plan.ts';
 import { predicateIn } from '../compile/row-env.ts';
+import type { ScanConditions } from './scan-conditions.ts';
+import { scanConditions } from './scan-conditions.ts';
 import { showScalar, showSortKey } from './show-scalar.ts';
 
 export interface ScanNeeds {
@@ -68,6 +69,8 @@ interface ScanBuilder {
 
 /** To read them takes longer than to plan. */
 const MANY_ROWS = 1000;
+/** More are not worth asking for as a latest read. */
+const LATEST_ROWS_MAX = 5000;
 
 export function buildScan(
   scan: ScanRel,
@@ -108,6 +111,21 @@ export function buildScan(
   const isBatched = path.isPoint && waiting.length === 0 && !isRowWise && !isWaiting;
   const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS;
   const mayFit = !readsMany || isBounded(path);
+  const isPlainScan = path.isPrimary && !path.isPoint && !path.isReverse && !mayCoverNone;
+  const isOfRowsAlone = !isSystem && isNow && !compiled.spec.withKey && !all.some(mayWait);
+  const spread =
+    isPlainScan && isOfRowsAlone
+      ? spreadOf({
+          table: scan.table,
+          ordinals,
+          env,
+          access: compiled.access,
+          conditions: rest,
+          readRows: isLarge(scan) ? path.rows : 0,
+        })
+      : undefined;
+  const rows = Math.max(1, path.rows * fractionOf(scan, rest));
+  const reduction = { kind: 'rows', limit: limit < Infinity ? limit : undefined } as const;
   const node: ScanNode = {
     columns,
     path,
@@ -115,13 +133,16 @@ export function buildScan(
     children: [],
     point: isPlain ? pointScan(compiled) : undefined,
     lookUps: isBatched ? (frames) => lookUpPoints(compiled, frames) : undefined,
-    rows: Math.max(1, path.rows * fractionOf(scan, rest)),
+    rows,
+    spread,
     isSingleRequest: path.isPrimary && isOne && lock === undefined && !isSystem && isNow && mayFit,
     readsMany,
     title: titleOf(scan, path, isRowWise),
     details: detailsOf(scan, path, { rest, needs }),
     cost: () => ({ startup: 0, total: path.rows * path.rowCost }),
-    open: (frame, sieve) => openScan(compiled, frame, path.isTentative ? whole : undefined, sieve),
+    open: (frame, sieve) =>
+      spread?.(frame, { reduction, env, rows }) ??
+      openScan(compiled, frame, path.isTentative ? whole : undefined, sieve),
   };
   if (bitmap === undefined) return node;
   const parts = { scan, env, watched, sourceOf: (frame: Frame) => sourceOf(compiled, frame) };
@@ -159,10 +180,9 @@ interface CompiledScan {
   /** Checked behind the scan, one after the other. */
   readonly behind: readonly Behind[];
   readonly spec: ScanSpec;
-  /** By what ANALYZE has found. */
-  readonly isLong: boolean;
-  /** Undefined: too few rows are read for that, or no rows of the table. */
-  readonly sievesOf: SievesOf | undefined;
+  /** The same as `predicate`; undefined: it has to be asked of one row after the other. */
+  readonly conditions: ScanConditions | undefined;
+  readonly length: ScanLength;
   readonly asOf: number | undefined;
   readonly limit: number;
   readonly lock: LockTarget | undefined;
@@ -194,6 +214,7 @@ function compileScan(
   const behind = [guard.yes, late].filter((conditions) => conditions.length > 0);
   const rest = [...guard.yes, ...guard.no, ...own];
   const withKey = needs.columns.has(scan.keyColumn.id);
+  const isLong = isLarge(scan) && !isBounded(path) && needs.limit === Infinity;
   return {
     access: compileAccess(scan.table, path, env),
     predicate: inTurn(guard.no, early, env),
@@ -201,48 +222,12 @@ function compileScan(
       return { condition: env.compile(and(conditions)), isActing: conditions.some(isActing) };
     }),
     spec: specOf(scan, path, ordinals, withKey),
-    sievesOf:
-      path.isPrimary && path.rows > MANY_ROWS && !rest.some(isVolatile)
-        ? compileSieves(scan, ordinals, early, env)
-        : undefined,
-    isLong: isLarge(scan) && path.rows >= MANY_ROWS && !isBounded(path) && needs.limit === Infinity,
+    conditions: rest.some(isVolatile) ? undefined : scanConditions([...guard.no, ...early], env),
+    length: { rows: isLong ? path.rows : 0 },
     asOf: scan.asOf,
     limit: rest.length === 0 ? needs.limit : Infinity,
     lock: needs.lock,
   };
-}
-
-/** `given`: by who takes the rows. */
-type SievesOf = (frame: Frame, given: Sieve | undefined) => readonly PackedSieve[];
-
-/** Their values are decoded without making anything. */
-const CHEAP_TYPES: ReadonlySet<string> = new Set(['bool', 'int2', 'int4', 'date']);
-
-function compileSieves(
-  scan: ScanRel,
-  ordinals: readonly number[],
-  conjuncts: readonly Scalar[],
-  env: RowEnv,
-): SievesOf {
-  const { yes: costly, no: cheap } = split(conjuncts.filter(isSilent), (conjunct) => {
-    return someScalar(
-      conjunct,
-      ({ kind, type }) => kind === 'column' && !CHEAP_TYPES.has(type.name),
-    );
-  });
-  const own = [cheap, costly]
-    .filter((some) => some.length > 0)
-    .map((some) => ({
-      slots: [...columnsIn(and(some))].flatMap((id) => env.slotOf(id) ?? []),
-      condition: env.compile(and(some)),
-    }));
-  return (frame, given) =>
-    [
-      ...(given === undefined ? [] : [given]),
-      ...own.map(({ slots, condition }) => ({ slots, passes: predicateIn(condition, frame) })),
-    ]
-      .filter(({ slots }) => slots.length < ordinals.length)
-      .map((sieve) => new PackedSieve(codecOf(scan.table), ordinals, sieve));
 }
 
 /** The others are evaluated only where the first are true. */
@@ -261,19 +246,22 @@ function inTurn(
 /** `whole` reads the table in its order, for a range of an index that turns out to be large. */
 function openScan(scan: CompiledScan, frame: Frame, whole?: CompiledScan, sieve?: Sieve): Operator {
   const { execution } = frame;
-  const { spec, limit, lock } = scan;
+  const { spec, limit, lock, length, conditions } = scan;
   const access = (): Access => scan.access(frame);
   const predicate = scan.predicate === undefined ? undefined : predicateIn(scan.predicate, frame);
   let operator: Operator;
   if (lock === undefined) {
     const source = sourceOf(scan, frame);
+    if (source instanceof LatestSource && length.rows > LATEST_ROWS_MAX) {
+      throw new NeedsSnapshot('the last span was too long for one request');
+    }
     const input = {
       access,
       predicate,
       source,
       limit,
-      isLong: scan.isLong,
-      sieves: scan.sievesOf?.(frame, sieve),
+      length,
+      conditions: conditions && (() => conditions(frame, sieve)),
     };
     operator =
       whole === undefined
@@ -335,18 +323,18 @@ function specOf(
   ordinals: readonly number[],
   withKey: boolean,
 ): ScanSpec {
-  const codec = codecOf(scan.table);
-  if (path.isIndexOnly) {
-    const read = entryReaderOf(scan.table, path.index, ordinals);
-    return { codec, withKey, isPrimary: true, isReverse: path.isReverse, read };
-  }
-  const isAll = ordinals.length === scan.columns.length;
+  const { table } = scan;
+  const codec = codecOf(table);
+  const readerOf = (some: readonly number[]): RowReader =>
+    path.isIndexOnly ? entryReaderOf(table, path.index, some) : codec.narrowReaderOf(some);
+  const isAll = !path.isIndexOnly && ordinals.length === scan.columns.length;
   return {
     codec,
     withKey,
-    isPrimary: path.isPrimary,
+    isPrimary: path.isPrimary || path.isIndexOnly,
     isReverse: path.isReverse,
-    read: isAll ? codec.readRow : codec.narrowReaderOf(ordinals),
+    read: isAll ? codec.readRow : readerOf(ordinals),
+    columns: new ScanColumns(table, ordinals, readerOf),
   };
 }
 

@@ -96,6 +96,8 @@ function describe(plan: Explained, how: ExplainedHow, count: { subplans: number 
   if (how.hasCosts === true) head.push(costFact({ startup, total }, rows, width));
   if (how.analysis !== undefined && plan.measured !== undefined) {
     head.push(actualFact(plan.measured, how.hasTimes !== false));
+    const { atLeaders } = plan.measured;
+    if (atLeaders !== undefined) body.push(namedFact('At Leaders', atLeaders));
     if (how.hasBuffers === true) body.push(...usageFacts(plan.measured.usage));
   }
   const children = inputs.map((node, i) => {

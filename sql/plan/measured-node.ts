@@ -8,6 +8,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Frame } from '../compile/frame.ts';
 import type { Batch, Operator, Visit } from '../exec/operator.ts';
+import type { Narrow } from '../exec/vectors/selection.ts';
 import type { Row } from '../types/datum.ts';
 import type { LookUps, PlanNode } from './plan-node.ts';
 import type { Meter } from '../../src/kv/meter.ts';
@@ -27,21 +28,27 @@ export interface Measured {
   firstMs: number;
   totalMs: number;
   readonly usage: Usage;
+  /** What a scan has made of its rows at the leaders of their ranges: `rows` counts that. */
+  atLeaders?: string | undefined;
 }
 
 export function measured(node: PlanNode, instruments: Instruments): PlanNode {
   const { clock } = instruments;
   const found: Measured = { loops: 0, rows: 0, firstMs: 0, totalMs: 0, usage: new Usage() };
-  const { lookUps } = node;
+  const { lookUps, spread } = node;
+  const measuring = (open: () => Operator | undefined): Operator | undefined => {
+    const begin = clock.monotonicMs();
+    const operator = open();
+    if (operator === undefined) return undefined;
+    found.loops++;
+    found.atLeaders ??= operator.atLeaders;
+    return new MeasuredOperator(operator, found, instruments, clock.monotonicMs() - begin);
+  };
   return {
     ...node,
     measured: found,
-    open: (frame) => {
-      const begin = clock.monotonicMs();
-      const operator = node.open(frame);
-      found.loops++;
-      return new MeasuredOperator(operator, found, instruments, clock.monotonicMs() - begin);
-    },
+    open: (frame) => must(measuring(() => node.open(frame))),
+    spread: spread && ((frame, pushed) => measuring(() => spread(frame, pushed))),
     lookUps: lookUps && measuredLookUps(lookUps, found, instruments),
   };
 }
@@ -54,7 +61,8 @@ class MeasuredOperator implements Operator {
   /** Of this loop. */
   #spentMs: number;
   #hasRows = false;
-  visit?: (visit: Visit) => Steps<void>;
+  readonly atLeaders: string | undefined;
+  visit?: (visit: Visit, first?: Narrow) => Steps<void>;
 
   constructor(
     operator: Operator,
@@ -64,11 +72,12 @@ class MeasuredOperator implements Operator {
   ) {
     this.#meter = meter;
     this.#operator = operator;
+    this.atLeaders = operator.atLeaders;
     this.#measured = measured;
     this.#clock = clock;
     this.#spentMs = spentMs;
     measured.totalMs += spentMs;
-    if (operator.visit !== undefined) this.visit = (visit) => this.#visit(visit);
+    if (operator.visit !== undefined) this.visit = (visit, first) => this.#visit(visit, first);
   }
 
   *next(): Steps<Batch | undefined> {
@@ -78,7 +87,7 @@ class MeasuredOperator implements Operator {
     return batch;
   }
 
-  *#visit(visit: Visit): Steps<void> {
+  *#visit(visit: Visit, first: Narrow | undefined): Steps<void> {
     const begin = this.#clock.monotonicMs();
     let rows = 0;
     const meter = this.#meter;
@@ -90,7 +99,16 @@ class MeasuredOperator implements Operator {
       visit(row);
       meter.charged = charged;
     };
-    yield* charging(meter, this.#measured, () => must(this.#operator.visit?.(show)));
+    const narrow: Narrow = (selection) => {
+      this.#noteFirst(begin);
+      const { charged } = meter;
+      meter.charged = above;
+      rows += selection.count;
+      first?.(selection);
+      rows -= selection.count;
+      meter.charged = charged;
+    };
+    yield* charging(meter, this.#measured, () => must(this.#operator.visit?.(show, narrow)));
     this.#note(begin, rows);
   }
 

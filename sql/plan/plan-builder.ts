@@ -34,6 +34,7 @@ import {
 import { SortOperator } from '../exec/operators/sort-operator.ts';
 import { rowKeyFor } from '../exec/row-keys.ts';
 import type { RowKeyOf } from '../exec/row-keys.ts';
+import { sieveBelow } from '../exec/vectors/row-tests.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
 import { keepsOrder, orderBelow } from '../optimize/order-kept.ts';
 import { filtered, isOneTime, split } from '../optimize/push-filters.ts';
@@ -59,6 +60,7 @@ import { compileSubquery, planSubquery } from './build-subquery.ts';
 import type { Frame } from '../compile/frame.ts';
 import { limitCost, sortCost, widthOf } from './explain-costs.ts';
 import type { ExplainedSubplan } from './explained.ts';
+import type { Pushed } from './fragments/spread.ts';
 import type { Instruments } from './measured-node.ts';
 import { measured } from './measured-node.ts';
 import type { PlanNode } from './plan-node.ts';
@@ -311,6 +313,10 @@ export class PlanBuilder {
     if (isSame) return { ...input, ...facts };
     const compiled = items.map((item) => env.compile(item.expr));
     const waits = items.some((item) => mayWait(item.expr));
+    const picked = items.map(({ expr }) =>
+      expr.kind === 'column' ? env.slotOf(expr.id) : undefined,
+    );
+    const isPure = !items.some(({ expr }) => isVolatile(expr));
     return {
       ...facts,
       title: 'Project',
@@ -319,9 +325,10 @@ export class PlanBuilder {
         : [],
       children: [input],
       point: input.point === undefined || waits ? undefined : pointProject(input.point, compiled),
-      open: (frame) => {
+      open: (frame, sieve) => {
         const expressions = compiled.map((c) => evaluateIn(c, frame));
-        return new ProjectOperator(input.open(frame), expressions, waits, frame.execution);
+        const rows = input.open(frame, sieve && isPure ? sieveBelow(sieve, picked) : undefined);
+        return new ProjectOperator(rows, expressions, waits, frame.execution);
       },
     };
   }
@@ -461,7 +468,12 @@ export class PlanBuilder {
     }
     // NB: a limit must not reach below a sort.
     const all = this.#build(rel.input, { columns, limit: Infinity });
-    const keys = compileSortKeys(rel.keys, this.env(all.columns));
+    const env = this.env(all.columns);
+    const keys = compileSortKeys(rel.keys, env);
+    const pushed: Pushed | undefined =
+      limit === undefined
+        ? undefined
+        : { reduction: { kind: 'first', keys: rel.keys, limit }, env, rows: limit };
     return {
       columns: all.columns,
       rows: all.rows,
@@ -475,7 +487,8 @@ export class PlanBuilder {
       children: [all],
       open: (frame) => {
         const sortKeys = keys.map((key) => key(frame));
-        return new SortOperator(all.open(frame), sortKeys, frame.execution, limit);
+        const rows = (pushed && all.spread?.(frame, pushed)) ?? all.open(frame);
+        return new SortOperator(rows, sortKeys, frame.execution, limit);
       },
     };
   }

@@ -5,10 +5,11 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { Operator } from '../exec/operator.ts';
-import type { Sieve } from '../exec/sieve.ts';
+import type { Sieve } from '../exec/vectors/row-tests.ts';
 import type { Row } from '../types/datum.ts';
 import type { Frame } from '../compile/frame.ts';
 import type { Explained } from './explained.ts';
+import type { Spread } from './fragments/spread.ts';
 import type { PointSource } from './point-plan.ts';
 
 export interface PlanNode extends Explained {
@@ -20,7 +21,9 @@ export interface PlanNode extends Explained {
   readonly children: readonly PlanNode[];
   /** `sieve`: rows that do not pass it may be left out. */
   open(frame: Frame, sieve?: Sieve): Operator;
-  /** The same for what gives at most one row, as a plain call. Never with subqueries or functions that wait. */
+  /** Of a scan: instead of `open`, what is made of its rows where they are. */
+  readonly spread?: Spread | undefined;
+  /** As `open`, for what gives at most one row, as a plain call. Never with subqueries or functions that wait. */
   readonly point?: PointSource | undefined;
   /** The same for several frames at once, where each finds its rows by keys. */
   readonly lookUps?: LookUps | undefined;

@@ -26,7 +26,7 @@ import type { TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts'
 import { notSupported } from '../errors/sql-error.ts';
 import type { Operator } from '../exec/operator.ts';
 import { ProjectOperator, ResumedOperator } from '../exec/operators/row-operators.ts';
-import { NeedsSnapshot } from '../exec/operators/scan-operators.ts';
+import { NeedsSnapshot } from '../exec/operators/latest-source.ts';
 import { isBounded } from '../optimize/access-path.ts';
 import { withParameters } from '../optimize/known-parameters.ts';
 import { optimize } from '../optimize/optimizer.ts';
@@ -255,14 +255,15 @@ function* openQuery(
   project: readonly number[] | undefined,
   execution: Execution,
 ): Steps<Running | undefined> {
-  const rows = openRows(node, project, rootFrame(execution));
   const tag = selectTag;
-  if (execution.txn !== undefined) return { rows, tag };
+  let rows: Operator | undefined;
   try {
+    rows = openRows(node, project, rootFrame(execution));
+    if (execution.txn !== undefined) return { rows, tag };
     const first = yield* rows.next();
     return { rows: new ResumedOperator(first, rows), tag };
   } catch (error) {
-    rows.close();
+    rows?.close();
     if (error instanceof NeedsSnapshot) return undefined;
     throw error;
   }

@@ -66,12 +66,16 @@ export interface ChangesTogether {
   references: ReferentialWork | undefined;
 }
 
+export type Spreading = 'never' | 'where it pays' | 'always';
+
 export interface Execution extends ExecPorts {
   readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'uniqueInt'>;
   /** Undefined: to be answered by one latest read (see `Plan.isLatestRead`). */
   readonly txn: KvTxn | undefined;
   /** What tables are read from, if it is not the transaction as it is at the time. */
   reads?: KvReads | undefined;
+  /** Whether scans run at the leaders of their ranges (fragments/spread.ts). Missing: never. */
+  readonly spreading?: Spreading;
   together?: ChangesTogether | undefined;
   /** For each clause AS OF SYSTEM TIME what its tables are read from, by its index. */
   past?: readonly PastSource[] | undefined;

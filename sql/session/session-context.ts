@@ -190,6 +190,17 @@ export class SessionContext {
     this.notifications = new Notifications(this);
   }
 
+  /** For what a node does without a client. */
+  static ofNobody(shared: SharedState): SessionContext {
+    return new SessionContext(shared, {
+      user: '',
+      database: '',
+      processId: 0,
+      onFatal: () => undefined,
+      parameters: new Map(),
+    });
+  }
+
   /** As this session sees them now. */
   get roles(): RolesDescriptor {
     const known = this.shared.catalogCache.byId(ROLES_ID);

@@ -17,6 +17,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { LeaderRuns } from './run/row-program.ts';
 import { PeerPrograms } from './run/peer-programs.ts';
+import { scanRunner } from './run/scan-runner.ts';
 import { answerPeer } from './peer-sessions.ts';
 import { PlanCache } from './run/plan-cache.ts';
 import { PointTexts } from './run/point-texts.ts';
@@ -90,6 +91,7 @@ export class SqlSessionFactory implements SessionFactory {
     kv.onQuestion((question) => answerPeer(this.#shared, question));
     const peers = new PeerPrograms(this.#shared);
     kv.onProgram((program, txn) => peers.run(program, txn));
+    kv.onScanProgram(scanRunner(this.#shared));
   }
 
   /** What keeps the statistics of these sessions' tables current, once it is started. */

@@ -31,6 +31,8 @@ export class Counters {
   rangeReadsRemote = 0;
   /** Follower reads: answered by this node's own replica, whoever leads the range. */
   rangeReadsSettled = 0;
+  /** Steps of scans that were run here, for this gateway or another. */
+  scanSteps = 0;
   rangeLocksLocal = 0;
   rangeLocksRemote = 0;
   rangePreparesLocal = 0;

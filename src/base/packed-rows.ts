@@ -26,7 +26,7 @@ export class PackedRows {
   readonly keyStarts: Uint32Array;
   readonly valueStarts: Uint32Array;
 
-  constructor(parts: Omit<PackedRows, 'key' | 'value' | 'firstFrom' | 'bytes'>) {
+  constructor(parts: Omit<PackedRows, 'key' | 'value' | 'find' | 'firstFrom' | 'bytes'>) {
     this.count = parts.count;
     this.keys = parts.keys;
     this.values = parts.values;
@@ -48,6 +48,12 @@ export class PackedRows {
     return this.values.subarray(this.valueStarts[row], this.valueStarts[row + 1]);
   }
 
+  /** A view of the value that a key has. */
+  find(key: Key): Buffer | undefined {
+    const row = this.firstFrom(key);
+    return row < this.count && this.key(row) === key ? this.value(row) : undefined;
+  }
+
   /** The first row at or above `key`. */
   firstFrom(key: Key): number {
     let low = 0;
@@ -61,15 +67,22 @@ export class PackedRows {
   }
 }
 
+/** Room for what readers make of packed rows that are kept. It is theirs to fill, and lasts as long as this object. */
+export interface Annex {
+  /** False: there is no room for so many bytes, and it stays as large as it was. */
+  resize(bytes: number): boolean;
+}
+
 /** Some of the rows, without a copy. */
 export interface PackedPart {
   readonly rows: PackedRows;
   readonly from: number;
   readonly to: number;
+  readonly annex?: Annex | undefined;
 }
 
 export function allOf(rows: PackedRows): PackedPart {
-  return { rows, from: 0, to: rows.count };
+  return { rows, from: 0, to: rows.count, annex: undefined };
 }
 
 /** A copy, unless they are all. */
@@ -78,8 +91,14 @@ export function rowsOfPart(part: PackedPart): PackedRows {
 }
 
 /** Those in the span. */
-export function partOf(rows: PackedRows, { start, end }: Span): PackedPart {
-  return { rows, from: rows.firstFrom(start), to: rows.firstFrom(end) };
+export function partOf(rows: PackedRows, { start, end }: Span, annex?: Annex): PackedPart {
+  return { rows, from: rows.firstFrom(start), to: rows.firstFrom(end), annex };
+}
+
+/** Of its keys and values. */
+export function partBytes({ rows, from, to }: PackedPart): number {
+  const before = (row: number): number => (rows.keyStarts[row] ?? 0) + (rows.valueStarts[row] ?? 0);
+  return before(to) - before(from);
 }
 
 export function unpacked({ rows, from, to }: PackedPart): PackedRow[] {

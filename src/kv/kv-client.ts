@@ -14,6 +14,7 @@ import type { Timestamp } from '../base/timestamp.ts';
 import type { LockQueue, TableUse } from './lock-queue.ts';
 import type { HeldName, HoldOptions, KvHold, LockGroup } from './kv-hold.ts';
 import type { LockStrength } from './lock-strength.ts';
+import type { ScanPieces } from './scan-programs.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -116,6 +117,14 @@ export interface BeginOptions {
   readonly asOf?: Timestamp | undefined;
 }
 
+/** Scans of a transaction that run where their ranges are led: see scan-programs.ts. */
+export interface LeaderReads {
+  /** Whether that can be done and shares the work: the transaction has written nothing, and several nodes lead the span. */
+  maySpread(span: Span): boolean;
+  /** At the snapshot, without own writes. The spans, which are in order, join the read set whole. */
+  scan(spans: readonly Span[], table: TableFence, program: Uint8Array): MaybePromise<ScanPieces>;
+}
+
 export interface KvTxn {
   /**
    * Reads at the snapshot with own writes overlaid; the key, present or absent, joins the read set. The snapshot is taken by
@@ -134,6 +143,9 @@ export interface KvTxn {
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]>;
   /** The span joins the read set as far as it was read. */
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor;
+
+  /** Absent where there is one node. */
+  readonly atLeaders?: LeaderReads;
 
   /**
    * Locks keys and reads their newest values. If one is newer than the snapshot, the snapshot moves up to it after
@@ -246,13 +258,27 @@ export type SchemaListener = (table: TableFence | undefined) => Promise<void>;
 /** Runs what another node has encoded; as `RowProgram.run`. */
 export type ProgramRunner = (program: Uint8Array, txn: KvTxn) => MaybePromise<boolean>;
 
+/** Runs a program over all rows of a cursor, or fewer if it needs no more at all. Undefined: it cannot. */
+export type ScanRunner = (
+  program: Uint8Array,
+  rows: KvCursor,
+  signal: AbortSignal,
+) => Promise<Uint8Array | undefined>;
+
 export interface LatestGet {
   readonly key: Key;
   readonly table: TableFence;
 }
 
+export interface LatestScanOptions extends ScanOptions {
+  /** Of a forward scan without a limit: some thousand rows are expected. */
+  readonly isPacked?: boolean;
+}
+
 export interface LatestScan {
   readonly rows: readonly KvRow[];
+  /** Instead of `rows`, perhaps, for who has asked for them packed. */
+  readonly parts?: readonly PackedPart[];
   /** False: there is more, and the caller starts again as a snapshot. */
   readonly isComplete: boolean;
 }
@@ -293,7 +319,7 @@ export interface KvClient {
   latestScan(
     span: Span,
     table: TableFence,
-    options: ScanOptions,
+    options: LatestScanOptions,
     signal: AbortSignal,
   ): MaybePromise<LatestScan>;
 
@@ -309,6 +335,7 @@ export interface KvClient {
   runAllAtLeader(programs: readonly RowProgram[], signal: AbortSignal): Promise<boolean>[];
   /** Who runs the programs that other nodes send. */
   onProgram(runner: ProgramRunner): void;
+  onScanProgram(runner: ScanRunner): void;
 
   /**
    * Calls back when another node has changed the schema of a table (`version` is the new one; 0: dropped), which waits for

@@ -21,7 +21,7 @@ export interface MemoryShares {
   readonly memoryTableBytes: number;
   /** What short scans have read, kept as it was read: in the old space, and buffers outside of it. */
   readonly headCacheBytes: number;
-  /** What long scans have read, kept packed, nearly all of it outside of the heap. */
+  /** What long scans have read, kept packed and as vectors, nearly all of it outside of the heap. */
   readonly pageBytes: number;
   /** LevelDB's uncompressed blocks. */
   readonly blockCacheBytes: number;
@@ -64,10 +64,10 @@ const SHARES: Readonly<Record<Bounded, Share>> = {
   memoryTableBytes: { parts: 8, maxBytes: 256 * MIB, times: 2.25 },
   headCacheBytes: { parts: 2, maxBytes: 1024 * MIB, times: 1 },
   // Long scans are many times faster in memory: a larger budget gives them all that there is.
-  pageBytes: { parts: 8, maxBytes: 2 ** 40, times: 1 },
+  pageBytes: { parts: 12, maxBytes: 2 ** 40, times: 1 },
   writeBufferBytes: { parts: 1, maxBytes: 64 * MIB, times: 2 },
   raftTailBytes: { parts: 2, maxBytes: 128 * MIB, times: 0 },
-  raftTailsBytes: { parts: 8, maxBytes: 512 * MIB, times: 1 },
+  raftTailsBytes: { parts: 4, maxBytes: 512 * MIB, times: 1 },
   raftUncommittedBytes: { parts: 4, maxBytes: 256 * MIB, times: 0 },
   peerQueuesBytes: { parts: 6, maxBytes: 1024 * MIB, times: 1 },
   txnBytes: { parts: 16, maxBytes: 512 * MIB, times: 1 },

@@ -49,6 +49,7 @@ import { ContentionGate } from '../../cluster/gateway/contention-gate.ts';
 import { HoldWatch } from '../../cluster/gateway/locks/hold-watch.ts';
 import { ContendedTables } from '../../cluster/gateway/contended-tables.ts';
 import { OpenSnapshots } from '../../cluster/gateway/reads/open-snapshots.ts';
+import { LeaderScans } from '../../cluster/gateway/reads/leader-scans.ts';
 import { PeerQuestions } from '../../cluster/gateway/peer-questions.ts';
 import { SchemaNews } from '../../cluster/gateway/schema-news.ts';
 import { SnapshotFloor } from '../../cluster/gateway/reads/snapshot-floor.ts';
@@ -428,6 +429,7 @@ export class QuorateNode {
       closedTimes: this.#closedTimes,
       schemaNews: new SchemaNews(transport, peers),
       wakeUps: new WakeUps(transport, peers),
+      leaderScans: new LeaderScans(env, self, transport),
       questions: new PeerQuestions(transport, peers),
       nodes: () => members.map((id) => this.#nodeInfo(id)),
     };

@@ -247,7 +247,7 @@ class ScanBatch {
         pending.slice(from, from + LOOKUPS_MAX).map(async ({ index, key, best }) => {
           const found = newerOf(best, await readEngine(engine, key, this.#ts));
           if (found?.value === undefined) return;
-          this.#rows[index] = { key, value: found.value, ts: found.ts };
+          this.#rows[index] = { key, value: found.value };
         }),
       );
     }
@@ -292,7 +292,7 @@ class ScanBatch {
 
   #addVersion(key: Key, best: MemVersion | undefined): void {
     const value = best?.value;
-    if (value !== undefined && best !== undefined) this.#push({ key, value, ts: best.ts });
+    if (value !== undefined) this.#push({ key, value });
   }
 
   #addHead(head: Head): void {
@@ -324,7 +324,7 @@ class ScanBatch {
   }
 }
 
-function hasValue(head: Head): head is ScanRow {
+function hasValue(head: Head): head is Head & ScanRow {
   return head.value !== undefined;
 }
 

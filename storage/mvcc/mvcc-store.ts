@@ -75,7 +75,7 @@ import type {
   VersionStream,
 } from './mvcc-types.ts';
 import type { Mvcc } from './mvcc.ts';
-import { scanPacked } from './packed-scan.ts';
+import { scanPacked, scanPage } from './packed-scan.ts';
 import { RowPages } from './row-pages.ts';
 import type { MemVersion } from './version-rows.ts';
 import { MergedVersionStream } from './version-stream.ts';
@@ -179,6 +179,8 @@ export class MvccStore implements Mvcc {
   }
 
   get(key: Key, ts: Timestamp): MaybePromise<Uint8Array | undefined> {
+    const page = this.#pages.showing(key, ts);
+    if (page !== undefined) return page.rows.find(key);
     const best = this.#inMemory(key, ts);
     if (this.#isAnswer(best)) return best?.value;
     const head = this.#engine.getSync(headKey(key));
@@ -203,17 +205,19 @@ export class MvccStore implements Mvcc {
   }
 
   scan(span: Span, ts: Timestamp, options: MvccScanOptions = {}): MaybePromise<MvccScanResult> {
+    const kept = scanPage(this.#pages, span, ts, options);
+    if (kept !== undefined) return kept;
     const disk = this.#isEngineEmpty ? undefined : { engine: this.#engine, heads: this.#heads };
     return scanLayers(this.#tables(), disk, span, ts, options);
   }
 
-  scanPacked(span: Span, ts: Timestamp): MaybePromise<PackedScanResult> {
+  scanPacked(span: Span, ts: Timestamp, limitBytes: number): MaybePromise<PackedScanResult> {
     const layers = {
       tables: this.#tables(),
       engine: this.#engine,
       pageRows: this.#options.pageRows,
     };
-    return scanPacked({ versions: this, pages: this.#pages, layers }, span, ts);
+    return scanPacked({ versions: this, pages: this.#pages, layers }, span, ts, limitBytes);
   }
 
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {

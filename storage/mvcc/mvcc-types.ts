@@ -27,8 +27,6 @@ export interface VersionRecord extends VersionInfo {
 export interface ScanRow {
   readonly key: Key;
   readonly value: Uint8Array;
-  /** When the version was written. */
-  readonly ts: Timestamp;
 }
 
 export interface MvccScanOptions {

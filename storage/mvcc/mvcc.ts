@@ -36,8 +36,8 @@ export interface Mvcc {
   /** One bounded batch of rows of a snapshot, in key order. Synchronous while everything is in memory. */
   scan(span: Span, ts: Timestamp, options?: MvccScanOptions): MaybePromise<MvccScanResult>;
 
-  /** The same for who reads many: rows as they lie in memory, without a limit. */
-  scanPacked(span: Span, ts: Timestamp): MaybePromise<PackedScanResult>;
+  /** The same for who reads many: rows as they lie in memory, whole pages up to about `limitBytes`. */
+  scanPacked(span: Span, ts: Timestamp, limitBytes: number): MaybePromise<PackedScanResult>;
 
   // Validation (TXN-7).
   /** Whether the span has a version above `afterTs`: synchronous when `afterTs >= windowFloor()`. */

@@ -9,23 +9,25 @@ import type { PackedPart, PackedRows, KeyChange } from '../../src/base/packed-ro
 import {
   allOf,
   packRows,
+  partBytes,
   partOf,
   patched,
   patchedParts,
   rowsOfPart,
+  unpacked,
 } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { BulkLayers, BulkStretch } from './bulk-scan.ts';
 import { firstStretch, readStretch } from './bulk-scan.ts';
 import type { Mvcc } from './mvcc.ts';
-import type { PackedScanResult } from './mvcc-types.ts';
+import type { MvccScanOptions, MvccScanResult, PackedScanResult } from './mvcc-types.ts';
 import type { Page, RowPages } from './row-pages.ts';
 
-/** Bytes of pages that one answer holds, more or less: nothing is copied. */
-const ANSWER_BYTES = 4 << 20;
 /** Read at a time where there are none. */
 const READ_PAGES = 8;
+/** So that an answer goes through a bounded number of pages, though they are empty. */
+const PART_BYTES_MIN = 500;
 
 type Versions = Pick<Mvcc, 'get' | 'scan' | 'newerInMemory' | 'windowFloor'>;
 
@@ -36,16 +38,18 @@ interface Sources {
   readonly layers: BulkLayers;
 }
 
+/** Ends behind the page that reaches `limitBytes`. */
 export function scanPacked(
   sources: Sources,
   span: Span,
   ts: Timestamp,
+  limitBytes: number,
 ): MaybePromise<PackedScanResult> {
   const { versions, pages } = sources;
   const parts: PackedPart[] = [];
   let bytes = 0;
   let { start } = span;
-  while (start < span.end && bytes < ANSWER_BYTES) {
+  while (start < span.end && bytes < limitBytes) {
     const page = pages.from(start);
     const isHere = page !== undefined && page.start <= start;
     if (!isHere || page.from > ts) {
@@ -60,11 +64,27 @@ export function scanPacked(
       if (parts.length > 0) break;
       return rows.then((found) => resultOf([partOf(found, rest)], rest.end, span.end));
     }
-    parts.push(partOf(rows, rest));
-    bytes += rows.bytes;
+    const part = partOf(rows, rest, rows === page.rows ? page.annex : undefined);
+    parts.push(part);
+    bytes += Math.max(partBytes(part), PART_BYTES_MIN);
     start = rest.end;
   }
   return resultOf(parts, start, span.end);
+}
+
+/** As any scan, of a short span within a page that has not changed. Undefined: it is none. */
+export function scanPage(
+  pages: RowPages,
+  span: Span,
+  ts: Timestamp,
+  { reverse = false, limitRows = Infinity, limitBytes = Infinity }: MvccScanOptions,
+): MvccScanResult | undefined {
+  const page = pages.showing(span.start, ts);
+  if (page === undefined || page.end < span.end || page.changes.size > 0) return undefined;
+  const part = partOf(page.rows, span);
+  if (part.to - part.from >= limitRows || partBytes(part) >= limitBytes) return undefined;
+  const rows = unpacked(part);
+  return { rows: reverse ? rows.reverse() : rows };
 }
 
 function least(a: Key, b: Key | undefined): Key {

@@ -12,12 +12,12 @@
  * Whatever is applied tells its keys here, in the step in which it is applied. Where versions lie, in tables or in the
  * engine, does not matter to a page, and so neither do checkpoints.
  *
- * Bounded by bytes. A page that comes when there is no room takes the place of one that was not read for long: while
+ * Bounded by bytes, with what readers keep in the annexes of pages. A page that comes when there is no room takes the place of one that was not read for long: while
  * three times as many pages were read as there are. Where the hand of a clock finds none, the new one is not kept. So of
  * a table of up to three times the room a part stays, instead of each scan driving out what the next one reads first.
  * Synchronous.
  */
-import type { PackedRows } from '../../src/base/packed-rows.ts';
+import type { Annex, PackedRows } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MIN } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -39,6 +39,8 @@ export interface Page extends Span {
   /** The newest change of each key that has changed, and the oldest of them all. */
   readonly changes: ReadonlyMap<Key, Timestamp>;
   readonly changedFrom: Timestamp;
+  /** Of its rows as they are: when they are renewed there is another. */
+  readonly annex: Annex | undefined;
 }
 
 class KeptPage implements Page {
@@ -48,6 +50,8 @@ class KeptPage implements Page {
   from: Timestamp;
   changes = new Map<Key, Timestamp>();
   changedFrom = TS_MAX;
+  annex: Annex | undefined;
+  annexBytes = 0;
   /** By the count of reads. */
   readAt: number;
 
@@ -60,7 +64,7 @@ class KeptPage implements Page {
   }
 
   get bytes(): number {
-    return PAGE_BYTES + this.start.length + this.end.length + this.rows.bytes;
+    return PAGE_BYTES + this.start.length + this.end.length + this.rows.bytes + this.annexBytes;
   }
 }
 
@@ -100,6 +104,13 @@ export class RowPages {
     return page;
   }
 
+  /** The page that has a key as it is at `ts`. This does not count as a read of it. */
+  showing(key: Key, ts: Timestamp): Page | undefined {
+    const page = this.#pages.size === 0 ? undefined : this.#pages.endingAbove(key);
+    if (page === undefined || page.start > key || page.from > ts) return undefined;
+    return page.changes.has(key) ? undefined : page;
+  }
+
   /** All rows of a span, as every snapshot at or above `from` sees them up to now. */
   add(span: Span, rows: PackedRows, from: Timestamp): void {
     // Somebody else may have read the same meanwhile.
@@ -107,6 +118,7 @@ export class RowPages {
     if (next !== undefined && next.start < span.end) return;
     const page = new KeptPage(span, rows, from, this.#reads);
     if (!this.#makeRoom(page.bytes)) return;
+    this.#newAnnex(page);
     this.#pages.insert(page);
     this.#bytes += page.bytes;
   }
@@ -120,6 +132,7 @@ export class RowPages {
     kept.rows = rows;
     kept.changes = new Map();
     kept.changedFrom = TS_MAX;
+    this.#newAnnex(kept);
     this.#bytes += kept.bytes;
     // What has grown is cut anew by the next who reads it.
     if (rows.count > 2 * this.rowsMax) this.#remove(kept);
@@ -154,6 +167,21 @@ export class RowPages {
     }
   }
 
+  #newAnnex(page: KeptPage): void {
+    const annex: Annex = {
+      resize: (bytes) => {
+        if (page.annex !== annex || !this.#makeRoom(bytes - page.annexBytes)) return false;
+        // The room may have been this page's.
+        if (page.annex !== annex) return false;
+        this.#bytes += bytes - page.annexBytes;
+        page.annexBytes = bytes;
+        return true;
+      },
+    };
+    page.annex = annex;
+    page.annexBytes = 0;
+  }
+
   #makeRoom(bytes: number): boolean {
     for (let step = 0; this.#bytes + bytes > this.#bytesMax; step++) {
       const page = this.#pages.endingAbove(this.#hand) ?? this.#pages.first;
@@ -167,5 +195,6 @@ export class RowPages {
   #remove(page: KeptPage): void {
     this.#pages.remove(page);
     this.#bytes -= page.bytes;
+    page.annex = undefined;
   }
 }

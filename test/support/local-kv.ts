@@ -206,6 +206,10 @@ export class LocalKv implements KvClient, LocalStore {
     // Nobody to hear from.
   }
 
+  onScanProgram(): void {
+    // There is one node.
+  }
+
   onProgram(): void {
     // Nobody to run anything for.
   }

@@ -43,12 +43,16 @@ interface Mark extends ClosedAt, LogPosition {
   readonly ts: Timestamp;
 }
 
+const FIRST_BYTES = 16 << 10;
+
 type Services = Pick<TxnServices, 'self' | 'env' | 'clock' | 'router' | 'replicas'>;
 
 export class FollowerReads {
   readonly #services: Services;
   /** By range; made when the first leader elsewhere has answered. */
   #marks: Map<RangeId, Mark> | undefined;
+  /** Ranges whose leaders elsewhere have been asked for packed rows. */
+  #scanned: Set<RangeId> | undefined;
   /** What the read that has brought the snapshot has found, until it is sent at that snapshot. */
   #opening: { readonly request: SnapshotRead; readonly reply: ReadReply } | undefined;
 
@@ -70,7 +74,11 @@ export class FollowerReads {
     const isGather = leader !== undefined && clock.isMajorityWith(leader);
     const ts = isGather ? clock.reading() : undefined;
     if (ts === undefined) return undefined;
-    const sent = router.send(descriptor, { ...request, ts, openedBy: self }, options);
+    const sent = router.send(
+      descriptor,
+      { ...this.#first(descriptor, request), ts, openedBy: self },
+      options,
+    );
     return thenMaybe(sent, (reply) => {
       if (!isRead(reply) || reply.openedAt === undefined) return undefined;
       reached('read: its answer was the gather');
@@ -138,10 +146,20 @@ export class FollowerReads {
     request: SnapshotRead,
     options: SendOptions,
   ): MaybePromise<RangeReply> {
-    return thenMaybe(this.#services.router.send(descriptor, request, options), (reply) => {
+    const sent = this.#services.router.send(descriptor, this.#first(descriptor, request), options);
+    return thenMaybe(sent, (reply) => {
       if (isRead(reply)) this.#noteClosed(descriptor, request.ts, reply);
       return reply;
     });
+  }
+
+  /** Of many rows that are wanted, a leader elsewhere is first asked for a page: the others can most likely be read here. */
+  #first({ rangeId }: RangeDescriptor, request: SnapshotRead): SnapshotRead {
+    const { self, router } = this.#services;
+    if (request.kind === 'get' || request.isPacked !== true) return request;
+    if (router.leaderOf(rangeId) === self || this.#scanned?.has(rangeId) === true) return request;
+    (this.#scanned ??= new Set()).add(rangeId);
+    return { ...request, limitBytes: FIRST_BYTES };
   }
 
   #noteClosed(

@@ -1,7 +1,7 @@
 /**
  * A scan of a transaction: batches from range after range at the snapshot, with the transaction's own writes laid over
  * them before any limit counts. What was covered joins the read set batch by batch. Who reads many rows gets them
- * packed, as a replica of this node has them; those of another node are packed here.
+ * packed, as a replica has them.
  */
 import type { Cancellation } from '../../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';

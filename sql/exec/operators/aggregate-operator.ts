@@ -8,6 +8,8 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import type { Numbers } from '../../functions/aggregate-steps.ts';
+import { STEPPED_NUMBER_MAX } from '../../functions/aggregate-steps.ts';
 import type { SortedRow, SortedSteps } from '../../functions/ordered-sets.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -23,11 +25,17 @@ import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
 import { mergeSort } from '../merge-sort.ts';
 import { KeyMap, KeySet } from '../key-map.ts';
+import type { GroupColumns } from '../vectors/selected-groups.ts';
+import { SelectedGroups } from '../vectors/selected-groups.ts';
+import type { Narrow, Selection } from '../vectors/selection.ts';
+import { SELECTION_ROWS } from '../vectors/selection.ts';
 
 export interface AggregateCall {
   readonly aggregate: Omit<ResolvedAggregate, 'final'> & { final(state: unknown): Datum };
   /** Already cast to the aggregate's argument types. */
   readonly args: readonly Evaluate[];
+  /** Of a call that takes numbers (`stepNumbers`): its argument for all rows of a selection, if it is such. */
+  readonly numbers?: ((selection: Selection) => Numbers | undefined) | undefined;
   readonly filter: Predicate | undefined;
   /** DISTINCT: the key of the arguments. */
   readonly distinct: RowKeyOf | undefined;
@@ -59,6 +67,7 @@ type AddRow = (state: CallState, row: Row) => void;
 export interface GroupBy {
   readonly values: readonly Evaluate[];
   readonly keyOf: RowKeyOf;
+  readonly columns?: GroupColumns | undefined;
   /** Values of groups that are there without rows, too: those of empty grouping sets. */
   readonly always?: readonly Row[];
 }
@@ -80,6 +89,8 @@ export class AggregateOperator implements Operator {
   /** By call, of those with an order. */
   readonly #orders: readonly (LaterOrder<CallState> | undefined)[];
   readonly #ports: ExecPorts;
+  /** Of one call, for the rows of a selection. */
+  readonly #states: unknown[] = [];
   #result: Iterator<Group> | undefined;
 
   constructor(
@@ -137,7 +148,12 @@ export class AggregateOperator implements Operator {
     const groupBy = this.#groupBy.values;
     if (groupBy.length === 0) {
       const only = this.#newGroup([]);
-      yield* visitRows(this.#input, (row) => this.#add(only, row), this.#breather);
+      let all: readonly Group[] | undefined;
+      const takeAll: Narrow = (selection) => {
+        all ??= new Array<Group>(SELECTION_ROWS).fill(only);
+        this.#addAll(all, selection);
+      };
+      yield* visitRows(this.#input, (row) => this.#add(only, row), this.#breather, takeAll);
       yield* this.#addLater([only]);
       yield* this.#sortLater(() => [only]);
       return [only];
@@ -148,18 +164,30 @@ export class AggregateOperator implements Operator {
     }
     const groupBytes = (row: Row): number => rowBytes(row) + this.#calls.length * CALL_BYTES;
     const values = new Array<Datum>(groupBy.length).fill(null);
-    const take = (row: Row): void => {
+    const ofRow = (row: Row): Group | undefined => {
       for (let i = 0; i < groupBy.length; i++) values[i] = must(groupBy[i])(row);
       const key = this.#groupBy.keyOf(values);
       let group = groups.get(key);
       if (group === undefined) {
-        if (this.#aside.take(key, row, this.#budget, groupBytes(values))) return;
+        if (this.#aside.take(key, row, this.#budget, groupBytes(values))) return undefined;
         group = this.#newGroup(values.slice());
         groups.set(key, group);
       }
-      this.#add(group, row);
+      return group;
     };
-    yield* visitRows(this.#input, take, this.#breather);
+    const take = (row: Row): void => {
+      const group = ofRow(row);
+      if (group !== undefined) this.#add(group, row);
+    };
+    const selected = new SelectedGroups(this.#groupBy.columns, {
+      ofRow,
+      byKey: (key) => groups.get(key),
+    });
+    const takeAll: Narrow = (selection) => {
+      selected.find(selection);
+      if (selection.count > 0) this.#addAll(selected.found, selection);
+    };
+    yield* visitRows(this.#input, take, this.#breather, takeAll);
     yield* this.#addLater(groups.values());
     yield* this.#sortLater(() => groups.values());
     return groups.values();
@@ -216,6 +244,30 @@ export class AggregateOperator implements Operator {
   #add({ calls }: Group, row: Row): void {
     const adders = this.#adders;
     for (let i = 0; i < adders.length; i++) must(adders[i])(must(calls[i]), row);
+  }
+
+  /** Takes all rows out of a selection. `groups`: theirs. */
+  #addAll(groups: readonly Group[], selection: Selection): void {
+    const { places, count } = selection;
+    const states = this.#states;
+    const rowWise: number[] = [];
+    for (const [call, { aggregate, numbers: numbersOf }] of this.#calls.entries()) {
+      const numbers = numbersOf?.(selection);
+      if (numbers === undefined || numbers.bound > STEPPED_NUMBER_MAX) rowWise.push(call);
+      else {
+        for (let i = 0; i < count; i++) states[i] = must(groups[i]).calls[call]?.state;
+        aggregate.stepNumbers?.(states, numbers, count);
+      }
+    }
+    if (rowWise.length > 0) {
+      const load = selection.loader();
+      for (let i = 0; i < count; i++) {
+        const row = load(places[i] ?? 0);
+        const { calls } = must(groups[i]);
+        for (const call of rowWise) must(this.#adders[call])(must(calls[call]), row);
+      }
+    }
+    selection.count = 0;
   }
 
   *#sortHeld(group: Group): Steps<void> {

@@ -1,9 +1,10 @@
 /** Operators that look at one row at a time and hold none: filter, project, limit, append, and fixed rows. */
+import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
-import type { Batch, Evaluate, ExecPorts, Operator, Predicate } from '../operator.ts';
+import type { Batch, Evaluate, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
 import { BATCH_ROWS, Breather } from '../operator.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 
@@ -110,6 +111,7 @@ export class ProjectOperator implements Operator {
   readonly #mayWait: boolean;
   /** Undefined: the expressions only pick columns. */
   readonly #breather: Breather | undefined;
+  readonly visit?: (visit: Visit) => Steps<void>;
 
   constructor(
     input: Operator,
@@ -121,6 +123,7 @@ export class ProjectOperator implements Operator {
     this.#input = input;
     this.#expressions = expressions;
     this.#mayWait = mayWait;
+    if (!mayWait && input.visit !== undefined) this.visit = (visit) => this.#visit(visit);
   }
 
   *next(): Steps<Batch | undefined> {
@@ -140,9 +143,13 @@ export class ProjectOperator implements Operator {
     this.#input.close();
   }
 
-  #project(row: Row): Row {
+  #visit(visit: Visit): Steps<void> {
+    const out = this.#expressions.map((): Datum => null);
+    return must(this.#input.visit?.((row) => visit(this.#project(row, out))));
+  }
+
+  #project(row: Row, out = new Array<Datum>(this.#expressions.length)): Row {
     const expressions = this.#expressions;
-    const out: Datum[] = new Array<Datum>(expressions.length);
     for (let i = 0; i < expressions.length; i++) {
       const evaluate = expressions[i];
       out[i] = evaluate === undefined ? null : evaluate(row);

@@ -6,18 +6,7 @@ import type { PackedPart } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type {
-  KvClient,
-  KvCursor,
-  KvRow,
-  KvTxn,
-  LockedRow,
-  LockOptions,
-  ScanOptions,
-  TableFence,
-} from '../../../src/kv/kv-client.ts';
+import type { KvCursor, KvRow, KvTxn, LockedRow, LockOptions } from '../../../src/kv/kv-client.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
@@ -26,10 +15,11 @@ import type { Datum } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
 import { Breather } from '../operator.ts';
-import type { PackedSieve } from '../sieve.ts';
-import { isDropped } from '../sieve.ts';
 import type { RowReader, TableCodec } from '../table-codec.ts';
 import { IndexCodec } from '../table-codec.ts';
+import type { ScanColumns } from '../vectors/scan-columns.ts';
+import type { Narrow } from '../vectors/selection.ts';
+import { SELECTION_ROWS, Selection } from '../vectors/selection.ts';
 
 /** What of a transaction reading needs; also what stands for it in a latest read. */
 export type RowSource = Pick<KvTxn, 'get' | 'getMany' | 'scan'>;
@@ -47,6 +37,8 @@ export interface ScanSpec {
   readonly isPrimary: boolean;
   readonly isReverse: boolean;
   readonly read: RowReader;
+  /** The same of packed rows, column by column. Missing: what is read are no columns of the table. */
+  readonly columns?: ScanColumns;
   /** Whether the row's key is wanted, behind the columns. */
   readonly withKey: boolean;
 }
@@ -57,13 +49,20 @@ export interface ScanInput {
   readonly source: RowSource;
   /** What the rows must fulfil besides. Never waits. */
   readonly predicate: Predicate | undefined;
-  /** Many rows are expected: they are taken packed from the first on. */
-  readonly isLong?: boolean;
-  readonly sieves?: readonly PackedSieve[] | undefined;
+  /** Instead of `predicate` for packed rows, one after the other. */
+  readonly conditions?: (() => readonly Narrow[]) | undefined;
+  readonly length?: ScanLength;
   /** No more rows than this are needed; Infinity: all. */
   readonly limit: number;
 }
 
+/** How many rows a span of a scan has: as estimated, and then as the last one had. A guess about speed, which executions share. */
+export interface ScanLength {
+  rows: number;
+}
+
+/** Where so many are expected they are taken packed from the first on. */
+const PACKED_ROWS_MIN = 256;
 const ENTRIES_AT_ONCE = 500;
 
 export class ScanOperator implements Operator {
@@ -79,6 +78,9 @@ export class ScanOperator implements Operator {
   /** Packed rows that were read and not taken yet. */
   #parts: readonly PackedPart[] = [];
   #nextPart = 0;
+  #selecting: { readonly selection: Selection; readonly conditions: readonly Narrow[] } | undefined;
+  /** Of the cursor's span, so far. */
+  #spanRows = 0;
   #isDone = false;
 
   constructor(spec: ScanSpec, input: ScanInput, ports: ExecPorts) {
@@ -102,7 +104,7 @@ export class ScanOperator implements Operator {
     }
   }
 
-  *visit(visit: Visit): Steps<void> {
+  *visit(visit: Visit, first?: Narrow): Steps<void> {
     for (;;) {
       const part = yield* this.#nextPacked();
       if (part === undefined) {
@@ -110,7 +112,7 @@ export class ScanOperator implements Operator {
         if (rows === undefined) return;
         yield* this.#visitRows(rows, visit);
       } else {
-        yield* this.#visitInParts(part, visit);
+        yield* this.#visitInParts(part, visit, first);
       }
     }
   }
@@ -130,6 +132,7 @@ export class ScanOperator implements Operator {
     // NB: the cursor is at its end then, and the next span begins with rows.
     this.#isLong = parts !== undefined;
     this.#parts = parts ?? [];
+    for (const { from, to } of this.#parts) this.#spanRows += to - from;
     this.#nextPart = 1;
     return this.#parts[0];
   }
@@ -172,8 +175,9 @@ export class ScanOperator implements Operator {
 
   *#nextOfSpans(spans: readonly Span[]): Steps<readonly KvRow[] | undefined> {
     const { isReverse, codec } = this.#spec;
-    const { source, limit, predicate } = this.#input;
+    const { source, limit, predicate, length } = this.#input;
     const isBounded = predicate === undefined && limit < Infinity;
+    const mayPack = this.#spec.isPrimary && !isReverse && !isBounded;
     for (;;) {
       if (this.#cursor === undefined) {
         const at = isReverse ? spans.length - 1 - this.#nextSpan : this.#nextSpan;
@@ -185,12 +189,15 @@ export class ScanOperator implements Operator {
         this.#nextSpan++;
         const options = isBounded ? { reverse: isReverse, limit } : { reverse: isReverse };
         this.#cursor = source.scan(span, codec.fence, options);
-        this.#isLong = this.#input.isLong === true && this.#spec.isPrimary && !isReverse;
+        this.#spanRows = 0;
+        this.#isLong = mayPack && (length?.rows ?? 0) >= PACKED_ROWS_MIN;
         if (this.#isLong) return [];
       }
       const rows = yield* wait(this.#cursor.next());
-      this.#isLong = rows !== undefined && this.#spec.isPrimary && !isReverse && !isBounded;
+      this.#isLong = rows !== undefined && mayPack;
+      this.#spanRows += rows?.length ?? 0;
       if (rows !== undefined) return rows;
+      if (length !== undefined) length.rows = this.#spanRows;
       this.#cursor.close();
       this.#cursor = undefined;
     }
@@ -215,25 +222,41 @@ export class ScanOperator implements Operator {
     });
   }
 
-  #visitInParts(part: PackedPart, visit: Visit): Steps<void> {
+  /** All in one array, one after the other. */
+  #visitInParts(part: PackedPart, visit: Visit, first?: Narrow): Steps<void> {
+    const { columns, read, withKey } = this.#spec;
+    const { conditions, predicate } = this.#input;
+    const isTested = predicate === undefined || (columns !== undefined && conditions !== undefined);
+    const show = isTested ? visit : onlyWhere(predicate, visit);
+    if (columns === undefined) {
+      const row = new Array<Datum>(read.width).fill(null);
+      return this.#breather.inParts(part.from, part.to, (from, to) => {
+        for (let place = from; place < to; place++) {
+          read.readPacked(part.rows, place, row);
+          show(row);
+        }
+      });
+    }
+    this.#selecting ??= {
+      selection: new Selection(columns, withKey),
+      conditions: conditions?.() ?? [],
+    };
+    const { selection, conditions: own } = this.#selecting;
+    const narrows = first !== undefined && isTested ? [...own, first] : own;
     return this.#breather.inParts(part.from, part.to, (from, to) => {
-      this.#visitPacked({ rows: part.rows, from, to }, visit);
+      for (let at = from; at < to; at += SELECTION_ROWS) {
+        selection.select(part, at, Math.min(to, at + SELECTION_ROWS));
+        for (const narrow of narrows) if (selection.count > 0) narrow(selection);
+        selection.visit(show);
+      }
     });
   }
+}
 
-  /** All in one array, one after the other. */
-  #visitPacked({ rows, from, to }: PackedPart, visit: Visit): void {
-    const { predicate, sieves } = this.#input;
-    const { read, withKey } = this.#spec;
-    const { width } = read;
-    const row = new Array<Datum>(withKey ? width + 1 : width).fill(null);
-    for (let i = from; i < to; i++) {
-      if (sieves !== undefined && isDropped(sieves, rows, i, row)) continue;
-      read.readPacked(rows, i, row);
-      if (withKey) row[width] = rows.key(i);
-      if (predicate === undefined || predicate(row)) visit(row);
-    }
-  }
+function onlyWhere(predicate: Predicate, visit: Visit): Visit {
+  return (row) => {
+    if (predicate(row)) visit(row);
+  };
 }
 
 export function decodeRow({ read, withKey }: ScanSpec, kvRow: KvRow): Datum[] {
@@ -390,49 +413,4 @@ export function lockFailure(error: unknown, table: TableDescriptor): unknown {
   if (!(error instanceof KvError) || error.code !== 'lock_not_available') return error;
   const message = `could not obtain lock on row in relation "${table.name}"`;
   return new SqlError(SQLSTATE.LOCK_NOT_AVAILABLE, message, { cause: error });
-}
-
-/** The latest read has to become a snapshot: it takes more than one request. */
-export class NeedsSnapshot extends Error {
-  override readonly name = 'NeedsSnapshot';
-}
-
-/** TXN-3: one request to one leader. */
-export class LatestSource implements RowSource {
-  readonly #kv: Pick<KvClient, 'latestGet' | 'latestScan'>;
-  readonly #signal: AbortSignal;
-
-  constructor(kv: Pick<KvClient, 'latestGet' | 'latestScan'>, signal: AbortSignal) {
-    this.#kv = kv;
-    this.#signal = signal;
-  }
-
-  get(key: Key, fence: TableFence | undefined): MaybePromise<Uint8Array | undefined> {
-    if (fence === undefined) throw internalError('a latest read without a table');
-    return this.#kv.latestGet(key, fence, this.#signal);
-  }
-
-  getMany(keys: readonly Key[], fence: TableFence | undefined): never {
-    throw internalError(`a latest read of ${keys.length} keys of table ${fence?.tableId ?? 0}`);
-  }
-
-  scan(span: Span, fence: TableFence | undefined, options: ScanOptions = {}): KvCursor {
-    if (fence === undefined) throw internalError('a latest read without a table');
-    let isRead = false;
-    return {
-      next: () => {
-        if (isRead) return undefined;
-        isRead = true;
-        const answer = this.#kv.latestScan(span, fence, options, this.#signal);
-        return thenMaybe(answer, ({ rows, isComplete }) => {
-          const isEnough = isComplete || rows.length >= (options.limit ?? Infinity);
-          if (!isEnough) throw new NeedsSnapshot('more rows than one request gives');
-          return rows.length === 0 ? undefined : rows;
-        });
-      },
-      close: () => {
-        isRead = true;
-      },
-    };
-  }
 }

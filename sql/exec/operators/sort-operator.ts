@@ -90,7 +90,9 @@ export class SortOperator implements Operator {
       const entry = { row: row.slice(), keys };
       if (!this.#tryAdd(entry)) atOnce(this.#addWithRoom(entry));
     };
-    return visitRows(this.#input, take, this.#breather);
+    return visitRows(this.#input, take, this.#breather, (selection) => {
+      if (this.#last !== undefined) this.#keys[0]?.cutOff?.(selection, this.#last.keys[0] ?? null);
+    });
   }
 
   *#takeMany(): Steps<void> {

@@ -6,7 +6,9 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { KvRow } from '../../../src/kv/kv-client.ts';
 import { evaluating } from '../evaluation-wait.ts';
-import type { Batch, ExecPorts, Operator } from '../operator.ts';
+import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
+import { Breather, visitRows } from '../operator.ts';
+import type { Narrow } from '../vectors/selection.ts';
 import type { ScanInput, ScanSpec } from './scan-operators.ts';
 import { ScanOperator } from './scan-operators.ts';
 
@@ -28,6 +30,18 @@ export class TentativeScan implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
+    return yield* (yield* this.#choose()).next();
+  }
+
+  *visit(visit: Visit, first?: Narrow): Steps<void> {
+    yield* visitRows(yield* this.#choose(), visit, new Breather(this.#ports), first);
+  }
+
+  close(): void {
+    this.#chosen?.close();
+  }
+
+  *#choose(): Steps<Operator> {
     if (this.#chosen === undefined) {
       const entries = yield* this.#entries();
       const access = (): { kind: 'entries'; entries: readonly KvRow[] } => ({
@@ -39,11 +53,7 @@ export class TentativeScan implements Operator {
           ? this.#openWhole()
           : new ScanOperator(this.#spec, { ...this.#input, access }, this.#ports);
     }
-    return yield* this.#chosen.next();
-  }
-
-  close(): void {
-    this.#chosen?.close();
+    return this.#chosen;
   }
 
   /** Undefined: there are too many. */

@@ -1,6 +1,6 @@
 /**
  * Rows as bytes that say themselves what they hold: for rows that an operator puts aside, whose types it does not know.
- * They are read by the process that has written them.
+ * They are also what fragments of plans are given and answer (fragment-codec.ts), so a tag keeps its meaning.
  */
 import type { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { ByteDecodeError } from '../../../src/base/bytes.ts';

@@ -20,6 +20,7 @@ export function executionOf(
   return {
     signal: ctx.signal,
     workMemBytes: ctx.settings.config.workMemBytes,
+    spreading: ctx.settings.config.spreading,
     scratch: ctx.scratch,
     memory: undefined,
     pause: ctx.pause,

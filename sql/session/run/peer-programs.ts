@@ -87,13 +87,7 @@ export class PeerPrograms {
   async #tryPlan(planKey: string): Promise<boolean> {
     const source = sourceOfKey(planKey);
     if (source === undefined) return false;
-    const ctx = new SessionContext(this.#shared, {
-      user: '',
-      database: '',
-      processId: 0,
-      onFatal: () => undefined,
-      parameters: new Map(),
-    });
+    const ctx = SessionContext.ofNobody(this.#shared);
     ctx.settings.setDefaults(new Map([['search_path', source.searchPath.map(quoted).join(', ')]]));
     const [parsed] = this.#shared.statements.parse(source.text);
     const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);

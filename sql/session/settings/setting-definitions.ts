@@ -81,6 +81,8 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('client_connection_check_interval'),
   bytes('txn_max_bytes', '4GB'),
   bytes('work_mem', '64MB', 64),
+  integer('max_parallel_workers_per_gather', '2', 0, 1024),
+  enumerated('force_parallel_mode', 'off', ['off', 'on', 'regress']),
   {
     ...enumerated('client_min_messages', 'notice', MESSAGE_LEVELS),
     parse: parseMessageLevel,

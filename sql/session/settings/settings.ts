@@ -10,6 +10,7 @@ import { UTF8, textEncoding } from '../../types/encoding.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { READ_ALL_SETTINGS } from '../../catalog/roles/roles-descriptor.ts';
+import type { Spreading } from '../../plan/statement-planner.ts';
 import { ALL_SETTINGS, REPORTED_SETTINGS, settingDefinition } from './setting-definitions.ts';
 import { durationMs, sizeBytes } from './setting-kinds.ts';
 import type { Patience } from '../session-api.ts';
@@ -35,6 +36,7 @@ export interface SessionConfig {
   readonly patience: Patience;
   readonly txnMaxBytes: number;
   readonly workMemBytes: number;
+  readonly spreading: Spreading;
   readonly format: FormatContext;
   readonly encoding: TextEncoding;
   /** One object for all sessions that may do the same by it: plans are kept with it. */
@@ -241,6 +243,7 @@ export class Settings {
       },
       txnMaxBytes: sizeBytes(this.show('txn_max_bytes')),
       workMemBytes: sizeBytes(this.show('work_mem')),
+      spreading: spreadingOf((name) => this.show(name)),
       format: sharedFormat({
         ...timeFormat((name) => this.show(name)),
         extraFloatDigits: Number(this.show('extra_float_digits')),
@@ -310,4 +313,9 @@ function parseSearchPath(text: string, user: string): readonly string[] {
 
 function unrecognized(name: string): SqlError {
   return new SqlError(SQLSTATE.UNDEFINED_OBJECT, `unrecognized configuration parameter "${name}"`);
+}
+
+function spreadingOf(show: (name: string) => string): Spreading {
+  if (show('max_parallel_workers_per_gather') === '0') return 'never';
+  return show('force_parallel_mode') === 'off' ? 'where it pays' : 'always';
 }

@@ -251,7 +251,7 @@ class Bench {
     const rows = this.model.rows(span, ts);
     const found: typeof rows = [];
     const take = (start: Key): MaybePromise<void> =>
-      thenMaybe(this.#store.scanPacked({ start, end: span.end }, ts), ({ parts, resume }) => {
+      thenMaybe(this.#store.scanPacked({ start, end: span.end }, ts, 2000), ({ parts, resume }) => {
         for (const { rows: packed, from, to } of parts) {
           for (let i = from; i < to; i++) {
             found.push({ key: packed.key(i), value: packed.value(i).toString() });

@@ -324,7 +324,7 @@ async function packedRows(
   { start, end }: Span,
   ts: Timestamp,
 ): Promise<unknown[]> {
-  const { parts, resume } = await store.scanPacked({ start, end }, ts);
+  const { parts, resume } = await store.scanPacked({ start, end }, ts, 2000);
   const rows = parts.flatMap(unpacked).map(({ key, value }) => ({ key, value: text(value) }));
   return resume === undefined
     ? rows

@@ -13,6 +13,8 @@ import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import { Setting } from '../../sim/setting.ts';
+import type { Text } from '../../support/sql-arbitraries.ts';
+import { any, sql } from '../../support/sql-arbitraries.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
 const RUNS = Number(process.env['OPTIMIZER_RUNS'] ?? 120);
@@ -36,15 +38,6 @@ const ROWS = Object.entries({ a: '1, 1200', b: '-20, 1300, 11' })
   )
   .join('');
 
-type Text = fc.Arbitrary<string>;
-
-function sql(parts: TemplateStringsArray, ...holes: (Text | string)[]): Text {
-  return fc
-    .tuple(...holes.map((hole) => (typeof hole === 'string' ? fc.constant(hole) : hole)))
-    .map((texts) => String.raw(parts, ...texts));
-}
-
-const any = (...texts: string[]): Text => fc.constantFrom(...texts);
 const number = fc.integer({ min: 0, max: 30 }).map(String);
 const column = (of: string): Text => sql`${of}.${any('id', 'u', 'x', 'y', 'z')}`;
 

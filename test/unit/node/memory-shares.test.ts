@@ -38,14 +38,14 @@ describe('the shares of a budget', () => {
       blockCacheBytes: 64,
       writeBufferBytes: 16,
       raftTailBytes: 32,
-      raftTailsBytes: 128,
+      raftTailsBytes: 64,
       raftUncommittedBytes: 64,
       peerQueuesBytes: 96,
       txnBytes: 256,
       workMemBytes: 64,
       statementsBytes: 432,
       headCacheBytes: 32,
-      pageBytes: 128,
+      pageBytes: 192,
     });
   });
 
@@ -57,14 +57,14 @@ describe('the shares of a budget', () => {
       blockCacheBytes: 14,
       writeBufferBytes: 3,
       raftTailBytes: 7,
-      raftTailsBytes: 28,
+      raftTailsBytes: 14,
       raftUncommittedBytes: 14,
       peerQueuesBytes: 21,
       txnBytes: 57,
       workMemBytes: 14,
       statementsBytes: 97,
       headCacheBytes: 7,
-      pageBytes: 28,
+      pageBytes: 43,
     });
   });
 

@@ -6,6 +6,8 @@ import { RANGE_CODEC } from '../../../../cluster/protocol/range-codec.ts';
 import type { RangeReply, RangeRequest } from '../../../../cluster/protocol/requests.ts';
 import { NODE_ID_MAX } from '../../../../src/base/ids.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../../../src/base/bytes.ts';
+import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
+import type { Key } from '../../../../src/base/span.ts';
 import type { BodyCodec } from '../../../../cluster/transport/body-codec.ts';
 
 const latin1 = (max = 12): fc.Arbitrary<string> =>
@@ -69,17 +71,20 @@ const requests = fc.oneof(
     isFirstSend: fc.boolean(),
   }),
   fc.record({ kind: fc.constant('release'), ...route, txnId: latin1(13) }),
-  fc.record({
-    kind: fc.constant('scan'),
-    ...route,
-    span,
-    ts: number,
-    reverse: fc.boolean(),
-    limitRows: number,
-    limitBytes: number,
-    fences: list(fence),
-    openedBy,
-  }),
+  fc
+    .record({
+      kind: fc.constant('scan'),
+      ...route,
+      span,
+      ts: number,
+      reverse: fc.boolean(),
+      isPacked: fc.boolean(),
+      limitRows: number,
+      limitBytes: number,
+      fences: list(fence),
+      openedBy,
+    })
+    .filter(({ reverse, isPacked }) => !(reverse && isPacked)),
   fc.record({
     kind: fc.constant('revalidate'),
     ...route,
@@ -121,6 +126,17 @@ const replies = fc.oneof(
   fc.record({
     kind: fc.constant('rows'),
     rows: list(fc.record({ key, value: bytes })),
+    resume: fc.option(key, { nil: undefined }),
+    closedBehind,
+    openedAt,
+  }),
+  fc.record({
+    kind: fc.constant('packed'),
+    parts: list(
+      list(fc.record({ key: key as fc.Arbitrary<Key>, value: bytes }))
+        .map(packRows)
+        .map(allOf),
+    ),
     resume: fc.option(key, { nil: undefined }),
     closedBehind,
     openedAt,

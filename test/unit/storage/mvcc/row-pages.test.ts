@@ -42,6 +42,21 @@ describe('pages', () => {
     expect(scan(1000, 1080)).toBe(8);
   });
 
+  it('count their annexes, which have the room that is left and end with the rows', () => {
+    const pages = new RowPages({ pageBytes: 10_000, pageRows: 10 });
+    pages.add(span(0, 10), rowsOf(0, 10), ts(1));
+    const [page, bytes] = [pages.from(key(0))!, pages.bytes];
+    const annex = page.annex!;
+    expect([annex.resize(5000), pages.bytes]).toEqual([true, bytes + 5000]);
+    expect([annex.resize(9000), pages.bytes]).toEqual([false, bytes + 5000]);
+    pages.renew(page, rowsOf(0, 10));
+    expect([annex.resize(1), pages.bytes]).toEqual([false, bytes]);
+    const renewed = page.annex!;
+    expect(renewed.resize(100)).toBe(true);
+    pages.removeSpan(span(0, 10));
+    expect([renewed.resize(200), pages.bytes]).toEqual([false, 0]);
+  });
+
   it('are given up where more has changed than they hold, and where they have grown', () => {
     const pages = new RowPages({ pageBytes: 1 << 20, pageRows: 10 });
     pages.add(span(0, 500), rowsOf(0, 10), ts(1));
@@ -71,9 +86,9 @@ describe('pages', () => {
       engine: new ExtentEngine(new MemEngine(), MVCC_DEFAULTS),
       pageRows: 10,
     };
-    const row = { key: key(1), value: Buffer.from('old'), ts: ts(1) };
+    const row = { key: key(1), value: Buffer.from('old') };
     const read = async (replace: boolean): Promise<number> => {
-      const scan = scanPacked({ versions, pages, layers }, span(0, 10), ts(5));
+      const scan = scanPacked({ versions, pages, layers }, span(0, 10), ts(5), 1000);
       if (replace) pages.removeSpan(span(0, 5));
       answer({ rows: [row] });
       const { parts } = await scan;

@@ -1,0 +1,255 @@
+/**
+ * Expressions over all rows of a selection at once: columns that have vectors of numbers, values that are the same for
+ * all rows, sums, differences and products of integers and decimals, and comparisons of these. Each is a loop over floats.
+ *
+ * The answers are those of compile-scalar.ts, or there is none: how far from 0 a result can be is worked out before it is
+ * computed, and where it might not be exact, or not fit its type, the rows are left to be evaluated one by one.
+ */
+import type { BinaryScalar, ChainScalar, Scalar } from '../algebra/scalar.ts';
+import { columnsIn, isVolatile, mayWait } from '../algebra/walk.ts';
+import type { NumberForm } from '../exec/vectors/numbers.ts';
+import { formOf, numberOf, scaleOf } from '../exec/vectors/numbers.ts';
+import type { Selection } from '../exec/vectors/selection.ts';
+import { SELECTION_ROWS } from '../exec/vectors/selection.ts';
+import type { Numbers } from '../functions/aggregate-steps.ts';
+import type { BinaryOperator } from '../functions/function-types.ts';
+import type { Cast } from '../types/casts.ts';
+import type { Datum } from '../types/datum.ts';
+import type { SqlType, TypeName } from '../types/sql-type.ts';
+import type { Frame } from './frame.ts';
+import { NO_ROW } from './frame.ts';
+import type { RowEnv } from './row-env.ts';
+
+/** What it gives holds until the next of its kind is called. Undefined: not of these rows. */
+export type CompiledNumbers = (selection: Selection, frame: Frame) => Numbers | undefined;
+
+/** Takes out the rows for which it is not true. False: it cannot tell, and has done nothing. */
+export type CompiledComparison = (selection: Selection, frame: Frame) => boolean;
+
+interface Register extends Numbers {
+  scale: number;
+  bound: number;
+}
+
+/** Leaves its values in a register; false: it cannot. */
+type Compute = (selection: Selection, frame: Frame, depth: number) => boolean;
+
+/** By depth in an expression. All share them: evaluations are synchronous. */
+const registers: Register[] = [];
+
+function registerAt(depth: number): Register {
+  return (registers[depth] ??= { values: new Float64Array(SELECTION_ROWS), scale: 0, bound: 0 });
+}
+
+/** The types that arithmetic is done in, and how far from 0 their numbers may be. */
+const BOUNDS: Readonly<Partial<Record<TypeName, number>>> = {
+  int2: 2 ** 15 - 1,
+  int4: 2 ** 31 - 1,
+  int8: Number.MAX_SAFE_INTEGER,
+  numeric: Number.MAX_SAFE_INTEGER,
+};
+/** Far below the scale from which products are rounded. */
+const SCALE_MAX = 100;
+const MICROS_PER_DAY = 86_400_000_000;
+
+const [LESS, EQUAL, GREATER] = [1, 2, 4];
+/** The orders of two operands at which a comparison is true. */
+const COMPARISONS: ReadonlyMap<string, number> = new Map([
+  ['<', LESS],
+  ['<=', LESS | EQUAL],
+  ['=', EQUAL],
+  ['<>', LESS | GREATER],
+  ['>=', GREATER | EQUAL],
+  ['>', GREATER],
+]);
+
+/** Undefined: it is no such expression. */
+export function compileNumbers(scalar: Scalar, env: RowEnv): CompiledNumbers | undefined {
+  const compute = computeOf(scalar, env);
+  if (compute === undefined) return undefined;
+  return (selection, frame) => (compute(selection, frame, 0) ? registerAt(0) : undefined);
+}
+
+/** Undefined: it is no such comparison. */
+export function compileComparison(scalar: Scalar, env: RowEnv): CompiledComparison | undefined {
+  if (scalar.kind !== 'binary') return undefined;
+  const orders = COMPARISONS.get(scalar.operator.symbol);
+  const units = unitsOf(scalar.left.type, scalar.right.type);
+  if (orders === undefined || units === undefined) return undefined;
+  const [left, right] = [computeOf(scalar.left, env), computeOf(scalar.right, env)];
+  if (left === undefined || right === undefined) return undefined;
+  const [leftUnit, rightUnit] = units;
+  return (selection, frame) => {
+    if (!left(selection, frame, 0) || !right(selection, frame, 1)) return false;
+    const [a, b, { count }] = [registerAt(0), registerAt(1), selection];
+    const areAlike = scaleBy(a, leftUnit, count) && scaleBy(b, rightUnit, count);
+    if (!areAlike || !align(a, b, count)) return false;
+    keepWhere(selection, a, b, orders, false);
+    return true;
+  };
+}
+
+/** Takes out rows whose value is surely behind another one. */
+export type CompiledCutOff = (selection: Selection, frame: Frame, last: Datum) => void;
+
+export function compileCutOff(
+  { expr, isDescending }: { readonly expr: Scalar; readonly isDescending: boolean },
+  env: RowEnv,
+): CompiledCutOff | undefined {
+  const [compute, form] = [computeOf(expr, env), formOf(expr.type)];
+  if (compute === undefined || form === undefined) return undefined;
+  const orders = EQUAL | (isDescending ? GREATER : LESS);
+  return (selection, frame, last) => {
+    const [a, b, { count }] = [registerAt(0), registerAt(1), selection];
+    if (!compute(selection, frame, 0) || !fill(b, form, last, count)) return;
+    if (align(a, b, count)) keepWhere(selection, a, b, orders, true);
+  };
+}
+
+/** What the numbers of two types are to be multiplied by to compare as their values do. */
+function unitsOf(left: SqlType, right: SqlType): readonly [number, number] | undefined {
+  if (left.name === 'date' && right.name === 'timestamp') return [MICROS_PER_DAY, 1];
+  if (left.name === 'timestamp' && right.name === 'date') return [1, MICROS_PER_DAY];
+  const areFloats = formOf(left) === 'float' && formOf(right) === 'float';
+  const areExact = left.name in BOUNDS && right.name in BOUNDS;
+  return left.name === right.name || areFloats || areExact ? [1, 1] : undefined;
+}
+
+function computeOf(scalar: Scalar, env: RowEnv): Compute | undefined {
+  const form = formOf(scalar.type);
+  if (form === undefined || mayWait(scalar) || isVolatile(scalar)) return undefined;
+  if ([...columnsIn(scalar)].every((id) => env.slotOf(id) === undefined)) {
+    const compiled = env.compile(scalar);
+    return ({ count }, frame, depth) => {
+      return fill(registerAt(depth), form, compiled(NO_ROW, frame), count);
+    };
+  }
+  switch (scalar.kind) {
+    case 'column':
+      return columnAt(env.slotOf(scalar.id) ?? 0);
+    case 'cast':
+      return isWidening(scalar.cast) ? computeOf(scalar.operand, env) : undefined;
+    case 'binary':
+      return chainOf(asChain(scalar), env);
+    case 'chain':
+      return chainOf(scalar, env);
+    default:
+      return undefined;
+  }
+}
+
+function columnAt(slot: number): Compute {
+  return (selection, _frame, depth) => {
+    const numbers = selection.vector(slot)?.numbers;
+    if (numbers === undefined) return false;
+    const register = registerAt(depth);
+    const [from, to, { places, count }] = [numbers.values, register.values, selection];
+    for (let i = 0; i < count; i++) to[i] = from[places[i] ?? 0] ?? NaN;
+    register.scale = numbers.scale;
+    register.bound = numbers.bound;
+    return true;
+  };
+}
+
+/** The number stays what it is. */
+function isWidening({ from, to }: Cast): boolean {
+  const [narrow, wide] = [BOUNDS[from.name], BOUNDS[to.name]];
+  if (narrow === undefined || wide === undefined || from.name === 'numeric') return false;
+  return narrow <= wide && to.modifier < 0;
+}
+
+function asChain({ type, left, operator, right }: BinaryScalar): ChainScalar {
+  return { kind: 'chain', type, first: left, steps: [{ operator, cast: undefined, right }] };
+}
+
+function chainOf(chain: ChainScalar, env: RowEnv): Compute | undefined {
+  const first = computeOf(chain.first, env);
+  const steps: { readonly right: Compute; readonly operate: Operate }[] = [];
+  for (const { operator, cast, right: operand } of chain.steps) {
+    const operate = cast === undefined || isWidening(cast) ? operateOf(operator) : undefined;
+    const right = operate && computeOf(operand, env);
+    if (operate === undefined || right === undefined) return undefined;
+    steps.push({ right, operate });
+  }
+  if (first === undefined) return undefined;
+  return (selection, frame, depth) =>
+    first(selection, frame, depth) &&
+    steps.every(
+      ({ right, operate }) =>
+        right(selection, frame, depth + 1) &&
+        operate(registerAt(depth), registerAt(depth + 1), selection.count),
+    );
+}
+
+/** Leaves the result in `a`. */
+type Operate = (a: Register, b: Register, count: number) => boolean;
+
+function operateOf(operator: BinaryOperator): Operate | undefined {
+  const { symbol, leftType, rightType, resultType } = operator;
+  const most = BOUNDS[resultType.name];
+  if (most === undefined || !(leftType.name in BOUNDS && rightType.name in BOUNDS))
+    return undefined;
+  if (symbol === '*') return (a, b, count) => multiply(a, b, count) && a.bound <= most;
+  if (symbol !== '+' && symbol !== '-') return undefined;
+  const sign = symbol === '+' ? 1 : -1;
+  return (a, b, count) => add(a, b, sign, count) && a.bound <= most;
+}
+
+function add(a: Register, b: Register, sign: number, count: number): boolean {
+  if (!align(a, b, count)) return false;
+  const [x, y] = [a.values, b.values];
+  for (let i = 0; i < count; i++) x[i] = (x[i] ?? NaN) + sign * (y[i] ?? NaN);
+  a.bound += b.bound;
+  return true;
+}
+
+function multiply(a: Register, b: Register, count: number): boolean {
+  const [x, y] = [a.values, b.values];
+  for (let i = 0; i < count; i++) x[i] = (x[i] ?? NaN) * (y[i] ?? NaN);
+  a.bound *= b.bound;
+  a.scale += b.scale;
+  return a.scale <= SCALE_MAX;
+}
+
+function fill(register: Register, form: NumberForm, datum: Datum, count: number): boolean {
+  const number = numberOf(form, datum);
+  if (number === undefined) return false;
+  register.values.fill(number, 0, count);
+  register.scale = scaleOf(form, datum);
+  register.bound = datum === null ? 0 : Math.abs(number);
+  return true;
+}
+
+/** Gives both the larger of their scales. */
+function align(a: Register, b: Register, count: number): boolean {
+  const [lower, { scale }] = a.scale < b.scale ? [a, b] : [b, a];
+  const factor = 10 ** (scale - lower.scale);
+  lower.scale = scale;
+  return scaleBy(lower, factor, count);
+}
+
+function scaleBy(register: Register, factor: number, count: number): boolean {
+  if (factor === 1) return true;
+  const { values } = register;
+  for (let i = 0; i < count; i++) values[i] = (values[i] ?? NaN) * factor;
+  register.bound *= factor;
+  return register.bound <= Number.MAX_SAFE_INTEGER;
+}
+
+function keepWhere(
+  selection: Selection,
+  { values: left }: Numbers,
+  { values: right }: Numbers,
+  orders: number,
+  keepsNulls: boolean,
+): void {
+  const { places, count } = selection;
+  let kept = 0;
+  for (let i = 0; i < count; i++) {
+    const x = left[i] ?? NaN;
+    const y = right[i] ?? NaN;
+    const order = x < y ? LESS : x > y ? GREATER : x === y ? EQUAL : 0;
+    if (order === 0 ? keepsNulls : (order & orders) !== 0) places[kept++] = places[i] ?? 0;
+  }
+  selection.count = kept;
+}

@@ -1,0 +1,62 @@
+/** The rows that a scan program makes at the leaders of ranges (scan-programs.ts), and here of what these leave. */
+import { ByteReader } from '../../../src/base/bytes.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import type { Span } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { ScanPieces } from '../../../src/kv/scan-programs.ts';
+import type { Batch, ExecPorts, Operator } from '../operator.ts';
+import { BATCH_ROWS, Breather } from '../operator.ts';
+import { readRow } from '../spill/datum-codec.ts';
+
+export interface GatherParts {
+  readonly title: string;
+  /** Asked when the first rows are. */
+  pieces(): MaybePromise<ScanPieces>;
+  /** What the program does. */
+  open(span: Span): Operator;
+}
+
+export class GatherOperator implements Operator {
+  readonly atLeaders: string;
+  readonly #parts: GatherParts;
+  readonly #breather: Breather;
+  #pieces: ScanPieces | undefined;
+  /** The piece at hand is one of these. */
+  #answer: ByteReader | undefined;
+  #here: Operator | undefined;
+
+  constructor(parts: GatherParts, ports: ExecPorts) {
+    this.atLeaders = parts.title;
+    this.#parts = parts;
+    this.#breather = new Breather(ports);
+  }
+
+  *next(): Steps<Batch | undefined> {
+    this.#pieces ??= yield* wait(this.#parts.pieces());
+    for (;;) {
+      const batch = this.#here === undefined ? this.#decoded() : yield* this.#here.next();
+      yield* this.#breather.after(batch?.length ?? 1);
+      if (batch !== undefined) return batch;
+      this.#here?.close();
+      this.#here = undefined;
+      const piece = yield* wait(this.#pieces.next());
+      if (piece === undefined) return undefined;
+      if (piece.kind === 'answer') this.#answer = new ByteReader(piece.bytes);
+      else this.#here = this.#parts.open(piece.span);
+    }
+  }
+
+  close(): void {
+    this.#pieces?.close();
+    this.#here?.close();
+  }
+
+  #decoded(): Batch | undefined {
+    const answer = this.#answer;
+    if (answer === undefined || answer.remaining === 0) return undefined;
+    const batch: Batch = [];
+    while (answer.remaining > 0 && batch.length < BATCH_ROWS) batch.push(readRow(answer));
+    return batch;
+  }
+}

@@ -1,0 +1,69 @@
+/** Rows of a statement that needs no transaction. TXN-3: one request to one leader. */
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { allOf, packRows } from '../../../src/base/packed-rows.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import type {
+  KvClient,
+  KvCursor,
+  LatestScan,
+  ScanOptions,
+  TableFence,
+} from '../../../src/kv/kv-client.ts';
+import { internalError } from '../../errors/sql-error.ts';
+import type { RowSource } from './scan-operators.ts';
+
+/** The latest read has to become a snapshot: it takes more than one request. */
+export class NeedsSnapshot extends Error {
+  override readonly name = 'NeedsSnapshot';
+}
+
+export class LatestSource implements RowSource {
+  readonly #kv: Pick<KvClient, 'latestGet' | 'latestScan'>;
+  readonly #signal: AbortSignal;
+
+  constructor(kv: Pick<KvClient, 'latestGet' | 'latestScan'>, signal: AbortSignal) {
+    this.#kv = kv;
+    this.#signal = signal;
+  }
+
+  get(key: Key, fence: TableFence | undefined): MaybePromise<Uint8Array | undefined> {
+    if (fence === undefined) throw internalError('a latest read without a table');
+    return this.#kv.latestGet(key, fence, this.#signal);
+  }
+
+  getMany(keys: readonly Key[], fence: TableFence | undefined): never {
+    throw internalError(`a latest read of ${keys.length} keys of table ${fence?.tableId ?? 0}`);
+  }
+
+  scan(span: Span, fence: TableFence | undefined, options: ScanOptions = {}): KvCursor {
+    if (fence === undefined) throw internalError('a latest read without a table');
+    let isRead = false;
+    const read = (isPacked: boolean): MaybePromise<LatestScan | undefined> => {
+      if (isRead) return undefined;
+      isRead = true;
+      const asked = isPacked ? { isPacked } : options;
+      return thenMaybe(this.#kv.latestScan(span, fence, asked, this.#signal), (answer) => {
+        const isEnough = answer.isComplete || answer.rows.length >= (options.limit ?? Infinity);
+        if (!isEnough) throw new NeedsSnapshot('more rows than one request gives');
+        return answer;
+      });
+    };
+    return {
+      next: () => thenMaybe(read(false), (found) => unlessEmpty(found?.rows)),
+      nextPacked: () => {
+        const isPacked = options.reverse !== true && options.limit === undefined;
+        return thenMaybe(read(isPacked), (found) => {
+          return found && unlessEmpty(found.parts ?? [allOf(packRows(found.rows))]);
+        });
+      },
+      close: () => {
+        isRead = true;
+      },
+    };
+  }
+}
+
+function unlessEmpty<T>(items: readonly T[] | undefined): readonly T[] | undefined {
+  return items?.length === 0 ? undefined : items;
+}

@@ -1,0 +1,143 @@
+/**
+ * A fragment as a scan program, for a node that may be of another release:
+ *
+ *   format, table and version, the fragment as JSON, its parameters as a row (datum-codec.ts)
+ *
+ * In the JSON types, operators, functions, casts and aggregates are named, and the reader looks them up. What cannot be found
+ * again by its name is not written. `FORMAT` has to rise with any change of what a fragment or its answer looks like, the fields
+ * of expressions and of the states of aggregates among it: test/unit/sql/plan/fragments.test.ts has them.
+ */
+import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
+import type { TableFence } from '../../../src/kv/kv-client.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
+import { resolveAggregate } from '../../functions/aggregates.ts';
+import type {
+  BinaryOperator,
+  ResolvedAggregate,
+  ResolvedFunction,
+  UnaryOperator,
+} from '../../functions/function-types.ts';
+import { resolveBinary, resolveUnary } from '../../functions/operators.ts';
+import { resolveFunction } from '../../functions/scalar-functions.ts';
+import type { Cast } from '../../types/casts.ts';
+import { findCast } from '../../types/casts.ts';
+import type { Row } from '../../types/datum.ts';
+import { hasOwnParts } from '../../types/enumeration.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { typeOfOid } from '../../types/sql-type.ts';
+import type { Fragment } from './fragment.ts';
+
+const FORMAT = 1;
+/** It goes with every step. */
+const PROGRAM_BYTES_MAX = 64 << 10;
+
+export interface ScanProgram {
+  readonly table: TableFence;
+  readonly fragment: Fragment;
+  readonly parameters: Row;
+}
+
+/** Undefined: it cannot be said. */
+export function encodeProgram({
+  table,
+  fragment,
+  parameters,
+}: ScanProgram): Uint8Array | undefined {
+  const out = new ByteWriter();
+  out.u8(FORMAT);
+  out.varint(table.tableId);
+  out.varint(table.version);
+  try {
+    out.text(JSON.stringify(fragment, named));
+  } catch (error) {
+    if (error instanceof SqlError) return undefined;
+    throw error;
+  }
+  writeRow(out, parameters);
+  return out.length > PROGRAM_BYTES_MAX ? undefined : out.copy();
+}
+
+/** Throws `SqlError` for what this release does not know. */
+export function decodeProgram(bytes: Uint8Array): ScanProgram {
+  const reader = new ByteReader(bytes);
+  if (reader.u8() !== FORMAT) throw unknown();
+  const table = { tableId: reader.varint(), version: reader.varint() };
+  const fragment = JSON.parse(reader.text(), found) as Fragment;
+  return { table, fragment, parameters: readRow(reader) };
+}
+
+type TypeName = readonly [oid: number, modifier: number];
+type Named = readonly [name: string, ...types: TypeName[]];
+
+function named(field: string, value: unknown): unknown {
+  if (value === undefined) return undefined;
+  switch (field) {
+    case 'type':
+      return nameOfType(value as SqlType);
+    case 'operator': {
+      const operator = value as BinaryOperator | UnaryOperator;
+      const types =
+        'argType' in operator ? [operator.argType] : [operator.leftType, operator.rightType];
+      return nameOfCode(field, operator, nameOf(operator.symbol, types));
+    }
+    case 'fn': {
+      const fn = value as ResolvedFunction;
+      return nameOfCode(field, fn, nameOf(fn.name, fn.argTypes));
+    }
+    case 'cast': {
+      // NB: only with a modifier does it matter whether a cast was written.
+      const { from, to, isImmutable } = value as Cast;
+      if (!isImmutable || to.modifier >= 0) throw unknown();
+      return nameOf('', [from, to]);
+    }
+    case 'aggregate': {
+      const { name, argTypes } = value as ResolvedAggregate;
+      return nameOf(name, argTypes);
+    }
+    default:
+      return value;
+  }
+}
+
+function found(field: string, value: unknown): unknown {
+  if (field === 'type') return typeOf(value as TypeName);
+  if (!['operator', 'fn', 'cast', 'aggregate'].includes(field)) return value;
+  const [name, ...typeNames] = value as Named;
+  const types = typeNames.map(typeOf);
+  if (field === 'aggregate') return resolveAggregate(name, types);
+  if (field === 'fn') return resolveFunction(name, types) ?? fail();
+  const [first = fail(), second] = types;
+  if (field === 'cast') return findCast(first, second ?? fail(), 'explicit') ?? fail();
+  return second === undefined ? resolveUnary(name, first) : resolveBinary(name, first, second);
+}
+
+type Code = Pick<ResolvedFunction | BinaryOperator | UnaryOperator, 'impl' | 'volatility'>;
+
+/** The binder makes operators and functions of its own, too, which have the names of others. */
+function nameOfCode(field: string, { impl, volatility }: Code, name: Named): Named {
+  if (volatility !== 'immutable' || (found(field, name) as Code).impl !== impl) throw unknown();
+  return name;
+}
+
+function nameOf(name: string, types: readonly SqlType[]): Named {
+  return [name, ...types.map(nameOfType)];
+}
+
+function nameOfType(type: SqlType): TypeName {
+  const isPlain = !hasOwnParts(type) && type.collation === undefined;
+  if (!isPlain || typeOfOid(type.oid) === undefined) throw unknown();
+  return [type.oid, type.modifier];
+}
+
+function typeOf([oid, modifier]: TypeName): SqlType {
+  return typeOfOid(oid, modifier) ?? fail();
+}
+
+function fail(): never {
+  throw unknown();
+}
+
+function unknown(): SqlError {
+  return notSupported('this part of a plan cannot run at another node');
+}

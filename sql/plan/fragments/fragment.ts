@@ -1,0 +1,89 @@
+/**
+ * A fragment: the lowest part of a plan, which makes little of many rows of one table and needs nothing but these. So it can
+ * run where they are (src/kv/scan-programs.ts), over one stretch of the table after the other. Its columns are known by their
+ * slots, and all that is the same for every row is a parameter.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { AggregateCallRel, SortKeyRel } from '../../algebra/rel.ts';
+import type { Scalar } from '../../algebra/scalar.ts';
+import { rewriteScalar, someScalar } from '../../algebra/walk.ts';
+import type { Frame } from '../../compile/frame.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import type { Datum } from '../../types/datum.ts';
+
+type PartialCall = Pick<AggregateCallRel, 'aggregate' | 'args' | 'filter'>;
+
+/** What is made of the rows that fulfil the conditions. */
+export type Reduction =
+  /** No more than `limit` are needed of all stretches together. */
+  | { readonly kind: 'rows'; readonly limit: number | undefined }
+  | { readonly kind: 'first'; readonly keys: readonly SortKeyRel[]; readonly limit: number }
+  /** A row for each group: its values, then the states of the calls (partial-aggregates.ts). */
+  | {
+      readonly kind: 'groups';
+      readonly groupBy: readonly Scalar[];
+      readonly calls: readonly PartialCall[];
+    };
+
+export interface Fragment {
+  /** Of the table's columns, by slot. */
+  readonly ordinals: readonly number[];
+  /** In the order in which they are asked. */
+  readonly conditions: readonly Scalar[];
+  readonly reduction: Reduction;
+}
+
+/** Turns expressions of a plan, none of which waits or is volatile, into those of a fragment. */
+export class FragmentScalars {
+  readonly parameters: Datum[] = [];
+  readonly #frame: Frame;
+
+  constructor(frame: Frame) {
+    this.#frame = frame;
+  }
+
+  /** Evaluates what looks at no row. */
+  of(scalar: Scalar, env: RowEnv): Scalar {
+    const isOfRow = (part: Scalar): boolean =>
+      part.kind === 'tested' || (part.kind === 'column' && env.slotOf(part.id) !== undefined);
+    return rewriteScalar(scalar, (part) => {
+      const { type } = part;
+      if (!someScalar(part, isOfRow)) {
+        this.parameters.push(env.compile(part)(NO_ROW, this.#frame));
+        return { kind: 'parameter', type, index: this.parameters.length - 1 };
+      }
+      if (part.kind !== 'column') return undefined;
+      return { kind: 'column', type, id: must(env.slotOf(part.id)), name: '', position: -1 };
+    });
+  }
+
+  ofReduction(reduction: Reduction, env: RowEnv): Reduction {
+    const of = (scalar: Scalar): Scalar => this.of(scalar, env);
+    switch (reduction.kind) {
+      case 'rows':
+        return reduction;
+      case 'first': {
+        const keys = reduction.keys.map(({ expr, isDescending, isNullsFirst }) => {
+          return { expr: of(expr), isDescending, isNullsFirst };
+        });
+        return { ...reduction, keys };
+      }
+      case 'groups': {
+        const calls = reduction.calls.map(({ aggregate, args, filter }) => {
+          return { aggregate, args: args.map(of), filter: filter && of(filter) };
+        });
+        return { kind: 'groups', groupBy: reduction.groupBy.map(of), calls };
+      }
+    }
+  }
+}
+
+export function scalarsOfReduction(reduction: Reduction): readonly Scalar[] {
+  if (reduction.kind === 'rows') return [];
+  if (reduction.kind === 'first') return reduction.keys.map(({ expr }) => expr);
+  const ofCalls = reduction.calls.flatMap(({ args, filter }) =>
+    filter ? [...args, filter] : args,
+  );
+  return [...reduction.groupBy, ...ofCalls];
+}

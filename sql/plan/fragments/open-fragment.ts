@@ -1,0 +1,85 @@
+/** A fragment as operators: the same at whichever node it runs. */
+import type { Span } from '../../../src/base/span.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Frame } from '../../compile/frame.ts';
+import { RowEnv, evaluateIn } from '../../compile/row-env.ts';
+import { internalError } from '../../errors/sql-error.ts';
+import type { Operator } from '../../exec/operator.ts';
+import { AggregateOperator } from '../../exec/operators/aggregate-operator.ts';
+import { LimitOperator } from '../../exec/operators/row-operators.ts';
+import type { RowSource, ScanInput } from '../../exec/operators/scan-operators.ts';
+import { ScanOperator } from '../../exec/operators/scan-operators.ts';
+import { SortOperator } from '../../exec/operators/sort-operator.ts';
+import { rowKeyFor } from '../../exec/row-keys.ts';
+import { codecOf } from '../../exec/table-codec.ts';
+import { ScanColumns } from '../../exec/vectors/scan-columns.ts';
+import { partialOf } from '../../functions/partial-aggregates.ts';
+import { compileCall, groupColumns } from '../aggregate-calls.ts';
+import { scanConditions } from '../scan-conditions.ts';
+import { compileSortKeys } from '../sort-keys.ts';
+import type { Fragment, Reduction } from './fragment.ts';
+
+/** Where its rows are. */
+export interface Stretch {
+  readonly table: TableDescriptor;
+  readonly source: RowSource;
+  readonly span: Span;
+}
+
+/** `frame`: with the parameters of the fragment. */
+export function openFragment(fragment: Fragment, stretch: Stretch, frame: Frame): Operator {
+  const { ordinals } = fragment;
+  const { table, source, span } = stretch;
+  const env = new RowEnv([...ordinals.keys()], undefined, () => {
+    throw internalError('a subquery in a fragment');
+  });
+  const codec = codecOf(table);
+  const spec = {
+    codec,
+    withKey: false,
+    isPrimary: true,
+    isReverse: false,
+    read: codec.narrowReaderOf(ordinals),
+    columns: new ScanColumns(table, ordinals, (some) => codec.narrowReaderOf(some)),
+  };
+  const tests = fragment.conditions.map((condition) => env.compile(condition));
+  const input: ScanInput = {
+    access: () => ({ kind: 'spans', spans: [span] }),
+    source,
+    predicate: (row) => tests.every((test) => test(row, frame) === true),
+    conditions: () => scanConditions(fragment.conditions, env)(frame, undefined),
+    length: { rows: Infinity },
+    limit: Infinity,
+  };
+  return reduced(new ScanOperator(spec, input, frame.execution), fragment.reduction, env, frame);
+}
+
+function reduced(rows: Operator, reduction: Reduction, env: RowEnv, frame: Frame): Operator {
+  switch (reduction.kind) {
+    case 'rows':
+      return new LimitOperator(rows, 0, reduction.limit ?? Infinity);
+    case 'first': {
+      const keys = compileSortKeys(reduction.keys, env).map((key) => key(frame));
+      return new SortOperator(rows, keys, frame.execution, reduction.limit);
+    }
+    case 'groups': {
+      const { groupBy } = reduction;
+      const by = {
+        values: groupBy.map((value) => evaluateIn(env.compile(value), frame)),
+        keyOf: rowKeyFor(groupBy.map(({ type }) => type)),
+        columns: groupColumns(groupBy, env),
+      };
+      const calls = reduction.calls.map(({ aggregate, args, filter }) => {
+        const call = {
+          aggregate: partialOf(aggregate),
+          args,
+          filter,
+          isDistinct: false,
+          orderBy: [],
+        };
+        return compileCall(call, env, env)(frame);
+      });
+      return new AggregateOperator(rows, by, calls, frame.execution);
+    }
+  }
+}

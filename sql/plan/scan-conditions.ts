@@ -1,0 +1,56 @@
+/**
+ * The conditions of a scan as they narrow selections of its rows (selection.ts), one after the other. Those that can
+ * neither fail nor tell anything of a row come first, and the cheap ones among them before all; the others keep their order.
+ */
+import type { Scalar } from '../algebra/scalar.ts';
+import { columnsIn, isSilent } from '../algebra/walk.ts';
+import type { CompiledComparison } from '../compile/compile-numbers.ts';
+import { compileComparison } from '../compile/compile-numbers.ts';
+import type { Compiled, Frame } from '../compile/frame.ts';
+import type { RowEnv } from '../compile/row-env.ts';
+import { predicateIn } from '../compile/row-env.ts';
+import type { Sieve } from '../exec/vectors/row-tests.ts';
+import { narrowingBy, sifting } from '../exec/vectors/row-tests.ts';
+import type { Narrow } from '../exec/vectors/selection.ts';
+
+/** `sieve`: of who takes the rows. */
+export type ScanConditions = (frame: Frame, sieve: Sieve | undefined) => readonly Narrow[];
+
+interface Condition {
+  readonly slots: readonly number[];
+  readonly ofRow: Compiled;
+  readonly ofNumbers: CompiledComparison | undefined;
+  readonly turn: (typeof TURNS)[number];
+}
+
+const TURNS = ['cheap', 'sieve', 'silent', 'as written'] as const;
+
+/** None of them waits or is volatile. They are compiled when a scan first comes to packed rows: most never do. */
+export function scanConditions(conjuncts: readonly Scalar[], env: RowEnv): ScanConditions {
+  let compiled: readonly Condition[] | undefined;
+  return (frame, sieve) => {
+    const conditions = (compiled ??= conjuncts.map((conjunct) => conditionOf(conjunct, env)));
+    return TURNS.flatMap((turn) => {
+      if (turn === 'sieve') return sieve === undefined ? [] : [sifting(sieve)];
+      return conditions.filter((each) => each.turn === turn).map((each) => narrowIn(each, frame));
+    });
+  };
+}
+
+function conditionOf(conjunct: Scalar, env: RowEnv): Condition {
+  const ofNumbers = compileComparison(conjunct, env);
+  return {
+    slots: [...columnsIn(conjunct)].flatMap((id) => env.slotOf(id) ?? []),
+    ofRow: env.compile(conjunct),
+    ofNumbers,
+    turn: !isSilent(conjunct) ? 'as written' : ofNumbers === undefined ? 'silent' : 'cheap',
+  };
+}
+
+function narrowIn({ slots, ofRow, ofNumbers }: Condition, frame: Frame): Narrow {
+  const byRows = narrowingBy({ slots, passes: predicateIn(ofRow, frame) });
+  if (ofNumbers === undefined) return byRows;
+  return (selection) => {
+    if (!ofNumbers(selection, frame)) byRows(selection);
+  };
+}

@@ -1,0 +1,70 @@
+/**
+ * Runs the fragments of plans (fragment.ts) that gateways send. They have no session: the gateway has asked for rights and
+ * put policies among the conditions. One that fails is left to the gateway, which then finds the error itself.
+ */
+import { ByteWriter } from '../../../src/base/bytes.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { run } from '../../../src/base/steps.ts';
+import type { KvCursor, ScanRunner } from '../../../src/kv/kv-client.ts';
+import { rootFrame } from '../../compile/frame.ts';
+import { SqlError, internalError } from '../../errors/sql-error.ts';
+import { Breather, visitRows } from '../../exec/operator.ts';
+import type { RowSource } from '../../exec/operators/scan-operators.ts';
+import { writeRow } from '../../exec/spill/datum-codec.ts';
+import { codecOf } from '../../exec/table-codec.ts';
+import { decodeProgram } from '../../plan/fragments/fragment-codec.ts';
+import { openFragment } from '../../plan/fragments/open-fragment.ts';
+import { NO_SESSION } from '../no-session.ts';
+import type { SharedState } from '../session-context.ts';
+import { SessionContext } from '../session-context.ts';
+import { executionOf } from './execution.ts';
+
+/** A fragment that needs more makes too much of its rows. */
+const WORK_MEM_BYTES = 8 << 20;
+
+export function scanRunner(shared: SharedState): ScanRunner {
+  return async (program, rows, signal) => {
+    const ctx = SessionContext.ofNobody(shared);
+    signal.addEventListener('abort', () => ctx.abort(signal.reason), { once: true });
+    try {
+      return await run(answerOf(ctx, program, rows));
+    } catch (error) {
+      if (error instanceof SqlError) return undefined;
+      throw error;
+    }
+  };
+}
+
+function* answerOf(
+  ctx: SessionContext,
+  program: Uint8Array,
+  cursor: KvCursor,
+): Steps<Uint8Array | undefined> {
+  const { table: fence, fragment, parameters } = decodeProgram(program);
+  const table = yield* ctx.related.byId(fence.tableId);
+  if (table?.version !== fence.version) return undefined;
+  const memory = ctx.shared.memory.share();
+  const execution = {
+    ...executionOf(ctx, { parameters, evalContext: NO_SESSION }),
+    workMemBytes: WORK_MEM_BYTES,
+    scratch: undefined,
+    memory,
+  };
+  const stretch = { table, source: sourceOf(cursor), span: codecOf(table).span };
+  const out = new ByteWriter();
+  const rows = openFragment(fragment, stretch, rootFrame(execution));
+  try {
+    yield* visitRows(rows, (row) => writeRow(out, row), new Breather(execution));
+  } finally {
+    rows.close();
+    memory.end();
+  }
+  return out.view();
+}
+
+function sourceOf(cursor: KvCursor): RowSource {
+  const byKey = (): never => {
+    throw internalError('a fragment asked for a key');
+  };
+  return { scan: () => cursor, get: byKey, getMany: byKey };
+}

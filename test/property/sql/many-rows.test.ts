@@ -1,0 +1,169 @@
+/**
+ * Random questions about many rows have the answers, and the errors, that they have row by row: by the vectors of pages, and
+ * at the leaders of ranges. Values reach to where floats are no longer exact, and differ in kind from page to page.
+ */
+import fc from 'fast-check';
+import { afterEach, expect, it, vi } from 'vitest';
+import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
+import { SqlError } from '../../../sql/errors/sql-error.ts';
+import { Vector } from '../../../sql/exec/vectors/vector.ts';
+import type { Session } from '../../../sql/session/session-api.ts';
+import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { Setting } from '../../sim/setting.ts';
+import { any, sql } from '../../support/sql-arbitraries.ts';
+import { makeHarness } from '../../support/sql-harness.ts';
+
+const RUNS = Number(process.env['MANY_ROWS_RUNS'] ?? 100);
+
+const TABLE = `CREATE TYPE mood AS ENUM ('sad', 'fine');
+  CREATE TABLE t (id int PRIMARY KEY, h smallint, i int, wide int, b bigint, huge bigint, p numeric(12, 2), n numeric,
+    f float8, r real, d date, at timestamp, s text, c char(3), ok bool, m mood, note text);
+  INSERT INTO t SELECT g, g % 200 - 100, nullif(g % 11, 3), (g % 2000 - 1000) * 2147483,
+    nullif(g * 7919 % 1009, 5) - 500,
+    CASE WHEN g < 1000 THEN 4503599627370000 + g WHEN g < 2000 THEN 9007199254740000 + g % 1000 ELSE g END,
+    nullif(g * 31 % 977, 0) / 100.0 - 2,
+    CASE WHEN g < 1000 THEN round(g % 9, g % 3) WHEN g = 1500 THEN 'NaN' WHEN g < 2000 THEN g % 5 ELSE round(g % 7 / 8.0, 3) END,
+    CASE WHEN g = 1200 THEN 'NaN' WHEN g % 50 = 0 THEN '-0' WHEN g = 2222 THEN 'Infinity' ELSE g % 13 / 4.0::float8 END,
+    g % 10 / 10.0, CASE g WHEN 700 THEN 'infinity' ELSE date '2024-01-01' + nullif(g % 43, 7) END,
+    CASE g WHEN 2700 THEN '-infinity' ELSE timestamp '2024-01-01' + g % 90 * interval '12 hours' END,
+    's' || nullif(g % 6, 2), chr(97 + g % 3), nullif(g % 3, 0) = 1, (ARRAY['sad', 'fine']::mood[])[g % 3], 'note ' || g
+  FROM generate_series(1, 3000) g`;
+const CHANGES = [
+  `UPDATE t SET i = NULL, p = 77.77, s = 'new' WHERE id % 97 = 0 AND id > 1100`,
+  'DELETE FROM t WHERE id % 101 = 0 AND id > 2000',
+  'ALTER TABLE t ALTER p TYPE numeric(14, 2), DROP r, ADD r real DEFAULT 0.5',
+];
+
+const exact = any('id', 'h', 'i', 'wide', 'b', 'huge', 'p', 'n');
+const constant = any(
+  '0',
+  '1',
+  '-7',
+  '2.5',
+  '0.375',
+  '400',
+  '3000000000',
+  '4503599627370500',
+  '0.0000000000000001',
+  'NULL::int',
+);
+const operand = fc.oneof(exact, exact, constant);
+const sign = any('+', '-', '*');
+const number = fc.oneof(
+  exact,
+  sql`${exact} ${sign} ${operand}`,
+  sql`${operand} ${sign} ${exact} ${sign} ${operand}`,
+  sql`${exact} * (${constant} ${sign} ${exact})`,
+  sql`${any('h', 'i', 'b')}::${any('smallint', 'bigint', 'numeric', 'numeric(5, 1)')}`,
+  sql`CASE ${exact} WHEN 1 THEN 10 ELSE abs(${exact}) END`,
+);
+const order = any('<', '<=', '=', '<>', '>=', '>');
+const time = any('d', 'at', `date '2024-01-20'`, `timestamp '2024-01-20 12:00'`, `date 'infinity'`);
+const simple = fc.oneof(
+  { arbitrary: sql`${number} ${order} ${operand}`, weight: 4 },
+  sql`${any('d', 'at')} ${order} ${time}`,
+  sql`${any('f', 'r')} ${order} ${any('0', '0.5', '0.1::real', `'NaN'`, 'f')}`,
+  any(
+    `s IN ('s1', 'new')`,
+    `note LIKE '%77%'`,
+    `c = 'b'`,
+    'ok',
+    `m > 'sad'`,
+    'i IS NULL',
+    '12 / h > 1',
+  ),
+);
+/** NB: no two conditions can fail, of which either might be met first. */
+const where = fc.oneof(
+  fc.constant(''),
+  sql`WHERE ${simple}`,
+  sql`WHERE ${exact} ${order} ${constant} ${any('AND', 'OR')} ${simple}`,
+  sql`WHERE id BETWEEN ${any('5', '900')} AND ${any('1400', '2900')} AND ${simple}`,
+);
+const other = any('f', 'd', 'at', 's', 'c', 'm');
+const call = fc.oneof(
+  {
+    arbitrary: sql`${any('sum', 'sum', 'avg', 'count', 'min', 'max', 'var_pop')}(${number})`,
+    weight: 4,
+  },
+  sql`${any('count', 'min', 'max')}(${other})`,
+  any(
+    'count(*)',
+    'sum(f)',
+    'bool_or(ok)',
+    'count(DISTINCT i)',
+    'sum(p) FILTER (WHERE ok)',
+    'bit_xor(b)',
+  ),
+);
+const key = fc.oneof(exact, other, any('s, ok', 'i, c, m', 'b, h', 'i % 3'));
+const sorted = sql`${fc.oneof(number, other)} ${any('', 'DESC')} ${any('', 'NULLS FIRST', 'NULLS LAST')}`;
+
+const QUERIES = fc.sample(
+  fc.oneof(
+    sql`SELECT ${call}, ${call} FROM t ${where}`,
+    fc.tuple(key, call, where).map(([by, made, some]) => {
+      return `SELECT ${by}, count(*), ${made} FROM t ${some} GROUP BY ${by} ORDER BY ${by}`;
+    }),
+    sql`SELECT id, ${other} FROM t ${where} ORDER BY ${sorted}, id % 7, id LIMIT ${any('1', '10', '700')}`,
+    sql`SELECT * FROM t WHERE id % 5 = 0 AND ${exact} ${order} ${constant} ${any('', 'ORDER BY id LIMIT 400')}`,
+    sql`SELECT count(*), sum(a.p) FROM t a JOIN (SELECT ${exact} k FROM t WHERE id < 30) few ON a.${exact} = k`,
+  ),
+  { seed: 1, numRuns: RUNS },
+);
+
+type Ask = (text: string) => Promise<string>;
+
+async function answer(session: Session, text: string): Promise<string> {
+  const sink = new CollectingSink(() => session.format());
+  try {
+    await session.simpleQuery(text, sink);
+  } catch (error) {
+    if (error instanceof SqlError) return `ERROR ${error.sqlState}`;
+    throw error;
+  }
+  return sink.results.flatMap(({ rows }) => rows.map((row) => row.join('|'))).join('\n');
+}
+
+/** Before the changes, and after each. The key-value store of these sessions has no pages. */
+async function compare(setUp: string): Promise<void> {
+  const reference = await makeHarness().open();
+  const setting = await Setting.start(1);
+  const { session } = await setting.world.settle(setting.connect(setting.others[0]));
+  const ask: Ask = (text) => setting.world.settle(answer(session, text));
+  expect([await answer(reference, TABLE), await ask(TABLE)]).toEqual(['', '']);
+  for (const text of setUp.split(';')) expect(await ask(text)).not.toMatch(/ERROR/);
+  for (const [i, query] of QUERIES.entries()) {
+    const change = CHANGES.find((_, k) => i === Math.floor((RUNS * (k + 4)) / 8));
+    if (change !== undefined)
+      expect([await answer(reference, change), await ask(change)]).toEqual(['', '']);
+    const expected = await answer(reference, query);
+    expect(expected, query).not.toMatch(/ERROR (42|0A|XX)/);
+    // The second time its columns are decoded.
+    expect([await ask(query), await ask(query)], query).toEqual([expected, expected]);
+  }
+}
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+it('vectors change no answer', async () => {
+  const made = vi.spyOn(Vector, 'of');
+  await compare('ANALYZE');
+  expect(made.mock.calls.length).toBeGreaterThan(50);
+});
+
+it('nor does it that scans run at the leaders', async () => {
+  const asked = vi.spyOn(LeaderScans.prototype, 'ask');
+  await compare(
+    'ALTER TABLE t SPLIT AT VALUES (1200), (2300), (2301); ANALYZE; SET force_parallel_mode = on',
+  );
+  const answers = asked.mock.settledResults.map(({ value }) => value);
+  expect(answers.filter((each) => each?.resume === null).length).toBeGreaterThan(RUNS);
+  expect(answers.filter((each) => typeof each?.resume === 'string').length).toBeGreaterThan(
+    RUNS / 2,
+  );
+  // Those that have met an error.
+  expect(answers).toContain(null);
+});
