@@ -10,7 +10,7 @@ import type { Session } from '../workload.ts';
 import { loadTpch } from '../workloads/tpch/load.ts';
 import { tpchQueries } from '../workloads/tpch/queries.ts';
 import { tpchScale } from '../workloads/tpch/scale.ts';
-import type { Cell, Group } from './bar.ts';
+import type { Bar, Cell, Group } from './bar.ts';
 import type { Compared, Side } from './beside-postgres.ts';
 import { SIDES, barOf, cellName, targetOf } from './beside-postgres.ts';
 import { loadFacts } from './facts.ts';
@@ -31,9 +31,17 @@ interface Data {
   readonly load: (session: Session) => Promise<void>;
 }
 
-const MILLION: Data = { name: 'facts', load: loadFacts };
+const MILLION: Data = {
+  name: 'facts',
+  load: async (session) => {
+    await loadFacts(session);
+    await session.query('create index on facts (item)');
+  },
+};
 const SMALL: Data = { name: 'shapes', load: loadShapes };
 const TPCH: Data = { name: 'TPC-H', load: (session) => loadTpch(session, SCALE, SEED) };
+
+const LIKE = `select count(*) from facts where note like '%777%'`;
 
 function overFacts(name: string, title: string, sql: string, bar = 4): Question {
   const limits = { bar, aim: 1.5 };
@@ -43,6 +51,7 @@ function overFacts(name: string, title: string, sql: string, bar = 4): Question 
 const FACT_QUESTIONS: readonly Question[] = [
   overFacts('count', 'count of 1 M rows', 'select count(*) from facts'),
   overFacts('filter', 'sum of half of them', 'select sum(amount) from facts where category < 500'),
+  overFacts('like', 'texts that hold a word', LIKE),
   overFacts(
     'group',
     'sums of 1,000 groups',
@@ -57,8 +66,14 @@ const FACT_QUESTIONS: readonly Question[] = [
   overFacts('top', 'the least ten', 'select id, amount from facts order by amount limit 10'),
   overFacts(
     'range',
-    '1,000 rows by an index',
+    '1,000 rows by the primary key',
     'select * from facts where id between 500001 and 501000 order by id',
+    2,
+  ),
+  overFacts(
+    'index',
+    '1,000 scattered rows by an index',
+    'select * from facts where item between 5001 and 5100 order by item, id',
     2,
   ),
   overFacts('max', 'the greatest key', 'select max(id) from facts'),
@@ -84,7 +99,7 @@ const TPCH_QUESTIONS: readonly Question[] = tpchQueries(SCALE).map(({ number, sq
 /** What each cell was answered last. */
 const answers = new Map<string, string>();
 
-function cellOf({ name, sql, data }: Question, side: Side): Cell {
+function cellOf({ name, sql, data }: Omit<Question, 'title' | 'limits'>, side: Side): Cell {
   const cell = cellName(name, side);
   return {
     name: cell,
@@ -134,9 +149,43 @@ function groupOf(
   };
 }
 
+const SPLIT: Data = {
+  name: 'facts in six ranges',
+  load: async (session) => {
+    await loadFacts(session);
+    const points = [1, 2, 3, 4, 5].map((sixth) => `(${sixth * 166_667})`);
+    await session.query(`alter table facts split at values ${points.join()}`);
+  },
+};
+
+/** Quorate beside itself. */
+function spreadGroup(): Group {
+  const cellWith = (name: string, workers: number): Cell => {
+    const sql = `set max_parallel_workers_per_gather = ${workers}; ${LIKE}`;
+    return cellOf({ name, sql, data: SPLIT }, 'quorate');
+  };
+  const [spread, alone] = [cellWith('at the leaders', 2), cellWith('at the gateway', 0)];
+  const bar: Bar = {
+    name: 'analytics-spread',
+    title: 'a scan at the leaders of six ranges',
+    peer: 'at its gateway',
+    ours: spread.name,
+    theirs: alone.name,
+    limits: undefined,
+    unit: 'microseconds',
+    missing: () => undefined,
+  };
+  const check = (): Promise<string[]> => {
+    const isSame = answers.get(spread.name) === answers.get(alone.name);
+    return Promise.resolve(isSame ? [] : ['the leaders answer otherwise than the gateway']);
+  };
+  return { cells: [spread, alone], bars: [bar], check };
+}
+
 /** Each has servers of its own, so that the one's tables do not drive the other's out of memory. */
 export const ANALYTICS_GROUPS: readonly Group[] = [
   groupOf(FACT_QUESTIONS, { bars: [] }),
+  spreadGroup(),
   groupOf(SHAPE_QUESTIONS, { bars: [] }),
   groupOf(TPCH_QUESTIONS, {
     means: SIDES.map((side) => ({
