@@ -99,7 +99,16 @@ const call = fc.oneof(
 const key = fc.oneof(exact, other, any('s, ok', 'i, c, m', 'b, h', 'i % 3'));
 const sorted = sql`${fc.oneof(number, other)} ${any('', 'DESC')} ${any('', 'NULLS FIRST', 'NULLS LAST')}`;
 
-const QUERIES = fc.sample(
+/** Just beyond what a type holds, or a float says exactly. */
+const EDGES = [
+  'SELECT sum(wide * 2) FROM t',
+  'SELECT sum(wide + wide) FROM t',
+  'SELECT sum(h * h * h) FROM t',
+  'SELECT sum(huge), sum(huge * 3), sum(huge + huge + 1), sum(p * 100000000000001) FROM t',
+  'SELECT count(*) FROM t WHERE huge * 3 + 1 > huge * 3 AND huge + 0.1 > huge',
+];
+
+const RANDOM = fc.sample(
   fc.oneof(
     sql`SELECT ${call}, ${call} FROM t ${where}`,
     fc.tuple(key, call, where).map(([by, made, some]) => {
@@ -111,6 +120,8 @@ const QUERIES = fc.sample(
   ),
   { seed: 1, numRuns: RUNS },
 );
+
+const QUERIES = [...EDGES, ...RANDOM];
 
 type Ask = (text: string) => Promise<string>;
 
