@@ -39,6 +39,7 @@ function* findRoles({ kv, env, catalogCache }: SharedState): Steps<RolesDescript
     catalogCache.put(roles);
     return roles;
   } catch (error) {
+    if (abort.signal.aborted) throw notKnown();
     const failure = error instanceof KvError ? fromKv(error) : error;
     throw failure instanceof SqlError ? failure.with({ severity: 'FATAL' }) : failure;
   } finally {
