@@ -72,6 +72,12 @@ export function allOf(rows: PackedRows): PackedPart {
   return { rows, from: 0, to: rows.count };
 }
 
+/** Bytes of its keys and values. */
+export function sizeOfPart({ rows: { keyStarts, valueStarts }, from, to }: PackedPart): number {
+  const endOf = (row: number): number => (keyStarts[row] ?? 0) + (valueStarts[row] ?? 0);
+  return endOf(to) - endOf(from);
+}
+
 /** A copy, unless they are all. */
 export function rowsOfPart(part: PackedPart): PackedRows {
   return part.to - part.from === part.rows.count ? part.rows : patchedPart(part, []);
@@ -80,6 +86,45 @@ export function rowsOfPart(part: PackedPart): PackedRows {
 /** Those in the span. */
 export function partOf(rows: PackedRows, { start, end }: Span): PackedPart {
   return { rows, from: rows.firstFrom(start), to: rows.firstFrom(end) };
+}
+
+/** The first `count` rows of some parts, and the others. */
+export function cutParts(
+  parts: readonly PackedPart[],
+  count: number,
+): [readonly PackedPart[], readonly PackedPart[]] {
+  let left = count;
+  for (const [i, { rows, from, to }] of parts.entries()) {
+    if (left < to - from) {
+      const first = [...parts.slice(0, i), { rows, from, to: from + left }].filter(hasRows);
+      return [first, [{ rows, from: from + left, to }, ...parts.slice(i + 1)]];
+    }
+    left -= to - from;
+  }
+  return [parts, []];
+}
+
+/** Of values that lie one behind the other. */
+export type PackedValues = Pick<PackedRows, 'values' | 'valueStarts'>;
+
+/** Without a copy. */
+export function valuesOfPart({ rows, from, to }: PackedPart): PackedValues {
+  return { values: rows.values, valueStarts: rows.valueStarts.subarray(from, to + 1) };
+}
+
+/** Rows of which each key is one of `middles`, which rise, between the same two ends. */
+export function keyedValues(
+  { values, valueStarts }: PackedValues,
+  middles: readonly string[],
+  { before, behind }: { readonly before: string; readonly behind: string },
+): PackedRows {
+  const count = middles.length;
+  const keyStarts = new Uint32Array(count + 1);
+  for (let i = 0; i < count; i++)
+    keyStarts[i + 1] =
+      (keyStarts[i] ?? 0) + before.length + must(middles[i]).length + behind.length;
+  const keys = count === 0 ? '' : before + middles.join(behind + before) + behind;
+  return new PackedRows({ count, keys, values, keyStarts, valueStarts });
 }
 
 export function unpacked({ rows, from, to }: PackedPart): PackedRow[] {
