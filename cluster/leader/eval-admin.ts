@@ -29,7 +29,7 @@ export function splitRange(
   const { descriptor } = state;
   if (at === descriptor.start) return { kind: 'done' };
   if (!spanContains(descriptor, at)) return moved(replica);
-  if (state.staged.size > 0)
+  if (state.staged.size > 0 || leader.hasProposed('stage'))
     return { kind: 'unavailable', reason: 'a large transaction is staged' };
   if (isFenceHeld(replica, leader)) {
     return { kind: 'unavailable', reason: 'a schema change is under way' };

@@ -89,6 +89,11 @@ export class LeaderState {
     return proposal?.index === index ? proposal : undefined;
   }
 
+  /** Whether such a command is in flight. */
+  hasProposed(kind: Command['kind']): boolean {
+    return this.#proposals.some((proposal) => proposal?.command.kind === kind);
+  }
+
   /** The first proposal was applied: takes it off. */
   shiftProposal(): Proposal {
     const proposal = must(this.#proposals[this.#head]);
