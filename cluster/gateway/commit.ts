@@ -23,7 +23,7 @@ import type { PrepareRequest, RangeReply, StageRequest, Unrouted } from '../prot
 import type { CommitInput, Participant } from './participants.ts';
 import { firstKeyWritten, participantsOf, prepareOf } from './participants.ts';
 import type { TxnServices } from './txn-services.ts';
-import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
+import { MOVED_PAUSE_MS, MOVES_MAX, REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { Vote } from './vote.ts';
 import { learnOutcome, voteOf } from './vote.ts';
 import type { Meter } from '../../src/kv/meter.ts';
@@ -71,9 +71,10 @@ async function commitSlow(
   regroups: number,
 ): Promise<Timestamp> {
   if (regroups > 0) reached('commit: regrouped after a split');
+  const found = participantsOf(services.router, input);
+  const participants = areDistinct(found) ? found : await findParticipants(services, input);
   const partCount = Math.floor(input.writes.sizeBytes / STAGE_PART_BYTES);
   const attemptId = services.ids.next(Math.max(0, partCount - QUICK_PARTS) * STAGING_PART_MS);
-  const participants = participantsOf(services.router, input);
   const writers = participants.filter((each) => each.writes.length > 0 || isStaged(input, each));
   const anchor = firstKeyWritten(input, writers[0] ?? must(participants[0]));
   const spans = participants.map(({ descriptor: { start, end } }) => ({ start, end }));
@@ -97,6 +98,31 @@ async function commitSlow(
         }),
       );
   return decide(services, input, { attemptId, anchor, spans, votes, regroups });
+}
+
+function areDistinct(participants: readonly Participant[]): boolean {
+  return (
+    new Set(participants.map(({ descriptor }) => descriptor.rangeId)).size === participants.length
+  );
+}
+
+/** A range votes once on an attempt: its "yes" must not count for keys next to it, whose range is only guessed at. */
+async function findParticipants(
+  { router, env }: TxnServices,
+  input: CommitInput,
+): Promise<Participant[]> {
+  reached('commit: a range was only guessed at');
+  const options = { timeoutMs: REQUEST_TIMEOUT_MS, meter: input.meter };
+  for (let moves = 0; moves < MOVES_MAX; moves++) {
+    const participants = participantsOf(router, input);
+    if (areDistinct(participants)) return participants;
+    if (moves > 0) await env.scheduler.sleep(MOVED_PAUSE_MS);
+    for (const { descriptor } of participants.filter((each) => each.descriptor.generation === 0)) {
+      const reply = await router.send(descriptor, { kind: 'describe' }, options);
+      if (reply.kind === 'described') router.learn([reply.descriptor, ...reply.neighbours]);
+    }
+  }
+  throw new KvError('unavailable', 'ranges keep moving');
 }
 
 interface Voted {

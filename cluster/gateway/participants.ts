@@ -56,18 +56,18 @@ export interface Participant {
   stagedParts: number;
 }
 
-/** In the order of their ranges. */
+/** In the order of their ranges. What the router only guesses at takes part by itself, under the id of a range next to it. */
 export function participantsOf(router: RangeRouter, input: CommitInput): Participant[] {
   const participants: Participant[] = [];
-  const byRange = new Map<number, Participant>();
+  const byStart = new Map<Key, Participant>();
   const at = (descriptor: RangeDescriptor): Participant => {
     // Most transactions have one participant, and are not to pay for a map.
     const first = participants[0];
-    if (first?.descriptor.rangeId === descriptor.rangeId) return first;
-    let participant = first === undefined ? undefined : byRange.get(descriptor.rangeId);
+    if (first?.descriptor === descriptor) return first;
+    let participant = first === undefined ? undefined : byStart.get(descriptor.start);
     if (participant === undefined) {
       participant = newParticipant(descriptor);
-      if (first !== undefined) byRange.set(descriptor.rangeId, participant);
+      if (first !== undefined) byStart.set(descriptor.start, participant);
       participants.push(participant);
     }
     return participant;
