@@ -1,6 +1,6 @@
 /**
  * Writes the entries of a row value (format: row-value.ts) into a scratch buffer that grows and is reused. Not
- * reentrant: one row at a time, synchronously.
+ * reentrant: one row or batch at a time, synchronously.
  */
 import { copyBytes } from '../../src/base/bytes.ts';
 import { blanks } from '../types/characters.ts';
@@ -31,9 +31,18 @@ export class RowScratch {
   #buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   #length = 0;
 
-  begin(format: number): void {
-    this.#buffer[0] = format;
-    this.#length = 1;
+  get length(): number {
+    return this.#length;
+  }
+
+  clear(): void {
+    this.#length = 0;
+  }
+
+  /** Behind those that are there. */
+  beginRow(format: number): void {
+    this.#reserve(1);
+    this.#buffer[this.#length++] = format;
   }
 
   /** A copy; a scratch grown by one large row is given up again. */

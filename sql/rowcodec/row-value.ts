@@ -16,6 +16,7 @@
  * Encoders share one scratch buffer: they are synchronous, and what they return is a copy.
  */
 import { ByteDecodeError } from '../../src/base/bytes.ts';
+import type { PackedValues } from '../../src/base/packed-rows.ts';
 import { assert } from '../../src/base/assert.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -32,7 +33,10 @@ export interface ValueColumn {
 }
 
 /** Encodes `row[ordinals[i]]` for each column. The result is owned by the caller. */
-export type RowEncoder = (row: readonly Datum[]) => Buffer;
+export interface RowEncoder {
+  (row: readonly Datum[]): Buffer;
+  readonly all: (rows: readonly (readonly Datum[])[]) => PackedValues;
+}
 /**
  * Sets `out[slots[i]]` for each column whose slot is not negative; other columns of the row are skipped unread. The row
  * is all of `bytes`, or what lies between `start` and `end`.
@@ -55,8 +59,8 @@ export function compileRowEncoder(
     }))
     .sort((a, b) => a.id - b.id);
   assertRising(steps);
-  return (row) => {
-    scratch.begin(FORMAT);
+  const append = (row: readonly Datum[]): void => {
+    scratch.beginRow(FORMAT);
     let previous = 0;
     for (const { id, ordinal, isNullWritten, write } of steps) {
       const datum = row[ordinal] ?? null;
@@ -68,8 +72,22 @@ export function compileRowEncoder(
       }
       previous = id;
     }
+  };
+  const one = (row: readonly Datum[]): Buffer => {
+    scratch.clear();
+    append(row);
     return scratch.finish();
   };
+  const all: RowEncoder['all'] = (rows) => {
+    const valueStarts = new Uint32Array(rows.length + 1);
+    scratch.clear();
+    for (let i = 0; i < rows.length; i++) {
+      append(rows[i] ?? []);
+      valueStarts[i + 1] = scratch.length;
+    }
+    return { values: scratch.finish(), valueStarts };
+  };
+  return Object.assign(one, { all });
 }
 
 export function compileRowDecoder(
