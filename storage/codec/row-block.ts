@@ -2,9 +2,10 @@
  * Rows in ascending key order, one behind the other as a chunk has its writes (write-chunk.ts), without a count or deletions:
  * a piece of a chunk is a block as it is. Damage throws `ByteDecodeError`.
  */
-import { ByteReader, ByteWriter, copyBytes } from '../../src/base/bytes.ts';
+import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { PackedRows } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
+import { copyWords, viewOf } from '../../src/base/words.ts';
 import { encodeWrite, isBelow } from './write-chunk.ts';
 
 interface BlockRow {
@@ -41,32 +42,27 @@ export function packBlocks(blocks: readonly Buffer[]): PackedRows {
   const { count, keyBytes, valueBytes } = measure(blocks);
   const keys = Buffer.allocUnsafe(keyBytes);
   const values = Buffer.allocUnsafeSlow(valueBytes);
+  const keysView = viewOf(keys);
+  const valuesView = viewOf(values);
   const keyStarts = new Uint32Array(count + 1);
   const valueStarts = new Uint32Array(count + 1);
   let row = 0;
   for (const block of blocks) {
+    const view = viewOf(block);
     for (const reader = new ByteReader(block); reader.remaining > 0; row++) {
-      const keySize = reader.varint();
-      reader.skip(keySize);
-      keyStarts[row + 1] = copyBytes(
-        block,
-        reader.offset - keySize,
-        reader.offset,
-        keys,
-        keyStarts[row] ?? 0,
-      );
-      const size = reader.varint() - 1;
-      reader.skip(size);
-      valueStarts[row + 1] = copyBytes(
-        block,
-        reader.offset - size,
-        reader.offset,
-        values,
-        valueStarts[row] ?? 0,
-      );
+      const keyAt = pass(reader, reader.varint());
+      keyStarts[row + 1] = copyWords(view, keyAt, reader.offset, keysView, keyStarts[row] ?? 0);
+      const at = pass(reader, reader.varint() - 1);
+      valueStarts[row + 1] = copyWords(view, at, reader.offset, valuesView, valueStarts[row] ?? 0);
     }
   }
   return new PackedRows({ count, keys: keys.latin1Slice(), values, keyStarts, valueStarts });
+}
+
+/** Returns where they begin. */
+function pass(reader: ByteReader, bytes: number): number {
+  reader.skip(bytes);
+  return reader.offset - bytes;
 }
 
 function measure(blocks: readonly Buffer[]): {

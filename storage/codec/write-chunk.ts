@@ -6,11 +6,15 @@
  */
 import { must } from '../../src/base/assert.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { sizeOfPart } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
+import { copyWords, viewOf } from '../../src/base/words.ts';
 import type { MvccWrite } from '../mvcc/mvcc-types.ts';
 
 const INITIAL_BYTES = 64 << 10;
+const LENGTH_BYTES_MAX = 5;
 
 export class ChunkBuilder {
   readonly #writes = new ByteWriter(INITIAL_BYTES);
@@ -55,6 +59,44 @@ export function encodeWrite(out: ByteWriter, key: Key, value: Uint8Array | null)
     out.varint(value.length + 1);
     out.raw(value);
   }
+}
+
+export interface EncodedRows {
+  readonly bytes: Buffer;
+  /** Where each begins, and behind them where the last ends. */
+  readonly offsets: Uint32Array;
+}
+
+/** As `encodeWrite` of each. */
+export function encodeRows(part: PackedPart): EncodedRows {
+  const { from, to } = part;
+  const { keyStarts, valueStarts } = part.rows;
+  const keyBase = keyStarts[from] ?? 0;
+  const keys = viewOf(Buffer.from(part.rows.keys.slice(keyBase, keyStarts[to]), 'latin1'));
+  const values = viewOf(part.rows.values);
+  const bytes = Buffer.allocUnsafe(sizeOfPart(part) + (to - from) * 2 * LENGTH_BYTES_MAX);
+  const out = viewOf(bytes);
+  const offsets = new Uint32Array(to - from + 1);
+  let at = 0;
+  for (let row = from; row < to; row++) {
+    const keyStart = (keyStarts[row] ?? 0) - keyBase;
+    const keyEnd = (keyStarts[row + 1] ?? 0) - keyBase;
+    const start = valueStarts[row] ?? 0;
+    const end = valueStarts[row + 1] ?? 0;
+    at = copyWords(keys, keyStart, keyEnd, out, putLength(out, at, keyEnd - keyStart));
+    at = copyWords(values, start, end, out, putLength(out, at, end - start + 1));
+    offsets[row - from + 1] = at;
+  }
+  return { bytes: bytes.subarray(0, at), offsets };
+}
+
+/** As `ByteWriter.varint`. Returns where it ends. */
+function putLength(out: DataView, at: number, length: number): number {
+  let next = at;
+  let rest = length;
+  for (; rest >= 128; rest >>>= 7) out.setUint8(next++, rest | 128);
+  out.setUint8(next, rest);
+  return next + 1;
 }
 
 /** Of the write that begins at `offset`. */
@@ -164,6 +206,14 @@ export class ChunkWrites {
       writes.push({ key: this.keyOf(i), value: this.valueOf(i) });
     }
     return writes;
+  }
+
+  /** The writes of those keys that it has. */
+  among(keys: readonly Key[]): MvccWrite[] {
+    return keys.flatMap((key) => {
+      const at = this.lowerBound(key);
+      return at < this.count && this.keyOf(at) === key ? [{ key, value: this.valueOf(at) }] : [];
+    });
   }
 
   /** The writes from `from` on, and before `to`, as they lie there. */

@@ -39,7 +39,7 @@ export async function findDamage(
   if (!isIntact(file, index)) return index.offset;
   let at = 0;
   let restAt = BYTES_AT_ONCE;
-  for (const place of [...placesIn(file, index), ...placesIn(file, filterIndex)]) {
+  for (const place of allPlaces(file, [index, filterIndex])) {
     if (place.offset !== at || !isIntact(file, place)) return at;
     at = endOf(place);
     if (at < restAt) continue;
@@ -77,21 +77,24 @@ function placeOf(reader: ByteReader): BlockPlace {
   return { offset: reader.varint(), size: reader.varint() };
 }
 
-/** The places that an index, found intact, has as its values. */
-function placesIn(file: Buffer, { offset, size }: BlockPlace): BlockPlace[] {
+function* allPlaces(file: Buffer, indexes: readonly BlockPlace[]): Generator<BlockPlace, void> {
+  for (const index of indexes) yield* placesIn(file, index);
+}
+
+/** The places that an index, found intact, has as its values: they may be a hundred thousand. */
+function* placesIn(file: Buffer, { offset, size }: BlockPlace): Generator<BlockPlace, void> {
   const stored = file.subarray(offset, offset + size);
   const block = file[offset + size] === PACKED ? unpackSnappy(stored) : stored;
   const restarts = block.readUInt32LE(block.length - 4);
   const reader = new ByteReader(block, 0, block.length - 4 * (restarts + 1));
-  const places: BlockPlace[] = [];
   while (reader.remaining > 0) {
     reader.varint();
     const keyBytes = reader.varint();
     const valueBytes = reader.varint();
-    reader.raw(keyBytes);
+    reader.skip(keyBytes);
     const before = reader.remaining;
-    places.push(placeOf(reader));
+    const place = placeOf(reader);
     assert(before - reader.remaining === valueBytes, 'an index of blocks has other values');
+    yield place;
   }
-  return places;
 }

@@ -4,6 +4,7 @@
  * turn of the call, as for any scan (mvcc-scan.ts).
  */
 import type { PackedRows } from '../../src/base/packed-rows.ts';
+import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -116,6 +117,7 @@ function ofExtent(
   const index = engine.indexOf(extent);
   const read = async (snapshot: EngineSnapshot): Promise<PackedRows[]> => {
     if (index === undefined) return [];
+    reached('bulk: blocks were scanned');
     const first = blockKey(number, index.lowerBound(start));
     const last = blockKey(number, index.lowerBound(end)) as Key;
     const entries = await readEntries(engine.loose.iterate(first, keyAfter(last), { snapshot }));

@@ -2,7 +2,7 @@
  * An engine whose heads may lie in extents (extent.ts), over one that has an entry for each: LevelDB takes microseconds for
  * every entry that it writes, merges or reads, whatever its size. To its user a row of an extent is a head like any other:
  *
- *   - An extent is added only where there is no head, in one batch.
+ *   - An extent is added only where there is no other, and none of its rows has a head, in one batch.
  *   - A head that is put later is an entry of its own, a *loose* one, and hides the row of the extent.
  *   - The batch that deletes a head writes its block anew without the row, and takes away an extent that has none left.
  *
@@ -11,6 +11,7 @@
  * A cursor over heads begins and ends among them.
  */
 import { must } from '../../src/base/assert.ts';
+import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { spanCovers } from '../../src/base/span.ts';
 import { decodeBlock, encodeBlock, findInBlock } from '../codec/row-block.ts';
@@ -42,6 +43,9 @@ import type { MvccOptions } from './mvcc-types.ts';
 
 /** Those of a gigabyte of rows. */
 const INDEX_BYTES_MAX = 4 << 20;
+
+/** Loose heads between the rows of a new extent, for each of these, at most: all are looked at in one turn. */
+const BETWEEN_SHARE = 1 / 8;
 
 type ExtentSizes = Pick<MvccOptions, 'blockBytes' | 'extentBytesMin'>;
 
@@ -105,8 +109,8 @@ export class ExtentEngine implements Engine {
     const span = spanOfPart(part);
     const isLarge = part.writes.packed(part.from, part.to).length >= this.#sizes.extentBytesMin;
     if (!isLarge || part.writes.hasDeletions || this.firstIn(span) !== undefined) return false;
-    const { start, end } = headSpan(span);
-    if ((await readEntries(this.loose.iterate(start, end, { limit: 1 }))).length > 0) return false;
+    if (await this.#meetsHeads(part)) return false;
+    reached('bulk: an extent was written');
     const { extent, writes } = makeExtent(part, this.#nextNumber++, this.#sizes.blockBytes);
     await this.loose.batch(writes, { sync: true });
     this.#extents = this.#extents.toSpliced(firstEndingAbove(this.#extents, span.start), 0, extent);
@@ -176,6 +180,25 @@ export class ExtentEngine implements Engine {
     return index;
   }
 
+  /** True, too, where there are many between its rows. */
+  async #meetsHeads(part: BulkPart): Promise<boolean> {
+    const { writes, from, to } = part;
+    const { start, end } = headSpan(spanOfPart(part));
+    const limit = Math.floor((to - from) * BETWEEN_SHARE) + 1;
+    const isRow = ([engineKey]: readonly [string, Buffer]): boolean => {
+      const key = keyOfHead(engineKey);
+      return writes.keyOf(writes.lowerBound(key, from, to)) === key;
+    };
+    // Where rows are written anew, the first says so.
+    for (const count of [1, limit]) {
+      const heads = await readEntries(this.loose.iterate(start, end, { limit: count }));
+      if (heads.length === limit || heads.some(isRow)) return true;
+      if (heads.length === 0) return false;
+    }
+    reached('bulk: an extent was written beside heads');
+    return false;
+  }
+
   #extentOf(engineKey: string): Extent | undefined {
     if (this.#extents.length === 0 || !isHeadKey(engineKey)) return undefined;
     const key = keyOfHead(engineKey);
@@ -204,6 +227,7 @@ export class ExtentEngine implements Engine {
       const rows = decodeBlock(block);
       const kept = rows.filter((row) => !keys.has(row.key));
       if (kept.length === rows.length) continue;
+      reached('bulk: a block was written anew');
       const value = kept.length === 0 ? undefined : encodeBlock(kept);
       out.push({ key, value });
       rowCount -= rows.length - kept.length;

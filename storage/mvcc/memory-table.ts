@@ -102,17 +102,31 @@ export class MemoryTable {
 
   /**
    * Keeps the rows of a part of a large transaction as they are, in memory that nobody changes; false where the table has
-   * others between them.
+   * another part between them, or entries from `from` on. An entry hides the row of a part: those below `from` have been
+   * given its versions.
    */
-  tryTake(part: Buffer, id: VersionId): boolean {
+  tryTake(part: Buffer, id: VersionId, from?: Key): boolean {
     const span = chunkSpan(part);
-    if (this.#blocks.countIn(span) > 0) return false;
+    if (this.entriesIn({ start: from ?? span.start, end: span.end }) > 0) return false;
     if (!this.#bulk.tryAdd(new ChunkWrites(part), id, span)) return false;
     if (this.#isStaged(part)) {
       this.#taken.add(part);
       this.#keyBytes -= part.length;
     }
     return true;
+  }
+
+  entriesIn(span: Span): number {
+    return this.#blocks.countIn(span);
+  }
+
+  /** Of the first entries in the span. */
+  keysIn({ start, end }: Span, count: number): Key[] {
+    const keys: Key[] = [];
+    const cursor = this.#blocks.cursorFrom(start);
+    for (; cursor.key !== undefined && cursor.key < end && keys.length < count; cursor.move())
+      keys.push(cursor.key);
+    return keys;
   }
 
   #isStaged(part: Buffer): boolean {

@@ -24,11 +24,14 @@
  * It does not: decide when to checkpoint, know locks or undecided writes, check that timestamps are allowed.
  */
 import { assert, must } from '../../src/base/assert.ts';
+import type { BulkSizes } from '../../src/base/bulk-sizes.ts';
+import { bulkSizes } from '../../src/base/bulk-sizes.ts';
 import type { AttemptId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
+import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Scheduler } from '../../src/env/env.ts';
@@ -77,28 +80,25 @@ import type {
 import type { Mvcc } from './mvcc.ts';
 import { scanPacked } from './packed-scan.ts';
 import { RowPages } from './row-pages.ts';
-import type { MemVersion } from './version-rows.ts';
+import type { MemVersion, VersionId } from './version-rows.ts';
 import { MergedVersionStream } from './version-stream.ts';
 import { WriterLock } from './writer-lock.ts';
 
-export const MVCC_DEFAULTS: MvccOptions = {
+const MVCC_DEFAULTS: Omit<MvccOptions, keyof BulkSizes> = {
   tableBytesMax: 48 << 20,
   // Each batch is made in one step and synced: the event loop, and the log's own syncs, wait for it.
   batchBytesMax: 256 << 10,
   batchWritesMax: 500,
   headCacheBytes: 32 << 20,
   pageBytes: 128 << 20,
-  pageRows: 1000,
-  blockBytes: 4 << 10,
-  extentBytesMin: 64 << 10,
   spreadMs: 0,
   nextFill: () => 1,
 };
 
 /** Of what the log, or a peer, is told of. */
 const RELIED_ON = { sync: true, isReliedOn: true };
-/** Writes of a staged part in one turn. */
-const BULK_SLICE = 500;
+/** To look for so many entries among the rows of a part takes as long as to make an entry of one row. */
+const ENTRIES_PER_ROW = 2;
 /** More than a block of the engine's files has, of rows as they are. */
 const SMALL_ROWS = 200;
 
@@ -140,7 +140,8 @@ export class MvccStore implements Mvcc {
     below: Engine,
     given: Partial<MvccOptions> = {},
   ): Promise<MvccStore> {
-    const options = { ...MVCC_DEFAULTS, ...given };
+    const { pageRows, blockBytes, extentBytesMin } = bulkSizes;
+    const options = { ...MVCC_DEFAULTS, pageRows, blockBytes, extentBytesMin, ...given };
     const engine = new ExtentEngine(below, options);
     await engine.open();
     const highest = engine.getSync(HIGHEST_TS_KEY);
@@ -258,22 +259,49 @@ export class MvccStore implements Mvcc {
   }
 
   async applyStaged(names: readonly Key[], ts: Timestamp, attemptId: AttemptId): Promise<void> {
+    const id = { ts, attemptId };
     for (const name of names) {
       if (this.isFull()) await this.whenRoom();
       const part = must(this.staged(name), 'a staged part is missing');
-      if (this.#active.tryTake(part, { ts, attemptId })) {
-        this.#pages.removeSpan(chunkSpan(part));
-        this.#highestTs = maxTimestamp(this.#highestTs, ts);
-        this.#maybeAnnounce();
+      if (this.#tryTake(part, id) || (await this.#tryTakeAmong(part, id)))
         await turn(this.#scheduler);
-      } else await this.#applyRows(new ChunkWrites(part), ts, attemptId);
+      else await this.#applyRows(new ChunkWrites(part), ts, attemptId);
     }
   }
 
-  async #applyRows(rows: ChunkWrites, ts: Timestamp, attemptId: AttemptId): Promise<void> {
-    for (let from = 0; from < rows.count; from += BULK_SLICE) {
+  #tryTake(part: Buffer, id: VersionId, from?: Key): boolean {
+    if (!this.#active.tryTake(part, id, from)) return false;
+    this.#pages.removeSpan(chunkSpan(part));
+    this.#highestTs = maxTimestamp(this.#highestTs, id.ts);
+    this.#maybeAnnounce();
+    return true;
+  }
+
+  /** Among entries, which get its versions first. Nobody adds one meanwhile: a range applies one commit at a time. */
+  async #tryTakeAmong(part: Buffer, id: VersionId): Promise<boolean> {
+    const table = this.#active;
+    const rows = new ChunkWrites(part);
+    const span = chunkSpan(part);
+    if (table.bulk.firstIn(span) !== undefined) return false;
+    if (table.entriesIn(span) > rows.count * ENTRIES_PER_ROW) return false;
+    reached('bulk: a part was kept beside entries');
+    let { start } = span;
+    while (table === this.#active) {
+      const keys = table.keysIn({ start, end: span.end }, bulkSizes.turnWrites);
+      if (keys.length === 0) return this.#tryTake(part, id, start);
+      this.apply(rows.among(keys), id.ts, id.attemptId);
+      start = keyAfter(must(keys.at(-1)));
       if (this.isFull()) await this.whenRoom();
-      this.apply(rows.slice(from, from + BULK_SLICE), ts, attemptId);
+      await turn(this.#scheduler);
+    }
+    return this.#tryTake(part, id);
+  }
+
+  async #applyRows(rows: ChunkWrites, ts: Timestamp, attemptId: AttemptId): Promise<void> {
+    reached('bulk: a part was taken apart');
+    for (let from = 0; from < rows.count; from += bulkSizes.turnWrites) {
+      if (this.isFull()) await this.whenRoom();
+      this.apply(rows.slice(from, from + bulkSizes.turnWrites), ts, attemptId);
       await turn(this.#scheduler);
     }
   }

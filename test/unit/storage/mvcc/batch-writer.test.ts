@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { CrashEngine } from '../../../../src/sim/crash-engine.ts';
 import { BatchWriter } from '../../../../storage/mvcc/batch-writer.ts';
 import { ExtentEngine } from '../../../../storage/mvcc/extent-engine.ts';
-import { MVCC_DEFAULTS } from '../../../../storage/mvcc/mvcc-store.ts';
+import { bulkSizes } from '../../../../src/base/bulk-sizes.ts';
 import { GarbageLists } from '../../../../storage/mvcc/garbage-list.ts';
 import { HeadCache } from '../../../../storage/mvcc/head-cache.ts';
 import { TurnScheduler } from '../../../support/turn-scheduler.ts';
@@ -11,7 +11,7 @@ it('makes larger batches while somebody waits', async () => {
   const engine = new CrashEngine();
   await engine.open();
   const target = {
-    engine: new ExtentEngine(engine, MVCC_DEFAULTS),
+    engine: new ExtentEngine(engine, bulkSizes),
     heads: new HeadCache(0),
     lists: await GarbageLists.open(engine),
   };

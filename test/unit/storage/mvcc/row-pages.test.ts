@@ -5,7 +5,7 @@ import type { Key, Span } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
 import { ExtentEngine } from '../../../../storage/mvcc/extent-engine.ts';
-import { MVCC_DEFAULTS } from '../../../../storage/mvcc/mvcc-store.ts';
+import { bulkSizes } from '../../../../src/base/bulk-sizes.ts';
 import type { MvccScanResult } from '../../../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../../../storage/mvcc/mvcc.ts';
 import { scanPacked } from '../../../../storage/mvcc/packed-scan.ts';
@@ -68,7 +68,7 @@ describe('pages', () => {
     } satisfies Partial<Mvcc>;
     const layers = {
       tables: [],
-      engine: new ExtentEngine(new MemEngine(), MVCC_DEFAULTS),
+      engine: new ExtentEngine(new MemEngine(), bulkSizes),
       pageRows: 10,
     };
     const row = { key: key(1), value: Buffer.from('old'), ts: ts(1) };
