@@ -244,7 +244,8 @@ export class ClusterKvClient implements KvClient {
       this.#uniqueCounter = 0;
     }
     const low = (this.#uniqueCounter << 12) | (this.nodeId & 0xfff);
-    return (BigInt(this.#lastUniqueMs) << 22n) | BigInt(low);
+    // NB: within 64 bits the compiler makes no number but the last.
+    return BigInt.asUintN(64, BigInt(this.#lastUniqueMs) * 0x400000n + BigInt(low));
   }
 
   /* ---------- administration ---------- */

@@ -11,6 +11,7 @@ import { cancellationOf } from '../../src/base/cancellation.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
@@ -60,6 +61,7 @@ import { TxnSnapshot } from './reads/txn-snapshot.ts';
 import { MOVED_PAUSE_MS, REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { ViewedTxn } from './reads/txn-view.ts';
 import { TxnView } from './reads/txn-view.ts';
+import { unchangedRows } from './unchanged-rows.ts';
 import { WriteBuffer } from './write-buffer.ts';
 import { meterOf } from '../../src/kv/meter.ts';
 import { meterRound } from './metering.ts';
@@ -413,12 +415,37 @@ export class ClusterTxn implements SessionTxn {
     if (this.#deferred.isInTheWay(table)) {
       return thenMaybe(this.#flush(table), () => this.#write(k, value, table));
     }
+    this.#beforeWrite(table);
+    this.#writes.set(k, value);
+    this.#checkSize();
+  }
+
+  putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
+    return thenMaybe(this.#flush(table), () => {
+      this.#beforeWrite(table);
+      this.#writes.setAll(part);
+      this.#checkSize();
+    });
+  }
+
+  async putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean> {
+    const unchanged = await unchangedRows(this.#services.versions, parts, await this.#readTs());
+    this.#beforeWrite(table);
+    for (const span of unchanged.spans) this.#reads.addSpan(span);
+    for (const part of unchanged.parts) this.#writes.setAll(part, unchanged.isBulk);
+    this.#checkSize();
+    return unchanged.isAll;
+  }
+
+  #beforeWrite(table: TableFence | undefined): void {
     this.#live();
     // The fence joins the read set; that the version is the one in force is left to the commit.
     if (table !== undefined && this.#fences.notePlanned(table, this.#writes.seq)) {
       this.#reads.addTable(table.tableId);
     }
-    this.#writes.set(k, value);
+  }
+
+  #checkSize(): void {
     if (this.#writes.sizeBytes > this.#options.txnMaxBytes) {
       const max = this.#options.txnMaxBytes;
       throw new KvError('too_large', `a transaction writes at most ${max} bytes`);

@@ -8,6 +8,7 @@
  * A range that has split refuses, and the attempt is aborted durably and made again under a new id.
  */
 import { assert, must } from '../../src/base/assert.ts';
+import { bulkSizes } from '../../src/base/bulk-sizes.ts';
 import type { AttemptId } from '../../src/base/ids.ts';
 import { isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
@@ -16,6 +17,8 @@ import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
+import type { LockStrength } from '../../src/kv/lock-strength.ts';
+import { turn } from '../../storage/mvcc/batch-writer.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { Attempted, SendOptions } from './routing/range-router.ts';
 import { FIND_LEADER_MS } from './routing/range-router.ts';
@@ -30,10 +33,13 @@ import type { Meter } from '../../src/kv/meter.ts';
 import { meterRound } from './metering.ts';
 
 const REGROUPS_MAX = 10;
-const STAGE_PART_BYTES = 1 << 20;
 /** What staging one part may take, and how many fit into half of the horizon then. */
 const STAGING_PART_MS = 250;
 const QUICK_PARTS = 120;
+/** Parts on their way at a time. */
+const STAGING_MAX = 3;
+/** Looked for among the writes in one turn. */
+const TURN_LOCKS = 1000;
 const RETRY_MS = 20;
 /** What applying one staged part may take on a busy disk. */
 const STAGED_PART_MS = 1000;
@@ -48,7 +54,10 @@ export function commitTxn(services: TxnServices, input: CommitInput): MaybePromi
       return thenMaybe(commitOnePhase(services, input, only), (ts) => must(ts));
     }
   }
-  return commitSlow(services, input, 0);
+  if (input.locks.size <= TURN_LOCKS) return commitSlow(services, input, 0);
+  return unwrittenLocks(services, input).then((locks) =>
+    commitSlow(services, { ...input, locks }, 0),
+  );
 }
 
 /**
@@ -73,7 +82,7 @@ async function commitSlow(
   if (regroups > 0) reached('commit: regrouped after a split');
   const found = participantsOf(services.router, input);
   const participants = areDistinct(found) ? found : await findParticipants(services, input);
-  const partCount = Math.floor(input.writes.sizeBytes / STAGE_PART_BYTES);
+  const partCount = Math.floor(input.writes.sizeBytes / bulkSizes.partBytes);
   const attemptId = services.ids.next(Math.max(0, partCount - QUICK_PARTS) * STAGING_PART_MS);
   const writers = participants.filter((each) => each.writes.length > 0 || isStaged(input, each));
   const anchor = firstKeyWritten(input, writers[0] ?? must(participants[0]));
@@ -293,23 +302,56 @@ function isStaged(input: CommitInput, participant: Participant): boolean {
   return input.writes.isLarge && input.writes.touches(participant.descriptor);
 }
 
-/** Sends the writes of a range in parts; false when the range has moved. */
+/**
+ * Sends the writes of a range in parts, some without waiting for those before; false when the range has moved. A range takes
+ * parts only in their order: one that has overtaken another is sent again.
+ */
 async function stage(
-  services: TxnServices,
+  { router, env }: TxnServices,
   input: CommitInput,
   participant: Participant,
   attemptId: AttemptId,
 ): Promise<boolean> {
   const { descriptor } = participant;
-  for (const chunk of input.writes.chunks(descriptor, STAGE_PART_BYTES)) {
-    const part = participant.stagedParts++;
-    const request: Unrouted<StageRequest> = { kind: 'stage', attemptId, part, chunk };
-    const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: input.meter };
-    const reply: RangeReply = await services.router.send(descriptor, request, options);
-    if (reply.kind === 'moved') return false;
-    if (reply.kind !== 'done') {
-      throw new KvError('conflict', 'a part of the transaction was refused');
+  const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: input.meter };
+  const send = async (request: Unrouted<StageRequest>): Promise<RangeReply> =>
+    router.send(descriptor, request, options);
+  const sent: { readonly request: Unrouted<StageRequest>; readonly answer: Promise<RangeReply> }[] =
+    [];
+  const settle = async (left: number): Promise<boolean> => {
+    for (const { request, answer } of sent.splice(0, Math.max(0, sent.length - left))) {
+      const first = await answer;
+      const isEarly = first.kind === 'refused' && first.reason === 'stagedLost';
+      if (isEarly) reached('commit: a part had overtaken another');
+      const reply = isEarly ? await send(request) : first;
+      if (reply.kind === 'moved') return false;
+      if (reply.kind !== 'done')
+        throw new KvError('conflict', 'a part of the transaction was refused');
     }
+    return true;
+  };
+  for (const chunk of input.writes.chunks(descriptor, bulkSizes.partBytes)) {
+    const request = { kind: 'stage', attemptId, part: participant.stagedParts++, chunk } as const;
+    const answer = send(request);
+    // After a failure nobody waits for those behind it.
+    answer.catch(() => undefined);
+    sent.push({ request, answer });
+    if (!(await settle(STAGING_MAX - 1))) return false;
+    await turn(env.scheduler);
   }
-  return true;
+  return settle(0);
+}
+
+/** Those that it has not written: looked for a few at a time, for there may be a hundred thousand. */
+async function unwrittenLocks(
+  { env }: TxnServices,
+  { locks, writes }: CommitInput,
+): Promise<CommitInput['locks']> {
+  const unwritten = new Map<Key, LockStrength>();
+  let count = 0;
+  for (const [key, strength] of locks) {
+    if (writes.get(key) === undefined) unwritten.set(key, strength);
+    if (++count % TURN_LOCKS === 0) await turn(env.scheduler);
+  }
+  return unwritten;
 }

@@ -3,6 +3,7 @@
  * which the few that were read last are at hand. Nothing is given back before the transaction ends. Synchronous: a read of
  * the file blocks as a point read of the engine does.
  */
+import { reached } from '../../src/base/probe.ts';
 import type { ScratchFile, ScratchFiles } from '../../src/base/scratch.ts';
 import { WritePage } from './write-page.ts';
 
@@ -36,6 +37,7 @@ export class PageStore {
       const copy = WritePage.decode(bytes, page.count);
       return () => copy;
     }
+    reached('bulk: writes went to a scratch file');
     this.#file ??= scratch.open();
     this.#file.append(bytes);
     const place = { offset: this.#fileBytes, length: bytes.length, count: page.count };

@@ -18,6 +18,7 @@ import type { WriteRoom } from './page-store.ts';
 import type { PeerQuestions } from './peer-questions.ts';
 import type { Recovery } from './recovery.ts';
 import type { SchemaNews } from './schema-news.ts';
+import type { OwnVersions } from './unchanged-rows.ts';
 import type { WakeUps } from './locks/wake-ups.ts';
 import type { OwnReplicas } from './reads/follower-reads.ts';
 
@@ -29,6 +30,7 @@ export interface TxnServices {
   readonly router: RangeRouter;
   readonly sender: RangeSender;
   readonly replicas: OwnReplicas;
+  readonly versions: OwnVersions;
   readonly closedTimes: { everywhere(): Timestamp };
   readonly recovery: Recovery;
   readonly deadlocks: DeadlockDetector;

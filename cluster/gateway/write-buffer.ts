@@ -9,10 +9,13 @@
  * or else in the latest run that has it. Bounded by the caller (`sizeBytes`).
  */
 import { assert, must } from '../../src/base/assert.ts';
+import { bulkSizes } from '../../src/base/bulk-sizes.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { hasPrefix } from '../../src/base/span.ts';
+import { hasPrefix, keyAfter } from '../../src/base/span.ts';
 import { indexPrefixOf } from '../../src/kv/keyspace.ts';
 import { SortedMap, entryAt, moveNext, positionOf } from '../../storage/engine/sorted-map.ts';
 import type { Write } from '../protocol/requests.ts';
@@ -23,10 +26,6 @@ import type { WriteSource } from './write-merge.ts';
 import { mergedChunks, mergedWrites } from './write-merge.ts';
 import { RunSource, WriteRun } from './write-run.ts';
 
-/** Bytes of recent writes beyond which they are frozen. */
-const RUN_BYTES = 4 << 20;
-/** Above this parts are staged. */
-const LARGE_BYTES = 1 << 20;
 /** What an entry of the sorted map costs beside its key and value. */
 const ENTRY_OVERHEAD_BYTES = 120;
 /** Indexes whose rows are written down at once. */
@@ -48,7 +47,7 @@ interface Tail {
 
 export class WriteBuffer {
   readonly #room: WriteRoom;
-  /** Made with the first run. */
+  /** Made with the first run or tail. */
   #store: PageStore | undefined;
   /** Versions of a key, oldest first. */
   #active = new SortedMap<readonly Version[]>();
@@ -93,7 +92,9 @@ export class WriteBuffer {
 
   /** True when it is too large for one prepare: parts are to be staged. */
   get isLarge(): boolean {
-    return this.#runs.length > 0 || this.#tails.length > 0 || this.#activeBytes > LARGE_BYTES;
+    return (
+      this.#runs.length > 0 || this.#tails.length > 0 || this.#activeBytes > bulkSizes.partBytes
+    );
   }
 
   set(key: Key, value: Uint8Array | null): void {
@@ -105,7 +106,13 @@ export class WriteBuffer {
     this.#active.set(key, known === undefined ? [version] : [...known, version]);
     this.#activeBytes += key.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
     this.#activeCount++;
-    if (this.#activeBytes > RUN_BYTES) this.#freeze();
+    if (this.#activeBytes > bulkSizes.runBytes) this.#freeze();
+  }
+
+  /** Rows of one index, in key order. Once it is large, or is to be, they go to its tail as they are. */
+  setAll(part: PackedPart, isBulk = this.isLarge): void {
+    if (isBulk && this.#tryAppendAll(part)) return;
+    for (const { key, value } of unpacked(part)) this.set(key, value);
   }
 
   /** undefined: not written; null: deleted. */
@@ -242,15 +249,35 @@ export class WriteBuffer {
     if (tail === undefined || !tail.run.isBehind(key)) return false;
     if (this.#activeCount > 0 && this.#active.get(key) !== undefined) return false;
     tail.run.append(key, value, seq);
-    if (this.#runs.length + TAILS_MAX > FIRST_RUNS) this.#notePacked(hashOf(key));
+    if (this.#areTailsFiltered()) this.#notePacked(hashOf(key));
     return true;
+  }
+
+  #tryAppendAll(part: PackedPart): boolean {
+    const { rows, from, to } = part;
+    if (from === to) return true;
+    const span = { start: rows.key(from), end: keyAfter(rows.key(to - 1)) };
+    if (activeSource(this.#active, span).key !== undefined) return false;
+    const tail = this.#tailOf(span.start);
+    if (tail === undefined || !tail.run.isBehind(span.start)) return false;
+    tail.run.appendAll(part, this.#seq + 1);
+    this.#seq += to - from;
+    if (this.#areTailsFiltered())
+      for (let i = from; i < to; i++) this.#notePacked(hashOf(rows.key(i)));
+    return true;
+  }
+
+  /** They may come to lie behind the first runs. */
+  #areTailsFiltered(): boolean {
+    return this.#runs.length + TAILS_MAX > FIRST_RUNS;
   }
 
   #tailOf(key: Key): Tail | undefined {
     for (const tail of this.#tails) if (hasPrefix(key, tail.prefix)) return tail;
     const prefix = this.#tails.length < TAILS_MAX ? indexPrefixOf(key) : undefined;
     if (prefix === undefined) return undefined;
-    const tail = { prefix, run: new WriteRun(must(this.#store)) };
+    this.#store ??= new PageStore(this.#room);
+    const tail = { prefix, run: new WriteRun(this.#store) };
     this.#tails.push(tail);
     return tail;
   }

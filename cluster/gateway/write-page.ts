@@ -6,7 +6,7 @@
 import { must } from '../../src/base/assert.ts';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { ChunkBuilder } from '../../storage/codec/write-chunk.ts';
+import type { ChunkBuilder, EncodedRows } from '../../storage/codec/write-chunk.ts';
 import { encodeWrite, firstAtOrAbove, keyAt, valueAt } from '../../storage/codec/write-chunk.ts';
 
 /** Of a sequence number and an offset. */
@@ -103,12 +103,29 @@ export class PageBuilder {
   }
 
   append(key: Key, value: Uint8Array | null, seq: number): void {
-    if (this.count === this.#offsets.length) this.#grow();
-    this.#offsets[this.count] = this.#out.length;
-    this.#seqs[this.count++] = seq;
+    this.#begin(this.#out.length, seq);
     encodeWrite(this.#out, key, value);
-    if (seq < this.seqMin) this.seqMin = seq;
-    if (seq > this.seqMax) this.seqMax = seq;
+  }
+
+  /**
+   * Of writes that `encodeRows` has made, those from `from` on, one at least, until it has about `bytesMax`. Their numbers rise
+   * from `seq` on. Returns the first that is left.
+   */
+  appendEncoded(
+    { bytes, offsets }: EncodedRows,
+    from: number,
+    seq: number,
+    bytesMax: number,
+  ): number {
+    const start = offsets[from] ?? 0;
+    const shift = this.#out.length - start;
+    let to = from;
+    do {
+      this.#begin(shift + (offsets[to] ?? 0), seq + to - from);
+      to++;
+    } while (to + 1 < offsets.length && this.sizeBytes + (offsets[to] ?? 0) - start < bytesMax);
+    this.#out.raw(bytes.subarray(start, offsets[to]));
+    return to;
   }
 
   /** What has been appended so far, without a copy. */
@@ -127,6 +144,14 @@ export class PageBuilder {
     this.count = 0;
     this.seqMin = Infinity;
     this.seqMax = 0;
+  }
+
+  #begin(offset: number, seq: number): void {
+    if (this.count === this.#offsets.length) this.#grow();
+    this.#offsets[this.count] = offset;
+    this.#seqs[this.count++] = seq;
+    if (seq < this.seqMin) this.seqMin = seq;
+    if (seq > this.seqMax) this.seqMax = seq;
   }
 
   #grow(): void {

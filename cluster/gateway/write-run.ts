@@ -3,15 +3,16 @@
  * versions of a key are in one page. Appended to at its end, until it is closed.
  */
 import { must } from '../../src/base/assert.ts';
+import { bulkSizes } from '../../src/base/bulk-sizes.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { ScratchError } from '../../src/base/scratch.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { ChunkBuilder } from '../../storage/codec/write-chunk.ts';
+import { encodeRows } from '../../storage/codec/write-chunk.ts';
 import type { KeyFilter } from './key-filter.ts';
 import type { PageStore } from './page-store.ts';
 import type { WritePage } from './write-page.ts';
 import { PageBuilder } from './write-page.ts';
-
-const PAGE_BYTES = 32 << 10;
 
 /** What is known of a page without reading it. */
 interface PageInfo {
@@ -60,12 +61,21 @@ export class WriteRun {
 
   /** Behind all others. */
   append(key: Key, value: Uint8Array | null, seq: number): void {
-    this.#open ??= new PageBuilder();
-    if (this.#open.sizeBytes >= PAGE_BYTES) this.#finishPage(this.#open);
-    this.#open.append(key, value, seq);
+    this.#pageWithRoom().append(key, value, seq);
     this.#first ??= key;
     this.#last = key;
     if (seq > this.#seqMax) this.#seqMax = seq;
+  }
+
+  /** The same of one row at least, whose numbers rise from `seq` on, and are the highest. */
+  appendAll(part: PackedPart, seq: number): void {
+    const { rows, from, to } = part;
+    const encoded = encodeRows(part);
+    for (let at = 0; at < to - from;)
+      at = this.#pageWithRoom().appendEncoded(encoded, at, seq + at, bulkSizes.writePageBytes);
+    this.#first ??= rows.key(from);
+    this.#last = rows.key(to - 1);
+    this.#seqMax = seq + to - from - 1;
   }
 
   /** A newer version of the last key. */
@@ -152,6 +162,12 @@ export class WriteRun {
       if (key === this.#last) this.appendVersion(page.valueOf(i), page.seqOf(i));
       else this.append(key, page.valueOf(i), page.seqOf(i));
     }
+  }
+
+  #pageWithRoom(): PageBuilder {
+    const open = (this.#open ??= new PageBuilder());
+    if (open.sizeBytes >= bulkSizes.writePageBytes) this.#finishPage(open);
+    return open;
   }
 
   #finishPage(open: PageBuilder): void {

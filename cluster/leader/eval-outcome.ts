@@ -132,7 +132,7 @@ export function forgetOutcome(
   return { kind: 'done' };
 }
 
-/** One part of a large transaction; parts come in order, and the next only after the one before was answered. */
+/** One part of a large transaction; it is taken only right behind the one before it. */
 export function stagePart(
   replica: Replica,
   leader: LeaderState,

@@ -1,6 +1,7 @@
 /** The entries that a new index has for all rows of its table, as a transaction sees them, in the order of their keys. */
 import { must } from '../../src/base/assert.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
+import type { PackedPart, PackedRows } from '../../src/base/packed-rows.ts';
+import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { KvReads } from '../../src/kv/kv-client.ts';
@@ -26,7 +27,7 @@ export function* eachSortedEntries(
   reads: KvReads,
   index: IndexCodec,
   ports: EntryPorts,
-  visit: (entries: readonly IndexEntry[]) => Steps<void>,
+  visit: (entries: PackedRows) => Steps<void>,
 ): Steps<void> {
   const { span, fence } = codecOf(index.table);
   const sorter = new EntrySorter(index.prefix, ports);
@@ -40,18 +41,13 @@ export function* eachSortedEntries(
       yield* sorter.makeRoom();
       yield* breather.after(part.to - part.from);
     });
-    let last: IndexEntry | undefined;
-    /** Of the rows that share their key with another, the first of the table. */
-    let shared: IndexEntry | undefined;
+    const keys = new SharedKeys();
     for (let entries = yield* sorter.next(); entries; entries = yield* sorter.next()) {
-      for (const entry of index.index.isUnique ? entries : []) {
-        if (entry.key === last?.key) shared = earlierOf(last, shared);
-        last = entry;
-      }
-      if (shared === undefined) yield* visit(entries);
-      yield* breather.after(entries.length);
+      if (index.index.isUnique) keys.add(entries);
+      if (keys.first === undefined) yield* visit(entries);
+      yield* breather.after(entries.count);
     }
-    if (shared !== undefined) throw yield* duplicate(reads, index, shared, ports.format);
+    if (keys.first !== undefined) throw yield* duplicate(reads, index, keys.first, ports.format);
   } finally {
     sorter.close();
   }
@@ -74,8 +70,26 @@ export function showEntries(
   }
 }
 
-function earlierOf(entry: IndexEntry, other = entry): IndexEntry {
-  return Buffer.compare(entry.value, other.value) < 0 ? entry : other;
+/** Finds keys that are there twice among entries in their order. */
+class SharedKeys {
+  /** Of those that share their key with another, the one with the lowest value: the first of the table. */
+  first: IndexEntry | undefined;
+  #before: PackedRows | undefined;
+  #key: Key | undefined;
+
+  add(entries: PackedRows): void {
+    for (let i = 0; i < entries.count; i++) {
+      const key = entries.key(i);
+      if (key === this.#key) {
+        const rows = i === 0 ? must(this.#before) : entries;
+        const value = rows.value((i === 0 ? rows.count : i) - 1);
+        if (this.first === undefined || value.compare(this.first.value) < 0)
+          this.first = { key, value };
+      }
+      this.#key = key;
+    }
+    this.#before = entries;
+  }
 }
 
 function* duplicate(

@@ -1,12 +1,13 @@
 /**
- * Fills an index of a large table beside those who write to the table. Where they are in the way of sorted batches
- * (sorted-fill.ts), it goes through the table: transaction after transaction, each of some rows as they are at its moment.
+ * Fills an index of a large table beside those who write to the table. For what sorted batches
+ * (sorted-fill.ts) have left it goes through the table: transaction after transaction, each of some rows as they are at its moment.
  * Whoever writes meanwhile keeps the entries itself (index-build.ts), so a row that was changed
  * while its batch was on its way has the batch begin again, and one that comes or goes does not matter. Batches that lose
  * get smaller until they win.
  */
+import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { keyAfter, prefixSpan, spanContains } from '../../src/base/span.ts';
+import { keyAfter, prefixSpan } from '../../src/base/span.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { indexPrefix } from '../../src/kv/keyspace.ts';
@@ -33,11 +34,11 @@ export function* fillIndex(ports: FillPorts, build: IndexBuild): Steps<boolean> 
   if (known === undefined) return false;
   const { index } = known;
   ports.onProgress?.(index, 0);
-  let gaps = yield* fillSorted(ports, index);
-  while (gaps.length > 0) {
-    if (!(yield* fillGaps(ports, build, gaps))) return false;
-    const isDone = !index.index.isUnique || (yield* hasAllRows(ports, build));
-    gaps = isDone ? [] : [prefixSpan(index.prefix)];
+  const { rest, hasLeftOut } = yield* fillSorted(ports, index);
+  if (rest !== undefined && !(yield* fillRest(ports, build, rest))) return false;
+  if (!index.index.isUnique || (rest === undefined && !hasLeftOut)) return true;
+  while (!(yield* hasAllRows(ports, build))) {
+    if (!(yield* fillRest(ports, build, index.prefix))) return false;
   }
   return true;
 }
@@ -71,8 +72,9 @@ function* hasAllRows(ports: FillPorts, build: IndexBuild): Steps<boolean> {
   }
 }
 
-/** Enters the rows whose entries lie in these spans. False: the index is gone. */
-function* fillGaps(ports: FillPorts, build: IndexBuild, gaps: readonly Span[]): Steps<boolean> {
+/** Enters the rows whose entries lie at or above `rest`. False: the index is gone. */
+function* fillRest(ports: FillPorts, build: IndexBuild, rest: Key): Steps<boolean> {
+  reached('index: the rest was filled row by row');
   let known = yield* findIndex(ports, build);
   let from: Key | undefined;
   let rowCount = 0;
@@ -82,7 +84,7 @@ function* fillGaps(ports: FillPorts, build: IndexBuild, gaps: readonly Span[]): 
     const span: Span = { start: from ?? start, end };
     ports.onProgress?.(index, rowCount);
     try {
-      const { last, count } = yield* fillBatch(ports, { table, index, span, rows, gaps });
+      const { last, count } = yield* fillBatch(ports, { table, index, span, rows, rest });
       if (last === undefined) return true;
       from = keyAfter(last);
       rowCount += count;
@@ -117,7 +119,7 @@ function* findIndex({ kv, signal }: FillPorts, build: IndexBuild): Steps<Known |
 interface FillBatch extends Known {
   readonly span: Span;
   readonly rows: number;
-  readonly gaps: readonly Span[];
+  readonly rest: Key;
 }
 
 interface Filled {
@@ -147,7 +149,7 @@ function* fillBatch({ kv, signal, format }: FillPorts, batch: FillBatch): Steps<
 
 function* enter(
   txn: KvTxn,
-  { table, index, gaps }: FillBatch,
+  { table, index, rest }: FillBatch,
   rows: readonly KvRow[],
   format: FormatContext,
 ): Steps<void> {
@@ -156,7 +158,7 @@ function* enter(
     const row = codec.readRow(kvRow);
     const pieces = codec.piecesOfKey(kvRow.key);
     const entry = index.entry(row, pieces);
-    if (entry === undefined || !gaps.some((gap) => spanContains(gap, entry.key))) return [];
+    if (entry === undefined || entry.key < rest) return [];
     return [
       { row, pieces, isExclusive: index.isExclusive(row), key: entry.key, value: entry.value },
     ];

@@ -1,124 +1,178 @@
 /**
- * Sorts keys that lie in one piece of memory, by their bytes from the first on (a radix sort): no string is made, and it can be
- * interrupted anywhere.
+ * Sorts keys that lie in one piece of memory, by their bits from the first on (a radix sort): no string is made, and it can be
+ * interrupted anywhere. Four bytes of each key, its *word*, move with its offset, so that keys are seldom fetched from where
+ * they lie. Equal keys keep their order.
  */
-import type { Steps } from '../../src/base/steps.ts';
-import type { Breather } from './operator.ts';
+import type { Work } from './operator.ts';
 
 /** Before each key stands its length. */
 export const LENGTH_BYTES = 4;
 
-export function lengthAt(bytes: Buffer, at: number): number {
-  return (
-    ((bytes[at] ?? 0) << 24) |
-    ((bytes[at + 1] ?? 0) << 16) |
-    ((bytes[at + 2] ?? 0) << 8) |
-    (bytes[at + 3] ?? 0)
-  );
-}
-
-/** Places whose keys begin with the same `depth` bytes. */
+/** Places whose keys begin with the same `depth` bytes, and have the words that follow these. */
 interface Bucket {
   readonly from: number;
   readonly to: number;
   readonly depth: number;
 }
 
+const WORD_BYTES = 4;
+const DIGIT_BITS = 8;
+const DIGIT_MASK = (1 << DIGIT_BITS) - 1;
 /** So few are sorted by insertion. */
 const FEW_KEYS = 24;
-/** Looked at between two chances to give way; that takes as long as to read a tenth as many rows. */
-const STEP_KEYS = 10_000;
+/** Looked at between two chances to give way; that takes as long as to read so many rows. */
+const STEP_KEYS = 16_384;
+const KEYS_PER_ROW = 32;
 
-/** Puts the offsets of keys in the order of these. All begin with the same `depth` bytes. */
-export function* sortKeys(
-  bytes: Buffer,
-  offsets: Uint32Array,
-  depth: number,
-  breather: Breather,
-): Steps<void> {
+/** Puts the offsets of keys in the order of these. A word can be read behind the last. */
+export function* sortKeys(bytes: DataView, offsets: Uint32Array): Work {
   const sort = new RadixSort(bytes, offsets);
-  const left: Bucket[] = [{ from: 0, to: offsets.length, depth }];
+  const all = { from: 0, to: offsets.length, depth: 0 };
+  yield* inSteps(all, (from, to) => sort.load(from, to, 0));
+  const left: Bucket[] = [all];
   for (let bucket = left.pop(); bucket !== undefined; bucket = left.pop()) {
-    for (let at = bucket.from; at < bucket.to; at += STEP_KEYS) {
-      const to = Math.min(bucket.to, at + STEP_KEYS);
-      sort.count(at, to, bucket.depth);
-      yield* breather.after(Math.ceil((to - at) / 10));
+    const shift = sort.shiftOf(bucket);
+    if (shift === undefined) {
+      const depth = bucket.depth + WORD_BYTES;
+      sort.longest = 0;
+      yield* inSteps(bucket, (from, to) => sort.load(from, to, depth));
+      if (sort.longest > depth) left.push({ from: bucket.from, to: bucket.to, depth });
+      // They differ in zeros at their ends, if at all.
+      else sort.insert(bucket.from, bucket.to, depth);
+      continue;
     }
-    sort.spread(bucket, left);
+    yield* inSteps(bucket, (from, to) => sort.count(from, to, shift));
+    sort.place(bucket.from);
+    yield* inSteps(bucket, (from, to) => sort.spread(from, to, shift));
+    sort.part(bucket, left);
+  }
+}
+
+function* inSteps({ from, to }: Bucket, handle: (from: number, to: number) => void): Work {
+  for (let at = from; at < to; at += STEP_KEYS) {
+    const end = Math.min(to, at + STEP_KEYS);
+    handle(at, end);
+    yield Math.ceil((end - at) / KEYS_PER_ROW);
   }
 }
 
 class RadixSort {
-  readonly order: Uint32Array;
-  readonly #bytes: Buffer;
-  readonly #spare: Uint32Array;
-  /** By place: the key's byte plus one, or 0 where it has ended. */
-  readonly #digits: Uint16Array;
-  readonly #counts = new Uint32Array(257);
+  readonly #bytes: DataView;
+  readonly #order: Uint32Array;
+  /** By place; zeros where the key has ended. */
+  readonly #words: Uint32Array;
+  readonly #spareOrder: Uint32Array;
+  readonly #spareWords: Uint32Array;
+  /** By digit: how many have it, and then where the next one goes. */
+  readonly #places = new Uint32Array(DIGIT_MASK + 1);
+  /** Of the keys that were loaded. */
+  longest = 0;
 
-  constructor(bytes: Buffer, order: Uint32Array) {
+  constructor(bytes: DataView, order: Uint32Array) {
     const { length } = order;
     this.#bytes = bytes;
-    this.order = order;
-    this.#spare = new Uint32Array(length);
-    this.#digits = new Uint16Array(length);
+    this.#order = order;
+    this.#words = new Uint32Array(length);
+    this.#spareOrder = new Uint32Array(length);
+    this.#spareWords = new Uint32Array(length);
   }
 
-  count(from: number, to: number, depth: number): void {
-    const counts = this.#counts;
+  load(from: number, to: number, depth: number): void {
     for (let i = from; i < to; i++) {
-      const digit = this.#digitOf(this.order[i] ?? 0, depth);
-      this.#digits[i] = digit;
+      const key = this.#order[i] ?? 0;
+      this.#words[i] = this.#wordOf(key, depth);
+      this.longest = Math.max(this.longest, this.#bytes.getInt32(key));
+    }
+  }
+
+  /** Of the digit that begins with the first bit in which words differ; undefined: they do not. */
+  shiftOf({ from, to }: Bucket): number | undefined {
+    const words = this.#words;
+    const first = words[from] ?? 0;
+    let differing = 0;
+    for (let i = from; i < to; i++) differing |= (words[i] ?? 0) ^ first;
+    return differing === 0 ? undefined : Math.max(0, 32 - DIGIT_BITS - Math.clz32(differing));
+  }
+
+  count(from: number, to: number, shift: number): void {
+    const counts = this.#places;
+    const words = this.#words;
+    for (let i = from; i < to; i++) {
+      const digit = ((words[i] ?? 0) >>> shift) & DIGIT_MASK;
       counts[digit] = (counts[digit] ?? 0) + 1;
     }
   }
 
-  /** Orders a bucket that has been counted by one more byte; what is not in order by that is added to `left`. */
-  spread({ from, to, depth }: Bucket, left: Bucket[]): void {
-    const { order } = this;
-    const places = this.#counts;
+  place(from: number): void {
+    const places = this.#places;
     for (let digit = 0, at = from; digit < places.length; digit++) {
       const count = places[digit] ?? 0;
       places[digit] = at;
       at += count;
     }
+  }
+
+  spread(from: number, to: number, shift: number): void {
+    const places = this.#places;
     for (let i = from; i < to; i++) {
-      const digit = this.#digits[i] ?? 0;
+      const word = this.#words[i] ?? 0;
+      const digit = (word >>> shift) & DIGIT_MASK;
       const at = places[digit] ?? 0;
-      this.#spare[at] = order[i] ?? 0;
+      this.#spareWords[at] = word;
+      this.#spareOrder[at] = this.#order[i] ?? 0;
       places[digit] = at + 1;
     }
-    order.set(this.#spare.subarray(from, to), from);
-    for (let digit = 1; digit < places.length; digit++) {
-      const start = places[digit - 1] ?? 0;
+  }
+
+  /** Of a bucket that has been spread: what is not in order by that is added to `left`. */
+  part({ from, to, depth }: Bucket, left: Bucket[]): void {
+    this.#order.set(this.#spareOrder.subarray(from, to), from);
+    this.#words.set(this.#spareWords.subarray(from, to), from);
+    const places = this.#places;
+    for (let digit = 0, start = from; start < to; digit++) {
       const end = places[digit] ?? 0;
-      if (end - start > FEW_KEYS) left.push({ from: start, to: end, depth: depth + 1 });
-      else if (end - start > 1) this.#insert(start, end, depth + 1);
+      if (end - start > FEW_KEYS) left.push({ from: start, to: end, depth });
+      else if (end - start > 1) this.insert(start, end, depth);
+      start = end;
     }
     places.fill(0);
   }
 
-  #insert(from: number, to: number, depth: number): void {
-    const { order } = this;
+  insert(from: number, to: number, depth: number): void {
+    const order = this.#order;
+    const words = this.#words;
     for (let i = from + 1; i < to; i++) {
       const key = order[i] ?? 0;
+      const word = words[i] ?? 0;
       let at = i;
-      for (; at > from && this.#isBelow(key, order[at - 1] ?? 0, depth); at--)
-        order[at] = order[at - 1] ?? 0;
+      for (; at > from; at--) {
+        const other = order[at - 1] ?? 0;
+        const otherWord = words[at - 1] ?? 0;
+        if (word === otherWord ? !this.#isBelow(key, other, depth) : word > otherWord) break;
+        order[at] = other;
+        words[at] = otherWord;
+      }
       order[at] = key;
+      words[at] = word;
     }
   }
 
+  /** Their words at `depth` are the same. */
   #isBelow(a: number, b: number, depth: number): boolean {
-    for (let at = depth; ; at++) {
-      const digit = this.#digitOf(a, at);
-      const other = this.#digitOf(b, at);
-      if (digit !== other || digit === 0) return digit < other;
+    const length = this.#bytes.getInt32(a);
+    const otherLength = this.#bytes.getInt32(b);
+    for (let at = depth + WORD_BYTES; at < length || at < otherLength; at += WORD_BYTES) {
+      const word = this.#wordOf(a, at) >>> 0;
+      const other = this.#wordOf(b, at) >>> 0;
+      if (word !== other) return word < other;
     }
+    return length < otherLength;
   }
 
-  #digitOf(key: number, depth: number): number {
-    const bytes = this.#bytes;
-    return depth < lengthAt(bytes, key) ? (bytes[key + LENGTH_BYTES + depth] ?? 0) + 1 : 0;
+  #wordOf(key: number, depth: number): number {
+    const left = this.#bytes.getInt32(key) - depth;
+    if (left <= 0) return 0;
+    const word = this.#bytes.getInt32(key + LENGTH_BYTES + depth);
+    return left >= WORD_BYTES ? word : word & ~(-1 >>> (8 * left));
   }
 }

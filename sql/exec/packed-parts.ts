@@ -15,7 +15,7 @@ export function* eachPart(cursor: KvCursor, visit: (part: PackedPart) => Steps<v
   }
 }
 
-function* nextParts(cursor: KvCursor): Steps<readonly PackedPart[] | undefined> {
+export function* nextParts(cursor: KvCursor): Steps<readonly PackedPart[] | undefined> {
   if (cursor.nextPacked !== undefined) return yield* wait(cursor.nextPacked());
   const rows = yield* wait(cursor.next());
   return rows && [allOf(packRows(rows))];

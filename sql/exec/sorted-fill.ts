@@ -1,129 +1,159 @@
 /**
  * The quick way to fill an index beside those who write to its table: the entries of one snapshot, sorted, in batches that each
  * commit as a transaction of that snapshot. Writers keep the index's entries from before the snapshot on (index-build.ts), so
- * whoever makes one of these obsolete, or takes its key, writes that key. A batch has read the span of its keys: it commits
- * only if nobody has written there since, and then all its entries are still right. What loses is left to index-filler.ts.
+ * whoever makes one of these obsolete, or takes its key, writes that key. A batch leaves out the keys that have been written
+ * since, and commits only if no other is (`putUnchanged`): then all its entries are still right. Batches that lose get smaller
+ * until they win; where they do not, the rest is left to index-filler.ts.
  */
 import { must } from '../../src/base/assert.ts';
-import { eachMaybe } from '../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { keyAfter, prefixEnd } from '../../src/base/span.ts';
+import { bulkSizes } from '../../src/base/bulk-sizes.ts';
+import type { PackedPart, PackedRows } from '../../src/base/packed-rows.ts';
+import { allOf, cutParts } from '../../src/base/packed-rows.ts';
+import { reached } from '../../src/base/probe.ts';
+import type { Key } from '../../src/base/span.ts';
+import { keyAfter } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvClient, KvReads, KvTxn, SessionTxn, TableFence } from '../../src/kv/kv-client.ts';
+import type { KvClient, SessionTxn } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { EntryPorts } from './index-entries.ts';
 import { eachSortedEntries } from './index-entries.ts';
-import type { IndexCodec, IndexEntry } from './table-codec.ts';
+import type { IndexCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 
-/** Of keys. */
-const BATCH_BYTES = 2 << 20;
+/** Of a staged part: with their lengths, keys and values of a batch make one. */
+const BATCH_SHARE = 0.75;
+/** On their way at a time: each waits for the disks twice. */
+const SENT_MAX = 3;
+/** In a row; a batch has one entry long before. */
+const LOSSES_MAX = 16;
+/** So much larger is the batch behind one that has won. */
+const GROWTH = 1.25;
 
 export interface FillPorts extends EntryPorts {
   readonly kv: KvClient;
 }
 
-interface Batch {
-  readonly txn: KvTxn;
-  /** Reads without its writes. */
-  readonly before: KvReads;
-  readonly start: Key;
-  end: Key;
-  bytes: number;
+export interface SortedFill {
+  /** From here on the index has not been filled; undefined: all of it has. */
+  readonly rest: Key | undefined;
+  /** Some entries were left to who has written their keys. */
+  readonly hasLeftOut: boolean;
 }
 
-/** Returns the spans of the index that it has not filled, in order. */
-export function* fillSorted(ports: FillPorts, index: IndexCodec): Steps<readonly Span[]> {
+export function* fillSorted(ports: FillPorts, index: IndexCodec): Steps<SortedFill> {
   const reads = ports.kv.begin({ txnMaxBytes: 0, signal: ports.signal });
-  const batches = new Batches(ports, reads, codecOf(index.table).fence);
+  const batches = new Batches(ports, reads, index);
   try {
     yield* eachSortedEntries(reads, index, ports, (entries) => batches.add(entries));
     yield* batches.send();
-    yield* batches.settle();
-    return batches.lost;
+    yield* batches.settle(0);
+    return { rest: undefined, hasLeftOut: batches.hasLeftOut };
   } catch (error) {
-    if (!isLoss(error)) throw error;
-    return [{ start: index.prefix, end: prefixEnd(index.prefix) }];
-  } finally {
     yield* batches.close();
+    if (!isLoss(error)) throw error;
+    return { rest: batches.rest, hasLeftOut: batches.hasLeftOut };
+  } finally {
     reads.rollback();
   }
 }
 
 /** Whether a transaction that is begun anew may succeed. */
-export function isLoss(error: unknown): boolean {
+export function isLoss(error: unknown): error is KvError {
   return (
     error instanceof KvError &&
     (error.retry !== 'never' || error.ambiguous || error.code === 'too_old')
   );
 }
 
-/** One is filled while the one before commits. */
+/** Entries on their way, up to `end`. */
+interface Sent {
+  readonly end: Key;
+  readonly done: Promise<void>;
+}
+
+/** Entries gather while those before them commit. */
 class Batches {
-  readonly lost: Span[] = [];
+  /** All entries below it are done with. */
+  rest: Key;
+  hasLeftOut = false;
   readonly #ports: FillPorts;
   readonly #reads: SessionTxn;
-  readonly #fence: TableFence;
-  #open: Batch | undefined;
-  /** Of the last that has ended. */
-  #end: Key | undefined;
-  #sent = Promise.resolve();
+  readonly #index: IndexCodec;
+  #gathered: PackedPart[] = [];
+  #bytes = 0;
+  #rowsMax = Infinity;
+  /** Oldest first. */
+  readonly #sent: Sent[] = [];
+  #isClosed = false;
 
-  constructor(ports: FillPorts, reads: SessionTxn, fence: TableFence) {
+  constructor(ports: FillPorts, reads: SessionTxn, index: IndexCodec) {
+    this.rest = index.prefix;
     this.#ports = ports;
     this.#reads = reads;
-    this.#fence = fence;
+    this.#index = index;
   }
 
-  *add(entries: readonly IndexEntry[]): Steps<void> {
-    const batch = (this.#open ??= this.#begin(must(entries[0]).key));
-    batch.end = keyAfter(must(entries.at(-1)).key);
-    yield* wait(
-      eachMaybe(entries, ({ key, value }) => {
-        batch.bytes += key.length;
-        return batch.txn.put(key, value, this.#fence);
-      }),
-    );
-    if (batch.bytes >= BATCH_BYTES) yield* this.send();
+  *add(entries: PackedRows): Steps<void> {
+    this.#gathered.push(allOf(entries));
+    this.#bytes += entries.keys.length + entries.values.length;
+    if (this.#bytes >= bulkSizes.partBytes * BATCH_SHARE) yield* this.send();
   }
 
   *send(): Steps<void> {
-    yield* this.settle();
-    if (this.#open === undefined) return;
-    this.#sent = this.#commit(this.#open);
+    const last = this.#gathered.at(-1);
+    if (last === undefined) return;
+    yield* this.settle(SENT_MAX - 1);
+    const done = this.#commitAll(this.#gathered);
     // `settle` hears of it.
-    this.#sent.catch(() => undefined);
-    this.#open = undefined;
+    done.catch(() => undefined);
+    this.#sent.push({ end: keyAfter(last.rows.key(last.to - 1)), done });
+    this.#gathered = [];
+    this.#bytes = 0;
   }
 
-  settle(): Steps<void> {
-    return wait(this.#sent);
+  /** Until so many are left. */
+  *settle(count: number): Steps<void> {
+    for (const { end, done } of this.#sent.slice(0, Math.max(0, this.#sent.length - count))) {
+      yield* wait(done);
+      this.#sent.shift();
+      this.rest = end;
+    }
   }
 
   *close(): Steps<void> {
-    this.#open?.txn.rollback();
-    yield* wait(this.#sent.catch(() => undefined));
+    this.#isClosed = true;
+    yield* wait(Promise.allSettled(this.#sent.map(({ done }) => done)));
   }
 
-  #begin(start: Key): Batch {
+  async #commitAll(entries: readonly PackedPart[]): Promise<void> {
+    for (let left = entries, losses = 0; left.length > 0 && !this.#isClosed;) {
+      const [batch, others] = cutParts(left, this.#rowsMax);
+      try {
+        await this.#commit(batch);
+        left = others;
+        losses = 0;
+        this.#rowsMax = Math.ceil(this.#rowsMax * GROWTH);
+      } catch (error) {
+        // Under another schema, or at a snapshot that is gone, none will win.
+        const mayWin = isLoss(error) && (error.code === 'conflict' || error.ambiguous);
+        if (!mayWin || ++losses === LOSSES_MAX) throw error;
+        reached('index: a sorted batch was tried again');
+        const count = batch.reduce((sum, { from, to }) => sum + to - from, 0);
+        this.#rowsMax = Math.ceil(count / 2 ** losses);
+      }
+      await this.#ports.pause();
+    }
+  }
+
+  async #commit(entries: readonly PackedPart[]): Promise<void> {
     const { kv, signal } = this.#ports;
     const txn = kv.begin({ txnMaxBytes: Infinity, signal, asOf: must(this.#reads.snapshotTs) });
-    return { txn, before: txn.view(), start, end: start, bytes: 0 };
-  }
-
-  async #commit({ txn, before, start, end }: Batch): Promise<void> {
     try {
-      const cursor = before.scan({ start, end }, this.#fence);
-      while ((await cursor.next()) !== undefined);
+      const isAll = await txn.putUnchanged(entries, codecOf(this.#index.table).fence);
+      if (!isAll) this.hasLeftOut = true;
       await txn.commit();
-    } catch (error) {
-      if (!isLoss(error)) throw error;
-      // Neighbours become one: each is looked at for every row of the table.
-      const joined = this.lost.at(-1)?.end === this.#end ? this.lost.pop() : undefined;
-      this.lost.push({ start: joined?.start ?? start, end });
     } finally {
-      this.#end = end;
       txn.rollback();
     }
   }

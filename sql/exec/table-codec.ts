@@ -10,7 +10,8 @@
  * Pieces of the primary key are copied between keys as they are, so that nothing has to be decoded to go from an
  * index entry to its row.
  */
-import type { PackedRows } from '../../src/base/packed-rows.ts';
+import type { PackedPart, PackedRows, PackedValues } from '../../src/base/packed-rows.ts';
+import { allOf, keyedValues } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { prefixEnd, prefixSpan } from '../../src/base/span.ts';
 import type { KvRow, TableFence } from '../../src/kv/kv-client.ts';
@@ -128,6 +129,17 @@ export class TableCodec {
 
   encodeValue(row: Row): Uint8Array {
     return this.#encodeValue(row);
+  }
+
+  /** Undefined where their keys do not rise. */
+  tryPack(rows: readonly Row[], pieces: readonly string[]): PackedPart | undefined {
+    const areRising = pieces.every((each, i) => i === 0 || (pieces[i - 1] ?? '') < each);
+    return areRising ? this.packed(pieces, this.#encodeValue.all(rows)) : undefined;
+  }
+
+  /** Rows with these pieces of the primary key, which rise. */
+  packed(pieces: readonly string[], values: PackedValues): PackedPart {
+    return allOf(keyedValues(values, pieces, { before: this.prefix, behind: ROW_END }));
   }
 
   get readRow(): RowReader {

@@ -3,14 +3,18 @@
  * constraints verified. Everything streams: a batch of rows is read, written and let go; what bounds it is
  * `txn_max_bytes`, which the buffer of the transaction enforces.
  */
+import { must } from '../../src/base/assert.ts';
+import { bulkSizes } from '../../src/base/bulk-sizes.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { eachMaybe } from '../../src/base/maybe-promise.ts';
-import { unpacked } from '../../src/base/packed-rows.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { allOf, unpacked, valuesOfPart } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
-import type { KvClient, KvRow, KvTxn, TableFence } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvRow, SessionTxn, TableFence } from '../../src/kv/kv-client.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
@@ -33,14 +37,12 @@ import { Breather, ROWS_PER_WRITE } from './operator.ts';
 import { couldNotCreate, keyDetail } from './constraint-details.ts';
 import type { ReadContext } from '../types/format-context.ts';
 import { codecOf, IndexCodec } from './table-codec.ts';
+import { emptyRow } from './table-writer.ts';
 import { statisticsOf } from './table-sample.ts';
-
-/** Going through so many takes a moment. */
-const LARGE_ROWS = 5000;
 
 export interface RewritePorts extends ExecPorts {
   readonly kv: KvClient;
-  readonly txn: KvTxn;
+  readonly txn: SessionTxn;
   readonly format: ReadContext;
   /** Whether a row meets a check; NULL is yes. */
   checkPredicate(table: TableDescriptor, check: CheckDescriptor): (row: Row) => boolean;
@@ -65,13 +67,13 @@ export class TableRewrite implements SchemaRows {
   *isLarge(table: TableDescriptor): Steps<boolean> {
     const { kv, signal } = this.#ports;
     const txn = kv.begin({ txnMaxBytes: 1, signal });
-    const limit = LARGE_ROWS + 1;
+    const limit = bulkSizes.indexRowsMin + 1;
     const cursor = txn.scan(codecOf(table).span, undefined, { limit });
     try {
       let count = 0;
       for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
         count += rows.length;
-        if (count > LARGE_ROWS) return true;
+        if (count > bulkSizes.indexRowsMin) return true;
       }
       return false;
     } finally {
@@ -89,7 +91,7 @@ export class TableRewrite implements SchemaRows {
     const codec = codecOf(table);
     const indexCodec = new IndexCodec(table, index);
     yield* eachSortedEntries(txn, indexCodec, this.#ports, (entries) =>
-      putAll(txn, entries, codec.fence),
+      wait(txn.putPacked(allOf(entries), codec.fence)),
     );
     if (index.timing !== undefined) yield* this.#verifyDeferrable(table, indexCodec);
   }
@@ -109,24 +111,38 @@ export class TableRewrite implements SchemaRows {
     const checked = from.columns.flatMap(({ id }, i) =>
       notNull.some(({ column }) => column.id === id) ? [i] : [],
     );
-    const read = keepsValues ? reader.readerOf(checked) : reader.readRow;
+    const { readPacked } = keepsValues ? reader.readerOf(checked) : reader.readRow;
+    const blank = emptyRow(from);
     let count = 0;
     // Keys that only rise are all different; else what was written is counted afterwards.
     const keys = { last: '', areRising: true };
-    yield* this.#eachBatch(from, writer.fence, function* (rows): Steps<void> {
-      const changed: KvRow[] = [];
-      yield* evaluatingEach(rows, (kvRow) => {
-        const row = change(read(kvRow));
+    yield* this.#eachPart(from, writer.fence, function* (part): Steps<void> {
+      const pieces: string[] = [];
+      const values: Uint8Array[] = [];
+      const places = new Array<number>(part.to - part.from).fill(part.from).map((at, i) => at + i);
+      yield* evaluatingEach(places, (place) => {
+        const before = blank.slice();
+        readPacked(part.rows, place, before);
+        const row = change(before);
         for (const { column, i } of notNull) {
           if ((row[i] ?? null) === null) throw containsNull(to, column);
         }
-        const key = writer.primaryKey(row);
+        const key = writer.primaryPieces(row);
         keys.areRising &&= key > keys.last;
         keys.last = key;
-        changed.push({ key, value: keepsValues ? kvRow.value : writer.encodeValue(row) });
+        pieces.push(key);
+        if (!keepsValues) values.push(writer.encodeValue(row));
       });
-      yield* putAll(txn, changed, writer.fence);
-      count += rows.length;
+      const put = (place: number): MaybePromise<void> => {
+        const key = writer.keyOfPieces(must(pieces[place - part.from]));
+        return txn.put(key, values[place - part.from] ?? part.rows.value(place), writer.fence);
+      };
+      yield* wait(
+        keepsValues && keys.areRising
+          ? txn.putPacked(writer.packed(pieces, valuesOfPart(part)), writer.fence)
+          : eachMaybe(places, put),
+      );
+      count += pieces.length;
     });
     if (from.primary.id !== to.primary.id && !keys.areRising) {
       const written = yield* this.#count(to, writer.prefix);
@@ -245,7 +261,7 @@ export class TableRewrite implements SchemaRows {
       });
       let last: Key | undefined;
       for (let entries = yield* sorter.next(); entries; entries = yield* sorter.next()) {
-        for (const { key } of entries) {
+        for (const { key } of unpacked(allOf(entries))) {
           const value = key === last ? yield* wait(txn.get(key, writer.fence)) : undefined;
           if (value !== undefined)
             return couldNotCreate(
@@ -255,7 +271,7 @@ export class TableRewrite implements SchemaRows {
             );
           last = key;
         }
-        yield* breather.after(entries.length);
+        yield* breather.after(entries.count);
       }
       return uniqueViolation(to, to.primary.name);
     } finally {
@@ -263,23 +279,27 @@ export class TableRewrite implements SchemaRows {
     }
   }
 
-  *#eachBatch(
+  #eachBatch(
     table: TableDescriptor,
     fence: TableFence,
     visit: (rows: readonly KvRow[]) => Steps<void>,
+  ): Steps<void> {
+    return this.#eachPart(table, fence, (part) => visit(unpacked(part)));
+  }
+
+  *#eachPart(
+    table: TableDescriptor,
+    fence: TableFence,
+    visit: (part: PackedPart) => Steps<void>,
   ): Steps<void> {
     const span = prefixSpan(indexPrefix(table.id, table.primary.id));
     const cursor = this.#ports.txn.scan(span, fence);
     const breather = new Breather(this.#ports, ROWS_PER_WRITE);
     yield* eachPart(cursor, function* (part): Steps<void> {
-      yield* visit(unpacked(part));
+      yield* visit(part);
       yield* breather.after(part.to - part.from);
     });
   }
-}
-
-function putAll(txn: KvTxn, rows: readonly KvRow[], fence: TableFence): Steps<void> {
-  return wait(eachMaybe(rows, ({ key, value }) => txn.put(key, value, fence)));
 }
 
 function containsNull(table: TableDescriptor, column: ColumnDescriptor): SqlError {

@@ -2,7 +2,7 @@
  * ANALYZE: goes through all rows of a table to count them, keeps some of them, and estimates from those. At snapshots of its
  * own, so that nobody's writes are in conflict with having looked; each for a part of the table, so that none grows old.
  */
-import { must } from '../../src/base/assert.ts';
+import type { PackedRows } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
@@ -12,6 +12,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import type { ColumnStatistics, KeyStatistics, TableStatistics } from '../catalog/statistics.ts';
 import type { ExecPorts } from './operator.ts';
+import { nextParts } from './packed-parts.ts';
 import { describeColumn, distinctRows } from './sample-statistics.ts';
 import { codecOf, columnById, ordinalOf } from './table-codec.ts';
 
@@ -65,12 +66,14 @@ function* readPart(ports: SamplePorts, span: Span, sample: Sample): Steps<Key | 
   const end = sample.count + SNAPSHOT_ROWS;
   let sincePause = 0;
   try {
-    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-      for (const row of rows) sample.add(row);
-      sincePause += rows.length;
-      yield* giveWay(ports, sincePause);
-      sincePause %= PAUSE_ROWS;
-      if (sample.count >= end) return keyAfter(must(rows.at(-1)).key);
+    for (let parts = yield* nextParts(cursor); parts; parts = yield* nextParts(cursor)) {
+      for (const { rows, from, to } of parts) {
+        for (let row = from; row < to; row++) sample.add(rows, row);
+        sincePause += to - from;
+        yield* giveWay(ports, sincePause);
+        sincePause %= PAUSE_ROWS;
+        if (sample.count >= end && from < to) return keyAfter(rows.key(to - 1));
+      }
     }
     return undefined;
   } finally {
@@ -109,9 +112,11 @@ class Sample {
   #bytes = 0;
   #share = TWO_32;
 
-  add({ key, value }: KvRow): void {
+  add(rows: PackedRows, at: number): void {
     const place = scattered(this.count++);
     if (place >= this.#share) return;
+    const key = rows.key(at);
+    const value = rows.value(at);
     // NB: copies, since both may be parts of much more.
     const copy = Buffer.from(key, 'latin1').toString('latin1') as Key;
     this.rows.push({ key: copy, value: Buffer.from(value), place });

@@ -160,6 +160,8 @@ export interface KvTxn {
   /** Buffers a write. It becomes visible to this transaction's reads at once, to others at commit. */
   put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void>;
   delete(k: Key, table: TableFence | undefined): MaybePromise<void>;
+  /** As `put` of each; the rows are of one index. Absent where few are written. */
+  putPacked?(part: PackedPart, table: TableFence): MaybePromise<void>;
   /**
    * Sets the schema version of a table in every range that overlaps it: waits for other changes of its schema and for
    * those who have locked rows of it, moves the snapshot behind them, then buffers the writes. Nobody else writes to the
@@ -219,6 +221,12 @@ export interface SessionTxn extends KvTxn {
   tableUses(): readonly TableUse[];
   /** Reads as now: what is written later is not seen. */
   view(): KvReads;
+  putPacked(part: PackedPart, table: TableFence): MaybePromise<void>;
+  /**
+   * As `putPacked`, for parts in key order, of which none is empty, in a transaction that began `asOf`. Keys that others have written
+   * since may be left out: then it gives false. It commits only if no other key that it puts has been. May throw `conflict`.
+   */
+  putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean>;
   /** As if its schema were to be changed: see `bumpFence`. Whoever changes rows has a `share`. */
   lockTable(tableId: number, options: LockOptions): Promise<void>;
 }

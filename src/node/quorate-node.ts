@@ -425,6 +425,7 @@ export class QuorateNode {
       contendedTables: new ContendedTables(env.clock, this.#config.settings.deferAfterWaits),
       snapshots: this.#snapshots,
       replicas: this.store,
+      versions: this.#mvcc,
       closedTimes: this.#closedTimes,
       schemaNews: new SchemaNews(transport, peers),
       wakeUps: new WakeUps(transport, peers),

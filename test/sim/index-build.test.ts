@@ -1,7 +1,9 @@
 /** CREATE INDEX on a large table: it is filled beside those who write to the table. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { assert, must } from '../../src/base/assert.ts';
+import type { Probe } from '../../src/base/probe.ts';
 import { DEFER_NEVER } from '../../src/node/config.ts';
+import { withProbes } from '../../src/sim/probes.ts';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
 import { QuorateSession } from '../../sql/session/session.ts';
 import type { Client } from './setting.ts';
@@ -78,7 +80,12 @@ describe('an index of a large table', () => {
   });
 
   it('is filled while others write, and has the entries of all rows', async () => {
-    const { failures, slowestMs } = await writing(client.run('CREATE INDEX t_n ON t (n)'));
+    const probes = new Set<Probe>();
+    const { failures, slowestMs } = await withProbes(probes, () =>
+      writing(client.run('CREATE INDEX t_n ON t (n)')),
+    );
+    expect(probes).toContain('index: an entry was left to its writer');
+    expect(probes).not.toContain('index: the rest was filled row by row');
     expect(failures).toEqual([]);
     expect(slowestMs).toBeLessThan(500);
     expect(await run('EXPLAIN SELECT count(*) FROM t WHERE n = 5')).toContain('t_n');

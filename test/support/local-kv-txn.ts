@@ -4,7 +4,9 @@
  */
 import { BTree } from './btree.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../src/base/maybe-promise.ts';
+import { eachMaybe, thenMaybe } from '../../src/base/maybe-promise.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import {
   isPresence,
@@ -259,6 +261,22 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   delete(k: Key, table: TableFence | undefined): MaybePromise<void> {
     return this.#kv.answer(() => this.#write(k, null, table));
+  }
+
+  putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
+    return eachMaybe(unpacked(part), ({ key, value }) => this.put(key, value, table));
+  }
+
+  async putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean> {
+    const all = parts.flatMap(unpacked);
+    const rows = all.filter(
+      ({ key }) => !this.#hasChanged(pointSpan(key), this.#snapshot(), TS_MAX),
+    );
+    for (const { key, value } of rows) {
+      this.#reads.push(pointSpan(key));
+      await this.put(key, value, table);
+    }
+    return rows.length === all.length;
   }
 
   async lockTable(tableId: number, options: LockOptions): Promise<void> {

@@ -2,15 +2,16 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { WriteBuffer } from '../../../../cluster/gateway/write-buffer.ts';
+import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
 import { ScratchError } from '../../../../src/base/scratch.ts';
 import type { Key, Span } from '../../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
 import { indexPrefix, indexPrefixOf } from '../../../../src/kv/keyspace.ts';
 import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
-import { MemoryScratch } from '../../../support/memory-scratch.ts';
+import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
 
 const ALL = { start: KEY_MIN, end: KEY_MAX };
-/** Eight are a page, a thousand a run. */
+/** Eight are a page, five hundred a run. */
 const VALUE_BYTES = 4000;
 const KEYS = 1500;
 
@@ -43,6 +44,7 @@ const statement = fc.record({
   from: fc.nat(KEYS),
   stride: fc.constantFrom(1, 1, 0, 577),
   count: fc.integer({ min: 200, max: 900 }),
+  isPacked: fc.boolean(),
   undone: fc.constantFrom(0, 0, 3, 450),
 });
 
@@ -53,8 +55,18 @@ it('reads, lists and stages the newest write of each key, after rollbacks too', 
       const scratch = new MemoryScratch();
       const buffer = new WriteBuffer({ memoryBytes: 100_000, scratch });
       let written: { seq: number; key: Key; value: Buffer | null }[] = [];
-      for (const { index, from, stride, count, undone } of statements) {
-        for (let i = 0; i < count; i++) {
+      for (const { index, from, stride, count, isPacked, undone } of statements) {
+        const packedCount = isPacked && stride === 1 ? Math.min(count, KEYS - from) : 0;
+        const rows = Array.from({ length: packedCount }, (_, i) => {
+          return {
+            seq: buffer.seq + i + 1,
+            key: keyOf(index, from + i),
+            value: valueOf(buffer.seq + i),
+          };
+        });
+        buffer.setAll(allOf(packRows(rows)), packedCount > 0 && (buffer.isLarge || from % 2 === 0));
+        written.push(...rows);
+        for (let i = packedCount; i < count; i++) {
           const key = keyOf(index, (from + i * stride) % KEYS);
           const value = i % 7 === 0 ? null : valueOf(buffer.seq);
           buffer.set(key, value);
@@ -107,6 +119,16 @@ it('never stages what was rolled back while its file could not be read', () => {
   buffer.rollbackTo(3);
   isBroken = false;
   expect(() => [...buffer.chunks(ALL, 1 << 20)]).toThrow('broken');
+});
+
+it('finds packed rows behind many runs', () => {
+  const buffer = new WriteBuffer({ memoryBytes: 0, scratch: undefined });
+  const keys = Array.from({ length: 30 }, (_, i) => keyOf(1, i));
+  for (const key of keys) {
+    buffer.setAll(allOf(packRows([{ key, value: valueOf(0) }])), true);
+    buffer.upTo(buffer.seq);
+  }
+  expect(keys.filter((key) => buffer.get(key) === undefined)).toEqual([]);
 });
 
 it('finds its keys among many runs', () => {

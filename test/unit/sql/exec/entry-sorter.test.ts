@@ -1,9 +1,10 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { EntrySorter } from '../../../../sql/exec/entry-sorter.ts';
+import { allOf, unpacked } from '../../../../src/base/packed-rows.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { run } from '../../../../src/base/steps.ts';
-import { MemoryScratch } from '../../../support/memory-scratch.ts';
+import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
 
 /** Many are equal, or begin with another. */
 const KEYS = fc.sample(
@@ -32,7 +33,9 @@ it.each([
   }
   const found: string[] = [];
   for (let batch; (batch = await run(sorter.next()));) {
-    found.push(...batch.map(({ key, value }) => `${key} ${Buffer.from(value).toString()}`));
+    found.push(
+      ...unpacked(allOf(batch)).map(({ key, value }) => `${key} ${Buffer.from(value).toString()}`),
+    );
   }
   sorter.close();
   entries.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key));

@@ -18,8 +18,8 @@ async function run(session: Session, text: string): Promise<string> {
 }
 
 /**
- * Before the commits that fill the index, in turn. The first is that of the sorted entries; if it loses, the next are of the
- * first 4,000 rows and of the rest.
+ * Before the commits that fill the index, in turn. The first is the first try of the sorted entries; if no try wins, the next
+ * are of the first 4,000 rows and of the rest.
  */
 function interleave(texts: string[]): string[] {
   const { kv } = harness;
@@ -27,8 +27,9 @@ function interleave(texts: string[]): string[] {
   let isFilling = false;
   kv.begin = (options) => {
     const txn = begin(options);
+    const isRetry = isFilling && options.asOf !== undefined;
     isFilling ||= options.asOf !== undefined;
-    if (!isFilling || options.group !== undefined) return txn;
+    if (!isFilling || isRetry || options.group !== undefined) return txn;
     const commit = txn.commit.bind(txn);
     txn.commit = async () => {
       isFilling = false;
@@ -77,9 +78,16 @@ it('finds a key that a row has taken while its owner had no entry', async () => 
   });
 });
 
-it('has the entry of such a row when the owner is deleted', async () => {
-  const takeKey = `INSERT INTO t VALUES (-1, ${ROWS}); DELETE FROM t WHERE id = ${ROWS}`;
-  interleave(['DELETE FROM t WHERE id = 7', '', takeKey]);
+it('has the entry of such a row when the owner is deleted before its batch commits', async () => {
+  interleave(['INSERT INTO t VALUES (0, 7); DELETE FROM t WHERE id = 7']);
   await run(creator, 'CREATE UNIQUE INDEX t_u ON t (u)');
+  await expectComplete();
+});
+
+it('has it when the owner is deleted while rows are entered one by one', async () => {
+  const takeKey = `INSERT INTO t VALUES (-1, ${ROWS}); DELETE FROM t WHERE id = ${ROWS}`;
+  const left = interleave(['ALTER TABLE t ADD x int', '', takeKey]);
+  await run(creator, 'CREATE UNIQUE INDEX t_u ON t (u)');
+  expect(left).toEqual([]);
   await expectComplete();
 });

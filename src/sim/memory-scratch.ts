@@ -1,6 +1,6 @@
 /** Scratch files in memory. */
-import { ByteWriter } from '../../src/base/bytes.ts';
-import type { ScratchFile, ScratchFiles } from '../../src/base/scratch.ts';
+import { ByteWriter } from '../base/bytes.ts';
+import type { ScratchFile, ScratchFiles } from '../base/scratch.ts';
 
 export class MemoryScratch implements ScratchFiles {
   openCount = 0;

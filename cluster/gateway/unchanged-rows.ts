@@ -1,0 +1,73 @@
+/**
+ * What is left of sorted rows, and of their span, without the keys that have been written there since a snapshot. Which these
+ * are is asked of the node's own versions. They may lag, but all that they have is committed: so a key that is named has been
+ * written, and one that is missed fails the validation of the rest.
+ */
+import { must } from '../../src/base/assert.ts';
+import { bulkSizes } from '../../src/base/bulk-sizes.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { sizeOfPart } from '../../src/base/packed-rows.ts';
+import { reached } from '../../src/base/probe.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import { keyAfter } from '../../src/base/span.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { KvError } from '../../src/kv/kv-errors.ts';
+import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
+
+/** Each is one more span to validate; a read set merges twice as many. */
+const CHANGED_MAX = 2000;
+
+export type OwnVersions = Pick<Mvcc, 'versions' | 'hasNewer'>;
+
+export interface UnchangedRows {
+  readonly parts: readonly PackedPart[];
+  readonly spans: readonly Span[];
+  readonly isAll: boolean;
+  /** Enough to be staged: replicas keep them together then. */
+  readonly isBulk: boolean;
+}
+
+/** No part is empty. Throws `conflict` where too much has changed. */
+export async function unchangedRows(
+  own: OwnVersions,
+  parts: readonly PackedPart[],
+  ts: Timestamp,
+): Promise<UnchangedRows> {
+  const first = must(parts[0]);
+  const last = must(parts.at(-1));
+  const span = { start: first.rows.key(first.from), end: keyAfter(last.rows.key(last.to - 1)) };
+  const changed = (await own.hasNewer(span, ts)) ? await changedKeys(own, span, ts) : [];
+  const starts = [span.start, ...changed.map(keyAfter)];
+  const spans = starts.map((start, i) => ({ start, end: changed[i] ?? span.end }));
+  const kept: PackedPart[] = [];
+  let next = 0;
+  for (const { rows, from, to } of parts) {
+    let start = from;
+    for (let key; (key = changed[next]) !== undefined && key <= rows.key(to - 1); next++) {
+      const at = rows.firstFrom(key);
+      if (at < start || rows.key(at) !== key) continue;
+      reached('index: an entry was left to its writer');
+      kept.push({ rows, from: start, to: at });
+      start = at + 1;
+    }
+    kept.push({ rows, from: start, to });
+  }
+  const isAll = kept.length === parts.length;
+  const bytes = kept.reduce((sum, part) => sum + sizeOfPart(part), 0);
+  return { parts: kept, spans, isAll, isBulk: bytes >= bulkSizes.extentBytesMin / 4 };
+}
+
+/** In order. */
+async function changedKeys(own: OwnVersions, span: Span, ts: Timestamp): Promise<Key[]> {
+  const keys: Key[] = [];
+  const stream = own.versions(span, ts);
+  try {
+    for (let versions = await stream.next(); versions; versions = await stream.next()) {
+      for (const { key } of versions) if (key !== keys.at(-1)) keys.push(key);
+      if (keys.length > CHANGED_MAX) throw new KvError('conflict', 'too many keys have changed');
+    }
+    return keys;
+  } finally {
+    await stream.close();
+  }
+}

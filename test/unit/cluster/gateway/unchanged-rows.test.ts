@@ -1,0 +1,53 @@
+import { expect, it } from 'vitest';
+import { unchangedRows } from '../../../../cluster/gateway/unchanged-rows.ts';
+import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
+import { allOf, cutParts, packRows, unpacked } from '../../../../src/base/packed-rows.ts';
+import type { Key } from '../../../../src/base/span.ts';
+import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../../src/sim/world.ts';
+import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
+import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';
+
+const SNAPSHOT = 10 as Timestamp;
+const ATTEMPT = makeAttemptId(SNAPSHOT, nodeId(1), 1);
+const packed = (keys: string): ReturnType<typeof packRows> =>
+  packRows(keys.split('').map((key) => ({ key: key as Key, value: Buffer.from(key) })));
+
+/** Of the rows d f h j l, whose first part begins with another. */
+async function left(changed: readonly string[]): Promise<[string, string, boolean]> {
+  const world = new SimWorld(1);
+  const { env } = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
+  const engine = new MemEngine();
+  await engine.open();
+  const store = await MvccStore.open(env.scheduler, engine);
+  store.apply([{ key: 'f' as Key, value: Buffer.from('f') }], SNAPSHOT, ATTEMPT);
+  for (const ts of [11, 12]) {
+    const writes = changed.map((key) => ({ key: key as Key, value: null }));
+    store.apply(writes, ts as Timestamp, ATTEMPT);
+  }
+  const [, given] = cutParts([allOf(packed('bdfh')), allOf(packed('jl'))], 1);
+  const { parts, spans, isAll } = await unchangedRows(store, given, SNAPSHOT);
+  const between = spans.map(({ start, end }) => `${start}-${end}`.replaceAll('\0', '+'));
+  return [
+    parts
+      .flatMap(unpacked)
+      .map(({ key }) => key)
+      .join(''),
+    between.join(' '),
+    isAll,
+  ];
+}
+
+it.each([
+  ['bm', 'dfhjl', 'd-l+', true],
+  ['ei', 'dfhjl', 'd-e e+-i i+-l+', true],
+  ['dhj', 'fl', 'd-d d+-h h+-j j+-l+', false],
+  ['l', 'dfhj', 'd-l l+-l+', false],
+])('where %s were written since, %s are left', async (changed, ...expected) => {
+  expect(await left(changed.split(''))).toEqual(expected);
+});
+
+it('gives up where there would be too much to validate', async () => {
+  const changed = Array.from({ length: 2001 }, (_, i) => `e${i}`);
+  await expect(left(changed)).rejects.toMatchObject({ code: 'conflict' });
+});
