@@ -25,6 +25,7 @@ import type { SqlError } from '../errors/sql-error.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import { keyDetail, rowDetail } from './constraint-details.ts';
+import { tryPutPacked } from './packed-insert.ts';
 import type { IndexCodec, TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 
@@ -132,8 +133,10 @@ export class TableWriter {
       this.failedRow = failure.row;
       throw failure.error;
     }
-    yield* wait(eachMaybe(rows, (row) => this.#putNew(row)));
-    const { watcher } = this.#ports;
+    const { txn, watcher, written } = this.#ports;
+    const isPut =
+      (watcher ?? written) === undefined && (yield* tryPutPacked(txn, this.codec, rows));
+    if (!isPut) yield* wait(eachMaybe(rows, (row) => this.#putNew(row)));
     if (watcher !== undefined) yield* watcher.rest();
   }
 
