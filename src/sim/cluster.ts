@@ -16,6 +16,7 @@ import { EngineError } from '../../storage/engine/engine.ts';
 import { LogCorruption } from '../../storage/raftlog/recovery.ts';
 import { CrashEngine } from './crash-engine.ts';
 import { SimDisk } from './disk.ts';
+import { MemoryScratch } from './memory-scratch.ts';
 import type { SimWorld } from './world.ts';
 import { SimClock, SimProcess, SimSwitch } from './world.ts';
 
@@ -67,6 +68,8 @@ export interface ClusterOptions {
   readonly rateErrorMax?: number;
   /** Each machine is known as a host of its own: how far they are from each other may count. */
   readonly isApart?: boolean;
+  /** What does not fit into memory goes to scratch files. */
+  readonly hasScratch?: boolean;
 }
 
 export class EmbeddedCluster {
@@ -151,6 +154,7 @@ export class EmbeddedCluster {
         ...machine.settings,
       },
     };
+    const scratch = this.#options.hasScratch === true ? { scratch: new MemoryScratch() } : {};
     const opening = QuorateNode.open(config, {
       env: process.env,
       network: guarded(this.net.network(machine.id), process),
@@ -160,9 +164,13 @@ export class EmbeddedCluster {
       },
       disk: machine.disk,
       engine: machine.engine,
+      ...scratch,
       usage: () => NO_USAGE,
       makeSessions: (kv) => {
-        machine.sessions = new SqlSessionFactory(kv, process.env, { planner: new Planner() });
+        machine.sessions = new SqlSessionFactory(kv, process.env, {
+          planner: new Planner(),
+          ...scratch,
+        });
         return machine.sessions;
       },
       aloneSinceMs: machine.aloneSinceMs,

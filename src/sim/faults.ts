@@ -309,7 +309,8 @@ export class FaultInjector {
   async #replaceDisk(kind: 'lost disk' | 'older disk', victim: Machine): Promise<void> {
     const { machines } = this.#cluster;
     const { random } = this.#world;
-    if (!this.#allTakePart()) return;
+    // Damage that has not been met yet is a lost disk, too: nothing outlasts two of three.
+    if (!this.#allTakePart() || machines.some(({ isDamaged }) => isDamaged)) return;
     let copy: DiskCopy | undefined;
     if (kind === 'older disk') {
       await this.#cluster.stop(victim.id);

@@ -21,6 +21,8 @@ import { FAULTS, FaultInjector, drawBatching } from './faults.ts';
 import { withProbes } from './probes.ts';
 import { RaftChecker } from './raft-checker.ts';
 import { Recorder } from './recorder.ts';
+import type { SmallBulk } from './small-bulk.ts';
+import { drawSmallBulk, withBulkSizes } from './small-bulk.ts';
 import type { Workload, WorkloadContext } from './workload.ts';
 import { Violation } from './workload.ts';
 import { WORKLOADS } from './workloads/index.ts';
@@ -71,6 +73,7 @@ const AUDITS_MAX = 5;
 const LATER = new Map([
   ['streams', 0.2],
   ['holds', 0.2],
+  ['loads', 0.1],
 ]);
 /** Of all runs: changes are deferred without waiting for contention. */
 const DEFERRING_SHARE = 0.5;
@@ -93,6 +96,7 @@ class Simulation {
   /** What else clients have to expect: old snapshots, where versions do not live as long as by default. */
   readonly #also: readonly string[];
   readonly #setting: string;
+  readonly #bulk: SmallBulk | undefined;
   readonly #thinkMs: number;
   readonly #reached = new Set<Probe>();
   #failure: unknown;
@@ -104,20 +108,26 @@ class Simulation {
     this.#world = new SimWorld(options.seed);
     const { random } = this.#world;
     const size = options.nodes ?? pick(random, [3, 3, 3, 5]);
-    const settings = {
-      ...drawSettings(random),
-      deferAfterWaits: drawDeferring(options.seed),
-      ...options.settings,
-    };
-    this.#settings = settings;
-    this.#also = settings.retentionMs === undefined ? [] : ['72000'];
+    const drawn = { ...drawSettings(random), deferAfterWaits: drawDeferring(options.seed) };
     const skewMaxMs = pick(random, [0, 1000, 120_000, 3e10]);
     // Rates are the one thing that leases trust.
-    const rateErrorMax = settings.reads === 'quorum' ? 0.3 : pick(random, [0, 0.03]);
+    const reads = options.settings?.reads ?? drawn.reads;
+    const rateErrorMax = reads === 'quorum' ? 0.3 : pick(random, [0, 0.03]);
     const kinds = options.faults ?? FAULTS.filter(() => random.next() < 0.3);
     this.#workloads = options.workloads ?? drawWorkloads(random, options.seed);
     this.#thinkMs = options.thinkMs ?? pick(random, [THINK_MIN_MS, 300, 1500]);
-    this.#cluster = new EmbeddedCluster(this.#world, { size, settings, skewMaxMs, rateErrorMax });
+    this.#bulk = this.#workloads.some(({ isBulk }) => isBulk) ? drawSmallBulk(random) : undefined;
+    const settings = { ...drawn, ...this.#bulk?.settings, ...options.settings };
+    this.#settings = settings;
+    this.#also = settings.retentionMs === undefined ? [] : ['72000'];
+    const hasScratch = this.#bulk !== undefined;
+    this.#cluster = new EmbeddedCluster(this.#world, {
+      size,
+      settings,
+      skewMaxMs,
+      rateErrorMax,
+      hasScratch,
+    });
     this.#history = new Recorder(this.#world);
     this.#checker = new ReplicaChecker(this.#cluster);
     this.#injector = new FaultInjector(this.#world, this.#cluster, {
@@ -126,7 +136,7 @@ class Simulation {
       onStory: options.onStory,
     });
     this.#setting =
-      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}; ${JSON.stringify(settings)}; ` +
+      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}; ${JSON.stringify({ ...settings, ...this.#bulk?.sizes })}; ` +
       `clients think ${this.#thinkMs} ms at most; clocks ${skewMaxMs} ms apart, rates off by ${rateErrorMax}; faults: ${kinds.join(', ') || 'none'}`;
   }
 
@@ -135,7 +145,7 @@ class Simulation {
     const onRejection = (error: unknown): void => void (this.#failure ??= error);
     process.on('unhandledRejection', onRejection);
     try {
-      await withProbes(this.#reached, () => this.#play());
+      await withProbes(this.#reached, () => withBulkSizes(this.#bulk?.sizes, () => this.#play()));
     } catch (error) {
       this.#failure ??= error;
     } finally {

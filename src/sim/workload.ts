@@ -21,6 +21,8 @@ export interface Workload {
   readonly name: string;
   /** How many clients take steps at a time. */
   readonly clients: number;
+  /** The run has sizes at which some dozen rows are many (small-bulk.ts). */
+  readonly isBulk?: boolean;
   /** Once, before anything goes wrong. */
   setUp(client: SimClient, context: WorkloadContext): Promise<void>;
   /** A piece of work. Throws what no client has to expect, which fails the run. */

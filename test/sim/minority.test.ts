@@ -1,5 +1,7 @@
 /** A cluster serves while any majority of its members is up. */
 import { expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import { KvError } from '../../src/kv/kv-errors.ts';
 import { Setting } from './setting.ts';
 
 it.each([[[1, 2, 3]], [[5, 6, 7]], [[1, 4, 7]]])('of seven without %j', async (lost) => {
@@ -16,4 +18,23 @@ it.each([[[1, 2, 3]], [[5, 6, 7]], [[1, 4, 7]]])('of seven without %j', async (l
     'INSERT 0 1',
     'COMMIT',
   ]);
+});
+
+it('a login that finds no answer to who may come is told that it cannot connect now', async () => {
+  const setting = await Setting.start(1);
+  const { world, cluster } = setting;
+  const [id] = setting.others;
+  const kv = must(cluster.kv(id));
+  const begin = kv.begin.bind(kv);
+  // Every read stays under way until it is cancelled.
+  kv.begin = (options) =>
+    Object.assign(begin(options), {
+      get: () =>
+        new Promise((_, reject) => {
+          options.signal.addEventListener('abort', () =>
+            reject(new KvError('cancelled', 'cancelled')),
+          );
+        }),
+    });
+  await expect(world.settle(setting.connect(id))).rejects.toMatchObject({ sqlState: '57P03' });
 });

@@ -1,5 +1,6 @@
 /** The simulator on a fixed set of seeds: whatever they draw, everything holds; and a seed is a run. */
 import { describe, expect, it } from 'vitest';
+import { PROBES } from '../../src/base/probe.ts';
 import type { Fault } from '../../src/sim/faults.ts';
 import type { SimulationReport } from '../../src/sim/simulation.ts';
 import { simulate } from '../../src/sim/simulation.ts';
@@ -8,6 +9,7 @@ import { WORKLOADS } from '../../src/sim/workloads/index.ts';
 const FROM = Number(process.env['SIM_SEED'] ?? 1);
 const COUNT = Number(process.env['SIM_COUNT'] ?? 16);
 const MINUTES = 0.25;
+const BULK_SEEDS_MAX = 12;
 /** Checkpoints all the time, each followed by a collection of what was replaced some seconds ago. */
 const SHORT_LIVED = {
   memoryTableBytes: 20_000,
@@ -42,6 +44,14 @@ describe('the simulator', () => {
 
   it.each(Object.keys(WORKLOADS))('runs %s', async (name) => {
     await expectOk(7001, [name]);
+  });
+
+  it('has few rows go all ways of bulk', async () => {
+    const missed = new Set(PROBES.filter((probe) => /^(bulk|index):/.test(probe)));
+    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+      for (const probe of (await expectOk(seed, ['loads'])).reached) missed.delete(probe);
+    }
+    expect([...missed]).toEqual([]);
   });
 
   it('does the same thing twice for the same seed', async () => {

@@ -6,6 +6,7 @@ import { families } from './families.ts';
 import { crowd, fresh } from './fresh.ts';
 import { holds } from './holds.ts';
 import { lists } from './lists.ts';
+import { loads } from './loads.ts';
 import { pairs } from './pairs.ts';
 import { pasts } from './pasts.ts';
 import { queues } from './queues.ts';
@@ -23,6 +24,7 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   fresh: () => fresh,
   holds,
   lists: () => lists,
+  loads,
   pairs: () => pairs,
   pasts,
   queues,

@@ -1,0 +1,52 @@
+/** Has some dozen rows go the ways of millions, for the length of a run. */
+import type { BulkSizes } from '../base/bulk-sizes.ts';
+import { bulkSizes } from '../base/bulk-sizes.ts';
+import type { Random } from '../env/env.ts';
+import type { NodeSettings } from '../node/config.ts';
+
+export interface SmallBulk {
+  readonly sizes: BulkSizes;
+  readonly settings: Partial<NodeSettings>;
+}
+
+export function drawSmallBulk(random: Random): SmallBulk {
+  const around = (least: number): number => least * 2 ** random.int(0, 2);
+  const sizes = {
+    partBytes: around(500),
+    runBytes: around(2000),
+    writePageBytes: around(100),
+    turnWrites: around(2),
+    extentBytesMin: around(50),
+    blockBytes: around(60),
+    pageRows: around(8),
+    indexRowsMin: 20,
+    sortRunBytesMax: around(4000),
+    sortBlockBytes: around(100),
+    sortedRows: around(10),
+  };
+  const settings = {
+    memoryTableBytes: around(20_000),
+    raftTailBytes: around(2000),
+    logSegmentBytes: 16_384,
+    txnBytes: around(2000),
+    pageBytes: around(8000),
+    headCacheBytes: around(4000),
+    // Else nothing is collected within a run.
+    ...(random.next() < 0.7 ? { retentionMs: 5000 } : {}),
+  };
+  return { sizes, settings };
+}
+
+/** Undefined: they stay as they are. */
+export async function withBulkSizes<T>(
+  sizes: BulkSizes | undefined,
+  run: () => Promise<T>,
+): Promise<T> {
+  const before = { ...bulkSizes };
+  Object.assign(bulkSizes, sizes);
+  try {
+    return await run();
+  } finally {
+    Object.assign(bulkSizes, before);
+  }
+}
