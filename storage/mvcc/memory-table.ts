@@ -124,8 +124,10 @@ export class MemoryTable {
   keysIn({ start, end }: Span, count: number): Key[] {
     const keys: Key[] = [];
     const cursor = this.#blocks.cursorFrom(start);
-    for (; cursor.key !== undefined && cursor.key < end && keys.length < count; cursor.move())
+    while (cursor.key !== undefined && cursor.key < end && keys.length < count) {
       keys.push(cursor.key);
+      cursor.move();
+    }
     return keys;
   }
 
