@@ -311,6 +311,8 @@ export class FaultInjector {
     const { random } = this.#world;
     // Damage that has not been met yet is a lost disk, too: nothing outlasts two of three.
     if (!this.#allTakePart() || machines.some(({ isDamaged }) => isDamaged)) return;
+    // No node starts on a full disk.
+    if (machines.some(({ disk }) => disk.failWrites)) return;
     let copy: DiskCopy | undefined;
     if (kind === 'older disk') {
       await this.#cluster.stop(victim.id);
