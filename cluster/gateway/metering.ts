@@ -1,7 +1,7 @@
 /** What requests and their answers count for on a `Meter`. */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
-import { partBytes } from '../../src/base/packed-rows.ts';
+import { sizeOfPart } from '../../src/base/packed-rows.ts';
 import type { Clock } from '../../src/env/env.ts';
 import type { Meter, Usage } from '../../src/kv/meter.ts';
 import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
@@ -72,7 +72,7 @@ function bytesOf(reply: RangeReply): number {
     case 'rows':
       return reply.rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     case 'packed':
-      return reply.parts.reduce((sum, part) => sum + partBytes(part), 0);
+      return reply.parts.reduce((sum, part) => sum + sizeOfPart(part), 0);
     default:
       return 0;
   }

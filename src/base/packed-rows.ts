@@ -101,12 +101,6 @@ export function partOf(rows: PackedRows, { start, end }: Span, annex?: Annex): P
   return { rows, from: rows.firstFrom(start), to: rows.firstFrom(end), annex };
 }
 
-/** Of its keys and values. */
-export function partBytes({ rows, from, to }: PackedPart): number {
-  const before = (row: number): number => (rows.keyStarts[row] ?? 0) + (rows.valueStarts[row] ?? 0);
-  return before(to) - before(from);
-}
-
 /** The first `count` rows of some parts, and the others. */
 export function cutParts(
   parts: readonly PackedPart[],

@@ -9,7 +9,7 @@ import type { PackedPart, PackedRows, KeyChange } from '../../src/base/packed-ro
 import {
   allOf,
   packRows,
-  partBytes,
+  sizeOfPart,
   partOf,
   patched,
   patchedParts,
@@ -66,7 +66,7 @@ export function scanPacked(
     }
     const part = partOf(rows, rest, rows === page.rows ? page.annex : undefined);
     parts.push(part);
-    bytes += Math.max(partBytes(part), PART_BYTES_MIN);
+    bytes += Math.max(sizeOfPart(part), PART_BYTES_MIN);
     start = rest.end;
   }
   return resultOf(parts, start, span.end);
@@ -82,7 +82,7 @@ export function scanPage(
   const page = pages.showing(span.start, ts);
   if (page === undefined || page.end < span.end || page.changes.size > 0) return undefined;
   const part = partOf(page.rows, span);
-  if (part.to - part.from >= limitRows || partBytes(part) >= limitBytes) return undefined;
+  if (part.to - part.from >= limitRows || sizeOfPart(part) >= limitBytes) return undefined;
   const rows = unpacked(part);
   return { rows: reverse ? rows.reverse() : rows };
 }

@@ -8,7 +8,7 @@ import type { NodeId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { partBytes, unpacked } from '../../../src/base/packed-rows.ts';
+import { sizeOfPart, unpacked } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { keyAfter } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
@@ -135,7 +135,7 @@ class StepCursor implements KvCursor {
     if (this.resume !== null && this.#isEnough(this.readBytes)) return undefined;
     const part = this.#parts.pop();
     if (part === undefined) return this.#read();
-    this.readBytes += partBytes(part);
+    this.readBytes += sizeOfPart(part);
     this.resume = keyAfter(part.rows.key(part.to - 1));
     return [part];
   }
