@@ -16,6 +16,8 @@ const FREE_BYTES = 64 * 1024;
 /** In which it is asked for more. */
 const STEP_BYTES = 1024 * 1024;
 const MARK_STEP_BYTES = 4096;
+/** Beside a list there are for a moment the parts of its result, and the whole. */
+const LIST_COPIES = 2;
 /** For one operator, of what cannot be put aside. */
 const UNSPILLED_BYTES_MAX = 512 * 1024 * 1024;
 
@@ -61,22 +63,32 @@ export class MemoryBudget {
   }
 
   tryAdd(bytes: number, count = 1): boolean {
-    if (this.#bytes + bytes > this.#bytesMax || !this.#hasRoom(bytes, count)) return false;
+    if (this.#isBeyond(bytes, count) || !this.#hasRoom(bytes, count)) return false;
     this.#bytes += bytes;
     this.#count += count;
     return true;
   }
 
-  add(bytes: number): void {
-    if (this.#bytes + bytes > this.#bytesMax) throw this.#tooMuch();
-    if (!this.#hasRoom(bytes, 1)) throw this.#nodeIsFull();
+  add(bytes: number, count = 1): void {
+    if (this.#isBeyond(bytes, count)) throw this.#tooMuch();
+    if (!this.#hasRoom(bytes, count)) throw this.#nodeIsFull();
     this.#bytes += bytes;
-    this.#count++;
+    this.#count += count;
+  }
+
+  /** Values in the list of `array_agg` or its kin: the node is asked for what will be made of them, too. */
+  addListed(bytes: number): void {
+    this.add(bytes, (bytes * LIST_COPIES) / KEEPING_BYTES);
   }
 
   /** For who has no other place for what there is no room for. */
   fail(): never {
     throw this.#tooMuch();
+  }
+
+  /** One thing alone may be as large as the node has room for: it is in memory already. */
+  #isBeyond(bytes: number, count: number): boolean {
+    return this.#bytes + bytes > this.#bytesMax && (this.#bytes > 0 || count > 1);
   }
 
   #hasRoom(addedBytes: number, count: number): boolean {
@@ -103,6 +115,10 @@ export class MemoryBudget {
     });
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get isEmpty(): boolean {
     return this.#bytes === 0;
   }
@@ -127,15 +143,18 @@ export class MemoryBudget {
 /** Charges a budget with the most that something has taken which grows and shrinks. */
 export class HighWaterMark {
   readonly #budget: MemoryBudget;
+  readonly #isList: boolean;
   #bytes = 0;
 
-  constructor(budget: MemoryBudget) {
+  constructor(budget: MemoryBudget, isList = false) {
     this.#budget = budget;
+    this.#isList = isList;
   }
 
   reach(bytes: number): void {
     if (bytes < this.#bytes + MARK_STEP_BYTES) return;
-    this.#budget.add(bytes - this.#bytes);
+    if (this.#isList) this.#budget.addListed(bytes - this.#bytes);
+    else this.#budget.add(bytes - this.#bytes);
     this.#bytes = bytes;
   }
 }

@@ -9,6 +9,7 @@ import type { ScratchFiles } from '../../src/base/scratch.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
+import type { Work } from '../../src/base/work.ts';
 import type { MemoryPorts } from './memory-budget.ts';
 import type { TimeSlice } from './time-slice.ts';
 import { SLICE_MS } from './time-slice.ts';
@@ -64,17 +65,6 @@ const STRIDE_MAX = 256;
 /** Of rows that are counted one by one: an operator may turn from cheap work to dear work at any of them. */
 const SINGLE_ROWS_MAX = 32;
 const QUICK_MS = SLICE_MS / 10;
-
-/** A computation that never waits. It may be interrupted where it yields the number of rows that it has handled. */
-export type Work<T = void> = Generator<number, T, undefined>;
-
-/** For work that is known to be little. */
-export function atOnce<T>(work: Work<T>): T {
-  for (;;) {
-    const step = work.next();
-    if (step.done === true) return step.value;
-  }
-}
 
 type BreatherPorts = Omit<ExecPorts, keyof MemoryPorts>;
 

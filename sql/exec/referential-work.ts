@@ -28,10 +28,10 @@ import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { linkOf } from './foreign-key-link.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import type { ExecPorts } from './operator.ts';
+import { RowStore } from './spill/row-store.ts';
 import { Breather } from './operator.ts';
 import type { GoneRow, Round, WrittenReference } from './referential-changes.ts';
 import { ReferentialChanges } from './referential-changes.ts';
-import type { Referrer } from './referrers.ts';
 import { eachReferrer, firstReferred } from './referrers.ts';
 import type { IndexCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
@@ -345,23 +345,20 @@ export class ReferentialWork {
     gone: readonly GoneRow[],
     action: 'cascade' | 'set null' | 'set default',
   ): Steps<void> {
-    const { workMemBytes } = this.#ports;
-    const budget = new MemoryBudget('referential actions', { workMemBytes });
     const rows = new Map(gone.map((each) => [each.key, each.before]));
     const successors = new Map(gone.map((each) => [each.key, each.after]));
-    const found: Referrer[] = [];
+    const found = new RowStore(new MemoryBudget('referential actions', this.#ports), this.#ports);
     yield* eachReferrer(this.#ports, link, rows, (referrers) => {
-      for (const each of referrers) {
-        budget.addRow(each.row);
-        found.push(each);
-      }
+      for (const { key, to, row } of referrers) found.add([key, to, ...row]);
     });
-    if (found.length === 0) return;
+    if (found.count === 0) return;
     const writer = yield* this.#writerOf(link.from);
-    this.#ports.tables.countChanges(link.from.id, found.length);
+    this.#ports.tables.countChanges(link.from.id, found.count);
     const breather = new Breather(this.#ports);
-    for (const { key, row, to } of found) {
-      const successor = successors.get(to);
+    for (let i = 0; i < found.count; i++) {
+      const kept = yield* found.get(i);
+      const [key, row] = [kept[0] as Key, kept.slice(2)];
+      const successor = successors.get(kept[1] as Key);
       if (action === 'cascade' && successor === undefined) yield* wait(writer.remove(key, row));
       else {
         const after =
@@ -375,6 +372,7 @@ export class ReferentialWork {
       }
       yield* breather.after(1);
     }
+    found.close();
   }
 
   *#withoutReference(

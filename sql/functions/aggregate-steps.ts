@@ -1,4 +1,5 @@
 /** What an aggregate does, typed by its state. */
+import type { Work } from '../../src/base/work.ts';
 import type { Datum } from '../types/datum.ts';
 import type { EvalContext } from './eval-context.ts';
 
@@ -18,5 +19,7 @@ export interface AggregateSteps<S> {
    * PostgreSQL gives them, are added up row by row and not merged from parts.
    */
   readonly stepFloats?: StepFloats<S>;
+  /** `final`, where that may take long. */
+  readonly finish?: (state: S, ctx: EvalContext) => Work<Datum>;
   readonly final: (state: S, ctx: EvalContext) => Datum;
 }

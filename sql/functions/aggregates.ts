@@ -3,6 +3,8 @@
  * integers numeric with the scale of a division. States are plain objects changed in place; see `ResolvedAggregate`
  * for what the caller does (NULLs of strict aggregates, DISTINCT, ORDER BY, FILTER).
  */
+import type { Work } from '../../src/base/work.ts';
+import { inParts } from '../../src/base/work.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { comparatorFor } from '../types/compare.ts';
 import type { Datum, Interval } from '../types/datum.ts';
@@ -149,12 +151,13 @@ export function resolveAggregate(name: string, argTypes: readonly SqlType[]): Re
     const collation = argTypes[i]?.collation;
     return collation === undefined ? type : { ...type, collation };
   });
-  const { init, step, merge, final, stepFloats } = overload.stepsFor(ordered);
+  const { init, step, merge, final, finish, stepFloats } = overload.stepsFor(ordered);
   return {
     name,
     init,
     merge,
     final,
+    finish,
     stepFloats,
     argTypes: choice.argTypes,
     argCasts: argTypes.map((type, i) => castOrNone(type, choice.argTypes[i] ?? type)),
@@ -453,6 +456,24 @@ interface Pieces {
   first: Datum;
 }
 
+function joinedBy(
+  join: (parts: Pieces['parts']) => Pieces['parts'][number],
+): Pick<AggregateSteps<Pieces>, 'final' | 'finish'> {
+  return {
+    final: ({ hasRows, parts }) => (hasRows ? join(parts) : null),
+    finish: (state) => joinInParts(state, join),
+  };
+}
+
+function* joinInParts(
+  { hasRows, parts }: Pieces,
+  join: (parts: Pieces['parts']) => Pieces['parts'][number],
+): Work<Datum> {
+  const joined: Pieces['parts'] = [];
+  yield* inParts(parts.length, (from, to) => joined.push(join(parts.slice(from, to))));
+  return hasRows ? join(joined) : null;
+}
+
 function defineStringAggregates(): void {
   const steps: Omit<AggregateSteps<Pieces>, 'final'> = {
     init: () => ({ parts: [], hasRows: false, first: null }),
@@ -479,7 +500,7 @@ function defineStringAggregates(): void {
     TEXT,
     {
       ...steps,
-      final: (s) => (s.hasRows ? s.parts.join('') : null),
+      ...joinedBy((parts) => parts.join('')),
     },
     false,
   );
@@ -489,7 +510,7 @@ function defineStringAggregates(): void {
     BYTEA,
     {
       ...steps,
-      final: (s) => (s.hasRows ? Buffer.concat(s.parts as Uint8Array[]) : null),
+      ...joinedBy((parts) => Buffer.concat(parts as Uint8Array[])),
     },
     false,
   );

@@ -3,6 +3,7 @@
  * implementations are plain synchronous functions on datums; `isStrict` ones are never called with a NULL argument
  * (their result is then NULL).
  */
+import type { Work } from '../../src/base/work.ts';
 import type { Cast } from '../types/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -98,6 +99,7 @@ export interface ResolvedAggregate {
     { readonly isHypothetical: boolean; readonly result: OfSortedGroup } | undefined;
   /** See `AggregateSteps`. */
   readonly stepFloats: StepFloats<unknown> | undefined;
+  readonly finish?: ((state: unknown, ctx: EvalContext) => Work<Datum>) | undefined;
   init(): unknown;
   step(state: unknown, args: readonly Datum[]): unknown;
   merge(state: unknown, other: unknown): unknown;

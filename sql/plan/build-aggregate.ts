@@ -229,6 +229,7 @@ function aggregateCall(compiled: CompiledCall, frame: Frame): AggregateCall {
       },
     }),
     aggregate: { ...aggregate, final: (state) => aggregate.final(state, frame.ctx) },
+    finish: aggregate.finish && ((state) => must(aggregate.finish)(state, frame.ctx)),
     args: compiled.args.map((arg) => evaluateIn(arg, frame)),
     filter: compiled.filter === undefined ? undefined : predicateIn(compiled.filter, frame),
     distinct: compiled.distinct,

@@ -53,6 +53,8 @@ export function* withReferences(
       txn: txnOf(frame),
       pause: () => execution.pause(),
       slice: execution.slice,
+      memory: execution.memory,
+      scratch: execution.scratch,
     });
   // Of several changes that belong together what counts is how all of them leave the tables.
   if (together !== undefined) together.references = work;

@@ -4,6 +4,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import type { Frame } from '../compile/frame.ts';
+import type { MemoryPorts } from '../exec/memory-budget.ts';
 import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Predicate } from '../exec/operator.ts';
 import type { LookUp } from '../exec/operators/loop-joins.ts';
@@ -22,7 +23,6 @@ interface Asking {
 export function lookUpIn(node: PlanNode, { execution }: Frame, asking: Asking): LookUp {
   const { frameOf, isAsked = () => true } = asking;
   const { lookUps } = node;
-  const { workMemBytes } = execution;
   if (lookUps === undefined || execution.txn === undefined) {
     return {
       kind: 'each',
@@ -36,7 +36,7 @@ export function lookUpIn(node: PlanNode, { execution }: Frame, asking: Asking): 
     *find(rows) {
       const asked = rows.map(isAsked);
       const frames = rows.filter((_, i) => asked[i]).map(frameOf);
-      return answers(asked, yield* lookUpSome(lookUps, frames, workMemBytes));
+      return answers(asked, yield* lookUpSome(lookUps, frames, execution));
     },
   };
 }
@@ -58,15 +58,16 @@ function answers(asked: readonly boolean[], found: readonly Answer[]): readonly 
 function* lookUpSome(
   lookUps: LookUps,
   frames: readonly Frame[],
-  workMemBytes: number,
+  ports: MemoryPorts,
 ): Steps<readonly Answer[]> {
   const found = yield* lookUps(frames);
-  return found.map((make) => () => budgeted(make(), workMemBytes));
+  return found.map((make) => () => budgeted(make(), ports));
 }
 
-function budgeted(rows: readonly Row[], workMemBytes: number): readonly Row[] {
-  const budget = new MemoryBudget('lookup join', { workMemBytes });
+function budgeted(rows: readonly Row[], ports: MemoryPorts): readonly Row[] {
+  const budget = MemoryBudget.ofNode('lookup join', ports);
   for (const row of rows) budget.addRow(row);
+  budget.reset();
   return rows;
 }
 

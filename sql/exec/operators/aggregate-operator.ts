@@ -4,10 +4,12 @@
  *
  * When there is no memory for another group, the rows of all that would be new are put aside in parts, which are
  * aggregated one after the other once the groups that are there have been given. When there is none to tell whether a
- * value of a DISTINCT has been there, the values are put aside likewise.
+ * value of a DISTINCT has been there, the values are put aside likewise. The lists of `array_agg` and its kin become
+ * one value each, and cannot be put aside: they are held to the node's budget.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import type { Work } from '../../../src/base/work.ts';
 import type { SortedRow, SortedSteps } from '../../functions/ordered-sets.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -21,11 +23,13 @@ import { LaterValues } from '../spill/later-values.ts';
 import { PartedRows } from '../spill/parted-rows.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
-import { mergeSort } from '../merge-sort.ts';
+import { mergeSort } from '../../../src/base/merge-sort.ts';
 import { KeyMap, KeySet } from '../key-map.ts';
 
 export interface AggregateCall {
   readonly aggregate: Omit<ResolvedAggregate, 'final'> & { final(state: unknown): Datum };
+  /** In place of its `final`, where that may take long. */
+  readonly finish?: ((state: unknown) => Work<Datum>) | undefined;
   /** Already cast to the aggregate's argument types. */
   readonly args: readonly Evaluate[];
   readonly filter: Predicate | undefined;
@@ -74,6 +78,8 @@ export class AggregateOperator implements Operator {
   readonly #hasOrder: boolean;
   readonly #adders: readonly AddRow[];
   readonly #budget: MemoryBudget;
+  readonly #lists: MemoryBudget;
+  readonly #hasFinish: boolean;
   readonly #breather: Breather;
   readonly #aside: PartedRows;
   readonly #later: LaterValues<CallState> | undefined;
@@ -97,6 +103,8 @@ export class AggregateOperator implements Operator {
     this.#calls = calls;
     this.#hasOrder = calls.some((call) => call.orderBy.length > 0);
     this.#budget = new MemoryBudget('aggregate', ports);
+    this.#lists = MemoryBudget.ofNode('aggregate', ports);
+    this.#hasFinish = calls.some((call) => call.finish !== undefined);
     const { scratch } = ports;
     if (scratch !== undefined) this.#later = new LaterValues(scratch, this.#budget);
     this.#ports = ports;
@@ -106,7 +114,11 @@ export class AggregateOperator implements Operator {
         : new LaterOrder(scratch, orderBy);
     });
     this.#adders = calls.map((call, i) => {
-      return adderOf(call, this.#budget, { values: this.#later, order: this.#orders[i] });
+      return adderOf(call, this.#budget, {
+        values: this.#later,
+        order: this.#orders[i],
+        lists: this.#lists,
+      });
     });
     this.#breather = new Breather(ports);
   }
@@ -118,10 +130,15 @@ export class AggregateOperator implements Operator {
       const group = this.#result.next();
       if (group.done === true) break;
       if (this.#hasOrder) yield* this.#sortHeld(group.value);
-      batch.push(this.#finish(group.value));
+      const made = this.#hasFinish ? yield* this.#finishLong(group.value) : undefined;
+      batch.push(this.#finish(group.value, made));
       if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
-    return batch.length === 0 ? yield* this.#aside.next() : batch;
+    if (batch.length > 0) return batch;
+    // NB: the parts that were put aside need the room.
+    this.#result = [][Symbol.iterator]();
+    this.#lists.reset();
+    return yield* this.#aside.next();
   }
 
   close(): void {
@@ -130,6 +147,7 @@ export class AggregateOperator implements Operator {
     this.#later?.close();
     for (const order of this.#orders) order?.close();
     this.#budget.reset();
+    this.#lists.reset();
     this.#result = [][Symbol.iterator]();
   }
 
@@ -153,6 +171,7 @@ export class AggregateOperator implements Operator {
       const key = this.#groupBy.keyOf(values);
       let group = groups.get(key);
       if (group === undefined) {
+        if (this.#lists.bytes > this.#ports.workMemBytes) this.#aside.noteFull();
         if (this.#aside.take(key, row, this.#budget, groupBytes(values))) return;
         group = this.#newGroup(values.slice());
         groups.set(key, group);
@@ -196,7 +215,7 @@ export class AggregateOperator implements Operator {
       }
       const { keepsRows } = call.aggregate;
       const visit = (state: CallState, row: SortedRow, index: number): void => {
-        if (keepsRows) for (const arg of row.args) this.#budget.add(datumBytes(arg));
+        if (keepsRows) addListed(this.#lists, row.args);
         state.sorted?.visit(row, index);
       };
       yield* order.visit(visit, this.#ports, this.#breather);
@@ -233,8 +252,19 @@ export class AggregateOperator implements Operator {
     }
   }
 
-  #finish(group: Group): Row {
-    const results = group.calls.map(({ aggregate, state, sorted }): Datum => {
+  /** By call, the results of those that may take long over them. */
+  *#finishLong({ calls }: Group): Steps<readonly (Datum | undefined)[]> {
+    const made: (Datum | undefined)[] = [];
+    for (const [i, { finish }] of this.#calls.entries()) {
+      made.push(finish && (yield* this.#breather.through(finish(must(calls[i]).state))));
+    }
+    return made;
+  }
+
+  #finish(group: Group, made: readonly (Datum | undefined)[] | undefined): Row {
+    const results = group.calls.map(({ aggregate, state, sorted }, i): Datum => {
+      const known = made?.[i];
+      if (known !== undefined) return known;
       return sorted === undefined ? aggregate.final(state) : sorted.result();
     });
     return [...group.values, ...results];
@@ -265,12 +295,18 @@ function stepsOf(
 interface Later {
   readonly values: LaterValues<CallState> | undefined;
   readonly order: LaterOrder<CallState> | undefined;
+  /** Of what has to stay in memory. */
+  readonly lists: MemoryBudget;
+}
+
+function addListed(lists: MemoryBudget, values: Row): void {
+  for (const value of values) lists.addListed(datumBytes(value));
 }
 
 function adderOf(call: AggregateCall, budget: MemoryBudget, later: Later): AddRow {
   const { filter } = call;
   const isPlain = call.distinct === undefined && call.orderBy.length === 0;
-  const add = isPlain ? plainAdder(call, budget) : keepingAdder(call, budget, later);
+  const add = isPlain ? plainAdder(call, later.lists) : keepingAdder(call, budget, later);
   if (filter === undefined) return add;
   return (state, row) => {
     if (filter(row)) add(state, row);
@@ -278,7 +314,7 @@ function adderOf(call: AggregateCall, budget: MemoryBudget, later: Later): AddRo
 }
 
 /** Each row is a step. */
-function plainAdder({ aggregate, args }: AggregateCall, budget: MemoryBudget): AddRow {
+function plainAdder({ aggregate, args }: AggregateCall, lists: MemoryBudget): AddRow {
   const { isStrict, keepsRows } = aggregate;
   // NB: steps take the values out of it, and nobody else sees it.
   const values = new Array<Datum>(args.length).fill(null);
@@ -289,7 +325,7 @@ function plainAdder({ aggregate, args }: AggregateCall, budget: MemoryBudget): A
       values[i] = value;
     }
     state.state = aggregate.step(state.state, values);
-    if (keepsRows) for (const value of values) budget.add(datumBytes(value));
+    if (keepsRows) addListed(lists, values);
   };
 }
 
@@ -304,7 +340,8 @@ function keepingAdder(call: AggregateCall, budget: MemoryBudget, later: Later): 
       const key = distinct(args);
       if (state.seen.has(key)) return;
       const { values } = later;
-      if (values === undefined || !canWait) budget.addRow(args);
+      if (!canWait) later.lists.addRow(args);
+      else if (values === undefined) budget.addRow(args);
       else if (!values.hasRoomFor(args)) {
         values.add(state, distinct, args);
         return;
@@ -313,7 +350,7 @@ function keepingAdder(call: AggregateCall, budget: MemoryBudget, later: Later): 
     }
     if (state.held === undefined) {
       state.state = aggregate.step(state.state, args);
-      if (aggregate.keepsRows) for (const arg of args) budget.add(datumBytes(arg));
+      if (aggregate.keepsRows) addListed(later.lists, args);
     } else {
       const next = { keys: orderBy.map((key) => key.evaluate(row)), args };
       const { order } = later;

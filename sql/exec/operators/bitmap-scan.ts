@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { BITMAP_ROWS_MAX } from '../../optimize/bitmap-path.ts';
-import { mergeSort } from '../merge-sort.ts';
+import { mergeSort } from '../../../src/base/merge-sort.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Breather } from '../operator.ts';

@@ -35,6 +35,13 @@ export class PartedRows {
     return this.#parts !== undefined;
   }
 
+  /** What is kept of the keys so far has grown: no more are taken, if there is another place for them. */
+  noteFull(): void {
+    const { scratch } = this.#ports;
+    if (scratch === undefined || this.#level >= LEVELS_MAX) return;
+    this.#parts ??= new Partitions(scratch, this.#level);
+  }
+
   /** What comes of the rows that were put aside, when all have been. */
   *next(): Steps<Batch | undefined> {
     for (;;) {

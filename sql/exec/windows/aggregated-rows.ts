@@ -50,7 +50,7 @@ class EvaluatedRows implements AggregatedRows {
   readonly #held: HighWaterMark;
 
   constructor(call: AggregateCall, partition: Partition) {
-    this.#held = new HighWaterMark(partition.lists);
+    this.#held = new HighWaterMark(partition.states, true);
     this.#call = call;
     this.#partition = partition;
   }

@@ -21,8 +21,6 @@ export class Partition {
   readonly #breather: Breather;
   /** Of what aggregates keep for the rows of a frame. */
   readonly states: MemoryBudget;
-  /** Of the values in `array_agg` and its kin. */
-  readonly lists: MemoryBudget;
   /** Nobody looks at earlier ones any more. */
   #firstGroup = 0;
   #group = 0;
@@ -39,7 +37,6 @@ export class Partition {
     this.#starts = new RowStore(budget, ports, places);
     this.#breather = breather;
     this.states = MemoryBudget.ofNode('window', ports);
-    this.lists = new MemoryBudget('window', ports);
   }
 
   /** Rows that have been read, those that are gone included. */
@@ -92,7 +89,6 @@ export class Partition {
     this.#rows.close();
     this.#starts.close();
     this.states.reset();
-    this.lists.reset();
     this.#firstGroup = this.#group = this.row = 0;
     this.isComplete = false;
   }

@@ -1,9 +1,10 @@
 /** json_agg, json_object_agg and their kin for jsonb: values are kept as they are, and become JSON at the end. */
 import { must } from '../../../src/base/assert.ts';
+import type { Work } from '../../../src/base/work.ts';
+import { atOnce, inParts } from '../../../src/base/work.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { JsonbEntry } from '../../types/json/jsonb-writer.ts';
 import { JsonbWriter } from '../../types/json/jsonb-writer.ts';
 import { isArrayType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -16,7 +17,7 @@ type Pair = readonly [Datum, Datum];
 /** NULL without rows. */
 function gathering<T>(
   keep: (value: Datum, second: Datum) => T,
-  finish: (values: readonly T[], ctx: EvalContext) => Datum,
+  finish: (values: readonly T[], ctx: EvalContext) => Work<Datum>,
 ): AggregateSteps<T[]> {
   return {
     init: () => [],
@@ -28,8 +29,28 @@ function gathering<T>(
       for (const other of others) values.push(other);
       return values;
     },
-    final: (values, ctx) => (values.length === 0 ? null : finish(values, ctx)),
+    final: (values, ctx) => (values.length === 0 ? null : atOnce(finish(values, ctx))),
+    finish: (values, ctx) => (values.length === 0 ? nothing() : finish(values, ctx)),
   };
+}
+
+function* nothing(): Work<null> {
+  yield 0;
+  return null;
+}
+
+function* joined<T>(
+  members: readonly T[],
+  write: (member: T) => string,
+  [open, between, close]: readonly [string, string, string],
+): Work<string> {
+  const parts = [open];
+  yield* inParts(members.length, (from, to) => {
+    if (from > 0) parts.push(between);
+    parts.push(members.slice(from, to).map(write).join(between));
+  });
+  parts.push(close);
+  return parts.join('');
 }
 
 /** Each array or row begins a line. */
@@ -39,7 +60,7 @@ export function arrayAggregate([type]: readonly SqlType[]): AggregateSteps<Datum
   const between = isArrayType(of) || of.name === 'record' ? ', \n ' : ', ';
   return gathering(
     (value) => value,
-    (values, ctx) => `[${values.map((value) => write(value, ctx)).join(between)}]`,
+    (values, ctx) => joined(values, (value) => write(value, ctx), ['[', between, ']']),
   );
 }
 
@@ -47,7 +68,7 @@ export function arrayAggregateb([type]: readonly SqlType[]): AggregateSteps<Datu
   const write = toJsonbFor(must(type));
   return gathering(
     (value) => value,
-    (values, ctx) => JsonbWriter.make((out) => out.array(values.map((value) => write(value, ctx)))),
+    (values, ctx) => JsonbWriter.makeArray(values, (value) => write(value, ctx)),
   );
 }
 
@@ -60,10 +81,9 @@ export function objectAggregate([name, type]: readonly SqlType[]): AggregateStep
   const key = toKeyFor(must(name));
   const write = toJsonFor(must(type));
   return gathering(named, (pairs, ctx) => {
-    const members = pairs.map(([each, value]) => {
-      return `${JSON.stringify(key(each, ctx))} : ${write(value, ctx)}`;
-    });
-    return `{ ${members.join(', ')} }`;
+    const member = ([each, value]: Pair): string =>
+      `${JSON.stringify(key(each, ctx))} : ${write(value, ctx)}`;
+    return joined(pairs, member, ['{ ', ', ', ' }']);
   });
 }
 
@@ -71,7 +91,10 @@ export function objectAggregateb([name, type]: readonly SqlType[]): AggregateSte
   const key = toKeyFor(must(name));
   const write = toJsonbFor(must(type));
   return gathering(named, (pairs, ctx) => {
-    const entries = pairs.map(([each, value]): JsonbEntry => [key(each, ctx), write(value, ctx)]);
-    return JsonbWriter.make((out) => out.object(entries));
+    return JsonbWriter.makeObject(
+      pairs,
+      ([each]) => key(each, ctx),
+      ([, value]) => write(value, ctx),
+    );
   });
 }

@@ -3,6 +3,9 @@
  * returns its depth. What is there already is copied as a whole.
  */
 import { ByteWriter } from '../../../src/base/bytes.ts';
+import { mergeSort } from '../../../src/base/merge-sort.ts';
+import type { Work } from '../../../src/base/work.ts';
+import { inParts } from '../../../src/base/work.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { compareText } from '../compare.ts';
@@ -27,13 +30,67 @@ export class JsonbWriter {
 
   /** The value that `write` writes. */
   static make(write: WriteJsonb): Buffer {
+    const writer = JsonbWriter.#take();
+    write(writer);
+    return writer.#finish();
+  }
+
+  /** As `make` of an `array`, for very many elements. */
+  static *makeArray<T>(elements: readonly T[], writeOf: (element: T) => WriteJsonb): Work<Buffer> {
+    const writer = JsonbWriter.#take();
+    let depth = 0;
+    yield* inParts(elements.length, (from, to) => {
+      for (const element of elements.slice(from, to)) {
+        depth = Math.max(depth, writeOf(element)(writer));
+        writer.#ends.push(writer.#out.length);
+      }
+    });
+    return yield* writer.#finishLong('array', depth + 1);
+  }
+
+  /** As `make` of an `object`, for very many members. */
+  static *makeObject<T>(
+    members: readonly T[],
+    nameOf: (member: T) => string,
+    writeOf: (member: T) => WriteJsonb,
+  ): Work<Buffer> {
+    const named: Named<T>[] = [];
+    yield* inParts(members.length, (from, to) => {
+      for (const member of members.slice(from, to)) named.push(withName(member, nameOf(member)));
+    });
+    yield* mergeSort(named, compareNames);
+    const writer = JsonbWriter.#take();
+    let depth = 0;
+    yield* inParts(named.length, (from, to) => {
+      named.slice(from, to).forEach(({ name, member }, i) => {
+        if (named[from + i + 1]?.name === name) return;
+        writer.#key(name, 0);
+        depth = Math.max(depth, writeOf(member)(writer));
+        writer.#ends.push(writer.#out.length);
+      });
+    });
+    return yield* writer.#finishLong('object', depth + 1);
+  }
+
+  static #take(): JsonbWriter {
     const writer = free.pop() ?? new JsonbWriter();
     writer.#out.reset();
     writer.#ends.length = 0;
-    write(writer);
-    const bytes = writer.#out.copy();
-    if (bytes.length <= KEPT_BYTES && free.length === 0) free.push(writer);
-    return bytes;
+    return writer;
+  }
+
+  /** The whole value is one array or object, whose members are written. */
+  *#finishLong(kind: 'array' | 'object', depth: number): Work<Buffer> {
+    const width = this.#widthOf(0);
+    yield* inParts(this.#ends.length, (from, to) => this.#writeEnds(from, to, width));
+    this.#writeTail(kind, 0, width, depth);
+    return this.#finish();
+  }
+
+  #finish(): Buffer {
+    if (this.#out.length > KEPT_BYTES) return this.#out.view();
+    if (free.length === 0) free.push(this);
+    return this.#out.copy();
   }
 
   scalar(kind: 'null' | 'false' | 'true'): number {
@@ -113,20 +170,32 @@ export class JsonbWriter {
 
   /** The members' ends are those from `mark` on. */
   #close(kind: 'array' | 'object', mark: number, depth: number): number {
+    const width = this.#widthOf(mark);
+    this.#writeEnds(mark, this.#ends.length, width);
+    return this.#writeTail(kind, mark, width, depth);
+  }
+
+  #widthOf(mark: number): number {
+    const last = this.#ends.length > mark ? (this.#ends.at(-1) ?? 0) : 0;
+    return last < 256 ? 0 : last < 65536 ? 1 : 2;
+  }
+
+  #writeEnds(from: number, to: number, width: number): void {
+    for (let i = from; i < to; i++) this.#integer(this.#ends[i] ?? 0, width);
+  }
+
+  #integer(value: number, width: number): void {
+    if (width === 0) this.#out.u8(value);
+    else if (width === 1) this.#out.u16(value);
+    else this.#out.u32(value);
+  }
+
+  #writeTail(kind: 'array' | 'object', mark: number, width: number, depth: number): number {
     if (depth > MAX_JSON_DEPTH) throw tooDeep();
     const out = this.#out;
-    const ends = this.#ends;
-    const last = ends.length > mark ? (ends.at(-1) ?? 0) : 0;
-    const width = last < 256 ? 0 : last < 65536 ? 1 : 2;
-    const integer = (value: number): void => {
-      if (width === 0) out.u8(value);
-      else if (width === 1) out.u16(value);
-      else out.u32(value);
-    };
-    const members = ends.length - mark;
-    for (let i = mark; i < ends.length; i++) integer(ends[i] ?? 0);
-    ends.length = mark;
-    integer(kind === 'array' ? members : members / 2);
+    const members = this.#ends.length - mark;
+    this.#ends.length = mark;
+    this.#integer(kind === 'array' ? members : members / 2, width);
     if (depth >= FAR_DEPTH) out.u16(depth);
     out.u8(JSONB_KINDS.indexOf(kind) | (width << 3) | (Math.min(depth, FAR_DEPTH) << 5));
     this.#checkSize(kind === 'array' ? 'array elements' : 'object elements');
@@ -145,21 +214,31 @@ export class JsonbWriter {
 /** One that is in use is not here: values may be made within others. */
 const free: JsonbWriter[] = [];
 
+interface Named<T> {
+  readonly member: T;
+  readonly name: string;
+  /** Of the name, in bytes. */
+  readonly size: number;
+}
+
+function withName<T>(member: T, name: string): Named<T> {
+  return { member, name, size: Buffer.byteLength(name, 'utf8') };
+}
+
+function compareNames(a: Named<unknown>, b: Named<unknown>): number {
+  return a.size - b.size || compareText(a.name, b.name);
+}
+
 /** By the names of the members, without those whose name comes again. */
 function inOrder<T>(members: readonly T[], nameOf: (member: T) => string): readonly T[] {
   if (members.length < 2) return members;
-  const named = members.map((member) => {
-    const name = nameOf(member);
-    return { member, name, size: Buffer.byteLength(name, 'utf8') };
-  });
-  const compare = (a: (typeof named)[number], b: (typeof named)[number]): number =>
-    a.size - b.size || compareText(a.name, b.name);
+  const named = members.map((member) => withName(member, nameOf(member)));
   const isRising = named.every((each, i) => {
     const before = named[i - 1];
-    return before === undefined || compare(before, each) < 0;
+    return before === undefined || compareNames(before, each) < 0;
   });
   if (isRising) return members;
-  named.sort(compare);
+  named.sort(compareNames);
   return named.filter(({ name }, i) => named[i + 1]?.name !== name).map(({ member }) => member);
 }
 

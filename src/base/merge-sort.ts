@@ -1,5 +1,5 @@
 /** A stable sort that can be interrupted: short runs by the engine's own sort, which are then merged two at a time. */
-import type { Work } from './operator.ts';
+import type { Work } from './work.ts';
 
 /** Sorted, or merged, in one step. */
 const STEP_ITEMS = 256;
