@@ -1,7 +1,7 @@
 /** Conditions taken apart. */
 import type { BinaryScalar, LogicalScalar, Scalar } from '../algebra/scalar.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
-import { isVolatile } from '../algebra/walk.ts';
+import { isVolatile, mayWait } from '../algebra/walk.ts';
 import { TRUE } from '../binder/coerce.ts';
 import { and } from '../binder/predicates.ts';
 
@@ -43,4 +43,9 @@ function withShared(alternatives: LogicalScalar): readonly Scalar[] {
 /** `a = b`, and nothing else. */
 export function isEquality(scalar: Scalar): scalar is BinaryScalar {
   return scalar.kind === 'binary' && scalar.operator.symbol === '=';
+}
+
+/** An equality that leaves few pairs for conditions that are slow to evaluate. */
+export function isHashable(conjunct: Scalar): boolean {
+  return isEquality(conjunct) && !mayWait(conjunct);
 }

@@ -8,10 +8,17 @@
  */
 import type { JoinRel, ProjectItem, Rel } from '../algebra/rel.ts';
 import type { BinaryScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
-import { canRepeat, columnsIn, freeColumns, mayWait, someInRel } from '../algebra/walk.ts';
+import {
+  canRepeat,
+  columnsIn,
+  freeColumns,
+  mayWait,
+  someInRel,
+  someScalar,
+} from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/predicates.ts';
-import { conjunctsOf, isEquality } from './conditions.ts';
+import { conjunctsOf, isEquality, isHashable } from './conditions.ts';
 import { orderJoins } from './join-order.ts';
 import { filtered } from './push-filters.ts';
 
@@ -31,10 +38,18 @@ export interface Decorrelated {
 /** Undefined: it is tied in another way, or not at all. */
 export function decorrelate(query: Rel, newId: () => ColumnId): Decorrelated | undefined {
   const outside = freeColumns(query);
-  // NB: subqueries within it would be planned twice at each level.
-  if (outside.size === 0 || someInRel(query, mayWait) || !canRepeat(query)) return undefined;
+  if (outside.size === 0 || someInRel(query, hasDearSubquery) || !canRepeat(query))
+    return undefined;
   const found = new Untier(outside, newId).untie(query, true);
   return freeColumns(found.rel).size > 0 ? undefined : { ...found, rel: orderJoins(found.rel) };
+}
+
+/** One that would run for rows that nobody asks for, or be planned twice at each level. */
+function hasDearSubquery(scalar: Scalar): boolean {
+  return someScalar(scalar, (part) => {
+    if (part.kind !== 'subquery') return part.kind === 'call' && mayWait({ ...part, args: [] });
+    return freeColumns(part.query).size > 0 || someInRel(part.query, mayWait);
+  });
 }
 
 /** Leaves as it is what it cannot take out. */
@@ -98,7 +113,7 @@ class Untier {
     const right = this.untie(join.right);
     const { ties, rest } = this.#tiesIn(join.condition);
     // Sides that only the row outside ties together would be joined in all their pairs.
-    if (!rest.some(isEquality)) return { rel: join, ties: [] };
+    if (!rest.some(isHashable)) return { rel: join, ties: [] };
     return {
       rel: { ...rel, right: right.rel, condition: and(rest) },
       ties: [...left.ties, ...right.ties, ...ties],
@@ -109,7 +124,7 @@ class Untier {
     const ties: Tie[] = [];
     const rest: Scalar[] = [];
     for (const conjunct of conjunctsOf(condition)) {
-      const tie = isEquality(conjunct) ? this.#tieOf(conjunct) : undefined;
+      const tie = isEquality(conjunct) && !mayWait(conjunct) ? this.#tieOf(conjunct) : undefined;
       if (tie === undefined) rest.push(conjunct);
       else ties.push(tie);
     }

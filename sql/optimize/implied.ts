@@ -17,7 +17,7 @@ export function impliedBy(conjuncts: readonly Scalar[], own: ReadonlySet<ColumnI
   const implied: Scalar[] = [];
   for (const [from, equality] of known) {
     for (const to of partners.get(from) ?? []) {
-      if (known.has(to.id)) continue;
+      if (known.has(to.id) || !own.has(to.id)) continue;
       const same = rewriteScalar(equality, (part) => {
         return part.kind === 'column' && part.id === from ? to : undefined;
       });

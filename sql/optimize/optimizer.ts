@@ -6,6 +6,8 @@ import { foldConstants } from '../compile/fold.ts';
 import { orderJoins } from './join-order.ts';
 import { pushFilters } from './push-filters.ts';
 import { makeSemiJoins } from './semi-joins.ts';
+import { seekValues } from './sought-values.ts';
+import { joinThroughSemiJoins } from './subquery-ties.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TableStatistics } from '../catalog/statistics.ts';
 
@@ -18,10 +20,12 @@ interface Pass {
 const WHOLE_PASSES: readonly Pass[] = [
   { name: 'fold constants', run: foldConstants },
   { name: 'make semi joins', run: makeSemiJoins },
+  { name: 'seek values', run: seekValues },
 ];
 /** These are run for each query on its own, once it is settled which queries of expressions remain. */
 const QUERY_PASSES: readonly Pass[] = [
   { name: 'push filters', run: pushFilters },
+  { name: 'join through semi joins', run: joinThroughSemiJoins },
   { name: 'order joins', run: orderJoins },
 ];
 

@@ -21,8 +21,9 @@ import {
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/predicates.ts';
 import { rowsOf } from './cardinality.ts';
-import { conjunctsOf, isEquality } from './conditions.ts';
+import { conjunctsOf, isHashable } from './conditions.ts';
 import { filtered, runsForEachRow, split } from './push-filters.ts';
+import { hasKeys, partnersOnce } from './subquery-ties.ts';
 
 export function makeSemiJoins(rel: Rel): Rel {
   const inside = mapScalars(mapInputs(rel, makeSemiJoins), (scalar) =>
@@ -51,10 +52,26 @@ function testedWithin(rel: JoinRel, side: 'left' | 'right'): Rel {
   const kept: Scalar[] = [];
   for (const conjunct of conjunctsOf(rel.condition)) {
     const turned = uses(conjunct, others) ? undefined : semiJoin(input, conjunct);
-    if (turned === undefined) kept.push(conjunct);
-    else input = turned;
+    const between =
+      turned !== undefined || hasKeys(rel) ? undefined : joinedBetween(input, conjunct, others);
+    if (turned === undefined) kept.push(...(between?.conditions ?? [conjunct]));
+    input = turned ?? between?.rel ?? input;
   }
   return { ...rel, [side]: input, condition: kept.length === 0 ? undefined : and(kept) };
+}
+
+/** A query that equalities tie to both sides is joined to one of them, and they tie that to the other. */
+function joinedBetween(
+  side: Rel,
+  conjunct: Scalar,
+  others: ReadonlySet<ColumnId>,
+): Pulled | undefined {
+  const join = semiJoin(side, conjunct, others);
+  const right = join?.joinKind === 'semi' && join.left === side ? partnersOnce(join) : undefined;
+  if (join === undefined || right === undefined) return undefined;
+  const { yes: conditions, no: own } = split(conjunctsOf(join.condition), (c) => uses(c, others));
+  if (!own.some((c) => uses(c, outputIds(side)))) return undefined;
+  return { rel: { ...join, joinKind: 'inner', right, condition: and(own) }, conditions };
 }
 
 /** The rows for which the conditions hold. */
@@ -69,17 +86,23 @@ function joinedTo(rel: Rel, conjuncts: readonly Scalar[]): Rel {
   return filtered(input, kept);
 }
 
-function semiJoin(left: Rel, conjunct: Scalar): Rel | undefined {
+/** `beside`: further columns outside, whose ties are to be among the conditions. */
+function semiJoin(
+  left: Rel,
+  conjunct: Scalar,
+  beside: Iterable<ColumnId> = [],
+): JoinRel | undefined {
   const isNegated = conjunct.kind === 'not';
   const subquery = isNegated ? conjunct.operand : conjunct;
   if (subquery.kind !== 'subquery' || isVolatile(subquery)) return undefined;
   // Without a tie it holds for all rows or for none.
   if (!uses(subquery, outputIds(left))) return undefined;
+  const outside = new Set([...outputIds(left), ...beside]);
   switch (subquery.mode) {
     case 'exists':
-      return join(left, subquery, isNegated ? 'anti' : 'semi', []);
+      return join(left, subquery, isNegated ? 'anti' : 'semi', outside);
     case 'any':
-      return isNegated ? undefined : join(left, subquery, 'semi', subquery.comparisons);
+      return isNegated ? undefined : join(left, subquery, 'semi', outside);
     case 'scalar':
       return undefined;
   }
@@ -87,11 +110,10 @@ function semiJoin(left: Rel, conjunct: Scalar): Rel | undefined {
 
 function join(
   left: Rel,
-  { query }: SubqueryScalar,
+  { query, comparisons }: SubqueryScalar,
   joinKind: 'semi' | 'anti',
-  comparisons: readonly Scalar[],
-): Rel | undefined {
-  const outside = outputIds(left);
+  outside: ReadonlySet<ColumnId>,
+): JoinRel | undefined {
   const pulled = pullConditions(query, outside);
   if (pulled === undefined) return undefined;
   const given = outputIds(pulled.rel);
@@ -127,11 +149,6 @@ export function testedLate(rel: JoinRel): JoinRel {
     return rel;
   const pulled = projected(right, { rel: filtered(input, early), conditions: late });
   return { ...rel, right: pulled.rel, condition: and([...own, ...late]) };
-}
-
-/** An equality that leaves few pairs for conditions that are slow to evaluate. */
-function isHashable(conjunct: Scalar): boolean {
-  return isEquality(conjunct) && !mayWait(conjunct);
 }
 
 /** A column that the relation makes somewhere inside and does not give. */

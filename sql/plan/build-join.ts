@@ -20,31 +20,25 @@ import { must } from '../../src/base/assert.ts';
 import type { Row } from '../types/datum.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
-import { canLookUp, scanOf } from '../optimize/join-look-ups.ts';
+import { canLookUp } from '../optimize/join-look-ups.ts';
 import { keepsOrder } from '../optimize/order-kept.ts';
 import { filtered, split } from '../optimize/push-filters.ts';
 import type { OrderWish } from '../optimize/access-path.ts';
-import type { Subplan } from './build-subquery.ts';
+import { buildInput } from './build-keyed.ts';
 import { subplanFrames } from './build-subquery.ts';
 import type { EquiKey } from './equi-keys.ts';
 import { equiKey, keyOfRow } from './equi-keys.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { lookUpIn } from './look-up.ts';
 import type { PlanNode } from './plan-node.ts';
-import type { RowEnv } from '../compile/row-env.ts';
+import type { PlanBuilder } from './plan-builder.ts';
+import { lookingUp, unfiltered } from './repeated-joins.ts';
 import { predicateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
 import { hashJoinCost, lookupJoinCost, loopJoinCost } from './explain-costs.ts';
 
-/** What joins need of the plan builder. */
-export interface JoinBuilder {
-  build(rel: Rel, columns: ReadonlySet<ColumnId>, order?: OrderWish): PlanNode;
-  subplan(rel: Rel, columns: ReadonlySet<ColumnId>): Subplan;
-  env(columns: readonly ColumnId[]): RowEnv;
-}
-
 export function buildJoin(
-  builder: JoinBuilder,
+  builder: PlanBuilder,
   join: JoinRel,
   needs: ReadonlySet<ColumnId>,
   order?: OrderWish,
@@ -57,11 +51,19 @@ export function buildJoin(
   for (const id of free) wanted.add(id);
   const kept = order !== undefined && keepsOrder(join, order) ? order : undefined;
   if (!isLateral && kept === undefined) {
+    const repeated = lookingUp(builder, join);
+    if (repeated !== undefined) {
+      const left = builder.build(repeated.left, wanted);
+      return lookupJoin(builder, repeated, left, { needs, wanted, isLateral });
+    }
     const better =
       lookUpLeft(builder, join, { needs, wanted }) ?? mergeJoin(builder, join, { needs, wanted });
     if (better !== undefined) return better;
   }
-  const left = builder.build(join.left, wanted, kept);
+  const left =
+    kept === undefined
+      ? buildInput(builder, { whole: join, input: join.left }, wanted)
+      : builder.build(join.left, wanted, kept);
   if (isLateral) return lookupJoin(builder, join, left, { needs, wanted, isLateral });
   if (kept !== undefined && left.isOrdered) {
     return lookupJoin(builder, join, left, { needs, wanted, isLateral, limit: kept.limit });
@@ -71,7 +73,7 @@ export function buildJoin(
   const looking = { needs, wanted, isLateral };
   if (join.joinKind !== 'inner' && canLook) return lookupJoin(builder, join, left, looking);
   // NB: each side is planned once, however the join turns out: sides are joins themselves.
-  const right = builder.build(join.right, wanted);
+  const right = buildInput(builder, { whole: join, input: join.right }, wanted);
   // Columns are known by id, so that a join can be turned: to look up, or to keep the smaller side in memory.
   const turned: JoinRel = { ...join, left: join.right, right: join.left };
   if (join.joinKind === 'inner') {
@@ -136,19 +138,16 @@ function wantedAbove(
 // -- lookups --------------------------------------------------------------------------------------------------------
 
 function lookupJoin(
-  builder: JoinBuilder,
+  builder: PlanBuilder,
   rel: JoinRel,
   left: PlanNode,
   facts: Wanted & { readonly isLateral: boolean; readonly limit?: number | undefined },
 ): PlanNode {
   const { joinKind } = rel;
-  const found = facts.isLateral ? undefined : scanOf(rel.right);
+  const found = facts.isLateral ? { input: rel.right, conjuncts: [] } : unfiltered(rel.right);
   // The condition goes into the right side, where an index can serve it.
   const { yes: inside, no: outside } = split(conjunctsOf(rel.condition), (c) => !mayWait(c));
-  const right: Rel =
-    found === undefined
-      ? filtered(rel.right, inside)
-      : filtered(found.scan, [...found.conjuncts, ...inside]);
+  const right = filtered(found.input, [...found.conjuncts, ...inside]);
   const subplan = builder.subplan(right, facts.wanted);
   const env = builder.env(left.columns);
   const frames = subplanFrames(subplan, env);
@@ -183,7 +182,7 @@ function lookupJoin(
 }
 
 /** `id IN (SELECT ...)` with few values: each of them, once, finds its left rows by key. */
-function lookUpLeft(builder: JoinBuilder, join: JoinRel, facts: Wanted): PlanNode | undefined {
+function lookUpLeft(builder: PlanBuilder, join: JoinRel, facts: Wanted): PlanNode | undefined {
   if (join.joinKind !== 'semi' || canLookUp(join, rowsOf(join.left))) return undefined;
   const ids = { left: outputIds(join.left), right: outputIds(join.right) };
   const conjuncts = conjunctsOf(join.condition);
@@ -208,7 +207,7 @@ function isOfLeft(condition: Scalar, left: readonly ColumnId[]): boolean {
 
 // -- merging --------------------------------------------------------------------------------------------------------
 
-function mergeJoin(builder: JoinBuilder, join: JoinRel, facts: Wanted): PlanNode | undefined {
+function mergeJoin(builder: PlanBuilder, join: JoinRel, facts: Wanted): PlanNode | undefined {
   const turned: JoinRel = { ...join, left: join.right, right: join.left };
   const ways = join.joinKind === 'inner' ? [join, turned] : [join];
   for (const way of ways) {
@@ -259,7 +258,7 @@ interface Sides {
 
 /** `rel` says the sides as they are, `joinKind` what is made of them. */
 function storedJoin(
-  builder: JoinBuilder,
+  builder: PlanBuilder,
   rel: JoinRel,
   joinKind: JoinShape['kind'],
   { left, right, needs }: Sides,
@@ -347,7 +346,7 @@ function storedJoin(
 
 /** `rest`: the conditions that are asked of each pair. */
 function shapeOf(
-  builder: JoinBuilder,
+  builder: PlanBuilder,
   joinKind: JoinShape['kind'],
   { left, right, needs }: Sides,
   rest: readonly Scalar[],
@@ -404,9 +403,14 @@ function opened(
   return { left: left.open(frame), right: right.open(frame) };
 }
 
-function shapeIn({ slots, condition, ...shape }: Shape, frame: Frame): JoinShape {
+function shapeIn(
+  { kind, slots, condition, mayWait: waits, limit }: Shape,
+  frame: Frame,
+): JoinShape {
   return {
-    ...shape,
+    kind,
+    mayWait: waits,
+    limit,
     leftSlots: slots.left,
     rightSlots: slots.right,
     condition: condition === undefined ? undefined : predicateIn(condition, frame),

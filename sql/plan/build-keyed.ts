@@ -1,145 +1,181 @@
 /**
- * What a query that runs for each row outside reads by equality with that row, where no index has the columns: the
- * table is read once, and its rows kept by key (`KeyedRows`), instead of being read for each of them.
+ * What is read again and again, for each row outside or in each step of a recursion, and is the same each time: it is
+ * read once, and its rows are kept (`KeyedRows`), by key where equalities tie them to what changes.
+ * For tables with an index see keyed-later.ts.
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import type { ScanRel } from '../algebra/rel.ts';
+import type { Rel, ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
-import { columnsIn, isActing, isVolatile, someScalar } from '../algebra/walk.ts';
+import { canRepeat, columnsIn, isActing, mayWait } from '../algebra/walk.ts';
 import { and } from '../binder/predicates.ts';
-import { KeyedRows } from '../exec/operators/keyed-rows.ts';
-import { FilterOperator, RowsOperator } from '../exec/operators/row-operators.ts';
-import { split } from '../optimize/push-filters.ts';
-import type { AccessPath } from '../optimize/access-path.ts';
-import { chooseAccess } from '../optimize/access-path.ts';
-import type { ScanNeeds } from './build-scan.ts';
-import type { EquiKey } from './equi-keys.ts';
-import { equiKey, keyOfRow } from './equi-keys.ts';
+import type { Frame } from '../compile/frame.ts';
 import { NO_ROW } from '../compile/frame.ts';
-import type { PlanNode } from './plan-node.ts';
-import type { RowEnv } from '../compile/row-env.ts';
 import { predicateIn } from '../compile/row-env.ts';
+import { MemoryBudget } from '../exec/memory-budget.ts';
+import type { Operator } from '../exec/operator.ts';
+import type { Probe } from '../exec/operators/keyed-rows.ts';
+import { KeyedRows } from '../exec/operators/keyed-rows.ts';
+import { FilterOperator } from '../exec/operators/row-operators.ts';
+import type { AccessPath, OrderWish } from '../optimize/access-path.ts';
+import { chooseAccess } from '../optimize/access-path.ts';
+import { chooseBitmap } from '../optimize/bitmap-path.ts';
+import { filtered, split } from '../optimize/push-filters.ts';
+import type { Row } from '../types/datum.ts';
+import { statementMemo } from './build-recursion.ts';
+import { isVarying } from './build-shared.ts';
+import type { OuterKeys } from './outer-keys.ts';
+import { compileWay, isPlain, outerKeysIn, showWay } from './outer-keys.ts';
+import type { PlanBuilder } from './plan-builder.ts';
+import type { PlanNode } from './plan-node.ts';
 import { showScalar } from './show-scalar.ts';
 
-interface Builder {
-  readonly found: { keyed: number };
-  scan(rel: ScanRel, conjuncts: readonly Scalar[], needs: ScanNeeds): PlanNode;
-  env(columns: readonly ColumnId[]): RowEnv;
+export interface Needs {
+  readonly columns: ReadonlySet<ColumnId>;
+  readonly order?: OrderWish | undefined;
 }
 
 /** Of rows, how many have one key, as long as there are no statistics. */
 const KEY_FRACTION = 0.01;
 
-/** Undefined: an index serves better, or there is nothing to go by. */
+export function canKeep(rel: Rel, builder: PlanBuilder): boolean {
+  return !isVarying(rel, builder.found) && canRepeat(rel);
+}
+
+/** The rows of a relation for which the conditions hold. Undefined: nothing is won by keeping them. */
 export function buildKeyed(
-  builder: Builder,
-  scan: ScanRel,
+  builder: PlanBuilder,
+  rel: Rel,
   conjuncts: readonly Scalar[],
-  needs: ScanNeeds,
+  needs: Needs,
 ): PlanNode | undefined {
-  const { keys, inside, rest } = sortedOut(scan, conjuncts);
-  if (keys.length === 0) return undefined;
-  const own = outputIds(scan);
-  if (isTied(chooseAccess(scan, conjuncts, needs.order), own)) return undefined;
+  const own = outputIds(rel);
+  if (conjuncts.every((c) => isWithin(c, own)) || !canKeep(rel, builder)) return undefined;
+  const keys = outerKeysIn(conjuncts, own);
+  if (rel.kind === 'scan') {
+    if (!isNarrowed({ conjuncts, keys }, own) || isIndexed(rel, conjuncts, needs)) return undefined;
+  }
+  return nodeOf(keptOf(builder, rel, { conjuncts, keys }, needs));
+}
+
+/** An input of `whole`, which is made once where that is made again and again. */
+export function buildInput(
+  builder: PlanBuilder,
+  { whole, input }: { readonly whole: Rel; readonly input: Rel },
+  columns: ReadonlySet<ColumnId>,
+): PlanNode {
+  const isDear = builder.mayRepeat && input.kind !== 'scan' && input.kind !== 'values';
+  if (!isDear || !isVarying(whole, builder.found) || !canKeep(input, builder)) {
+    return builder.build(input, columns);
+  }
+  const keys = { ways: [], covered: new Set<Scalar>() };
+  return nodeOf(keptOf(builder, input, { conjuncts: [], keys }, { columns }));
+}
+
+interface Kept {
+  readonly input: PlanNode;
+  readonly keys: OuterKeys;
+  /** Asked of the rows that are found. */
+  readonly rest: readonly Scalar[];
+  /** Those of the statement. */
+  rowsIn(frame: Frame, budgetOf: typeof MemoryBudget.ofNode): KeyedRows;
+  read(rows: KeyedRows, frame: Frame): Operator;
+}
+
+interface Sought {
+  readonly conjuncts: readonly Scalar[];
+  readonly keys: OuterKeys;
+  /** That the rows of a key must have. */
+  readonly order?: OrderWish['keys'];
+}
+
+export function keptOf(builder: PlanBuilder, rel: Rel, sought: Sought, needs: Needs): Kept {
+  const { conjuncts, keys, order = [] } = sought;
+  const own = outputIds(rel);
+  // NB: what may fail is for rows with the right key only.
+  const { yes: inside, no: rest } = split(
+    conjuncts.filter((c) => !keys.covered.has(c)),
+    (c) => isPlain(c) && isWithin(c, own),
+  );
   const columns = new Set(needs.columns);
-  for (const scalar of [...keys.map((key) => key.right), ...rest]) columnsIn(scalar, columns);
-  const input = builder.scan(scan, inside, { ...needs, columns, limit: Infinity });
+  for (const scalar of [...keys.covered, ...rest]) columnsIn(scalar, columns);
+  const all = filtered(rel, inside);
+  const input =
+    order.length === 0
+      ? builder.build(all, columns, needs.order)
+      : builder.build({ kind: 'sort', input: all, keys: order }, columns);
   builder.found.keyed++;
   const env = builder.env(input.columns);
-  const outside = keys.map((key) => env.compile(key.left));
-  const within = keys.map((key) => env.compile(key.right));
-  const types = keys.map((key) => key.type);
+  const ways = keys.ways.map((way, i) => compileWay(way, i, env));
   const condition = rest.length === 0 ? undefined : env.compile(and(rest));
-  const shown = keys.map((key) => `${showScalar(key.right)} = ${showScalar(key.left)}`);
-  /** What an execution keeps the rows by. */
-  const token = {};
-  const how = { mayWait: true, isActing: rest.some(isActing) };
+  const how = { mayWait: rest.some(mayWait), isActing: rest.some(isActing) };
   return {
-    columns: input.columns,
-    isOrdered: input.isOrdered,
-    children: [input],
-    rows: Math.max(1, input.rows * KEY_FRACTION),
-    title: 'Keyed Rows',
-    details: [
-      `Key: ${shown.join(' AND ')}`,
-      ...(rest.length === 0 ? [] : [`Filter: ${rest.map(showScalar).join(' AND ')}`]),
-    ],
-    open: (frame) => {
-      const { execution, memo } = frame;
-      const key = keyOfRow(outside, types, frame)(NO_ROW);
-      if (key === undefined) return new RowsOperator([]);
-      let rows = memo.get(token) as KeyedRows | undefined;
-      if (rows === undefined) {
-        const source = { open: () => input.open(frame), keyOf: keyOfRow(within, types, frame) };
-        memo.set(token, (rows = new KeyedRows(source, execution)));
-      }
-      const found = rows.reader(key);
+    input,
+    keys,
+    rest,
+    rowsIn(frame, budgetOf) {
+      const memo = statementMemo(frame);
+      let rows = memo.get(ways) as KeyedRows | undefined;
+      if (rows !== undefined) return rows;
+      const { execution } = frame;
+      const fixed = { ...frame, outer: NO_ROW, memo };
+      const source = {
+        open: () => input.open(fixed),
+        ways: ways.map((way) => (row: Row) => way.keyOf(row, fixed)),
+      };
+      memo.set(ways, (rows = new KeyedRows(source, budgetOf('keyed rows', execution), execution)));
+      return rows;
+    },
+    read(rows, frame) {
+      const probes: Probe[] = [];
+      for (const way of ways) way.probe(frame, probes);
+      const found = rows.reader(ways.length === 0 ? undefined : probes);
       if (condition === undefined) return found;
-      return new FilterOperator(found, predicateIn(condition, frame), execution, how);
+      return new FilterOperator(found, predicateIn(condition, frame), frame.execution, how);
     },
   };
 }
 
-interface SortedOut {
-  /** Equalities with the outside, which stands left. */
-  readonly keys: readonly EquiKey[];
-  /** What the table is read with. */
-  readonly inside: readonly Scalar[];
-  readonly rest: readonly Scalar[];
+function nodeOf(kept: Kept): PlanNode {
+  const { input, keys, rest } = kept;
+  const isKeyed = keys.ways.length > 0;
+  const budgetOf: typeof MemoryBudget.ofNode = (name, ports) =>
+    isKeyed ? MemoryBudget.ofNode(name, ports) : new MemoryBudget(name, ports);
+  return {
+    columns: input.columns,
+    isOrdered: input.isOrdered,
+    children: [input],
+    rows: Math.max(1, input.rows * (isKeyed ? KEY_FRACTION : 1)),
+    title: isKeyed ? 'Keyed Rows' : 'Materialize',
+    details: [
+      ...(isKeyed ? [`Key: ${keys.ways.map(showWay).join(' OR ')}`] : []),
+      ...(rest.length === 0 ? [] : [`Filter: ${rest.map(showScalar).join(' AND ')}`]),
+    ],
+    open: (frame) => kept.read(kept.rowsIn(frame, budgetOf), frame),
+  };
 }
 
-function sortedOut(scan: ScanRel, conjuncts: readonly Scalar[]): SortedOut {
+/** Whether a reader of the kept rows gets fewer than the table has. */
+export function isNarrowed({ conjuncts, keys }: Sought, own: ReadonlySet<ColumnId>): boolean {
+  return keys.ways.length > 0 || conjuncts.some((c) => isPlain(c) && isWithin(c, own));
+}
+
+export function isWithin(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean {
+  return [...columnsIn(scalar)].every((id) => own.has(id));
+}
+
+/** Whether indexes find the rows by values from outside. */
+function isIndexed(scan: ScanRel, conjuncts: readonly Scalar[], needs: Needs): boolean {
   const own = outputIds(scan);
-  const keys: EquiKey[] = [];
-  const others: Scalar[] = [];
-  for (const conjunct of conjuncts) {
-    const ids = [...columnsIn(conjunct)].filter((id) => !own.has(id));
-    const key = isVolatile(conjunct)
-      ? undefined
-      : equiKey(conjunct, { left: new Set(ids), right: own });
-    if (key === undefined) others.push(conjunct);
-    else keys.push(key);
-  }
-  // NB: what may fail is for rows with the right key only.
-  const { yes: inside, no: rest } = split(
-    others,
-    (c) => isPlain(c) && [...columnsIn(c)].every((id) => own.has(id)),
-  );
-  return { keys, inside, rest };
+  const path = chooseAccess(scan, conjuncts, needs.order);
+  if (isTied(path, own)) return true;
+  const isEqual = (c: Scalar): boolean => outerKeysIn([c], own).ways.length === 1;
+  return !conjuncts.some(isEqual) && chooseBitmap(scan, conjuncts, path, Infinity) !== undefined;
 }
 
-const COMPARISONS = new Set(['=', '<>', '<', '<=', '>', '>=']);
-
-/** Comparisons of what is there already: they cannot fail. */
-function isPlain(scalar: Scalar): boolean {
-  return !someScalar(scalar, (part) => {
-    switch (part.kind) {
-      case 'constant':
-      case 'parameter':
-      case 'column':
-      case 'and':
-      case 'or':
-      case 'not':
-      case 'is null':
-      case 'is boolean':
-      case 'is distinct':
-      case 'in':
-        return false;
-      case 'binary':
-      case 'quantified':
-        return !COMPARISONS.has(part.operator.symbol);
-      case 'cast':
-        return !part.cast.isRelabel;
-      default:
-        return true;
-    }
-  });
-}
-
-/** Whether the rows are found by values from outside. */
-function isTied({ equal, low, high }: AccessPath, own: ReadonlySet<ColumnId>): boolean {
+export function isTied(
+  { equal, low, high }: Pick<AccessPath, 'equal'> & Partial<AccessPath>,
+  own: ReadonlySet<ColumnId>,
+): boolean {
   const values = [...equal.flatMap((part) => part.values), low?.expr, high?.expr];
-  return values.some((value) => {
-    return value !== undefined && [...columnsIn(value)].some((id) => !own.has(id));
-  });
+  return values.some((value) => value !== undefined && !isWithin(value, own));
 }

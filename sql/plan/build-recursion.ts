@@ -54,13 +54,21 @@ export function buildWorking(builder: Builder, rel: WorkingRel): PlanNode {
   };
 }
 
+/** Under this a step's memo has that of the statement. */
+const WHOLE = {};
+
+/** For what is the same in all steps. */
+export function statementMemo({ memo }: Frame): Frame['memo'] {
+  return (memo.get(WHOLE) as Frame['memo'] | undefined) ?? memo;
+}
+
 /** What a step keeps of subqueries is of that step only: the next one has other rows to read. */
 function openStep(
   step: PlanNode,
   frame: Frame,
   last: { readonly token: object; readonly rows: RowStore },
 ): Operator {
-  const memo = new Map(frame.memo).set(last.token, last.rows);
+  const memo = new Map(frame.memo).set(last.token, last.rows).set(WHOLE, statementMemo(frame));
   const rows = step.open({ ...frame, memo });
   return {
     next: () => rows.next(),

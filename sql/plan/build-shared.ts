@@ -5,6 +5,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Rel, SharedQuery, SharedRel, WithRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
+import { freeColumns, relsIn } from '../algebra/walk.ts';
 import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { ExecPorts, Operator } from '../exec/operator.ts';
@@ -26,6 +27,8 @@ export interface SharedPlan extends Subplan {
   /** Where the query's columns are in the rows of its node. */
   readonly slots: readonly number[];
   readonly isChange: boolean;
+  /** It may be made anew within a statement. */
+  readonly isVarying: boolean;
 }
 
 interface Builder {
@@ -51,12 +54,24 @@ export function buildWith(
   return { ...node, subplans, point: undefined, lookUps: undefined };
 }
 
+/** Whether its rows are made of something that is not the same throughout a statement. */
+export function isVarying(rel: Rel, { shared }: Builder['found']): boolean {
+  if (freeColumns(rel).size > 0) return true;
+  const parts = relsIn(rel);
+  return parts.some((part) => {
+    if (part.kind === 'shared') return shared.get(part.id)?.isVarying === true;
+    if (part.kind !== 'working') return false;
+    return !parts.some((other) => other.kind === 'recursion' && other.id === part.id);
+  });
+}
+
 function sharedPlan(builder: Builder, { name, rel, columns }: SharedQuery): SharedPlan {
   const plan = builder.subplan(rel, new Set(columns.map((column) => column.id)));
   return {
     ...plan,
     name,
     isChange: rel.kind === 'change',
+    isVarying: isVarying(rel, builder.found),
     slots: columns.map((column) => must(plan.env.slotOf(column.id))),
   };
 }

@@ -15,6 +15,7 @@ import { Breather, visitRows } from '../exec/operator.ts';
 import { onlyRow, tooManyRows } from '../exec/operators/row-operators.ts';
 import type { RowKey } from '../exec/row-keys.ts';
 import { rowKeyFor } from '../exec/row-keys.ts';
+import type { BinaryOperator } from '../functions/function-types.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { CompileEnv } from '../compile/compile-scalar.ts';
 import { compileColumn, compileScalar } from '../compile/compile-scalar.ts';
@@ -29,7 +30,7 @@ import { columnsIn } from '../algebra/walk.ts';
 import { decorrelate } from '../optimize/decorrelate.ts';
 import type { ScanNode } from './build-scan.ts';
 import type { Gather, HashedPlan, ResultOf } from './hashed-subquery.ts';
-import { hashedResults } from './hashed-subquery.ts';
+import { hashedResults, runsWorth } from './hashed-subquery.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 
 /** A query planned on its own, with the columns that it takes from outside. */
@@ -43,14 +44,33 @@ export interface Subplan {
 
 const RESULTS_MAX = 1000;
 
+/** What a subquery has given, by the values from outside. */
+class Results<T> extends Map<RowKey, T> {
+  /** Of those that have rows. */
+  #bytes = 0;
+
+  keep(key: RowKey, result: T, bytesMax: number): void {
+    const bytes = result instanceof Compared ? result.bytes : 0;
+    if (this.size >= RESULTS_MAX || this.#bytes + bytes > bytesMax) {
+      this.clear();
+      this.#bytes = 0;
+    }
+    this.#bytes += bytes;
+    this.set(key, result);
+  }
+}
+
 /** The frame that a subplan runs in, for a row outside. */
 export function subplanFrames(
   { outer }: Subplan,
   env: CompileEnv,
 ): (row: Row, frame: Frame) => Frame {
   const columns = outer.columns.map((column) => compileColumn(column, env));
-  if (columns.length === 0) return (_row, frame) => ({ ...frame, outer: NO_ROW });
-  return (row, frame) => ({ ...frame, outer: columns.map((column) => column(row, frame)) });
+  return (row, frame) => {
+    const { execution, parameters, ctx, memo } = frame;
+    const values = columns.length === 0 ? NO_ROW : columns.map((column) => column(row, frame));
+    return { execution, parameters, ctx, outer: values, memo };
+  };
 }
 
 interface SubqueryPlans {
@@ -59,11 +79,6 @@ interface SubqueryPlans {
   /** For all of them. */
   readonly hashed: HashedPlan | undefined;
 }
-
-/** To run a subplan at all, in rows read. */
-const RUN_COST = 100;
-/** Who has read all of a table is in conflict with all who write it, however small it is. */
-const HASHED_COST_MIN = 5000;
 
 export function planSubquery(builder: PlanBuilder, scalar: SubqueryScalar): SubqueryPlans {
   const { found } = builder;
@@ -85,8 +100,7 @@ export function planSubquery(builder: PlanBuilder, scalar: SubqueryScalar): Subq
   // NB: a query of WITH may take columns from outside, too.
   if (outer.columns.length > 0) return { subplan, hashed: undefined };
   found.keyed++;
-  const costOfOne = RUN_COST + costOf(own.filter(({ readsMany }) => readsMany));
-  const afterRuns = Math.max(cost, HASHED_COST_MIN) / costOfOne;
+  const afterRuns = runsWorth(cost, costOf(own.filter(({ readsMany }) => readsMany)));
   return {
     subplan,
     hashed: {
@@ -183,17 +197,14 @@ function memoized<T>(
   const keyOf = rowKeyFor(subplan.outer.columns.map((column) => column.type));
   return (row, frame) => {
     const inner = frameFor(row, frame);
-    let results = frame.memo.get(subplan) as Map<RowKey, T> | undefined;
-    if (results === undefined) frame.memo.set(subplan, (results = new Map()));
+    let results = frame.memo.get(subplan) as Results<T> | undefined;
+    if (results === undefined) frame.memo.set(subplan, (results = new Results()));
     const key = keyOf(inner.outer);
     const known = results.get(key);
     if (known !== undefined) return known;
     beforeRun?.(frame);
     const kept = results;
-    const keep = (result: T): void => {
-      if (kept.size >= RESULTS_MAX) kept.clear();
-      kept.set(key, result);
-    };
+    const keep = (result: T): void => kept.keep(key, result, frame.execution.workMemBytes);
     const steps = run(subplan.node.open(inner), inner);
     const first = steps.next();
     if (first.done !== true) {
@@ -230,12 +241,37 @@ function eachTime<T>(
 }
 
 /** The rows of a query that something is compared with. */
-interface Compared {
-  readonly rows: Row[];
+class Compared {
+  /** Where the comparison is by order, of those without NULL only the one that it holds for most easily. */
+  readonly rows: Row[] = [];
   /** Of rows without NULL, where all comparisons are equalities. */
   readonly keys: KeySet | undefined;
   /** Rows with a NULL, which no key finds. */
-  readonly keyless: Row[];
+  readonly keyless: Row[] = [];
+  bytes = 0;
+
+  constructor(hasKeys: boolean) {
+    this.keys = hasKeys ? new KeySet() : undefined;
+  }
+}
+
+const BY_ORDER: ReadonlySet<string> = new Set(['<', '<=', '>', '>=']);
+
+/** Of `x < ANY (...)` and its kin, where the operator can compare the values of the query with each other, too. */
+function orderIn(comparisons: SubqueryScalar['comparisons']): BinaryOperator['impl'] | undefined {
+  const [only, ...more] = comparisons;
+  if (only === undefined || more.length > 0) return undefined;
+  const { symbol, leftType, rightType, impl } = only.operator;
+  const isOneType = leftType.oid === rightType.oid && rightType.name !== 'record';
+  return isOneType && BY_ORDER.has(symbol) ? impl : undefined;
+}
+
+/** `rows`: at most one with a value, and one with NULL. */
+function keepExtreme(rows: Row[], next: Row, holds: (a: Datum, b: Datum) => boolean): void {
+  const value = next[0] ?? null;
+  const at = rows.findIndex(([kept]) => (kept === null) === (value === null));
+  if (at < 0) rows.push(next);
+  else if (value !== null && holds(rows[at]?.[0] ?? null, value)) rows[at] = next;
 }
 
 function compileAny(scalar: SubqueryScalar, plans: SubqueryPlans, env: CompileEnv): Compiled {
@@ -248,12 +284,18 @@ function compileAny(scalar: SubqueryScalar, plans: SubqueryPlans, env: CompileEn
   });
   const keyOf = types.length === comparisons.length ? matchKeyFor(types) : undefined;
 
-  const none = (): Compared => ({ rows: [], keyless: [], keys: keyOf && new KeySet() });
+  const byOrder = orderIn(comparisons);
+
+  const none = (): Compared => new Compared(keyOf !== undefined);
   const gatherIn = (of: CompileEnv): Gather<Compared> => {
     const rights = comparisons.map((comparison) => compileScalar(comparison.right, of));
     return (known, row, frame) => {
       const compared = known ?? none();
       const values = rights.map((right) => right(row, frame));
+      if (byOrder !== undefined) {
+        keepExtreme(compared.rows, values, (a, b) => byOrder(a, b, frame.ctx) === true);
+        return compared;
+      }
       compared.rows.push(values);
       const key = keyOf?.(values);
       if (key === undefined) compared.keyless.push(values);
@@ -265,20 +307,21 @@ function compileAny(scalar: SubqueryScalar, plans: SubqueryPlans, env: CompileEn
 
   const run = function* (operator: Operator, frame: Frame): Steps<Compared> {
     const { execution } = frame;
-    const { workMemBytes } = execution;
     const isOnce = subplan.outer.columns.length === 0;
-    const budget = MemoryBudget.ofNode('subquery', isOnce ? execution : { workMemBytes });
+    const budget = MemoryBudget.ofNode('subquery', execution);
     // It goes with what the frame keeps.
     if (isOnce) frame.memo.set(budget, budget);
     const compared = none();
     const take = (row: Row): void => {
-      budget.addRow(row);
+      if (byOrder === undefined) budget.addRow(row);
       gather(compared, row, frame);
     };
     try {
       yield* visitRows(operator, take, new Breather(execution));
+      compared.bytes = budget.bytes;
     } finally {
       operator.close();
+      if (!isOnce) budget.reset();
     }
     return compared;
   };

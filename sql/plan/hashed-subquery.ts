@@ -49,8 +49,18 @@ interface State<T> {
   results: Results<T> | undefined;
 }
 
-/** Classes of SQLSTATE: of data, of memory, and of limits. */
-const OWN_FAILURES = /^(22|53|54)/;
+/** To run a subplan at all, in rows read. */
+export const RUN_COST = 100;
+/** Who has read all of a table is in conflict with all who write it, however small it is. */
+const ALL_COST_MIN = 5000;
+
+/** How many runs for one row cost as much as one for all; both costs in rows read. */
+export function runsWorth(costOfAll: number, costOfOne: number): number {
+  return Math.max(costOfAll, ALL_COST_MIN) / (RUN_COST + costOfOne);
+}
+
+/** Classes of SQLSTATE: of cardinality, of data, of memory, and of limits. */
+const OWN_FAILURES = /^(21|22|53|54)/;
 
 /** `forOne` calls `beforeRun` whenever it has to run the query. */
 export function hashedResults<T>(

@@ -9,6 +9,7 @@ import type {
   DistinctRel,
   FilterRel,
   FunctionRel,
+  JoinRel,
   LimitRel,
   LockRel,
   ProjectItem,
@@ -38,6 +39,7 @@ import { conjunctsOf } from '../optimize/conditions.ts';
 import { keepsOrder, orderBelow } from '../optimize/order-kept.ts';
 import { filtered, isOneTime, split } from '../optimize/push-filters.ts';
 import { testedLate } from '../optimize/semi-joins.ts';
+import { withSubqueryKey } from '../optimize/subquery-ties.ts';
 import { isSingle } from '../optimize/access-path.ts';
 import type { OrderWish } from '../optimize/access-path.ts';
 import { buildAggregate, precomputed } from './build-aggregate.ts';
@@ -47,8 +49,9 @@ import type { TableCheck } from './change-writing.ts';
 import { addLockColumns, buildLock, isSkipping } from './build-lock.ts';
 import { oneTimeFilter } from './one-time-filter.ts';
 import { buildProjectSet } from './build-project-set.ts';
-import { buildKeyed } from './build-keyed.ts';
-import type { ScanNeeds, ScanNode } from './build-scan.ts';
+import { buildInput, buildKeyed } from './build-keyed.ts';
+import { keyedLater } from './keyed-later.ts';
+import type { ScanNode } from './build-scan.ts';
 import type { SharedPlan } from './build-shared.ts';
 import { buildRecursion, buildWorking } from './build-recursion.ts';
 import { buildShared, buildWith } from './build-shared.ts';
@@ -72,6 +75,7 @@ import {
   rowCounts,
   valueRows,
 } from './row-sources.ts';
+import { setAsJoin } from './repeated-joins.ts';
 import { showScalar, showSortKey } from './show-scalar.ts';
 import { compileSortKeys } from './sort-keys.ts';
 
@@ -138,6 +142,13 @@ export class PlanBuilder {
     return this.#parts.checksOf;
   }
 
+  /** What it builds may be opened more than once by a statement. */
+  get mayRepeat(): boolean {
+    return this.#outer !== undefined || this.found.working.size > 0;
+  }
+
+  readonly #newId = (): ColumnId => -++this.found.made;
+
   /** A node that gives at least `columns`. */
   build(
     rel: Rel,
@@ -197,7 +208,7 @@ export class PlanBuilder {
       case 'function':
         return this.#function(rel);
       case 'join':
-        return buildJoin(this, testedLate(rel), needs.columns, needs.order);
+        return this.#join(rel, needs);
       case 'aggregate':
         return this.#aggregate(rel, needs);
       case 'window':
@@ -209,7 +220,7 @@ export class PlanBuilder {
       case 'distinct':
         return this.#distinct(rel, needs);
       case 'set operation':
-        return this.#setOperation(rel);
+        return this.#setOperation(rel, needs);
       case 'lock':
         return this.#lock(rel, needs);
       case 'with':
@@ -255,11 +266,15 @@ export class PlanBuilder {
       const input = this.#build(filtered(rel.input, others), needs);
       return oneTimeFilter(input, and(oneTime), this.env([]));
     }
-    if (rel.input.kind === 'scan') {
-      const conjuncts = conjunctsOf(rel.condition);
-      const keyed = this.#keyed(rel.input, conjuncts, needs);
-      return keyed ?? this.#scan(rel.input, conjuncts, needs);
+    const { input: scan } = rel;
+    const keyed = this.mayRepeat ? buildKeyed(this, scan, others, needs) : undefined;
+    if (keyed !== undefined) return keyed;
+    if (scan.kind === 'scan') {
+      const node = this.#scan(scan, others, needs);
+      return this.mayRepeat ? keyedLater(this, node, { scan, conjuncts: others }, needs) : node;
     }
+    const tied = withSubqueryKey(rel, this.#newId);
+    if (tied !== undefined) return this.#build(tied, needs);
     const columns = columnsIn(rel.condition, new Set(needs.columns));
     const all = { limit: Infinity, limitOf: undefined };
     const input = this.#build(rel.input, { ...needs, columns, ...all });
@@ -279,13 +294,10 @@ export class PlanBuilder {
     };
   }
 
-  #keyed(rel: ScanRel, conjuncts: readonly Scalar[], needs: Needs): PlanNode | undefined {
-    if (this.#outer === undefined) return undefined;
-    const { found } = this;
-    const scan = (from: ScanRel, inside: readonly Scalar[], all: ScanNeeds): PlanNode =>
-      this.#scan(from, inside, all);
-    const builder = { found, scan, env: (columns: readonly ColumnId[]) => this.env(columns) };
-    return buildKeyed(builder, rel, conjuncts, { ...needs, order: needs.order, lock: undefined });
+  #join(rel: JoinRel, needs: Needs): PlanNode {
+    const tied = withSubqueryKey(rel, this.#newId);
+    if (tied !== undefined) return this.#build(tied, needs);
+    return buildJoin(this, testedLate(rel), needs.columns, needs.order);
   }
 
   #project(rel: ProjectRel, needs: Needs): PlanNode {
@@ -367,7 +379,7 @@ export class PlanBuilder {
   // -- grouping -------------------------------------------------------------------------------------------------
 
   #aggregate(rel: AggregateRel, needs: Needs): PlanNode {
-    const ready = precomputed(rel, () => -++this.found.made);
+    const ready = precomputed(rel, this.#newId);
     const extremes = readExtremes(ready);
     return extremes === undefined
       ? buildAggregate(this, ready, needs.columns, needs.order)
@@ -400,7 +412,9 @@ export class PlanBuilder {
     return (frame) => (row) => keyOf(compiled.map((c) => c(row, frame)));
   }
 
-  #setOperation(rel: SetRel): PlanNode {
+  #setOperation(rel: SetRel, needs: Needs): PlanNode {
+    const joined = setAsJoin(this, rel);
+    if (joined !== undefined) return this.build(joined, needs.columns);
     const { operator, isAll } = rel;
     const inputs = rel.inputs.map((input) => this.#operand(rel, input));
     const facts = {
@@ -442,7 +456,8 @@ export class PlanBuilder {
     const items = rel.columns.map((column, i): ProjectItem => {
       return { column, expr: columnScalar(must(given[i])) };
     });
-    return this.build({ kind: 'project', input: side, items });
+    const input: Rel = { kind: 'project', input: side, items };
+    return buildInput(this, { whole: rel, input }, outputIds(input));
   }
 
   // -- order and limits -------------------------------------------------------------------------------------------

@@ -47,6 +47,8 @@ it.each([
   'WITH d AS (DELETE FROM t WHERE id > 9 RETURNING *) SELECT id, s FROM d; SELECT id FROM t',
   'DECLARE c SCROLL CURSOR FOR TABLE t; FETCH LAST c; FETCH BACKWARD 50 c; FETCH ABSOLUTE 99 c',
   'DECLARE c CURSOR WITH HOLD FOR TABLE t; FETCH 3 c; COMMIT; FETCH ALL c; CLOSE c',
+  `CREATE TABLE c (id int PRIMARY KEY, t int REFERENCES t ON DELETE CASCADE, s text);
+    INSERT INTO c SELECT id, 1 + id % 2, s FROM t; DELETE FROM t WHERE id = 1; SELECT sum(id) FROM c`,
   // More runs than are merged at a time.
   'SELECT id, length(s) FROM (SELECT id, s FROM t, generate_series(1, 4) ORDER BY v OFFSET 0) x',
 ])('%s', async (sql) => {
@@ -58,8 +60,32 @@ it.each([
 });
 
 it.each([
+  "SELECT md5(string_agg(s, ',')), cardinality(array_agg(s)) FROM t WHERE id < 100",
+  'SELECT md5(json_agg(s ORDER BY v, id)::text), md5(jsonb_object_agg(id % 70, s)::text) FROM t WHERE id < 100',
+  'SELECT cardinality(array_agg(DISTINCT s)) FROM t WHERE id < 100',
+  'SELECT cardinality(array_agg(s) OVER ()) FROM t WHERE id < 100',
+  'SELECT id FROM t WHERE id < 3 AND s || 1 NOT IN (SELECT s FROM t u WHERE u.id > t.id AND random() < 2)',
+  ...[
+    'SELECT md5(w) FROM (SELECT w FROM wide ORDER BY w DESC OFFSET 0) x',
+    'SELECT count(*) FROM (SELECT DISTINCT w FROM wide) x',
+    'SELECT count(*) FROM (SELECT w FROM wide GROUP BY w) x',
+    'SELECT count(DISTINCT w) FROM wide',
+    'SELECT count(*) FROM wide a JOIN wide b ON a.w = b.w',
+    'SELECT count(*) FROM wide a JOIN wide b ON a.w < b.w',
+    'SELECT count(*) FROM (TABLE wide EXCEPT SELECT w || 1 FROM wide) x',
+    'SELECT md5(lag(w) OVER (ORDER BY w)) FROM wide',
+  ].map((sql) => `WITH wide AS (SELECT repeat(s, 20) w FROM t WHERE id < 4) ${sql}`),
+  // More than the node has room for, all groups together.
+  'SELECT id / 50, md5(jsonb_agg(s)::text) FROM (SELECT id, s || s AS s FROM t) x GROUP BY 1 ORDER BY 1',
+])('what has to stay in memory may outgrow work_mem: %s', async (sql) => {
+  expect(await linesOf(tight, sql)).toEqual(await linesOf(roomy, sql));
+  expect([scratch.openCount, memory.heldBytes]).toEqual([0, 0]);
+});
+
+it.each([
   ['22012', 'DELETE FROM t RETURNING s, 1 / (id - 299)'],
-  ['53200', 'SELECT array_agg(s) OVER () FROM t'],
+  ['53200', 'SELECT array_agg(s || s) OVER () FROM t'],
+  ['53200', "SELECT string_agg(s, '') FROM t, generate_series(1, 2)"],
   [
     '53200',
     'WITH RECURSIVE r AS (SELECT s FROM t UNION SELECT s || 1 FROM r) SELECT count(*) FROM r',

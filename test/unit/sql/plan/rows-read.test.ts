@@ -96,6 +96,25 @@ describe('a subquery that is tied to each row by a column without an index', () 
   });
 });
 
+describe('a table with an index that a subquery reads for many rows', () => {
+  const tables = `CREATE TABLE d (id int PRIMARY KEY, k int, v int); CREATE INDEX ON d (k);
+    INSERT INTO d SELECT g, g % 1000, g % 1000 FROM generate_series(1, ${ROWS}) g;`;
+  it.each([
+    ['d.k = t.id % 1000 AND d.v >= t.v', '9000'],
+    ['d.v = t.id % 1000 AND d.id > t.id', '3000'],
+  ])('is kept by key: %s', async (tie, result) => {
+    const sql = `SELECT sum((SELECT count(*) FROM d WHERE ${tie})) FROM t`;
+    const { rows, read } = await ask(sql, tables, 'd');
+    expect(rows).toEqual([result]);
+    expect(read).toBeLessThan(tie.startsWith('d.k') ? 3 * ROWS : 12 * ROWS);
+  });
+
+  it('is not for few', async () => {
+    const sql = 'SELECT (SELECT count(*) FROM d WHERE d.k = few.id AND d.v >= few.id) FROM few';
+    expect(await ask(sql, tables, 'd')).toEqual({ rows: ['3', '3', '3'], read: 12 });
+  });
+});
+
 describe('a condition without columns that does not hold', () => {
   it.each([
     'SELECT id FROM t WHERE 1 = 0',

@@ -1,0 +1,75 @@
+/**
+ * `x IN (query)`, where the query gives many rows for each row outside and cannot be run once for all: instead of making
+ * them each time, it is asked whether it has `x`, an equality by which its rows can be found.
+ */
+import type { Rel } from '../algebra/rel.ts';
+import type { Scalar, SubqueryScalar } from '../algebra/scalar.ts';
+import {
+  canRepeat,
+  columnsIn,
+  freeColumns,
+  isVolatile,
+  mapInputs,
+  mapScalars,
+  mayWait,
+  rewriteScalar,
+  someInRel,
+} from '../algebra/walk.ts';
+import { TRUE } from '../binder/coerce.ts';
+import { BOOL } from '../types/sql-type.ts';
+import { rowsOf } from './cardinality.ts';
+import { isEquality } from './conditions.ts';
+import { decorrelate } from './decorrelate.ts';
+import { filtered, pushFilters } from './push-filters.ts';
+
+const MANY_ROWS = 200;
+
+export function seekValues(rel: Rel): Rel {
+  return mapScalars(mapInputs(rel, seekValues), (scalar) =>
+    rewriteScalar(
+      scalar,
+      (part) => (part.kind === 'subquery' ? sought(part) : undefined),
+      seekValues,
+    ),
+  );
+}
+
+function sought({ mode, query, comparisons }: SubqueryScalar): Scalar | undefined {
+  const [equality, ...more] = comparisons;
+  if (mode !== 'any' || equality === undefined || more.length > 0) return undefined;
+  const { left, right } = equality;
+  const isPlain = isEquality(equality) && left.type.name !== 'record' && !isVolatile(left);
+  if (!isPlain || mayWait(left) || columnsIn(left).size === 0) return undefined;
+  // NB: subqueries within it would be planned three times at each level.
+  if (freeColumns(query).size === 0 || someInRel(query, mayWait) || !canRepeat(query)) {
+    return undefined;
+  }
+  const pushed = pushFilters(query);
+  let made = 0;
+  if (rowsOf(pushed) < MANY_ROWS || decorrelate(pushed, () => --made) !== undefined) {
+    return undefined;
+  }
+  const has = (...conditions: Scalar[]): Scalar => ({
+    kind: 'subquery',
+    mode: 'exists',
+    type: BOOL,
+    query: filtered(query, conditions),
+    column: undefined,
+    comparisons: [],
+  });
+  const unknown: Scalar = { kind: 'constant', type: BOOL, value: null };
+  const isNull = (operand: Scalar): Scalar => {
+    return { kind: 'is null', type: BOOL, operand, negated: false };
+  };
+  return {
+    kind: 'case',
+    type: BOOL,
+    operand: undefined,
+    branches: [
+      { when: has(equality), then: TRUE },
+      { when: isNull(left), then: { kind: 'and', type: BOOL, operands: [unknown, has()] } },
+      { when: has(isNull(right)), then: unknown },
+    ],
+    otherwise: { kind: 'constant', type: BOOL, value: false },
+  };
+}

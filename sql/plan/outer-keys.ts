@@ -1,0 +1,179 @@
+/** What conditions say of how the rows of a relation are found by values from outside: see build-keyed.ts. */
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
+import { columnsIn, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
+import type { Frame } from '../compile/frame.ts';
+import { NO_ROW } from '../compile/frame.ts';
+import type { RowEnv } from '../compile/row-env.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import type { KeptKey, Probe } from '../exec/operators/keyed-rows.ts';
+import { ANY_KEY } from '../exec/operators/keyed-rows.ts';
+import { rowKeyFor } from '../exec/row-keys.ts';
+import { conjunctsOf } from '../optimize/conditions.ts';
+import type { ArrayValue, Row } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { elementOf } from '../types/sql-type.ts';
+import { keyType } from './equi-keys.ts';
+import { showScalar } from './show-scalar.ts';
+
+export interface OuterTie {
+  readonly inner: Scalar;
+  readonly outer: Scalar;
+  readonly type: SqlType;
+  /** 'same': NULL finds NULL. 'element': `outer` is an array, and the tie is alone in its way. */
+  readonly kind: 'equal' | 'same' | 'element';
+}
+
+/** Ties that all hold. */
+export type Way = readonly OuterTie[];
+
+export interface OuterKeys {
+  /** A row for which the conditions hold is found in one of these; none: it may be any. */
+  readonly ways: readonly Way[];
+  /** The conditions that hold for all rows that are found so. */
+  readonly covered: ReadonlySet<Scalar>;
+}
+
+/** Each takes memory for every row. */
+const WAYS_MAX = 8;
+
+/** `own`: the columns of the relation. */
+export function outerKeysIn(conjuncts: readonly Scalar[], own: ReadonlySet<ColumnId>): OuterKeys {
+  const ties: OuterTie[] = [];
+  const covered = new Set<Scalar>();
+  for (const conjunct of conjuncts) {
+    const tie = tieOf(conjunct, own);
+    if (tie === undefined) continue;
+    ties.push(tie);
+    covered.add(conjunct);
+  }
+  // NB: where a part of a key may fail, rows are found whatever the other parts are.
+  if (![...covered].every(isPlain)) covered.clear();
+  if (ties.length > 0) return { ways: [ties], covered };
+  const found = conjuncts.map((conjunct) => alternativesOf(conjunct, own));
+  return { ways: found.find(({ length }) => length > 0 && length <= WAYS_MAX) ?? [], covered };
+}
+
+function tieOf(scalar: Scalar, own: ReadonlySet<ColumnId>): OuterTie | undefined {
+  const isEqual = scalar.kind === 'binary' && scalar.operator.symbol === '=';
+  if (!isEqual && !(scalar.kind === 'is distinct' && scalar.negated)) return undefined;
+  const { left, right } = scalar;
+  const kind = isEqual ? 'equal' : 'same';
+  return tieBetween(left, right, kind, own) ?? tieBetween(right, left, kind, own);
+}
+
+function alternativesOf(scalar: Scalar, own: ReadonlySet<ColumnId>): readonly Way[] {
+  const alone = (tie: OuterTie | undefined): Way[] => (tie === undefined ? [] : [[tie]]);
+  const ofAll = (each: readonly (readonly Way[])[]): readonly Way[] =>
+    each.some(({ length }) => length === 0) ? [] : each.flat();
+  switch (scalar.kind) {
+    case 'or':
+      return ofAll(scalar.operands.map((operand) => outerKeysIn(conjunctsOf(operand), own).ways));
+    case 'in': {
+      if (scalar.negated || scalar.items.length > WAYS_MAX) return [];
+      const { operand, items } = scalar;
+      const tie = (item: Scalar): OuterTie | undefined =>
+        tieBetween(operand, item, 'equal', own) ?? tieBetween(item, operand, 'equal', own);
+      return ofAll(items.map((item) => alone(tie(item))));
+    }
+    case 'quantified':
+      if (scalar.quantifier !== 'any' || scalar.operator.symbol !== '=') return [];
+      return alone(tieBetween(scalar.left, scalar.right, 'element', own));
+    default:
+      return [];
+  }
+}
+
+function tieBetween(
+  inner: Scalar,
+  outer: Scalar,
+  kind: OuterTie['kind'],
+  own: ReadonlySet<ColumnId>,
+): OuterTie | undefined {
+  const isOf = (scalar: Scalar, isOwn: boolean): boolean => {
+    const ids = [...columnsIn(scalar)];
+    const isThere = ids.length > 0 && ids.every((id) => own.has(id) === isOwn);
+    return isThere && !mayWait(scalar) && !isVolatile(scalar);
+  };
+  if (!isOf(inner, true) || !isOf(outer, false)) return undefined;
+  const type = keyType(inner.type, kind === 'element' ? elementOf(outer.type) : outer.type);
+  return type && { inner, outer, type, kind };
+}
+
+const COMPARISONS = new Set(['=', '<>', '<', '<=', '>', '>=']);
+
+/** Comparisons of what is there already: they cannot fail. */
+export function isPlain(scalar: Scalar): boolean {
+  return !someScalar(scalar, (part) => {
+    switch (part.kind) {
+      case 'constant':
+      case 'parameter':
+      case 'column':
+      case 'and':
+      case 'or':
+      case 'not':
+      case 'is null':
+      case 'is boolean':
+      case 'is distinct':
+      case 'in':
+        return false;
+      case 'binary':
+      case 'quantified':
+        return !COMPARISONS.has(part.operator.symbol);
+      case 'cast':
+        return !part.cast.isRelabel;
+      default:
+        return true;
+    }
+  });
+}
+
+export function showWay(way: Way): string {
+  const shown = way.map(({ inner, outer, kind }) => {
+    if (kind === 'element') return `${showScalar(inner)} = ANY (${showScalar(outer)})`;
+    const symbol = kind === 'same' ? 'IS NOT DISTINCT FROM' : '=';
+    return `${showScalar(inner)} ${symbol} ${showScalar(outer)}`;
+  });
+  return shown.join(' AND ');
+}
+
+export interface CompiledWay {
+  keyOf(row: Row, frame: Frame): KeptKey;
+  /** Adds what the row outside asks for. */
+  probe(frame: Frame, into: Probe[]): void;
+}
+
+/** A key that fails is `ANY_KEY`: other conditions may keep its own from being evaluated, and if not it fails there. */
+export function compileWay(ties: Way, way: number, env: RowEnv): CompiledWay {
+  const inner = ties.map((tie) => env.compile(tie.inner));
+  const outer = ties.map((tie) => env.compile(tie.outer));
+  const keyOf = rowKeyFor(ties.map(({ type }) => type));
+  const isOfElements = ties[0]?.kind === 'element';
+  return {
+    keyOf(row, frame) {
+      try {
+        return keyOf(inner.map((value) => value(row, frame)));
+      } catch (error) {
+        return anyKeyFor(error);
+      }
+    },
+    probe(frame, into) {
+      try {
+        const values = outer.map((value) => value(NO_ROW, frame));
+        if (values.some((value, i) => value === null && ties[i]?.kind !== 'same')) return;
+        if (!isOfElements) into.push({ way, key: keyOf(values) });
+        else {
+          for (const element of (values[0] as ArrayValue).elements) {
+            if (element !== null) into.push({ way, key: keyOf([element]) });
+          }
+        }
+      } catch (error) {
+        into.push({ way, key: anyKeyFor(error) });
+      }
+    },
+  };
+}
+
+function anyKeyFor(error: unknown): typeof ANY_KEY {
+  if (error instanceof SqlError) return ANY_KEY;
+  throw error;
+}
