@@ -6,6 +6,7 @@
  * transaction block into the failed state.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { Work } from '../../src/base/work.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
@@ -44,6 +45,8 @@ export interface ResultSink {
   columns(columns: readonly ResultColumn[], isBinary?: boolean): void;
   /** One row. A promise asks the producer to wait: the client is slow. The array may be reused by the caller afterwards. */
   row(values: readonly Datum[]): MaybePromise<void>;
+  /** In place of `row`, for one that takes long to encode; undefined: this one does not, and nothing was done. */
+  longRow?(values: readonly Datum[]): Work<MaybePromise<void>> | undefined;
   /** CommandComplete with its tag, for example `INSERT 0 1`. */
   complete(tag: string): void;
   /** A portal stopped at its row limit. */

@@ -13,10 +13,19 @@ import type { RecordField, SqlType } from './sql-type.ts';
 const NULL_LENGTH = 0xffffffff;
 
 export function encodeBinaryArray(
-  { lengths, lowerBounds, elements }: ArrayValue,
+  array: ArrayValue,
   element: SqlType,
   writer: ByteWriter,
   write: (datum: Datum) => void,
+): void {
+  writeArrayHead(array, element, writer);
+  writeArrayElements(array.elements, writer, write);
+}
+
+export function writeArrayHead(
+  { lengths, lowerBounds, elements }: ArrayValue,
+  element: SqlType,
+  writer: ByteWriter,
 ): void {
   writer.u32(lengths.length);
   writer.u32(elements.includes(null) ? 1 : 0);
@@ -25,6 +34,13 @@ export function encodeBinaryArray(
     writer.u32(length);
     writer.u32((lowerBounds[i] ?? 1) >>> 0);
   });
+}
+
+export function writeArrayElements(
+  elements: readonly Datum[],
+  writer: ByteWriter,
+  write: (datum: Datum) => void,
+): void {
   for (const datum of elements) {
     if (datum === null) {
       writer.u32(NULL_LENGTH);

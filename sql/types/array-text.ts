@@ -35,6 +35,11 @@ export function encodeArray(array: ArrayValue, write: WriteElement): string {
   return `${bounds.join('')}=${content}`;
 }
 
+/** As they stand between the braces of a list. */
+export function encodeElements(elements: readonly Datum[], write: WriteElement): string {
+  return elements.map((element) => quoted(element, write)).join();
+}
+
 function quoted(element: Datum, write: WriteElement): string {
   if (element === null) return 'NULL';
   const text = write(element);

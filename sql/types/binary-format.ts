@@ -38,7 +38,7 @@ import { decodeLabel, encodeText, fitCharacters, truncateName } from './text-for
 const DATE_INFINITY = 2147483647;
 const DATE_MINUS_INFINITY = -2147483648;
 
-const JSONB_VERSION = 1;
+export const JSONB_VERSION = 1;
 
 const MAX_ZONE_SECONDS = 16 * 3600;
 

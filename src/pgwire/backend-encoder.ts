@@ -179,6 +179,14 @@ export class BackendEncoder {
     this.#length += size + 4;
   }
 
+  /** A value that is encoded already. */
+  piecedValue(pieces: readonly Uint8Array[]): void {
+    const size = pieces.reduce((sum, { length }) => sum + length, 0);
+    this.#reserve(size + 4);
+    this.int32(size);
+    for (const piece of pieces) this.raw(piece);
+  }
+
   /** Plain ASCII, character by character: faster than a call into the runtime. False: it is not that. */
   #shortText(text: string): boolean {
     const buffer = this.#buffer;

@@ -3,18 +3,27 @@
  * encoder of a column is chosen once per result, not per row.
  */
 import { ByteWriter } from '../base/bytes.ts';
+import type { Work } from '../base/work.ts';
 import { encodeBinary } from '../../sql/types/binary-format.ts';
 import type { Datum } from '../../sql/types/datum.ts';
+import type { TextEncoding } from '../../sql/types/encoding.ts';
 import type { FormatContext } from '../../sql/types/format-context.ts';
 import type { SqlType } from '../../sql/types/sql-type.ts';
 import { encodeText } from '../../sql/types/text-format.ts';
 import type { BackendEncoder } from './backend-encoder.ts';
 import { formatOf } from './backend-encoder.ts';
+import type { Pieces, ValueForm } from './long-values.ts';
+import { isLong, mayBeLong, piecesOf } from './long-values.ts';
 
 type WriteValue = (out: BackendEncoder, value: Exclude<Datum, null>) => void;
 
+/** By column, the values that are encoded already. */
+export type Encoded = readonly (Pieces | undefined)[];
+
 export class RowEncoder {
   readonly #writers: readonly WriteValue[];
+  /** The columns whose values may be long. */
+  readonly #long: readonly (ValueForm & { readonly slot: number })[];
 
   readonly #ctx: FormatContext;
 
@@ -41,17 +50,36 @@ export class RowEncoder {
   ) {
     this.#ctx = ctx;
     this.#writers = columns.map(({ type }, i) => writerFor(type, formatOf(formats, i) === 1, ctx));
+    this.#long = columns.flatMap(({ type }, slot) => {
+      return mayBeLong(type) ? [{ type, slot, ctx, isBinary: formatOf(formats, slot) === 1 }] : [];
+    });
+  }
+
+  hasLong(values: readonly Datum[]): boolean {
+    for (const form of this.#long) if (isLong(form, values[form.slot] ?? null)) return true;
+    return false;
+  }
+
+  *encodeLong(values: readonly Datum[], encoding: TextEncoding): Work<Encoded> {
+    const encoded: Pieces[] = [];
+    for (const form of this.#long) {
+      const value = values[form.slot] ?? null;
+      if (isLong(form, value)) encoded[form.slot] = yield* piecesOf(form, value, encoding);
+    }
+    return encoded;
   }
 
   /** Appends one DataRow; when a value has no such form, nothing is appended and the error passes on. */
-  write(out: BackendEncoder, values: readonly Datum[]): void {
+  write(out: BackendEncoder, values: readonly Datum[], encoded?: Encoded): void {
     out.begin(0x44);
     try {
       out.int16(this.#writers.length);
       for (let i = 0; i < this.#writers.length; i++) {
         const value = values[i];
+        const pieces = encoded?.[i];
         if (value === null || value === undefined) out.int32(-1);
-        else this.#writers[i]?.(out, value);
+        else if (pieces === undefined) this.#writers[i]?.(out, value);
+        else out.piecedValue(pieces);
       }
     } catch (error) {
       out.abandon();

@@ -3,6 +3,7 @@
  * encoded as they come; when much is buffered it is flushed, and a client that does not read makes the producer wait.
  */
 import type { MaybePromise } from '../base/maybe-promise.ts';
+import type { Work } from '../base/work.ts';
 import type { Logger } from '../env/env.ts';
 import type { StreamSocket } from '../env/sockets.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
@@ -107,6 +108,16 @@ export class WireSink implements ResultSink {
 
   row(values: readonly Datum[]): MaybePromise<void> {
     this.#rows?.write(this.#out, values);
+    return this.#afterOutput();
+  }
+
+  longRow(values: readonly Datum[]): Work<MaybePromise<void>> | undefined {
+    return this.#rows?.hasLong(values) === true ? this.#writeLong(this.#rows, values) : undefined;
+  }
+
+  *#writeLong(rows: RowEncoder, values: readonly Datum[]): Work<MaybePromise<void>> {
+    const encoded = yield* rows.encodeLong(values, this.#out.encoding);
+    rows.write(this.#out, values, encoded);
     return this.#afterOutput();
   }
 

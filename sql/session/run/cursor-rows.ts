@@ -25,7 +25,7 @@ export type Keeping = 'no' | 'some' | 'all';
 
 const SOME_BYTES_MAX = 1 << 20;
 
-type Sink = Pick<ResultSink, 'row'>;
+type Sink = Pick<ResultSink, 'longRow' | 'row'>;
 
 export class CursorRows {
   readonly #stream: RowStream;
@@ -158,7 +158,10 @@ export class CursorRows {
         if (row === undefined) break;
         done++;
         const isWhole = row.length === this.#width;
-        const waiting = sink?.row(isWhole ? row : row.slice(0, this.#width));
+        const values = isWhole ? row : row.slice(0, this.#width);
+        const long = sink?.longRow?.(values);
+        const waiting =
+          long === undefined ? sink?.row(values) : yield* this.#breather.through(long);
         if (waiting instanceof Promise) yield* wait(waiting);
       }
     } finally {

@@ -109,7 +109,8 @@ export class RowStream {
       }
       const row = this.#batch?.[this.#at++] ?? [];
       this.count++;
-      const waiting = sink.row(row);
+      const long = sink.longRow?.(row);
+      const waiting = long === undefined ? sink.row(row) : yield* this.#breather.through(long);
       if (waiting instanceof Promise) yield* wait(waiting);
       if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }

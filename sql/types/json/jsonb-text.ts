@@ -34,6 +34,33 @@ export function formatJsonb(node: JsonbNode): string {
   }
 }
 
+const PART_BYTES = 4096;
+
+/** The same text, in parts of some thousand characters. */
+export function* jsonbTextParts(node: JsonbNode): Iterable<string> {
+  if (!isLarge(node)) {
+    yield formatJsonb(node);
+    return;
+  }
+  const isObject = node.kind === 'object';
+  let text = isObject ? '{' : '[';
+  for (let i = 0; i < node.count; i++) {
+    const member = isObject ? node.valueAt(i) : node.elementAt(i);
+    text += `${i === 0 ? '' : ', '}${isObject ? `${quoted(node.keyAt(i))}: ` : ''}`;
+    const isOwn = isLarge(member);
+    if (!isOwn) text += formatJsonb(member);
+    if (!isOwn && text.length < PART_BYTES) continue;
+    yield text;
+    text = '';
+    if (isOwn) yield* jsonbTextParts(member);
+  }
+  yield text + (isObject ? '}' : ']');
+}
+
+function isLarge(node: JsonbNode): boolean {
+  return node.isContainer && node.bytes.length > PART_BYTES;
+}
+
 const INDENT = '    ';
 
 /** With a line for each member. */

@@ -1,0 +1,91 @@
+/** Long texts, arrays and jsonb: they are encoded piece by piece before their row is written. */
+import type { Work } from '../base/work.ts';
+import { inParts } from '../base/work.ts';
+import { ByteWriter } from '../base/bytes.ts';
+import { writeArrayElements, writeArrayHead } from '../../sql/types/array-binary.ts';
+import { encodeElements } from '../../sql/types/array-text.ts';
+import { JSONB_VERSION, encodeBinary } from '../../sql/types/binary-format.ts';
+import type { ArrayValue, Datum } from '../../sql/types/datum.ts';
+import type { TextEncoding } from '../../sql/types/encoding.ts';
+import type { FormatContext } from '../../sql/types/format-context.ts';
+import { JsonbNode } from '../../sql/types/json/jsonb-node.ts';
+import { jsonbTextParts } from '../../sql/types/json/jsonb-text.ts';
+import type { SqlType } from '../../sql/types/sql-type.ts';
+import { elementOf } from '../../sql/types/sql-type.ts';
+import { encodeText } from '../../sql/types/text-format.ts';
+
+export interface ValueForm {
+  readonly type: SqlType;
+  readonly isBinary: boolean;
+  readonly ctx: FormatContext;
+}
+
+/** The bytes of a value, one after the other. */
+export type Pieces = readonly Uint8Array[];
+
+const LONG_ELEMENTS = 1000;
+/** Bytes of jsonb, or characters. */
+const LONG_LENGTH = 32 * 1024;
+/** What a piece of text counts for. */
+const PIECE_ROWS = 64;
+
+export function mayBeLong({ name }: SqlType): boolean {
+  return name === 'array' || name === 'jsonb' || name === 'json' || name === 'text';
+}
+
+/** Of a type that `mayBeLong`. */
+export function isLong({ type, isBinary }: ValueForm, value: Datum): boolean {
+  if (value === null) return false;
+  if (type.name !== 'array') return (value as string | Uint8Array).length > LONG_LENGTH;
+  const { elements, lowerBounds } = value as ArrayValue;
+  const isList = lowerBounds.length === 1 && lowerBounds[0] === 1;
+  return elements.length > LONG_ELEMENTS && (isList || isBinary);
+}
+
+/** Of a value that `isLong`. */
+export function* piecesOf(form: ValueForm, value: Datum, encoding: TextEncoding): Work<Pieces> {
+  const { type, isBinary } = form;
+  if (type.name === 'array') return yield* arrayPieces(form, value as ArrayValue, encoding);
+  const isJsonb = type.name === 'jsonb';
+  const pieces: Uint8Array[] = isJsonb && isBinary ? [Uint8Array.of(JSONB_VERSION)] : [];
+  for (const text of isJsonb ? jsonbTextParts(JsonbNode.of(value)) : textParts(value as string)) {
+    pieces.push(encoding.encode(text));
+    yield PIECE_ROWS;
+  }
+  return pieces;
+}
+
+function* textParts(text: string): Iterable<string> {
+  for (let from = 0; from < text.length;) {
+    const isInPair = (text.codePointAt(from + LONG_LENGTH - 1) ?? 0) > 0xffff;
+    const to = from + LONG_LENGTH + (isInPair ? 1 : 0);
+    yield text.slice(from, to);
+    from = to;
+  }
+}
+
+function* arrayPieces(
+  { type, isBinary, ctx }: ValueForm,
+  array: ArrayValue,
+  encoding: TextEncoding,
+): Work<Pieces> {
+  const element = elementOf(type);
+  const { elements } = array;
+  const pieces: Uint8Array[] = [];
+  const out = new ByteWriter();
+  if (isBinary) writeArrayHead(array, element, out);
+  yield* inParts(elements.length, (from, to) => {
+    const some = elements.slice(from, to);
+    if (isBinary) {
+      writeArrayElements(some, out, (each) => encodeBinary(element, each, out, encoding));
+    } else {
+      const text = encodeElements(some, (each) => encodeText(element, each, ctx));
+      out.raw(
+        encoding.encode(`${from === 0 ? '{' : ','}${text}${to === elements.length ? '}' : ''}`),
+      );
+    }
+    pieces.push(out.copy());
+    out.reset();
+  });
+  return pieces;
+}
