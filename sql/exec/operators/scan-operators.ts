@@ -65,6 +65,7 @@ export interface ScanInput {
 }
 
 const ENTRIES_AT_ONCE = 500;
+const POINTS_AT_ONCE = 1000;
 
 export class ScanOperator implements Operator {
   readonly #spec: ScanSpec;
@@ -145,9 +146,13 @@ export class ScanOperator implements Operator {
     const { access } = this.#input;
     this.#access ??= yield* evaluating(access);
     if (this.#access.kind === 'points') {
-      this.#isDone = true;
       const { keys } = this.#access;
-      return yield* this.#points(this.#spec.isReverse ? keys.toReversed() : keys);
+      const from = this.#nextEntry;
+      const to = (this.#nextEntry = Math.min(from + POINTS_AT_ONCE, keys.length));
+      this.#isDone = to === keys.length;
+      if (from > 0) yield* this.#breather.after(to - from);
+      if (!this.#spec.isReverse) return yield* this.#points(keys.slice(from, to));
+      return yield* this.#points(keys.slice(keys.length - to, keys.length - from).reverse());
     }
     if (this.#access.kind === 'entries') {
       const from = this.#nextEntry;
