@@ -28,6 +28,8 @@ import { excludes, includes } from '../../src/kv/lock-strength.ts';
 import type { HandedLocks } from '../replica/handed-locks.ts';
 
 export const LOCKS_PER_TXN_MAX = 100_000;
+/** To end them one by one holds the event loop. */
+const MANY_LOCKS = 1000;
 /** What is handed over, in bytes of keys: transactions beyond lose their locks, and are told at their COMMIT. */
 const HANDED_BYTES_MAX = 4 << 20;
 
@@ -177,12 +179,23 @@ export class LockTable {
     const epoch = this.#txns.get(txnId);
     if (epoch === undefined) return;
     this.#txns.delete(txnId);
+    if (epoch.keys.size >= MANY_LOCKS && this.#isNobodyElse()) {
+      this.#locks.clear();
+      return;
+    }
     for (const key of epoch.keys) {
       const lock = this.#locks.get(key);
       if (lock === undefined) continue;
       lock.holders.delete(txnId);
       this.#grantNext(key, lock);
     }
+  }
+
+  /** No transaction holds, waits or asks for a fence: all locks there are can go at once. */
+  #isNobodyElse(): boolean {
+    if (this.#txns.size > 0 || this.#claimed.size > 0) return false;
+    for (const { queue } of this.#locks.values()) if (queue.length > 0) return false;
+    return true;
   }
 
   /** Ends the locks of all transactions of a gateway: it is gone, or not heard any more. True: there were some. */

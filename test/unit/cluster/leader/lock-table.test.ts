@@ -20,6 +20,16 @@ describe('lock table', () => {
     expect(locks.tryAcquire(k, b, 'share')).toBe(false);
   });
 
+  it.each(['nobody', 'a holder', 'a waiter'])('ends very many locks, beside %s', (other) => {
+    const locks = new LockTable(1);
+    for (let i = 0; i < 2000; i++) locks.tryAcquire(key(`k${i}`), a, 'update');
+    if (other === 'a holder') locks.tryAcquire(key('k'), b, 'update');
+    if (other === 'a waiter') locks.wait(key('k7'), b, 'update', () => undefined);
+    locks.release(a);
+    const left = other === 'nobody' ? 0 : 1;
+    expect([locks.lockCount, locks.heldCount(b), locks.heldCount(a)]).toEqual([left, left, 0]);
+  });
+
   it('gives back what a lock was strengthened by, and keeps the epoch of whoever gives up all', () => {
     const locks = new LockTable(1);
     locks.tryAcquire(k, a, 'key share');
