@@ -4,6 +4,7 @@
  * shapes than on a busy node.
  */
 import { bench, describe } from 'vitest';
+import { atOnce } from '../../src/base/work.ts';
 import { parseExpression, parseStatements } from '../../sql/parser/parse.ts';
 import { liftLiterals } from '../../sql/parser/literals.ts';
 import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';
@@ -55,7 +56,7 @@ describe('statement, before it runs', () => {
     parseStatements(update);
   });
   bench('an UPDATE planned', () => {
-    planner.plan({
+    const planning = planner.plan({
       text: update,
       statement,
       parameterTypes: [undefined, undefined],
@@ -67,5 +68,6 @@ describe('statement, before it runs', () => {
       },
       evalContext: FOLD_CONTEXT,
     });
+    atOnce(planning);
   });
 });

@@ -8,6 +8,8 @@ import type { ColumnId, Scalar } from './scalar.ts';
 import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } from './rel.ts';
 import { outputColumns } from './rel.ts';
 
+const NO_OPERANDS: readonly Scalar[] = [];
+
 /** Direct operands; the query of a subquery is not among them. */
 export function operandsOf(scalar: Scalar): readonly Scalar[] {
   switch (scalar.kind) {
@@ -15,7 +17,7 @@ export function operandsOf(scalar: Scalar): readonly Scalar[] {
     case 'parameter':
     case 'column':
     case 'tested':
-      return [];
+      return NO_OPERANDS;
     case 'cast':
     case 'collate':
     case 'unary':
@@ -129,7 +131,9 @@ function mapSame<T>(items: readonly T[], change: (item: T) => T): readonly T[] {
 
 /** True if the test holds for the expression or any operand, not looking into the queries of subqueries. */
 export function someScalar(scalar: Scalar, test: (scalar: Scalar) => boolean): boolean {
-  return test(scalar) || operandsOf(scalar).some((operand) => someScalar(operand, test));
+  if (test(scalar)) return true;
+  for (const operand of operandsOf(scalar)) if (someScalar(operand, test)) return true;
+  return false;
 }
 
 export function hasSubquery(scalar: Scalar): boolean {
@@ -254,8 +258,12 @@ export function scalarsOf(rel: Rel): readonly Scalar[] {
     case 'recursion':
     case 'working':
       return [];
-    case 'values':
-      return rel.rows.flat();
+    case 'values': {
+      // NB: `flat` takes many times as long.
+      const values: Scalar[] = [];
+      for (const row of rel.rows) for (const value of row) values.push(value);
+      return values;
+    }
     case 'filter':
       return [rel.condition];
     case 'project':

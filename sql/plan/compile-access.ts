@@ -121,7 +121,9 @@ function combinations(parts: readonly Pieces[], frame: Frame): readonly string[]
   let texts = [''];
   for (const pieces of parts) {
     const values = [...new Set(pieces(frame))];
-    texts = texts.flatMap((head) => values.map((tail) => head + tail));
+    const heads = texts;
+    texts = [];
+    for (const head of heads) for (const tail of values) texts.push(head + tail);
   }
   return texts.length > 1 ? texts.sort() : texts;
 }

@@ -5,6 +5,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
+import type { Work } from '../../src/base/work.ts';
 import { wait } from '../../src/base/steps.ts';
 import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
 import type { Change } from '../algebra/change.ts';
@@ -59,8 +60,11 @@ import type {
   StatementPlanner,
 } from './statement-planner.ts';
 
+/** What a stage counts for: enough for the clock to be looked at behind it. */
+const STAGE_ROWS = 32;
+
 export class Planner extends ConstantPlanner implements StatementPlanner {
-  plan(request: PlanRequest): Plan {
+  *plan(request: PlanRequest): Work<Plan> {
     const { statement } = request;
     const parameters = new ParameterTypes(request.parameterTypes);
     const ctx = new BindContext({
@@ -75,8 +79,8 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
     const checksOf = (table: TableDescriptor): readonly TableCheck[] => this.checksOf(table);
     const builder = new PlanBuilder({ checksOf, instruments: request.instruments });
     if (statement.kind !== 'query')
-      return planChange(ctx, builder, bindChange(ctx, statement), request);
-    return planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
+      return yield* planChange(ctx, builder, bindChange(ctx, statement), request);
+    return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
   }
 }
 
@@ -95,7 +99,7 @@ function bindChange(ctx: BindContext, statement: RowStatement, around?: Scope): 
 
 // -- queries ----------------------------------------------------------------------------------------------------------
 
-function planQuery(
+function* planQuery(
   ctx: BindContext,
   builder: PlanBuilder,
   query: {
@@ -104,18 +108,21 @@ function planQuery(
     readonly sources: readonly (ScopeColumn | undefined)[];
   },
   { isCursor = false, values, statisticsOf }: PlanRequest,
-): Plan {
+): Work<Plan> {
   ctx.checkRights();
   const parameterTypes = ctx.parameters.finish();
   const { rel: whole, behind } = isCursor ? withRowKeys(query.rel) : { rel: query.rel, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
+  yield STAGE_ROWS;
   const rel = optimize(known ?? whole, ctx.evalContext, statisticsOf);
+  yield STAGE_ROWS;
   const changes = relsIn(rel).some((part) => part.kind === 'change');
   if (changes && isCursor) {
     throw notSupported('DECLARE CURSOR must not contain data-modifying statements in WITH');
   }
   const ids = [...query.columns, ...behind.flatMap(({ columns }) => columns)].map(({ id }) => id);
   const node = builder.build(rel, new Set(ids));
+  yield STAGE_ROWS;
   const project = projection(builder, node, ids);
   const { scans, subplans, shared, keyed } = builder.found;
   const read = scansIn(query.rel);
@@ -308,17 +315,20 @@ function resultColumn(column: RelColumn, source: ScopeColumn | undefined): Resul
 
 // -- changes ----------------------------------------------------------------------------------------------------------
 
-function planChange(
+function* planChange(
   ctx: BindContext,
   builder: PlanBuilder,
   { change: bound, returning }: Bound<Change>,
   { statisticsOf }: PlanRequest,
-): Plan {
+): Work<Plan> {
   ctx.checkRights();
+  yield STAGE_ROWS;
   const rel = optimize({ kind: 'change', change: bound }, ctx.evalContext, statisticsOf);
+  yield STAGE_ROWS;
   const { change } = rel as ChangeRel;
   const table = tableOf(change);
   const node = buildChange(builder, change);
+  yield STAGE_ROWS;
   const isAlone = relsIn(rel).filter((part) => part.kind === 'change').length === 1;
   const changes = !isAlone || change.kind === 'merge';
   const needsNames = someInRel(rel, asksForNames);

@@ -7,6 +7,7 @@ import type { KvClient, KvReads, KvTxn, LockOptions, TableFence } from '../../sr
 import type { Key } from '../../src/base/span.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
+import type { Work } from '../../src/base/work.ts';
 import type { SchemaExpressions } from '../schema/schema-change.ts';
 import type { ExplainedHow } from './explained.ts';
 import type { Instruments } from './measured-node.ts';
@@ -157,7 +158,8 @@ export interface TimeInputs extends Pick<Execution, 'parameters' | 'evalContext'
 }
 
 export interface StatementPlanner {
-  plan(request: PlanRequest): Plan;
+  /** It may be interrupted between its stages; names are looked up in one of them. */
+  plan(request: PlanRequest): Work<Plan>;
   /** What a clause AS OF SYSTEM TIME says: an interval, a timestamptz or a text. */
   time(
     clause: AsOf,

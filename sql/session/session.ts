@@ -58,6 +58,7 @@ import { StatementRunner } from './statements/statement-runner.ts';
 import type { Job, RunMode } from './statements/statement-runner.ts';
 import { unitAt } from './run/statement-retry.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
+import { parsedText } from './run/long-texts.ts';
 import { Breather } from '../exec/operator.ts';
 
 /** Statements after which a block can still be begun again unseen: they read nothing but settings. */
@@ -356,7 +357,7 @@ export class QuorateSession implements Session {
   *#simple(text: string, sink: ResultSink): Steps<void> {
     const ctx = this.#ctx;
     this.closePortal('');
-    const statements = ctx.shared.statements.parse(text);
+    const statements = parsedText(ctx, text);
     ctx.noteCutNames(sink, statements);
     if (statements.length === 0) {
       sink.empty();

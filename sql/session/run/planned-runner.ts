@@ -34,6 +34,7 @@ import { countRoute, planRouteOf } from './statement-route.ts';
 import type { Job, RunMode } from '../statements/statement-runner.ts';
 import type { Plan, PlanRequest, PlannedStatement } from '../../plan/statement-planner.ts';
 import { StatementNames, sequenceNames } from '../table-lookup.ts';
+import { inStages } from './long-texts.ts';
 import { kindType, liftedValues } from './lifted-literals.ts';
 import { Breather } from '../../exec/operator.ts';
 
@@ -203,7 +204,7 @@ export class PlannedRunner {
     const parameterTypes = yield* names.declared(source.declaredTypes);
     for (let lookups = 0; ; lookups++) {
       try {
-        const plan = shared.planner.plan({
+        const planning = shared.planner.plan({
           text: source.text,
           statement,
           parameterTypes,
@@ -214,6 +215,7 @@ export class PlannedRunner {
           statisticsOf: shared.catalogCache.statisticsOf,
           ...once,
         });
+        const plan = yield* inStages(this.#ctx, source.text, planning);
         if (!isPrivate() && names.isCurrent) shared.plans.set(key, plan, names.others);
         return plan;
       } catch (error) {

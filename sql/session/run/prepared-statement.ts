@@ -14,6 +14,7 @@ import { Portal } from './portal.ts';
 import type { PlanKey, ReadyPlan } from './plan-cache.ts';
 import type { PreparedDescription, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
+import { parsedText } from './long-texts.ts';
 
 /** Statements that a failed block still runs. */
 export const ALLOWED_IN_FAILED = new Set<Statement['kind']>([
@@ -66,7 +67,7 @@ export function* prepareStatement(
   const { name, text } = source;
   // NB: also when this one fails.
   if (name === '') ctx.prepared.delete('');
-  const statements = ctx.shared.statements.parse(text);
+  const statements = parsedText(ctx, text);
   if (source.sink !== undefined) ctx.noteCutNames(source.sink, statements);
   if (statements.length > 1) {
     throw new SqlError(

@@ -107,6 +107,15 @@ it('a message of many short statements can be cancelled', async () => {
   expect(longestMs).toBeLessThan(20);
 });
 
+it('a long text can be cancelled before it is planned', async () => {
+  const list = Array.from({ length: 2000 }, (_, i) => i).join();
+  const clock = { ...plain.clock, monotonicMs: () => (heldMs += 2) };
+  const slow = await sessionWith({ ...env, clock }, {});
+  const done = linesOf(slow, `SELECT nothing WHERE 1 IN (${list})`);
+  slow.cancel();
+  await expect(done).rejects.toMatchObject({ sqlState: '57014' });
+});
+
 it.each([1 << 30, 1 << 18])('a sort in %d bytes gives way, and is stable', async (workMemBytes) => {
   const rows = Array.from({ length: 10_000 }, (_, i): [number, number] => [(i * 7919) % 1009, i]);
   const compare = (a: Datum, b: Datum): number => {

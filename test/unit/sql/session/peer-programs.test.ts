@@ -1,6 +1,7 @@
 /** Statements that another node has sent: planned in the background, for the next of their kind. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import type { Work } from '../../../../src/base/work.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { Counters } from '../../../../src/base/counters.ts';
 import type { ProgramRunner, RowProgram, SchemaListener } from '../../../../src/kv/kv-client.ts';
@@ -41,8 +42,8 @@ class PairKv extends LocalKv {
 class WatchedPlanner extends Planner {
   onPlanned: ((plan: Plan) => void) | undefined;
 
-  override plan(request: PlanRequest): Plan {
-    const plan = super.plan(request);
+  override *plan(request: PlanRequest): Work<Plan> {
+    const plan = yield* super.plan(request);
     this.onPlanned?.(plan);
     return plan;
   }
