@@ -3,7 +3,7 @@
  * interrupted anywhere. Four bytes of each key, its *word*, move with its offset, so that keys are seldom fetched from where
  * they lie. Equal keys keep their order.
  */
-import type { Work } from './operator.ts';
+import type { Work } from '../../src/base/work.ts';
 
 /** Before each key stands its length. */
 export const LENGTH_BYTES = 4;

@@ -27,7 +27,7 @@ export function compileCall(
   ofGroup: RowEnv,
 ): (frame: Frame) => AggregateCall {
   const { aggregate } = call;
-  const { ofSorted } = aggregate;
+  const { ofSorted, finish } = aggregate;
   const direct = compileDirect(call, ofGroup);
   const args = call.args.map((arg) => env.compile(arg));
   const numbers = numbersOf(call, env);
@@ -45,6 +45,7 @@ export function compileCall(
         },
       }),
       aggregate: { ...aggregate, final: (state) => aggregate.final(state, frame.ctx) },
+      finish: finish && ((state) => finish(state, frame.ctx)),
       args: args.map((arg) => evaluateIn(arg, frame)),
       numbers: numbers && ((selection) => numbers(selection, frame)),
       filter: filter && predicateIn(filter, frame),
