@@ -184,7 +184,12 @@ export function* setDefault(
     linked === undefined
       ? undefined
       : // Whether it fits the length is seen when it is used.
-        expressions.defaultSql(linked.expr, column.name, withModifier(column.type, -1));
+        // The fields of an interval say how its text is read.
+        expressions.defaultSql(
+          linked.expr,
+          column.name,
+          column.type.name === 'interval' ? column.type : withModifier(column.type, -1),
+        );
   const changed = { ...column, defaultSql };
   builder.replaceColumn(changed);
   const place = { tableId: builder.id, columnId: column.id };
