@@ -5,16 +5,19 @@ import type { Statement, Tree } from './generator.ts';
 import { ROWS, expressionsOf, render, smaller, treesIn } from './generator.ts';
 
 export interface Compared {
+  readonly text: string;
   readonly ours: string;
   readonly theirs: string;
 }
 
+const INTERNAL = 'XX000';
 const SHRINKS_MAX = 300;
 const VARIANTS_MAX = 100;
 
 /** Quorate has no such thing; or it takes a parameter of any type for text, where Postgres asks for a cast; or Postgres was slow. */
 export function refusalIn({ ours, theirs }: Compared): string | undefined {
   if (codeOf(ours) === REFUSED) return ours;
+  if (codeOf(ours) === INTERNAL) return undefined;
   return ['42P18', '57014'].includes(codeOf(theirs) ?? '') ? `PostgreSQL: ${theirs}` : undefined;
 }
 
@@ -34,7 +37,7 @@ export class Comparison {
       answerTo(this.#ours, statement),
       answerTo(this.#theirs, statement),
     ]);
-    return { ours, theirs };
+    return { text: statement.text, ours, theirs };
   }
 
   /** The answers of both to a scene, up to where they part. */
@@ -44,7 +47,11 @@ export class Comparison {
       answersTo(this.#ours, texts),
       answersTo(this.#theirs, texts),
     ]);
-    const answers = ours.map((our, i) => ({ ours: our, theirs: theirs[i] ?? '' }));
+    const answers = ours.map((our, i) => ({
+      text: texts[i] ?? '',
+      ours: our,
+      theirs: theirs[i] ?? '',
+    }));
     const parted = answers.findIndex((each) => !isSame(each));
     return parted < 0 ? answers : answers.slice(0, parted + 1);
   }
@@ -74,7 +81,7 @@ export class Comparison {
   }
 
   async #end(scene: readonly Tree[]): Promise<Compared> {
-    return (await this.play(scene)).at(-1) ?? { ours: '', theirs: '' };
+    return (await this.play(scene)).at(-1) ?? { text: '', ours: '', theirs: '' };
   }
 
   /** A statement that is wrong in two ways: without the other, Postgres too complains of what Quorate has found. */
@@ -95,41 +102,61 @@ export class Comparison {
 
   /**
    * Which expressions of a query on a table are evaluated, and for which rows, is up to each server. So one may meet a bad value
-   * that the other does not, as long as both think the same of each expression alone.
+   * that the other does not, as long as both think the same of each expression alone, and one of these fails so.
    */
   async #isOfRows(tree: Tree, compared: Compared): Promise<boolean> {
     if (!/\bfrom t\b|^explain/.test(render(tree)) || !isOfValues(compared)) return false;
+    const met = new Set<string>();
     for (const part of expressionsOf(tree)) {
       if (part.sort === 'aggregate') continue;
-      if (!(await this.#isSameInRows(render(part)))) return false;
+      const answers = await this.#inRows(render(part));
+      if (!answers.every(isSame)) return false;
+      for (const { ours } of answers) met.add(ours);
     }
-    return true;
+    return failuresOf(compared).every((failure) => met.has(failure));
   }
 
   /** Only one of them computes a part that the answer does not need, and that is bad to both. CASE promises not to. */
-  async #isOfUnneededPart(tree: Tree, { ours, theirs }: Compared): Promise<boolean> {
+  async #isOfUnneededPart(tree: Tree, compared: Compared): Promise<boolean> {
     const text = render(tree);
-    const isOurs = FAILED.test(ours);
-    if (!isOfValues({ ours, theirs }) || (isOurs && /\b(case|coalesce)\b/.test(text))) return false;
+    const isOurs = FAILED.test(compared.ours);
+    if (!isOfValues(compared) || (isOurs && /\b(case|coalesce)\b/.test(text))) return false;
     const from = /\bfrom t\b/.test(text) ? ' from t' : '';
+    const open = new Set(failuresOf(compared));
     for (const part of treesIn(tree)) {
       const alone = await this.ask({ text: `select ${render(part)}${from}` });
-      if (isSame(alone) && alone.ours === (isOurs ? ours : theirs)) return true;
+      if (isSame(alone)) open.delete(alone.ours);
+      if (open.size === 0) return this.#isRightWithout(tree, compared);
     }
     return false;
   }
 
-  /** Which row is met first is up to them too. */
-  async #isSameInRows(expression: string): Promise<boolean> {
-    const text = `select id, (${expression}) from t`;
-    if (isSame(await this.ask({ text }))) return true;
-    for (let id = 0; id < ROWS; id++) {
-      if (!isSame(await this.ask({ text: `${text} where id = ${id}` }))) return false;
+  /** The answer that one of them gave is that of both for a statement without what the other has met. */
+  async #isRightWithout(tree: Tree, { ours, theirs }: Compared): Promise<boolean> {
+    const answer = [ours, theirs].find((each) => !FAILED.test(each));
+    if (answer === undefined) return true;
+    const rowsOf = (text: string): string => text.replace(/^(\$ .*\n)?.*\n/, '');
+    let tries = 0;
+    for (const variant of smaller(tree)) {
+      if (++tries > VARIANTS_MAX) break;
+      const compared = await this.ask({ text: render(variant) });
+      if (isSame(compared) && rowsOf(compared.ours) === rowsOf(answer)) return true;
     }
-    return true;
+    return false;
   }
 
-  /** Of those that fail, or do not, as the first one does. */
+  /** Row by row where it fails: which is met first is up to them too. */
+  async #inRows(expression: string): Promise<Compared[]> {
+    const text = `select id, (${expression}) from t`;
+    const all = await this.ask({ text });
+    if (failuresOf(all).length === 0) return [all];
+    const answers: Compared[] = [];
+    for (let id = 0; id < ROWS; id++)
+      answers.push(await this.ask({ text: `${text} where id = ${id}` }));
+    return answers;
+  }
+
+  /** Of those that fail with the same words, or do not, as the first one does: another difference may have an excuse. */
   async #shrink<T>(
     from: T,
     compared: Compared,
@@ -143,6 +170,7 @@ export class Comparison {
         if (++tries > SHRINKS_MAX) break;
         const next = await ask(candidate);
         if (isSame(next) || kindOf(next) !== kindOf(compared)) continue;
+        if (failuresOf(next).join() !== failuresOf(compared).join()) continue;
         found = candidate;
         break;
       }
@@ -158,6 +186,10 @@ export function kindOf({ ours, theirs }: Compared): string {
   return [ours, theirs].map((answer) => codeOf(answer) ?? 'answer').join(' ');
 }
 
+function failuresOf({ ours, theirs }: Compared): string[] {
+  return [ours, theirs].filter((answer) => FAILED.test(answer));
+}
+
 function codeOf(answer: string): string | undefined {
   return FAILED.exec(answer)?.[1];
 }
@@ -167,7 +199,11 @@ function isOfValues(compared: Compared): boolean {
   // What unistr() and convert() cannot take has codes of another class.
   const asData = (answer: string): string =>
     answer.replace(/42\d+(?= invalid Unicode| default conversion)/, '22000');
-  const kind = kindOf({ ours: asData(compared.ours), theirs: asData(compared.theirs) });
+  const kind = kindOf({
+    ...compared,
+    ours: asData(compared.ours),
+    theirs: asData(compared.theirs),
+  });
   return (
     kind !== 'answer answer' && /^(22|54000|0A000|answer)\w* (22|54000|0A000|answer)\w*$/.test(kind)
   );

@@ -1,16 +1,24 @@
 /** Differences from PostgreSQL that are known and stay. Each stands in docs/sql.md. */
 import { FAILED } from './answer.ts';
 
+/** Of an answer: the types of parameters, and the names and types of columns. */
+const HEAD = /^(\$ .*\n)?.*/;
+
+function typesIn(answer: string): string[] {
+  return HEAD.exec(answer)?.[0].split('|') ?? [];
+}
+
 /** Both answers are the same without it. */
 const apartFrom =
   (without: (answer: string) => string) =>
   (ours: string, theirs: string): boolean =>
     without(ours) === without(theirs);
 
-const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolean>> = {
-  'the row of a table is a record': apartFrom((answer) =>
-    answer.replace(/ \d{5,}:-1/g, ' 2249:-1'),
-  ),
+const INTENDED: Readonly<
+  Record<string, (ours: string, theirs: string, statement: string) => boolean>
+> = {
+  'the row of a table is a record': (ours, theirs) =>
+    ours === theirs.replace(HEAD, (head) => head.replace(/ \d{5,}:-1/g, ' 2249:-1')),
   'a plan in XML is a text': apartFrom((answer) => answer.replace('PLAN 142:', 'PLAN 25:')),
   'a parameter that is cast to regclass is a text': apartFrom((answer) =>
     answer.replace(/^\$ 2205\n/, '$ 25\n'),
@@ -33,24 +41,44 @@ const INTENDED: Readonly<Record<string, (ours: string, theirs: string) => boolea
   'a message spells a name with or without its schema and capitals': apartFrom((answer) => {
     if (!FAILED.test(answer)) return answer;
     return answer
-      .replace(/(function |relation ")\w+\./, '$1')
+      .replace(/(function |(?:relation|table) ")\w+\./, '$1')
       .replace(/parameter "\w+"/, (name) => name.toLowerCase());
   }),
-  'of two faults of CREATE TABLE the other is reported': (ours, theirs) =>
+  'of two faults of CREATE TABLE the other is reported': (ours, theirs, statement) =>
+    statement.startsWith('create table') &&
     /^ERROR (42701|42P07)/.test(ours) &&
-    /(named in key|"nosuch") does not exist$|^ERROR 42601 .* of table "b"$/.test(theirs),
-  'a CASE or COALESCE has the length of a type only if all branches have': apartFrom((answer) =>
-    answer.replace(/\b((?:case|coalesce|text\d) \d+):\d+/g, '$1:-1'),
-  ),
+    /^ERROR 42(601|703|704|P01|P16)/.test(theirs),
+  'a CASE or COALESCE has the length of a type only if all branches have': (
+    ours,
+    theirs,
+    statement,
+  ) => {
+    const [given, right] = [typesIn(ours), typesIn(theirs)];
+    const isLengthLost = (type: string, i: number): boolean =>
+      type === right[i] || type === right[i]?.replace(/:\d+$/, ':-1');
+    return (
+      /\b(case|coalesce)\b/.test(statement) &&
+      ours.replace(HEAD, '') === theirs.replace(HEAD, '') &&
+      !FAILED.test(ours) &&
+      given.length === right.length &&
+      given.every(isLengthLost)
+    );
+  },
   'types that do not go together are no internal error': (ours, theirs) =>
     ours.startsWith('ERROR 42') && theirs.startsWith('ERROR XX000 failed to find conversion'),
   'an UPDATE passes unique values on in another order': (ours, theirs) =>
     /^(k 23:-1\|v 23:-1\n.*)?UPDATE [2-9]$/s.test(ours) && /^ERROR 23505 .*"a_v_key"/.test(theirs),
   'the ESCAPE of a LIKE is not looked at beside NULL': (ours, theirs) =>
-    !FAILED.test(ours) && theirs === 'ERROR 22025 invalid escape string',
+    !FAILED.test(ours) &&
+    /(^|\|)NULL(\||$)|^SELECT 0$/m.test(ours) &&
+    theirs === 'ERROR 22025 invalid escape string',
 };
 
 /** Which one it is; undefined: none of them. */
-export function intendedDifference(ours: string, theirs: string): string | undefined {
-  return Object.entries(INTENDED).find(([, isIt]) => isIt(ours, theirs))?.[0];
+export function intendedDifference(
+  ours: string,
+  theirs: string,
+  statement: string,
+): string | undefined {
+  return Object.entries(INTENDED).find(([, isIt]) => isIt(ours, theirs, statement))?.[0];
 }

@@ -51,7 +51,7 @@ const explained = new Map<string, number>();
 /** Whether it is a refusal or an intended difference, which are counted. */
 function isExplained(compared: Compared): boolean {
   const refusal = refusalIn(compared);
-  const why = refusal ?? intendedDifference(compared.ours, compared.theirs);
+  const why = refusal ?? intendedDifference(compared.ours, compared.theirs, compared.text);
   if (why === undefined) return false;
   counts[refusal === undefined ? 'intended' : 'refused']++;
   explained.set(why, (explained.get(why) ?? 0) + 1);
