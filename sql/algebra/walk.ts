@@ -1,12 +1,12 @@
 /** Walking and rewriting bound trees. Nothing here knows what a tree means beyond which columns it uses. */
 import { unreachable } from '../../src/base/assert.ts';
-import type { SqlType } from '../types/sql-type.ts';
 import { ADVISORY_FUNCTIONS } from '../functions/advisory-functions.ts';
 import { STORED_SIZE_FUNCTIONS } from '../functions/stored-size-functions.ts';
 import { columnsOfChange, mapChange, scalarsOfChange } from './change-parts.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
 import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } from './rel.ts';
 import { outputColumns } from './rel.ts';
+import { namesObjects } from '../types/sql-type.ts';
 
 /** Direct operands; the query of a subquery is not among them. */
 export function operandsOf(scalar: Scalar): readonly Scalar[] {
@@ -168,6 +168,11 @@ const WAITING_FUNCTIONS = new Set([
   'current_schema',
   'current_schemas',
   'pg_notify',
+  // These begin a block, which the quick routes of one row would not end.
+  'txid_current',
+  'txid_current_if_assigned',
+  'pg_current_xact_id',
+  'pg_current_xact_id_if_assigned',
   'pg_notification_queue_usage',
   ...ADVISORY_FUNCTIONS.map(({ name }) => name),
   ...STORED_SIZE_FUNCTIONS.map(({ name }) => name),
@@ -176,12 +181,12 @@ const WAITING_FUNCTIONS = new Set([
 export function asksForNames(scalar: Scalar): boolean {
   return someScalar(scalar, (s) => {
     if (s.kind === 'call') return s.fn.asksForNames === true;
-    return s.kind === 'cast' && (isReg(s.type) || isReg(s.operand.type)) && !s.cast.isImmutable;
+    return (
+      s.kind === 'cast' &&
+      (namesObjects(s.type) || namesObjects(s.operand.type)) &&
+      !s.cast.isImmutable
+    );
   });
-}
-
-function isReg(type: SqlType): boolean {
-  return (type.element ?? type).name === 'reg';
 }
 
 const WRITING_FUNCTIONS = new Set(['nextval', 'setval']);

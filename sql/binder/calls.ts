@@ -12,10 +12,11 @@ import { isAggregateName, resolveAggregate, resolveHypothetical } from '../funct
 import type { ResolvedAggregate } from '../functions/function-types.ts';
 import {
   castCall,
+  hasFunction,
   isScalarFunctionName,
   isSetFunctionName,
-  takesAllArguments,
   resolveFunction,
+  takesAllArguments,
 } from '../functions/scalar-functions.ts';
 import { isWindowFunctionName, resolveWindowFunction } from '../functions/window-functions.ts';
 import type { Expr, FunctionCall, SqlValueFunction } from '../parser/ast.ts';
@@ -45,20 +46,14 @@ import { bindOrderedSet } from './ordered-sets.ts';
 import { AGGREGATE_ARGUMENT, bindSetCall } from './set-calls.ts';
 import { startOf } from './start-of.ts';
 import { bindWindowCall } from './windows.ts';
+import { fieldNamed } from './rows.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { namedIfPrinted } from './named-oids.ts';
 
 export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const { ctx } = binder;
   const { name, position } = call;
-  const isOfSystem =
-    call.schema === 'pg_catalog' ||
-    isExtensionFunction(name) ||
-    (call.schema === 'information_schema' && name.startsWith('_pg_'));
-  if (call.schema !== undefined && !isOfSystem) {
-    if (call.schema === 'public')
-      throw undefinedFunction(`public.${name}()`).at(ctx.text, position);
-    const message = `schema "${call.schema}" does not exist`;
-    throw ctx.error(SQLSTATE.INVALID_SCHEMA_NAME, message, position);
-  }
+  checkSchema(ctx, call);
   const isSet = isSetFunctionName(name);
   const { over } = call;
   if (call.withinGroup.length > 0) return bindOrderedAggregate(binder, call);
@@ -77,16 +72,55 @@ export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
     const message = `window function ${name} requires an OVER clause`;
     throw ctx.error(SQLSTATE.WRONG_OBJECT_TYPE, message, position);
   }
-  const args = argumentsInOrder(ctx, call);
-  const bound = isSet
-    ? bindSetCall(binder, call)
-    : bindFunction(
-        binder,
-        call,
-        args.map((arg) => relationName(binder, name, binder.placed(relationArgument(name, arg)))),
-      );
+  const written = argumentsInOrder(ctx, call);
+  if (isSet) {
+    const bound = bindSetCall(binder, call);
+    refuseAggregateSyntax(binder, call);
+    return bound;
+  }
+  const args = written.map((arg) =>
+    relationName(binder, name, binder.placed(relationArgument(name, arg))),
+  );
+  const bound = fieldAsCall(binder, call, args) ?? bindFunction(binder, call, args);
   refuseAggregateSyntax(binder, call);
   return bound;
+}
+
+/** There are no functions but those of the system. */
+export function checkSchema(ctx: BindContext, { schema, name, position }: FunctionCall): void {
+  const isOfSystem =
+    schema === 'pg_catalog' ||
+    isExtensionFunction(name) ||
+    (schema === 'information_schema' && name.startsWith('_pg_'));
+  if (schema === undefined || isOfSystem) return;
+  if (schema === 'public') throw undefinedFunction(`public.${name}()`).at(ctx.text, position);
+  throw ctx.error(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`, position);
+}
+
+/** `a(t)` is `t.a`, unless a function of that name takes the row. */
+function fieldAsCall(
+  binder: ExprBinder,
+  call: FunctionCall,
+  args: readonly Placed[],
+): Scalar | undefined {
+  const [row, other] = args;
+  const isPlain = call.schema === undefined && !call.isVariadic && !call.isDistinct;
+  if (!isPlain || row === undefined || other !== undefined) return undefined;
+  const field = fieldNamed(row.scalar, call.name);
+  return field && (tryFunctionOf(binder, call.name, row) ?? field);
+}
+
+/** The ordinary function of one argument; undefined where none of the name takes it. */
+export function tryFunctionOf(binder: ExprBinder, name: string, arg: Placed): Scalar | undefined {
+  const { type } = arg.scalar;
+  if (!isCastCall(name, [type]) && !hasFunction(name, [type])) return undefined;
+  return bindFunction(binder, { name, position: arg.position, isVariadic: false }, [arg]);
+}
+
+/** A row becomes a text only where a cast is written as one: `text(t)` and `t.name` are too easily meant otherwise. */
+function isCastCall(name: string, types: readonly SqlType[]): boolean {
+  const type = isScalarFunctionName(name) ? undefined : typeByName(name);
+  return type !== undefined && types[0]?.name !== 'record' && castCall(type, types);
 }
 
 /** `nextval('s'::regclass)`, as dumps and drivers write it: functions of sequences take the name itself. */
@@ -116,9 +150,8 @@ function bindFunction(
     return name === 'pg_collation_for' ? columnType(ctx, scalar) : scalar.type;
   });
   const [first] = args;
-  const type = isScalarFunctionName(name) ? undefined : typeByName(name);
-  if (first !== undefined && type !== undefined && castCall(type, types)) {
-    return coerceExplicit(ctx, first, type, position);
+  if (first !== undefined && isCastCall(name, types)) {
+    return coerceExplicit(ctx, first, must(typeByName(name)), position);
   }
   const last = args.at(-1);
   if (isVariadic && last !== undefined && takesAllArguments(name)) {
@@ -135,10 +168,15 @@ function bindFunction(
   }
   ctx.calls(fn);
   const bound = args.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type));
-  return { kind: 'call', type: fn.resultType, fn: collatedFunction(ctx, fn, bound), args: bound };
+  return {
+    kind: 'call',
+    type: fn.resultType,
+    fn: collatedFunction(ctx, fn, bound),
+    args: namedIfPrinted(bound, fn.resultType),
+  };
 }
 
-function refuseAggregateSyntax(binder: ExprBinder, call: FunctionCall): void {
+export function refuseAggregateSyntax(binder: ExprBinder, call: FunctionCall): void {
   const { ctx } = binder;
   const { name, position } = call;
   const notAggregate = (what: string): Error =>
@@ -206,7 +244,12 @@ function aggregateParts(binder: ExprBinder, inner: ExprBinder, call: FunctionCal
       position: arg.position,
     }),
   );
-  return { placed, aggregate, args, filter: bindFilter(binder, call) };
+  return {
+    placed,
+    aggregate,
+    args: namedIfPrinted(args, aggregate.resultType),
+    filter: bindFilter(binder, call),
+  };
 }
 
 function bindFilter(binder: ExprBinder, { filter }: FunctionCall): Scalar | undefined {

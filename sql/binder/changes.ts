@@ -48,7 +48,7 @@ export function bindUpdate(
 ): Bound<UpdateChange> {
   const target = bindChanged(ctx, statement);
   const outer = bindWith(ctx, statement.with, around);
-  const from = bindFrom(ctx, statement.from, outer, target);
+  const from = bindFrom(ctx, statement.from, outer, statement, target);
   const scope = scopeOf(from, outer);
   const binder = new ExpressionBinder(ctx, scope.in('UPDATE'));
   // In this order, so that of two mistakes the one that Postgres finds is reported.
@@ -88,7 +88,7 @@ export function bindDelete(
 ): Bound<DeleteChange> {
   const target = bindChanged(ctx, statement);
   const outer = bindWith(ctx, statement.with, around);
-  const from = bindFrom(ctx, statement.using, outer, target);
+  const from = bindFrom(ctx, statement.using, outer, statement, target);
   const scope = scopeOf(from, outer);
   const source = matching(ctx, { from, scope, target }, statement);
   const returning = bindReturning(ctx, scope, statement.returning);

@@ -7,7 +7,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ConstantScalar, Scalar } from '../algebra/scalar.ts';
 import type { NumberLiteral } from '../parser/ast.ts';
 import type { Cast, CastContext } from '../types/casts.ts';
-import { commonType, findCast } from '../types/casts.ts';
+import { commonType, findCast, mustFindCast, rowMisfit } from '../types/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import { hasOwnParts } from '../types/enumeration.ts';
 import {
@@ -19,12 +19,15 @@ import {
   UNKNOWN,
   displayName,
   formatType,
+  isStringCategory,
+  namesObjects,
   sameType,
   withModifier,
 } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { decodeText } from '../types/text-format.ts';
 import type { BindContext } from './bind-context.ts';
+import { named } from './named-oids.ts';
 
 /** An expression with the place that errors about it point at. */
 export interface Placed {
@@ -72,7 +75,12 @@ export function tryCoerce(
 ): Scalar | undefined {
   const from = scalar.type;
   if (from.oid === to.oid && (to.modifier < 0 || sameType(from, to))) return scalar;
-  if (from.name === 'unknown') return coerceUnknown(ctx, { scalar, position }, to, context);
+  if (from.name === 'unknown') {
+    const { collation } = from;
+    const isCollated = collation !== undefined && scalar.kind !== 'collate' && isStringCategory(to);
+    const typed = coerceUnknown(ctx, { scalar, position }, to, context);
+    return isCollated ? { ...typed, type: { ...typed.type, collation } } : typed;
+  }
   const cast = findCast(from, to, context);
   return cast === undefined ? undefined : applyCast(ctx, scalar, cast);
 }
@@ -86,7 +94,7 @@ function coerceUnknown(
   if (scalar.kind === 'constant' && scalar.value === null) return constant(to, null);
   if (scalar.kind === 'parameter') {
     // NB: a client sends the name of an object as a text; only within the statement can it be looked up.
-    const isNamed = to.name === 'reg';
+    const isNamed = namesObjects(to) && to.element?.name !== 'reg';
     const type = ctx.at(position, () => ctx.parameters.resolve(scalar.index, isNamed ? TEXT : to));
     const typed: Scalar = { ...scalar, type };
     if (sameType(type, to)) return typed;
@@ -135,7 +143,8 @@ function applyCast(ctx: BindContext, scalar: Scalar, cast: Cast): Scalar {
     }
   }
   if (scalar.kind === 'constant' && scalar.value === null) return constant(cast.to, null);
-  return { kind: 'cast', type: cast.to, operand: scalar, cast };
+  const isPrinted = isStringCategory(cast.to) && scalar.type.name !== 'reg';
+  return { kind: 'cast', type: cast.to, operand: isPrinted ? named(scalar) : scalar, cast };
 }
 
 /** As an operator or function wants its operand; the choice has already found that the cast exists. */
@@ -149,17 +158,22 @@ export function coerceExplicit(
   to: SqlType,
   castPosition: number,
 ): Scalar {
+  const { type } = operand.scalar;
+  const cannot = (fields = {}): SqlError => {
+    const message = `cannot cast type ${displayName(type)} to ${displayName(to)}`;
+    return ctx.error(SQLSTATE.CANNOT_COERCE, message, castPosition, fields);
+  };
+  if (type.oid === to.oid && (to.element ?? to).relation !== undefined) {
+    const detail = rowMisfit(type.element ?? type, to.element ?? to);
+    if (detail !== undefined) throw cannot({ detail });
+    return applyCast(ctx, operand.scalar, mustFindCast(type, to, 'explicit'));
+  }
   const coerced = tryCoerce(ctx, operand, to, 'explicit');
   if (coerced !== undefined) {
     // NB: `x::varchar` of a varchar(3) column takes the length away.
     return coerced.type.modifier === to.modifier ? coerced : retyped(coerced, to);
   }
-  const { type } = operand.scalar;
-  throw ctx.error(
-    SQLSTATE.CANNOT_COERCE,
-    `cannot cast type ${displayName(type)} to ${displayName(to)}`,
-    castPosition,
-  );
+  throw cannot();
 }
 
 function retyped(scalar: Scalar, to: SqlType): Scalar {

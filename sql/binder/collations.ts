@@ -14,6 +14,7 @@ import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { categoryOf } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
+import { languageTag } from '../types/collation.ts';
 
 /** Later ones win; two of `explicit` are an error, as are two columns where an order is asked for. */
 type Strength = 'none' | 'implicit' | 'conflict' | 'explicit';
@@ -96,6 +97,11 @@ export function inOrder(scalar: Scalar, collation: TypeCollation | undefined): S
   if (collation === undefined) return scalar;
   const operand = scalar.kind === 'collate' ? scalar.operand : scalar;
   return { kind: 'collate', type: orderedType(scalar.type, collation), operand };
+}
+
+/** The expression as it is compared whatever COLLATE says of it. */
+export function inCodePoints(scalar: Scalar): Scalar {
+  return scalar.kind === 'collate' ? inCodePoints(scalar.operand) : scalar;
 }
 
 /** What rows are sorted by. */
@@ -201,7 +207,7 @@ export function collatedFunction(
   if (change === undefined || !fn.argTypes.every(isCollatable)) return fn;
   const { collation } = merge(ctx, args);
   if (collation === undefined || collation.name === 'default') return fn;
-  const { locale } = collation;
+  const locale = collation.locale === undefined ? undefined : languageTag(collation.locale);
   const impl = (text: string): string => {
     return locale === undefined ? change.inAscii(text) : change.inLocale(text, locale);
   };

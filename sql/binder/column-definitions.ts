@@ -1,11 +1,15 @@
 /** `json_to_record(j) AS x (a int, b text)`: the columns of a function that does not say them itself. */
 import { resolveTypeName } from '../catalog/type-names.ts';
-import type { SqlError } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ResolvedSetFunction } from '../functions/function-types.ts';
 import type { FunctionTable } from '../parser/ast.ts';
-import { fieldsOf, recordOf } from '../types/sql-type.ts';
+import { displayName, fieldsOf, recordOf } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { must } from '../../src/base/assert.ts';
+
+const NAMED = 'a function returning a named composite type';
 
 export function withDefinitions(
   ctx: BindContext,
@@ -16,30 +20,74 @@ export function withDefinitions(
   const { rowsAs, resultType } = fn;
   const [first] = definitions;
   if (rowsAs === undefined) {
-    const isRow = resultType.name === 'record' ? 'a function with OUT parameters' : undefined;
-    if (first !== undefined) throw needless(ctx, first.position, isRow);
-    return fn;
+    return { ...fn, resultType: definedType(ctx, resultType, definitions, fn.name !== 'unnest') };
   }
   // It refuses to: its first argument has to be a row.
   if (resultType.name !== 'record') return { ...fn, rows: rowsAs(resultType) };
-  if (resultType.isNamed === true) {
+  if (resultType.relation !== undefined) {
     if (first === undefined) return withOwnRows(fn);
-    throw needless(ctx, first.position, 'a function returning a named composite type');
+    throw needless(ctx, first.position, NAMED);
   }
   if (first === undefined) {
     const message = 'a column definition list is required for functions returning "record"';
     throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, position);
   }
-  const type = recordOf(
-    definitions.map((column) => ({
-      name: column.name,
-      type: ctx.at(column.type.position, () => resolveTypeName(column.type, ctx.catalog.type)),
-    })),
-  );
+  const type = rowType(ctx, definitions);
   // Members go by the names that a given row has already.
   const given = resultType.fields ?? [];
   const read = fieldsOf(type).map((field, i) => ({ ...field, name: given[i]?.name ?? field.name }));
   return { ...fn, resultType: type, rows: rowsAs(recordOf(read)) };
+}
+
+/** Of a function whose rows are what they are: a list can only give names to their fields, unless it `hasNames`. */
+export function definedType(
+  ctx: BindContext,
+  type: SqlType,
+  definitions: FunctionTable['columnDefinitions'],
+  hasNames: boolean,
+): SqlType {
+  const [first] = definitions;
+  if (first === undefined) return type;
+  if (type.name !== 'record') throw needless(ctx, first.position, undefined);
+  if (type.relation !== undefined) throw needless(ctx, first.position, NAMED);
+  if (hasNames) throw needless(ctx, first.position, 'a function with OUT parameters');
+  const defined = rowType(ctx, definitions);
+  const detail = difference(fieldsOf(type), fieldsOf(defined));
+  if (detail === undefined) return defined;
+  const message = 'function return row and query-specified return row do not match';
+  throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, { detail });
+}
+
+function difference(
+  given: readonly RecordField[],
+  wanted: readonly RecordField[],
+): string | undefined {
+  if (given.length !== wanted.length) {
+    const count = `${given.length} attribute${given.length === 1 ? '' : 's'}`;
+    return `Returned row contains ${count}, but query expects ${wanted.length}.`;
+  }
+  for (const [i, { type }] of wanted.entries()) {
+    const other = must(given[i]).type;
+    if (other.oid === type.oid && (type.modifier < 0 || type.modifier === other.modifier)) continue;
+    return `Returned type ${displayName(other)} at ordinal position ${i + 1}, but query expects ${displayName(type)}.`;
+  }
+  return undefined;
+}
+
+function rowType(ctx: BindContext, definitions: FunctionTable['columnDefinitions']): SqlType {
+  const names = new Set<string>();
+  return recordOf(
+    definitions.map(({ name, type }) => {
+      if (names.has(name)) {
+        throw new SqlError(
+          SQLSTATE.DUPLICATE_COLUMN,
+          `column name "${name}" specified more than once`,
+        );
+      }
+      names.add(name);
+      return { name, type: ctx.at(type.position, () => resolveTypeName(type, ctx.catalog.type)) };
+    }),
+  );
 }
 
 /** The rows are such as an argument, if it says what these are. */
@@ -50,7 +98,7 @@ export function withOwnRows(fn: ResolvedSetFunction): ResolvedSetFunction {
 }
 
 /** `hasOwn`: what has columns of its own. */
-export function needless(ctx: BindContext, position: number, hasOwn: string | undefined): SqlError {
+function needless(ctx: BindContext, position: number, hasOwn: string | undefined): SqlError {
   const message =
     hasOwn === undefined
       ? 'a column definition list is only allowed for functions returning "record"'

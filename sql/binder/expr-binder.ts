@@ -1,17 +1,18 @@
 /** What the parts of the expression binder know of each other. */
 import type { BinaryScalar, Scalar } from '../algebra/scalar.ts';
 import type { SortKeyRel } from '../algebra/rel.ts';
-import { notSupported } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
 import { resolveBinary } from '../functions/operators.ts';
 import type { Expr, SortItem } from '../parser/ast.ts';
 import { incomparable, isComparable } from '../types/compare.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import type { Placed } from './coerce.ts';
-import { collatedOperator, sortedBy } from './collations.ts';
+import { collatedOperator, inCodePoints, sortedBy } from './collations.ts';
 import { coerceArgument, finishUnknown } from './coerce.ts';
 import type { Scope } from './scope.ts';
 import { startOf } from './start-of.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 
 export interface ExprBinder {
   readonly ctx: BindContext;
@@ -61,13 +62,21 @@ export function requireComparable(
 export function bindSortItem(binder: ExprBinder, item: SortItem, bound?: Scalar): SortKeyRel {
   const position = item.expr.position;
   const scalar = bound ?? binder.bind(item.expr);
-  const isDescending = item.descending || item.usingOperator === '>';
-  if (item.usingOperator !== undefined && !['<', '>'].includes(item.usingOperator)) {
-    throw notSupported(`ORDER BY ... USING ${item.usingOperator} is not supported`);
+  const { usingOperator = '<' } = item;
+  const isDescending = item.descending || usingOperator.includes('>');
+  const isByCodePoints = usingOperator === '~<~' || usingOperator === '~>~';
+  if (usingOperator !== '<' && usingOperator !== '>') {
+    resolveBinary(usingOperator, scalar.type, scalar.type);
+    if (!isByCodePoints) {
+      const message = `operator ${usingOperator} is not a valid ordering operator`;
+      const hint = 'Ordering operators must be "<" or ">" members of btree operator families.';
+      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, { hint });
+    }
   }
+  const value = finishUnknown(binder.ctx, { scalar, position });
   requireComparable(binder.ctx, scalar.type, startOf(item.expr), 'an ordering operator');
   return {
-    expr: sortedBy(binder.ctx, finishUnknown(binder.ctx, { scalar, position })),
+    expr: isByCodePoints ? inCodePoints(value) : sortedBy(binder.ctx, value),
     isDescending,
     isNullsFirst: item.nullsFirst ?? isDescending,
   };

@@ -48,8 +48,9 @@ import {
 } from './predicates.ts';
 import type { Scope } from './scope.ts';
 import { withoutSetCalls } from './set-calls.ts';
-import { bindField, bindRow, bindTypeName, bindWholeRow } from './rows.ts';
+import { bindRow, bindTypeName, bindWholeRow } from './rows.ts';
 import { startOf } from './start-of.ts';
+import { bindColumnRef, bindField } from './fields.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -98,7 +99,7 @@ export class ExpressionBinder implements ExprBinder {
         return { kind: 'parameter', type: ctx.parameters.typeOf(index), index };
       }
       case 'column ref':
-        return this.scope.resolve(ctx, expr);
+        return bindColumnRef(this, expr);
       case 'unary':
         return this.#unary(expr);
       case 'binary':

@@ -1,18 +1,8 @@
 /** FROM: tables, subqueries, functions and joins, and the names that they bring. */
 import { must, unreachable } from '../../src/base/assert.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import type {
-  FunctionRel,
-  JoinRel,
-  ProjectItem,
-  Rel,
-  RelColumn,
-  ScanRel,
-  SetCallRel,
-} from '../algebra/rel.ts';
+import type { JoinRel, ProjectItem, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
-import { fieldAt } from './rows.ts';
-import { needless, withDefinitions } from './column-definitions.ts';
 import { relsIn } from '../algebra/walk.ts';
 import type {
   RelationDescriptor,
@@ -22,30 +12,25 @@ import type {
 import { columnsByName } from '../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { ResolvedSetFunction } from '../functions/function-types.ts';
-import { isSetFunctionName, resolveSetFunction } from '../functions/scalar-functions.ts';
 import type {
   DerivedTable,
   FromItem,
-  FunctionCall,
   FunctionTable,
   Join,
   RowsFrom,
   TableAlias,
-  TableFunction,
   TableRef,
 } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
-import { BYTEA, INT8, OID, fieldsOf } from '../types/sql-type.ts';
+import { BYTEA, OID } from '../types/sql-type.ts';
 import type { ReadAccess } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
-import { coerceArgument, constant, coerceTo, commonTypeOf, finishUnknown } from './coerce.ts';
+import { constant, coerceTo, commonTypeOf } from './coerce.ts';
 import { bindOperator } from './expr-binder.ts';
 import { ExpressionBinder } from './expression-binder.ts';
-import { argumentsInOrder } from './named-arguments.ts';
-import { outputName } from './output-name.ts';
+import { bindFunctions } from './from-functions.ts';
 import { and } from './predicates.ts';
 import type { TablePolicies } from './row-security.ts';
 import { NOTHING, policiesOn } from './row-security.ts';
@@ -54,6 +39,7 @@ import { Scope } from './scope.ts';
 import { noSample, withSample } from './table-sample.ts';
 import { bindView } from './views.ts';
 import { readCte } from './with-queries.ts';
+import { Mentions, withPresence } from './presence.ts';
 
 /** A relation and what it is called. */
 export interface BoundFrom {
@@ -62,16 +48,18 @@ export interface BoundFrom {
   readonly columns: readonly ScopeColumn[];
 }
 
-/** Comma-separated items, left to right; without any, one empty row. `first` stands before them all. */
+/** Comma-separated items, left to right; without any, one empty row. `clauses`: all that sees them; `first` stands before them all. */
 export function bindFrom(
   ctx: BindContext,
   items: readonly FromItem[],
   outer: Scope,
+  clauses: unknown,
   first?: BoundFrom,
 ): BoundFrom {
+  const mentions = new Mentions(clauses);
   let bound = first;
   for (const item of items) {
-    const right = bindItem(ctx, item, outer, bound);
+    const right = bindItem(ctx, item, outer, bound, mentions);
     bound = bound === undefined ? right : combine(bound, right);
   }
   return bound ?? { rel: { kind: 'values', columns: [], rows: [[]] }, tables: [], columns: [] };
@@ -136,16 +124,9 @@ function beside(
       right: right.rel,
       condition: undefined,
     },
-    tables: [
-      ...(joinKind === 'right' || joinKind === 'full' ? left.tables.map(optional) : left.tables),
-      ...(joinKind === 'left' || joinKind === 'full' ? right.tables.map(optional) : right.tables),
-    ],
+    tables: [...left.tables, ...right.tables],
     columns: [...left.columns, ...right.columns],
   };
-}
-
-function optional(table: ScopeTable): ScopeTable {
-  return { ...table, isOptional: true };
 }
 
 function barred(table: ScopeTable): ScopeTable {
@@ -162,6 +143,7 @@ function bindItem(
   item: FromItem,
   outer: Scope,
   before: BoundFrom | undefined,
+  mentions: Mentions,
 ): BoundFrom {
   ctx.countRelation(item.position);
   switch (item.kind) {
@@ -173,7 +155,7 @@ function bindItem(
     case 'rows from':
       return bindFunctionTable(ctx, item, lateral(outer, before));
     case 'join':
-      return bindJoin(ctx, item, outer, before);
+      return bindJoin(ctx, item, outer, before, mentions);
     default:
       return unreachable(item);
   }
@@ -390,126 +372,13 @@ function bindFunctionTable(
   item: FunctionTable | RowsFrom,
   scope: Scope,
 ): BoundFrom {
-  const { withOrdinality } = item;
-  const functions = functionsOf(ctx, item);
-  const binder = new ExpressionBinder(ctx, scope.in('functions in FROM'));
-  const [first, second] = functions;
-  const alias = item.alias?.name ?? outputName(must(first).call);
-  const isPlain = second === undefined && !withOrdinality && !isSetCall(must(first).call);
-  let rel: Rel;
-  if (isPlain) {
-    const value = plainValue(binder, must(first));
-    rel = { kind: 'values', columns: [ctx.newColumn(alias, value.type)], rows: [[value]] };
-  } else {
-    const calls = functions.flatMap((each) => {
-      const name = second === undefined ? alias : outputName(each.call);
-      return isSetCall(each.call)
-        ? bindRowCalls(binder, each.call, name, each.columnDefinitions)
-        : [onlyRow(ctx, name, plainValue(binder, each))];
-    });
-    const ordinality = withOrdinality ? ctx.newColumn('ordinality', INT8) : undefined;
-    rel = withFields(ctx, { kind: 'function', calls, ordinality });
-  }
-  const all = outputColumns(rel);
-  const isScalar = all.length === (withOrdinality ? 2 : 1) && rel.kind !== 'project';
-  const columns = renamed(ctx, all.map(plainColumn), item.alias, alias);
-  const table = { alias, schema: undefined, unlocked: 'a function', isScalar, columns } as const;
-  return { rel, tables: [table], columns };
-}
-
-/** What stands behind all of them defines the columns of the only one. */
-function functionsOf(ctx: BindContext, item: FunctionTable | RowsFrom): readonly TableFunction[] {
-  const { columnDefinitions, withOrdinality } = item;
-  const functions = item.kind === 'rows from' ? item.functions : [item];
-  const [definition] = columnDefinitions;
-  if (definition === undefined) return functions;
-  const fail = (message: string, hint: string): SqlError =>
-    ctx.error(SQLSTATE.SYNTAX_ERROR, message, definition.position, { hint });
-  const [only, ...others] = functions;
-  if (others.length > 0) {
-    throw fail(
-      'ROWS FROM() with multiple functions cannot have a column definition list',
-      'Put a separate column definition list for each function inside ROWS FROM().',
-    );
-  }
-  if (withOrdinality) {
-    throw fail(
-      'WITH ORDINALITY cannot be used with a column definition list',
-      'Put the column definition list inside ROWS FROM().',
-    );
-  }
-  return [{ call: must(only).call, columnDefinitions }];
-}
-
-function isSetCall(call: TableFunction['call']): call is FunctionCall {
-  return call.kind === 'function call' && isSetFunctionName(call.name);
-}
-
-function plainValue(binder: ExpressionBinder, { call, columnDefinitions }: TableFunction): Scalar {
-  const { ctx } = binder;
-  const [definition] = columnDefinitions;
-  if (definition !== undefined) throw needless(ctx, definition.position, undefined);
-  return finishUnknown(ctx, binder.placed(call));
-}
-
-/** A value in the place of a function that gives rows. */
-function onlyRow(ctx: BindContext, name: string, value: Scalar): SetCallRel {
-  const fn: ResolvedSetFunction = {
-    name,
-    argTypes: [value.type],
-    argCasts: [undefined],
-    resultType: value.type,
-    volatility: 'immutable',
-    rows: ([only = null]) => [only],
+  const { rel, alias, isScalar } = bindFunctions(ctx, item, scope);
+  const columns = renamed(ctx, outputColumns(rel).map(plainColumn), item.alias, alias);
+  return {
+    rel,
+    tables: [{ alias, schema: undefined, unlocked: 'a function', isScalar, columns }],
+    columns,
   };
-  return { column: ctx.newColumn(name, value.type), fn, args: [value] };
-}
-
-/** Rows that a function gives come apart into their fields. */
-function withFields(ctx: BindContext, rel: FunctionRel): Rel {
-  if (!rel.calls.some(({ column }) => column.type.name === 'record')) return rel;
-  const items = outputColumns(rel).flatMap((column): ProjectItem[] => {
-    const value = columnScalar(column);
-    if (column.type.name !== 'record') return [{ column, expr: value }];
-    return fieldsOf(column.type).map(({ name, type }, i) => {
-      return { column: ctx.newColumn(name, type), expr: fieldAt(value, i) };
-    });
-  });
-  return { kind: 'project', input: rel, items };
-}
-
-/** `unnest(a, b)` is a call for each array; the columns of several have the function's name. */
-function bindRowCalls(
-  binder: ExpressionBinder,
-  call: FunctionCall,
-  alias: string,
-  definitions: FunctionTable['columnDefinitions'],
-): readonly SetCallRel[] {
-  const { ctx } = binder;
-  const { name, position } = call;
-  const args = argumentsInOrder(ctx, call);
-  const [definition] = definitions;
-  if (name === 'unnest' && args.length > 1 && definition !== undefined) {
-    const message = 'UNNEST() with multiple arguments cannot have a column definition list';
-    throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, definition.position, {
-      hint:
-        'Use separate UNNEST() calls inside ROWS FROM(), ' +
-        'and attach a column definition list to each one.',
-    });
-  }
-  const lists = name === 'unnest' && args.length > 1 ? args.map((arg) => [arg]) : [args];
-  return lists.map((list) => {
-    const placed = list.map((arg) => binder.placed(arg));
-    const types = placed.map(({ scalar }) => scalar.type);
-    const resolved = must(ctx.at(position, () => resolveSetFunction(name, types)));
-    ctx.calls(resolved);
-    const fn = withDefinitions(ctx, resolved, definitions, position);
-    return {
-      column: ctx.newColumn(fn.columnName ?? (lists.length > 1 ? name : alias), fn.resultType),
-      fn,
-      args: placed.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type)),
-    };
-  });
 }
 
 function bindJoin(
@@ -517,14 +386,20 @@ function bindJoin(
   join: Join,
   outer: Scope,
   before: BoundFrom | undefined,
+  mentions: Mentions,
 ): BoundFrom {
-  const left = bindItem(ctx, join.left, outer, before);
+  const bindSide = (side: 'left' | 'right', seen: BoundFrom | undefined): BoundFrom => {
+    const bound = bindItem(ctx, join[side], outer, seen, mentions);
+    const isKept = ['inner', 'cross', side].includes(join.joinType);
+    return isKept ? bound : withPresence(ctx, bound, mentions);
+  };
+  const left = bindSide('left', before);
   // NB: an alias of the whole join may hide what its tables are called; whoever joins it checks what it shows.
   const joinKind = join.joinType === 'cross' ? 'inner' : join.joinType;
   const isBarred = joinKind === 'right' || joinKind === 'full';
   const given = isBarred ? { ...left, tables: left.tables.map(barred) } : left;
   const seen = before === undefined ? given : beside(before, given);
-  const right = bindItem(ctx, join.right, outer, seen);
+  const right = bindSide('right', seen);
   const both = combine(left, right, joinKind);
   const names = join.natural ? commonNames(left, right) : join.using;
   if (join.natural) {
@@ -645,8 +520,11 @@ function mergedValue(joinType: Join['joinType'], left: Scalar, right: Scalar): S
       return right;
     case 'full':
       return { kind: 'coalesce', type: left.type, operands: [left, right] };
-    default:
+    case 'left':
       return left;
+    default:
+      // Equal values may be written differently: the one that has the type already.
+      return left.kind !== 'column' && right.kind === 'column' ? right : left;
   }
 }
 

@@ -38,7 +38,12 @@ export function bindMerge(ctx: BindContext, statement: Merge): Bound<MergeChange
     );
   }
   const target = bindChangeTarget(ctx, table.name, 'update', table.alias?.name);
-  const from = bindFrom(ctx, [source], outer);
+  const from = bindFrom(
+    ctx,
+    [source],
+    new Scope({ parent: outer, hidden: target.tables }),
+    statement,
+  );
   checkNames(target, from.tables);
   const both = scopeOf(
     {
@@ -48,7 +53,10 @@ export function bindMerge(ctx: BindContext, statement: Merge): Bound<MergeChange
     },
     outer,
   );
-  const on = new ExpressionBinder(ctx, both.in('JOIN/ON')).condition(statement.on, 'JOIN/ON');
+  const on = new ExpressionBinder(ctx, both.in('JOIN conditions')).condition(
+    statement.on,
+    'JOIN/ON',
+  );
   const { tables, columns } = from;
   const alone = new Scope({ parent: outer, tables, columns, hidden: target.tables });
   const rules = cases.map((each) => bindCase(ctx, target, each, each.isMatched ? both : alone));
@@ -113,6 +121,7 @@ function bindCase(
   const { policies } = target;
   switch (action.kind) {
     case 'nothing':
+      ctx.asksFor(target.scan.table, 'r', []);
       return { rule: { isMatched, condition, action }, checks: () => [] };
     case 'delete':
       asksToChange(target, 'd', []);

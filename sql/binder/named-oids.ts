@@ -1,14 +1,15 @@
-/** Columns of reg types at the end of a statement: who is given a value there knows no catalog, so it carries its name. */
+/** Values of reg types where they become texts, or leave the statement: who prints them knows no catalog, so they carry their names. */
 import type { ProjectItem, Rel, RelColumn } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { ResolvedFunction } from '../functions/function-types.ts';
-import { mapArray } from '../types/array.ts';
+import { listArray, mapArray } from '../types/array.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import { NamedOid } from '../types/datum.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
+import type { Change } from '../algebra/change.ts';
 
 interface Result {
   readonly rel: Rel;
@@ -26,19 +27,41 @@ export function withNamedOids<T extends Result>(ctx: BindContext, query: T): T {
   return { ...query, rel, columns: items.map((item) => item.column) };
 }
 
+export function withNamedReturning<T extends { readonly change: Change }>(bound: T): T {
+  const { change } = bound;
+  if (change.returning === undefined) return bound;
+  const returning = change.returning.map(({ column, expr }) => ({ column, expr: named(expr) }));
+  return { ...bound, change: { ...change, returning } };
+}
+
 export function named(scalar: Scalar): Scalar {
   const { type } = scalar;
   return isReg(type) ? { kind: 'call', type, fn: naming(type), args: [scalar] } : scalar;
 }
 
+/** The arguments of a function that may print whatever it is given. */
+export function namedIfPrinted(args: readonly Scalar[], resultType: SqlType): readonly Scalar[] {
+  const isPrinting = ['text', 'json', 'jsonb'].includes(resultType.name);
+  return isPrinting ? args.map(named) : args;
+}
+
 function isReg(type: SqlType): boolean {
-  return (type.element ?? type).name === 'reg';
+  const { name, fields = [] } = type.element ?? type;
+  return name === 'reg' || fields.some((field) => isReg(field.type));
+}
+
+function withNames(type: SqlType, value: Datum, names: ObjectNames): Datum {
+  if (value === null || !isReg(type)) return value;
+  const { element, fields } = type;
+  if (element !== undefined)
+    return mapArray(value as ArrayValue, (each) => withNames(element, each, names));
+  if (fields === undefined)
+    return new NamedOid(value as number, names.nameOf(type.oid, value as number));
+  const { elements } = value as ArrayValue;
+  return listArray(fields.map((field, i) => withNames(field.type, elements[i] ?? null, names)));
 }
 
 function naming(type: SqlType): ResolvedFunction {
-  const { oid } = type.element ?? type;
-  const name = (value: Datum, names: ObjectNames): Datum =>
-    value === null ? null : new NamedOid(value as number, names.nameOf(oid, value as number));
   return {
     name: 'named_oid',
     argTypes: [type],
@@ -47,9 +70,6 @@ function naming(type: SqlType): ResolvedFunction {
     isStrict: true,
     volatility: 'stable',
     asksForNames: true,
-    impl: ([value = null], { objectNames }) =>
-      type.element === undefined
-        ? name(value, objectNames)
-        : mapArray(value as ArrayValue, (each) => name(each, objectNames)),
+    impl: ([value = null], { objectNames }) => withNames(type, value, objectNames),
   };
 }

@@ -12,6 +12,7 @@ import type { Cte } from './scope.ts';
 import { Scope } from './scope.ts';
 import { checkReference } from './self-reference.ts';
 import { trailOf } from './trail.ts';
+import { canCoerce } from '../types/casts.ts';
 
 export function bindRecursion(
   ctx: BindContext,
@@ -58,7 +59,8 @@ export function bindRecursion(
   }
   if (!body.all) for (const { type } of columns) requireComparable(ctx, type, position);
   const items = next.columns.map((column, i): ProjectItem => {
-    return goingOn(ctx, definition, column, { ...(columns[i] ?? column), number: i + 1 });
+    const place = { name, position: first.positions?.[i] ?? position };
+    return goingOn(ctx, place, column, { ...(columns[i] ?? column), number: i + 1 });
   });
   const step: Rel = { kind: 'project', input: next.rel, items };
   return {
@@ -78,19 +80,21 @@ export function bindRecursion(
 /** A column of the step with the type that the first query has given it. */
 function goingOn(
   ctx: BindContext,
-  { name, position }: CommonTableExpr,
+  { name, position }: Pick<CommonTableExpr, 'name' | 'position'>,
   column: RelColumn,
   wanted: RelColumn & { readonly number: number },
 ): ProjectItem {
   const scalar = { scalar: columnScalar(column), position };
-  const expr = tryCoerce(ctx, scalar, wanted.type, 'implicit');
+  // Nothing is rounded or cut to fit the first query.
+  const isFitting = wanted.type.modifier < 0 || sameType(column.type, wanted.type);
+  const expr = isFitting ? tryCoerce(ctx, scalar, wanted.type, 'implicit') : undefined;
   if (expr !== undefined) return { column: ctx.newColumn(wanted.name, wanted.type), expr };
-  const isNarrow = !sameType(column.type, wanted.type);
+  const isWider = !canCoerce(column.type, wanted.type, 'implicit');
   throw ctx.error(
     SQLSTATE.DATATYPE_MISMATCH,
     `recursive query "${name}" column ${wanted.number} has type ` +
-      `${isNarrow ? displayName(wanted.type) : formatType(wanted.type)} in non-recursive term ` +
-      `but type ${displayName(column.type)} overall`,
+      `${formatType(wanted.type)} in non-recursive term ` +
+      `but type ${displayName(isWider ? column.type : wanted.type)} overall`,
     position,
     { hint: 'Cast the output of the non-recursive term to the correct type.' },
   );

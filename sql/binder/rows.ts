@@ -8,7 +8,15 @@ import { columnsByName } from '../catalog/descriptors.ts';
 import { isBuiltInType, resolveTypeName } from '../catalog/type-names.ts';
 import { listArray } from '../types/array.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
-import { BOOL, RECORD, displayName, fieldsOf, recordOf } from '../types/sql-type.ts';
+import {
+  ACLITEM,
+  BOOL,
+  RECORD,
+  arrayOf,
+  displayName,
+  fieldsOf,
+  recordOf,
+} from '../types/sql-type.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
@@ -21,19 +29,15 @@ import type { ScopeTable } from './scope.ts';
 import { startOf } from './start-of.ts';
 
 const ROW = 'row';
+const ROW_IF_THERE = 'row if there';
 
 export function rowOf(
   fields: readonly RecordField[],
   values: readonly Scalar[],
-  impl: ScalarImpl = (values) => listArray(values),
-  isNamed = false,
+  relation?: string,
 ): Scalar {
-  return callOf(ROW, recordOf(fields, isNamed), values, impl, false);
+  return callOf(ROW, recordOf(fields, relation), values, (all) => listArray(all), false);
 }
-
-/** NULL where an outer join has found no row, which is when nothing is there. */
-const rowIfAny: ScalarImpl = (values) =>
-  values.every((value) => value === null) ? null : listArray(values);
 
 /** What a table's name means where a column may stand. Of a function that gives plain values, it is the value. */
 export function bindWholeRow(table: ScopeTable, position: number): Scalar {
@@ -43,8 +47,11 @@ export function bindWholeRow(table: ScopeTable, position: number): Scalar {
   const [only] = values;
   if (table.isScalar === true && only !== undefined) return only;
   const fields = table.columns.map(({ name, column }) => ({ name, type: column.type }));
-  const impl = table.isOptional === true ? rowIfAny : undefined;
-  return rowOf(fields, values, impl, table.schema !== undefined);
+  const relation = table.relation?.name;
+  if (table.presence === undefined) return rowOf(fields, values, relation);
+  const impl: ScalarImpl = (all) => (all.at(-1) === null ? null : listArray(all.slice(0, -1)));
+  const presence = { ...columnScalar(table.presence), position };
+  return callOf(ROW_IF_THERE, recordOf(fields, relation), [...values, presence], impl, false);
 }
 
 /** The type of a name: also that of the rows of a table or view. */
@@ -53,17 +60,22 @@ export function bindTypeName(ctx: BindContext, name: TypeName): SqlType {
   if (!isBuiltInType(name) && find(name.schema, name.name) === undefined) {
     const relation = ctx.catalog.relation(name.schema, name.name);
     const hasRows = relation?.kind === 'table' || relation?.kind === 'view';
-    if (hasRows && name.arrayDimensions === 0) {
+    if (hasRows) {
       // Its query is kept as text, in which such a name could come to mean another table.
       if (ctx.notes !== undefined) {
         throw ctx.refused('a row type in a view is not supported', name.position);
       }
-      return recordOf(columnsByName(relation), true);
+      const row = recordOf(columnsByName(relation), relation.name);
+      return name.arrayDimensions === 0 ? row : must(arrayOf(row));
     }
   }
   const isRecord =
     name.name === 'record' && name.schema === undefined && name.arrayDimensions === 0;
   if (isRecord) return RECORD;
+  // Not for columns, which would keep the names that roles had.
+  if (name.name === 'aclitem' && (name.schema ?? 'pg_catalog') === 'pg_catalog') {
+    return name.arrayDimensions === 0 ? ACLITEM : must(arrayOf(ACLITEM));
+  }
   return ctx.at(name.position, () => resolveTypeName(name, find));
 }
 
@@ -101,17 +113,20 @@ export function bindFields(
   return fieldsOf(row.type).map(({ name }, i) => ({ name, value: fieldAt(row, i) }));
 }
 
-export function bindField(binder: ExprBinder, expr: FieldAccess): Scalar {
-  const { ctx } = binder;
-  const { name } = expr;
-  const position = startOf(expr.operand);
-  if (name === undefined) throw ctx.refused('row expansion is not supported here', position);
-  const row = binder.bind(expr.operand);
-  if (row.type.name !== 'record') throw noRow(ctx, row, name, position);
-  const at = fieldsOf(row.type).findIndex((field) => field.name === name);
-  if (at >= 0) return fieldAt(row, at);
-  const message = `could not identify column "${name}" in record data type`;
-  throw ctx.error(SQLSTATE.UNDEFINED_COLUMN, message, position);
+/** Undefined where the value has no such field. */
+export function fieldNamed(row: Scalar, name: string): Scalar | undefined {
+  const at = row.type.fields?.findIndex((field) => field.name === name) ?? -1;
+  return at < 0 ? undefined : fieldAt(row, at);
+}
+
+export function missingField(ctx: BindContext, row: Scalar, name: string, position: number): Error {
+  const { type } = row;
+  if (type.name !== 'record') return noRow(ctx, row, name, position);
+  const message =
+    type.relation === undefined
+      ? `could not identify column "${name}" in record data type`
+      : `column "${name}" not found in data type ${displayName(type)}`;
+  return ctx.error(SQLSTATE.UNDEFINED_COLUMN, message, position);
 }
 
 function noRow(ctx: BindContext, { type }: Scalar, name: string, position: number): Error {
@@ -121,6 +136,10 @@ function noRow(ctx: BindContext, { type }: Scalar, name: string, position: numbe
 
 export function fieldAt(row: Scalar, at: number): Scalar {
   const { type } = must(fieldsOf(row.type)[at]);
+  const isMade = row.kind === 'call' && [ROW, ROW_IF_THERE].includes(row.fn.name);
+  const given = isMade ? row.args[at] : undefined;
+  // A column is known as such to GROUP BY and to indexes.
+  if (given?.kind === 'column') return given;
   return callOf(`field ${at}`, type, [row], ([value]) => {
     return (value as ArrayValue).elements[at] ?? null;
   });

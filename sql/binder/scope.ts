@@ -10,7 +10,6 @@ import type { AggregateCallRel, RelColumn, SharedQuery, WorkingRel } from '../al
 import type { ColumnRef, CommonTableExpr } from '../parser/ast.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
-import { bindWholeRow } from './rows.ts';
 import type { SetCallCollector } from './set-calls.ts';
 import type { WindowCollector } from './windows.ts';
 import { missingColumn, missingTable } from './missing-name.ts';
@@ -38,8 +37,8 @@ export interface ScopeTable {
   readonly relation?: { readonly schema: string; readonly name: string } | undefined;
   /** What it is, if there are no rows of tables in it that could be locked. */
   readonly unlocked?: 'a function' | 'a join' | 'a WITH query' | 'VALUES' | undefined;
-  /** Of an outer join, on the side of which there may be no row. */
-  readonly isOptional?: boolean;
+  /** Of an outer join, on the side of which there may be no row: NULL there, and nowhere else. See presence.ts. */
+  readonly presence?: RelColumn;
   /** It stands before this place in FROM, but in a join that nothing here may depend on. */
   readonly isBarred?: boolean;
   /** What a join that has an alias is made of: only errors know it. */
@@ -159,17 +158,7 @@ export class Scope {
     return isOwn ? this : this.parent?.ownerOf(columns);
   }
 
-  resolve(ctx: BindContext, ref: ColumnRef): Scalar {
-    const { parts, position } = ref;
-    const found = this.find(ctx, ref);
-    if (found?.value !== undefined) return found.value;
-    if (found !== undefined) return { ...columnScalar(found.column), position };
-    const table = this.table(ctx, parts, position);
-    for (const { column } of table.columns) ctx.uses(column);
-    return bindWholeRow(table, position);
-  }
-
-  /** Undefined for the name of a table, which means its whole row. */
+  /** Undefined where it is about the whole row of a table: its name, or that before what is no column. */
   find(ctx: BindContext, ref: ColumnRef): ScopeColumn | undefined {
     const { parts, position } = ref;
     const name = parts.at(-1) ?? '';
@@ -183,8 +172,16 @@ export class Scope {
       ctx.notes?.column(ref, this.qualified(found));
       return found;
     }
-    if (parts.length === 1 && this.hasTable(name)) return undefined;
-    throw missingColumn(ctx, { name }, this.#known(), position);
+    if (parts.length > 1 || this.hasTable(name)) return undefined;
+    throw this.missingColumn(ctx, { name }, position);
+  }
+
+  missingColumn(
+    ctx: BindContext,
+    wanted: { readonly table?: ScopeTable; readonly name: string },
+    position: number,
+  ): Error {
+    return missingColumn(ctx, wanted, this.#known(), position);
   }
 
   /** Within a right or full join nothing may depend on the side that may be missing. */
@@ -284,9 +281,7 @@ export class Scope {
     const table = this.table(ctx, parts.slice(0, -1), position, parts.join('.'));
     const found = table.columns.filter((column) => column.name === name);
     if (found.length > 1) throw ambiguousColumn(name).at(ctx.text, position);
-    const column = found[0] ?? table.hidden?.find((hidden) => hidden.name === name);
-    if (column !== undefined) return column;
-    throw missingColumn(ctx, { table, name }, this.#known(), position);
+    return found[0] ?? table.hidden?.find((hidden) => hidden.name === name);
   }
 
   #unqualified(ctx: BindContext, name: string, position: number): ScopeColumn | undefined {

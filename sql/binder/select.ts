@@ -91,7 +91,7 @@ class SelectBinder {
     this.#select = select;
     this.#clauses = clauses;
     this.#windowCalls = new WindowCollector(select.windows);
-    const from = bindFrom(ctx, select.from, outer);
+    const from = bindFrom(ctx, select.from, outer, [select, clauses.orderBy]);
     this.#from = clauses.locking.length === 0 ? { ...from, found: [] } : withRowKeys(from);
     const { tables, columns } = this.#from;
     this.#scope = new Scope({ parent: outer, tables, columns });

@@ -54,7 +54,6 @@ const NOT_YET = new Set([
   'aclitem',
   'tid',
   'xid',
-  'xid8',
   'pg_lsn',
   'pg_snapshot',
   'txid_snapshot',

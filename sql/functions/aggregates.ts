@@ -37,9 +37,10 @@ import {
   OID,
   TEXT,
   TIME,
-  TIMETZ,
   TIMESTAMP,
   TIMESTAMPTZ,
+  TIMETZ,
+  XID8,
   displayName,
 } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -372,6 +373,7 @@ function defineExtremes(): void {
     TIMESTAMP,
     TIMESTAMPTZ,
     INTERVAL,
+    XID8,
   ];
   for (const type of types) {
     define('min', [type], type, ([given = type]) => extreme(given, -1));

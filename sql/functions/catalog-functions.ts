@@ -3,7 +3,7 @@
  * what Quorate has not (triggers, rules, publications) they answer as PostgreSQL does of an OID that is none.
  */
 import { listArray } from '../types/array.ts';
-import type { Datum } from '../types/datum.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { shownExpression } from '../parser/print-pretty.ts';
 import {
@@ -26,11 +26,17 @@ import {
   REGTYPE,
   TEXT,
   arrayOf,
+  recordOf,
 } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { CatalogAnswers } from './eval-context.ts';
+import type { CatalogAnswers, ObjectIdentity } from './eval-context.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
+import { must } from '../../src/base/assert.ts';
+import { columnOfText } from '../types/column-text.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { quoteIdentifier } from '../parser/print.ts';
 
 type Answer = (names: CatalogAnswers, args: readonly Datum[]) => Datum;
 
@@ -99,9 +105,6 @@ const DEFINITIONS: readonly FunctionEntry[] = [
     names.argumentsOf(oid(fn), true),
   ),
   asking('pg_get_function_result', [OID], TEXT, (names, [fn]) => names.resultOf(oid(fn))),
-  asking('pg_describe_object', [OID, OID, INT4], TEXT, (names, [catalog, object, column]) =>
-    names.describe(oid(catalog), oid(object), column as number),
-  ),
   asking('pg_get_userbyid', [OID], NAME, (names, [role]) => {
     const name = names.nameOf(REGROLE.oid, oid(role));
     return /^\d+$/.test(name) ? `unknown (OID=${name})` : name;
@@ -118,6 +121,64 @@ const DEFINITIONS: readonly FunctionEntry[] = [
   always('pg_get_statisticsobjdef_columns', [OID], TEXT, null),
   always('pg_get_function_arg_default', [OID, INT4], TEXT, null),
   always('pg_get_replica_identity_index', [REGCLASS], REGCLASS, null),
+];
+
+const TEXTS = must(arrayOf(TEXT));
+
+function identifying(
+  name: string,
+  resultType: SqlType,
+  answer: (found: ObjectIdentity) => Datum,
+): FunctionEntry {
+  return asking(name, [OID, OID, INT4], resultType, (names, [catalog, object, column]) => {
+    const found = names.identify({
+      catalog: oid(catalog),
+      object: oid(object),
+      column: column as number,
+    });
+    return found === undefined ? null : answer(found);
+  });
+}
+
+function rowType(columns: string): SqlType {
+  return recordOf(columns.split(' ').map(columnOfText));
+}
+
+function texts(list: Datum | undefined): readonly string[] {
+  const { elements } = list as ArrayValue;
+  if (!elements.includes(null)) return elements as readonly string[];
+  throw new SqlError(
+    SQLSTATE.INVALID_PARAMETER_VALUE,
+    'name or argument lists may not contain nulls',
+  );
+}
+
+const IDENTITIES: readonly FunctionEntry[] = [
+  identifying('pg_describe_object', TEXT, ({ description }) => description),
+  identifying(
+    'pg_identify_object',
+    rowType('type:text schema:text name:text identity:text'),
+    ({ kind, schema, name, identity }) => {
+      const quoted = [schema, name].map((each) =>
+        each === undefined ? null : quoteIdentifier(each),
+      );
+      return listArray([kind, ...quoted, identity]);
+    },
+  ),
+  identifying(
+    'pg_identify_object_as_address',
+    rowType('type:text object_names:text[] object_args:text[]'),
+    ({ kind, names, args }) => listArray([kind, listArray(names), listArray(args)]),
+  ),
+  asking(
+    'pg_get_object_address',
+    [TEXT, TEXTS, TEXTS],
+    rowType('classid:oid objid:oid objsubid:int4'),
+    (answers, [kind, names, args]) => {
+      const { catalog, object, column } = answers.addressOf(text(kind), texts(names), texts(args));
+      return listArray([catalog, object, column]);
+    },
+  ),
 ];
 
 const COMMENTS: readonly FunctionEntry[] = [
@@ -235,6 +296,13 @@ const ROLES: readonly FunctionEntry[] = [
       privileges.isRowSecurityActive(table as ObjectName),
     ),
   ),
+  asking(
+    'makeaclitem',
+    [OID, OID, TEXT, BOOL],
+    ACLITEM,
+    ({ privileges }, [grantee, grantor, privilege, isGrantable]) =>
+      privileges.makeItem(oid(grantee), oid(grantor), text(privilege), isGrantable === true),
+  ),
   asking('acldefault', [CHAR, OID], ACL, ({ privileges }, [kind, owner]) =>
     listArray(privileges.defaultAcl(String.fromCharCode(kind as number), oid(owner))),
   ),
@@ -268,6 +336,7 @@ const PROPERTIES: readonly FunctionEntry[] = [
 
 export const CATALOG_FUNCTIONS: readonly FunctionEntry[] = [
   ...DEFINITIONS,
+  ...IDENTITIES,
   ...COMMENTS,
   ...VISIBILITY,
   ...LOOK_UPS,

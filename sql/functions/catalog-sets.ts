@@ -17,6 +17,8 @@ import {
 import type { SqlType } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { SetEntry } from './set-functions.ts';
+import { CATALOG_REFERENCES } from './catalog-references.ts';
+import { aclItemsOf } from '../types/acl-item.ts';
 
 const KEYWORD_KINDS = {
   unreserved: ['U', 'unreserved'],
@@ -53,8 +55,8 @@ function* numbered(array: Datum): Iterable<Datum> {
 }
 
 function* exploded(list: Datum, { objectNames }: EvalContext): Iterable<Datum> {
-  for (const item of (list as ArrayValue).elements) {
-    for (const row of objectNames.privileges.explode(item as string)) yield listArray([...row]);
+  for (const item of aclItemsOf(list as ArrayValue)) {
+    for (const row of objectNames.privileges.explode(item)) yield listArray([...row]);
   }
 }
 
@@ -64,6 +66,7 @@ const ARRAYS: readonly (readonly [SqlType, SqlType])[] = [
 ];
 
 export const CATALOG_SETS: readonly SetEntry[] = [
+  CATALOG_REFERENCES,
   {
     name: 'pg_get_keywords',
     argTypes: [],

@@ -45,8 +45,32 @@ export interface PrivilegeHooks {
   isRowSecurityActive(table: string | number): boolean;
   hasRole(member: string | number | undefined, role: string | number, list: string): boolean;
   defaultAcl(kind: string, owner: number): readonly string[];
+  makeItem(grantee: number, grantor: number, privilege: string, isGrantable: boolean): string;
   /** Grantor, grantee, privilege, and whether it can be granted on. */
   explode(item: string): readonly (readonly [number, number, string, boolean])[];
+}
+
+/** As pg_depend names an object. */
+export interface ObjectAddress {
+  readonly catalog: number;
+  readonly object: number;
+  /** Its number, or 0 for the object itself. */
+  readonly column: number;
+}
+
+export interface ObjectIdentity {
+  /** `table column` */
+  readonly kind: string;
+  readonly schema: string | undefined;
+  /** Only where it tells the object from all others of its kind in the schema. */
+  readonly name: string | undefined;
+  /** With all schemas and quotes: `public.t.a`. */
+  readonly identity: string;
+  /** What `addressOf` takes. */
+  readonly names: readonly string[];
+  readonly args: readonly string[];
+  /** As messages have it: `column a of table t`. */
+  readonly description: string;
 }
 
 /** What is known of the catalog at the moment of the statement. Null: there is no such object. */
@@ -67,8 +91,9 @@ export interface CatalogAnswers extends ObjectNames {
   spansOf(relation: number): StoredSpans | null;
   viewDefinition(view: number): string | null;
   constraintDefinition(constraint: number, isPretty: boolean): string | null;
-  /** `table t`, `column a of table t`. */
-  describe(catalog: number, object: number, column: number): string | null;
+  identify(address: ObjectAddress): ObjectIdentity | undefined;
+  /** The reverse; 42704 and its kin for what is not there. */
+  addressOf(kind: string, names: readonly string[], args: readonly string[]): ObjectAddress;
   /** `isIdentity`: without what it gives. */
   argumentsOf(fn: number, isIdentity?: boolean): string | null;
   resultOf(fn: number): string | null;
@@ -128,6 +153,10 @@ export interface EvalContext extends ReadContext {
   randomBytes(count: number): Uint8Array;
   /** The same again where an evaluation runs anew because something in it had to wait, perhaps for what these are for. */
   sameRandomBytes(count: number): Uint8Array;
+  /** Unique over the cluster, and the same until the transaction ends. It gets one when it is first asked. */
+  transactionNumber(): bigint;
+  /** It has been asked for its number, or has written. */
+  isTransactionNumbered(): boolean;
   /** Sessions that a session waits for. */
   blockingPids(pid: number): readonly number[];
   /** Of a function of server-sets.ts. */
@@ -151,6 +180,8 @@ export interface EvalContext extends ReadContext {
   readonly versionText: string;
   /** current_setting(); undefined for an unknown one. */
   setting(name: string): string | undefined;
+  /** pg_settings_get_flags(); undefined for an unknown setting. */
+  settingFlags(name: string): readonly string[] | undefined;
   /** set_config(): the new value; null is the default. `isLocal`: until the transaction ends. */
   changeSetting(name: string, value: string | null, isLocal: boolean): string;
   readonly sequences: SequenceHooks;

@@ -5,7 +5,7 @@
 const FAMILIES = [
   /^(xml|ts|lo|txid|enum|inet|pg|brin|gin)_/,
   /^jsonb?_to_tsvector$/,
-  /^(to_ascii|makeaclitem|mxid_age|isempty|get_current_ts_config)$/,
+  /^(to_ascii|mxid_age|isempty|get_current_ts_config)$/,
   /^(to|row_to|array_to|tsvector_to)_(jsonb?|tsvector|tsquery|array|reg[a-z]+)$/,
   /_to_(xml|xmlschema|xml_and_xmlschema|tsvector|tsquery)$/,
   /^(has_[a-z_]+_privilege|row_security_active|(obj|shobj|col)_description)$/,

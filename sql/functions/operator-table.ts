@@ -20,7 +20,7 @@ import { MICROS_PER_SECOND } from '../types/calendar.ts';
 import { shiftTimetz, unpackTimetz } from '../types/time-tz.ts';
 import { comparatorFor, compareFloats, compareText } from '../types/compare.ts';
 import { mustFindCast } from '../types/casts.ts';
-import type { Datum, Interval } from '../types/datum.ts';
+import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import {
   absDecimal,
   addDecimals,
@@ -41,6 +41,7 @@ import {
   subtractIntervals,
 } from '../types/interval.ts';
 import {
+  ACLITEM,
   BOOL,
   BPCHAR,
   BYTEA,
@@ -63,6 +64,8 @@ import {
   TIMETZ,
   UUID,
   XID,
+  XID8,
+  arrayOf,
 } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { divisionByZero } from '../errors/sql-error.ts';
@@ -92,6 +95,8 @@ import { matchesLike } from './like.ts';
 import type { DeclaredType } from './open-types.ts';
 import { regexOf } from './regex-functions.ts';
 import { latin1 } from './text-functions.ts';
+import { aclContains } from '../types/acl-item.ts';
+import { must } from '../../src/base/assert.ts';
 
 export interface BinaryEntry {
   readonly symbol: string;
@@ -188,7 +193,7 @@ function defineComparisons(): void {
       comparisons(left, right, (a, b) => compareFloats(a as number, b as number));
     }
   }
-  for (const type of [NUMERIC, BPCHAR, BYTEA, INTERVAL, JSONB])
+  for (const type of [NUMERIC, BPCHAR, BYTEA, INTERVAL, JSONB, XID8])
     comparisons(type, type, comparatorFor(type));
   for (const [left, right] of [
     [TEXT, TEXT],
@@ -214,6 +219,12 @@ function defineComparisons(): void {
   for (const [type, textOf] of [[XID, (b: Datum) => b] as const, [INT4, String] as const]) {
     binary('=', [XID, type, BOOL], (a, b) => a === textOf(b));
     binary('<>', [XID, type, BOOL], (a, b) => a !== textOf(b));
+  }
+  binary('=', [ACLITEM, ACLITEM, BOOL], (a, b) => a === b);
+  for (const symbol of ['@>', '~']) {
+    binary(symbol, [must(arrayOf(ACLITEM)), ACLITEM, BOOL], (list, item) =>
+      aclContains(list as ArrayValue, item as string),
+    );
   }
   defineDateComparisons();
 }

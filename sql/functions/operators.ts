@@ -6,7 +6,7 @@ import { SqlError, undefinedOperator } from '../errors/sql-error.ts';
 import { findCast } from '../types/casts.ts';
 import type { Cast } from '../types/casts.ts';
 import { hasOwnParts } from '../types/enumeration.ts';
-import { BOOL, displayName } from '../types/sql-type.ts';
+import { BOOL, RECORD, displayName } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BinaryOperator, UnaryOperator } from './function-types.ts';
 import { closeResult } from './open-types.ts';
@@ -112,8 +112,10 @@ export function negatorOf(symbol: string): string | undefined {
 }
 
 function findBinary(symbol: string, left: SqlType, right: SqlType): BinaryOperator {
-  if (left.name === 'record' && right.name === 'record') {
-    const comparison = compareRows(symbol, left, right);
+  const asRow = (type: SqlType): SqlType => (type.name === 'unknown' ? RECORD : type);
+  const isOfRows = left.name === 'record' || right.name === 'record';
+  if (isOfRows && asRow(left).name === asRow(right).name) {
+    const comparison = compareRows(symbol, asRow(left), asRow(right));
     if (comparison !== undefined) return comparison;
   }
   const entries = BINARY.get(symbol);

@@ -106,6 +106,10 @@ export function isScalarFunctionName(name: string): boolean {
   return SCALARS.has(name);
 }
 
+export function hasFunction(name: string, argTypes: readonly SqlType[]): boolean {
+  return chooseOverload(SCALARS.get(name) ?? [], argTypes).kind === 'found';
+}
+
 /** Whether a function takes any number of arguments of any types. */
 export function takesAllArguments(name: string): boolean {
   return SCALARS.get(name)?.some((entry) => entry.variadicType === 'any') === true;

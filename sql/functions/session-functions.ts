@@ -12,7 +12,6 @@ import { formatUuid } from '../types/characters.ts';
 import type { Datum, Interval } from '../types/datum.ts';
 import { formatFloat8 } from '../types/float-format.ts';
 import {
-  arrayOf,
   BOOL,
   FLOAT8,
   INET,
@@ -27,9 +26,11 @@ import {
   TIMESTAMPTZ,
   UUID,
   VOID,
-  formatType,
+  XID8,
+  arrayOf,
   categoryOf,
   displayName,
+  formatType,
   typeLength,
   typeOfOid,
 } from '../types/sql-type.ts';
@@ -38,6 +39,7 @@ import type { EvalContext } from './eval-context.ts';
 import { entry, typedEntry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
 import { socketAddress } from './socket-address.ts';
+import { xid8Of } from '../types/xid8.ts';
 
 const INT4_ARRAY = must(arrayOf(INT4));
 const STABLE = { volatility: 'stable' } as const;
@@ -142,6 +144,18 @@ const SESSION: readonly FunctionEntry[] = [
     entry(name, [], NAME, (_args, ctx) => ctx.currentUser, STABLE),
   ),
   entry('session_user', [], NAME, (_args, ctx) => ctx.sessionUser, STABLE),
+  ...transactionNumbers('txid_current', INT8, (number) => number),
+  ...transactionNumbers('pg_current_xact_id', XID8, xid8Of),
+  entry(
+    'pg_settings_get_flags',
+    [TEXT],
+    must(arrayOf(TEXT)),
+    ([name], ctx) => {
+      const flags = ctx.settingFlags(name as string);
+      return flags === undefined ? null : listArray(flags);
+    },
+    STABLE,
+  ),
   entry('pg_backend_pid', [], INT4, (_args, ctx) => ctx.backendPid, STABLE),
   entry(
     'pg_blocking_pids',
@@ -358,3 +372,20 @@ const OTHERS: readonly FunctionEntry[] = [
 ];
 
 export const SESSION_FUNCTIONS: readonly FunctionEntry[] = [...SEQUENCES, ...SESSION, ...OTHERS];
+
+function transactionNumbers(
+  name: string,
+  type: SqlType,
+  valueOf: (number: bigint) => Datum,
+): FunctionEntry[] {
+  return [
+    entry(name, [], type, (_args, ctx) => valueOf(ctx.transactionNumber()), STABLE),
+    entry(
+      `${name}_if_assigned`,
+      [],
+      type,
+      (_args, ctx) => (ctx.isTransactionNumbered() ? valueOf(ctx.transactionNumber()) : null),
+      VOLATILE,
+    ),
+  ];
+}

@@ -200,6 +200,7 @@ trunc(numeric,int4) numeric_trunc unnest(anyarray) array_unnest version() pgsql_
 width_bucket(anycompatible,anycompatiblearray) width_bucket_array
 width_bucket(float8,float8,float8,int4) width_bucket_float8
 width_bucket(numeric,numeric,numeric,int4) width_bucket_numeric
+txid_current() pg_current_xact_id txid_current_if_assigned() pg_current_xact_id_if_assigned
 `;
 
 export const SQL_BODIES = String.raw`
@@ -233,7 +234,7 @@ export const ATTRIBUTES = `
 IMMUTABLE PARALLEL SAFE:
   overlaps(timestamptz,timestamptz,timestamptz,timestamptz)
 IMMUTABLE PARALLEL SAFE STRICT:
-  acldefault(char,oid) age(timestamptz,timestamptz)
+  acldefault(char,oid) age(timestamptz,timestamptz) makeaclitem(oid,oid,text,bool)
 IMMUTABLE PARALLEL SAFE STRICT LEAKPROOF:
   md5(bytea) md5(text) sha224(bytea) sha256(bytea) sha384(bytea) sha512(bytea)
 IMMUTABLE PARALLEL SAFE STRICT LEAKPROOF SUPPORT text_starts_with_support:
@@ -321,7 +322,8 @@ STABLE PARALLEL SAFE STRICT ROWS 10:
 STABLE PARALLEL SAFE STRICT ROWS 3:
   pg_options_to_table(_text)
 STABLE STRICT:
-  current_schema() current_schemas(bool)
+  current_schema() current_schemas(bool) pg_current_xact_id() pg_current_xact_id_if_assigned() txid_current()
+  txid_current_if_assigned()
 STRICT:
   lastval() pg_sequence_last_value(regclass)
 `;

@@ -6,7 +6,12 @@ import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
-import type { CatalogAnswers, StoredSpans } from '../functions/eval-context.ts';
+import type {
+  CatalogAnswers,
+  ObjectAddress,
+  ObjectIdentity,
+  StoredSpans,
+} from '../functions/eval-context.ts';
 import {
   REGCLASS,
   REGCOLLATION,
@@ -27,7 +32,7 @@ import { permissionDenied } from '../catalog/roles/denials.ts';
 import { rightsOf, roleNamed, roleWithOid } from '../catalog/roles/rights.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { columnsByName, typeOf } from '../catalog/descriptors.ts';
+import { typeOf } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { columnProperty, constraintText, indexText } from './definition-texts.ts';
 import { parameterNames } from '../functions/parameter-names.ts';
@@ -40,7 +45,8 @@ import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { isUpdatableColumn, updatableEvents } from './updatable.ts';
 import { shownView } from './shown-view.ts';
 import { SYSTEM_COLLATIONS } from '../catalog/collations.ts';
-import { CLASS } from '../catalog/system/oids.ts';
+import { identify } from './object-identities.ts';
+import { addressOf } from './object-addresses.ts';
 
 interface Naming {
   nameOf(oid: number): string | undefined;
@@ -222,39 +228,12 @@ export class CatalogObjectNames implements CatalogAnswers {
     return ` ${shownView(view, (id) => this.#descriptor(id))};`;
   }
 
-  describe(catalog: number, oid: number, column: number): string | null {
-    const schema = this.#schema;
-    switch (catalog) {
-      case CLASS.relation: {
-        const relation = schema.relation(oid);
-        return relation === undefined ? null : this.#describeRelation(relation, column);
-      }
-      case CLASS.default: {
-        const found = schema.default(oid);
-        if (found === undefined) return null;
-        const { name } = found.column;
-        return `default value for column ${name} of table ${this.shownRelation(found.table)}`;
-      }
-      case CLASS.constraint: {
-        const constraint = schema.constraint(oid);
-        if (constraint === undefined) return null;
-        const { table, check, key, foreignKey } = constraint;
-        const name = (check ?? key ?? foreignKey)?.name ?? '';
-        return `constraint ${name} on table ${this.shownRelation(table)}`;
-      }
-      case CLASS.schema:
-        return named('schema', schema.schemas.find((each) => each.oid === oid)?.name);
-      case CLASS.type:
-        return named('type', this.#types().nameOf(oid));
-      default:
-        return null;
-    }
+  identify(address: ObjectAddress): ObjectIdentity | undefined {
+    return identify(this.#schema, this, address);
   }
 
-  #describeRelation(relation: Relation, column: number): string {
-    const shown = `${relation.kind} ${this.shownRelation(relation)}`;
-    if (column === 0 || relation.kind === 'index') return shown;
-    return `column ${columnsByName(relation)[column - 1]?.name ?? ''} of ${shown}`;
+  addressOf(kind: string, names: readonly string[], args: readonly string[]): ObjectAddress {
+    return addressOf(this.#schema, this, { kind, names, args });
   }
 
   argumentsOf(oid: number, isIdentity = false): string | null {
@@ -465,8 +444,4 @@ function quotedName(name: string | undefined): string | undefined {
 
 function notFound(what: string, name: string): SqlError {
   return new SqlError(SQLSTATE.UNDEFINED_OBJECT, `${what} "${name}" does not exist`);
-}
-
-function named(what: string, name: string | undefined): string | null {
-  return name === undefined ? null : `${what} ${name}`;
 }

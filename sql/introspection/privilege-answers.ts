@@ -23,6 +23,7 @@ import { DATABASE } from '../catalog/system/oids.ts';
 import { systemPrivileges } from '../catalog/system/system-privileges.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
+import { parseAclItem } from '../types/acl-item.ts';
 
 /** Finds OIDs by names, as the types that print them do. */
 export type FindOid = (type: number, text: string) => number;
@@ -145,13 +146,27 @@ export class PrivilegeAnswers implements PrivilegeHooks {
 
   /** An item of a list, privilege by privilege. */
   explode(item: string): readonly (readonly [number, number, string, boolean])[] {
-    const [, grantee = '', letters = '', grantor = ''] = /^(.*)=([^=/]*)\/(.*)$/.exec(item) ?? [];
-    const oidOf = (text: string): number =>
-      text === '' ? PUBLIC : this.#roleOid(text.replaceAll(/^"|"$/g, '').replaceAll('""', '"'));
+    const { grantee, grantor, privileges, options } = parseAclItem(item);
+    const oidOf = (name: string): number => {
+      // A role that is not there is shown by its number, and PUBLIC by nothing.
+      return (
+        roleNamed(this.#schema.roles, name)?.oid ??
+        (/^\d*$/.test(name) ? Number(name) : this.#roleOid(name))
+      );
+    };
     const [by, to] = [oidOf(grantor), oidOf(grantee)];
-    return Array.from(letters.matchAll(/([a-zA-Z])(\*?)/g), ([, letter = '', star]) => {
-      return [by, to, privilegeName(letter), star === '*'] as const;
-    });
+    return Array.from(
+      privileges,
+      (letter) => [by, to, privilegeName(letter), options.includes(letter)] as const,
+    );
+  }
+
+  makeItem(grantee: number, grantor: number, privilege: string, isGrantable: boolean): string {
+    const privileges = privilegeLetter(privilege);
+    if (privileges === undefined) throw unrecognized(privilege);
+    return this.#texts([
+      { grantee, grantor, privileges, options: isGrantable ? privileges : '' },
+    ]).join();
   }
 
   #texts(acl: Acl): readonly string[] {

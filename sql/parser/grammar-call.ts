@@ -26,19 +26,26 @@ const NO_ARGUMENTS: Arguments = {
 };
 
 export abstract class CallGrammar extends WindowGrammar {
-  /** From the opening parenthesis of a call to its OVER. */
-  protected readonly callTail: Rule<FunctionCall, [parts: readonly string[], position: number]> =
-    this.RULE('callTail', (parts: readonly string[], position: number): FunctionCall => {
+  /** From the opening parenthesis of a call to its OVER; `isTable`: in FROM, where it ends with its arguments. */
+  protected readonly callTail: Rule<
+    FunctionCall,
+    [parts: readonly string[], position: number, isTable?: boolean]
+  > = this.RULE(
+    'callTail',
+    (parts: readonly string[], position: number, isTable = false): FunctionCall => {
       this.CONSUME(T.LeftParen);
       const args = this.OPTION(() => this.SUBRULE(this.callArguments)) ?? NO_ARGUMENTS;
       this.CONSUME(T.RightParen);
       const withinGroup =
-        this.OPTION1(() => this.SUBRULE(this.withinGroup, { ARGS: [args] })) ?? [];
+        this.OPTION1({
+          GATE: () => !isTable,
+          DEF: () => this.SUBRULE(this.withinGroup, { ARGS: [args] }),
+        }) ?? [];
       const filter = this.OPTION2({
-        GATE: () => this.isSecond(T.LeftParen),
+        GATE: () => !isTable && this.isSecond(T.LeftParen),
         DEF: () => this.SUBRULE(this.filterClause),
       });
-      const over = this.OPTION3(() => this.SUBRULE(this.overClause));
+      const over = this.OPTION3({ GATE: () => !isTable, DEF: () => this.SUBRULE(this.overClause) });
       const { schema, name } = this.toQualifiedName(parts, position);
       return {
         kind: 'function call',
@@ -55,7 +62,8 @@ export abstract class CallGrammar extends WindowGrammar {
         over,
         position,
       };
-    });
+    },
+  );
 
   protected readonly callArguments: Rule<Arguments> = this.RULE('callArguments', (): Arguments =>
     this.OR<Arguments>([

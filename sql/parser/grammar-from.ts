@@ -41,6 +41,10 @@ const CONTINUES_QUERY: ReadonlySet<unknown> = new Set([
   K.for,
 ]);
 
+/** Written like calls, but not in FROM. */
+const NO_FUNCTIONS: ReadonlySet<unknown> = new Set([K.exists, K.row, K.grouping]);
+
+type TableCall = FunctionTable['call'];
 type JoinCondition = Pick<Join, 'on' | 'using' | 'usingAlias'>;
 
 export abstract class FromGrammar extends OperandGrammar {
@@ -183,7 +187,11 @@ export abstract class FromGrammar extends OperandGrammar {
         },
       },
       { GATE: () => this.isNext(K.only), ALT: () => this.SUBRULE(this.relation) },
-      { ALT: () => this.SUBRULE(this.valueSource) },
+      {
+        GATE: () => this.#isWordCallNext(),
+        ALT: () => this.SUBRULE(this.functionSource, { ARGS: [false] }),
+        IGNORE_AMBIGUITIES: true,
+      },
       { ALT: () => this.SUBRULE(this.namedSource) },
     ]);
     const sample = this.OPTION1({
@@ -193,16 +201,38 @@ export abstract class FromGrammar extends OperandGrammar {
     return sample === undefined ? item : ({ ...item, sample } as TableRef);
   });
 
-  /** `current_date` and its like, which are called without parentheses. */
-  protected readonly valueSource: Rule<FunctionTable> = this.RULE(
-    'valueSource',
-    (): FunctionTable => {
-      const position = this.here();
-      const call = this.SUBRULE(this.valueFunction) as FunctionTable['call'];
-      const rest = this.SUBRULE(this.functionRest);
-      return { kind: 'function table', call, lateral: false, ...rest, position };
-    },
-  );
+  /** A call with a syntax of its own: `current_date`, `CAST(a AS b)`, `EXTRACT(a FROM b)`. */
+  #isWordCallNext(): boolean {
+    const { tokenType } = this.LA(1);
+    if (tokenType === K.cast || T.VALUE_FUNCTION_KEYWORDS.has(tokenType)) return true;
+    if (tokenType === K.collation) return this.isSecond(K.for);
+    return (
+      T.CALL_KEYWORDS.has(tokenType) && !NO_FUNCTIONS.has(tokenType) && this.isSecond(T.LeftParen)
+    );
+  }
+
+  protected readonly tableCall: Rule<TableCall> = this.RULE('tableCall', (): TableCall => {
+    const position = this.here();
+    return this.OR<Expr>([
+      {
+        GATE: () => this.#isWordCallNext(),
+        ALT: () =>
+          this.OR1<Expr>([
+            { ALT: () => this.SUBRULE(this.valueFunction) },
+            { ALT: () => this.SUBRULE(this.castCall) },
+            { ALT: () => this.SUBRULE(this.collationCall) },
+            { ALT: () => this.SUBRULE(this.specialCall) },
+          ]),
+        IGNORE_AMBIGUITIES: true,
+      },
+      {
+        ALT: () => {
+          const parts = this.SUBRULE(this.sourceName);
+          return this.SUBRULE(this.callTail, { ARGS: [parts, position, true] });
+        },
+      },
+    ]) as TableCall;
+  });
 
   protected readonly tableSample: Rule<TableSample> = this.RULE('tableSample', (): TableSample => {
     this.CONSUME(K.tablesample);
@@ -259,8 +289,7 @@ export abstract class FromGrammar extends OperandGrammar {
             DEF: () => this.SUBRULE(this.rowsFrom, { ARGS: [true] }),
           });
           if (!this.RECORDING_PHASE && several !== undefined) return several;
-          const parts = this.SUBRULE(this.sourceName);
-          return this.SUBRULE(this.functionSource, { ARGS: [parts, true, position] });
+          return this.SUBRULE(this.functionSource, { ARGS: [true] });
         },
       },
     ]);
@@ -337,11 +366,15 @@ export abstract class FromGrammar extends OperandGrammar {
     if (!this.RECORDING_PHASE && several !== undefined) return several;
     const isFunctionWord = T.TYPE_FUNCTION_KEYWORDS.has(this.LA(1).tokenType);
     const parts = this.SUBRULE(this.sourceName);
-    const call = this.OPTION({
+    const called = this.OPTION({
       GATE: () => this.isNext(T.LeftParen),
-      DEF: () => this.SUBRULE(this.functionSource, { ARGS: [parts, false, position] }),
+      DEF: () => {
+        const call = this.SUBRULE(this.callTail, { ARGS: [parts, position, true] });
+        const rest = this.SUBRULE(this.functionRest);
+        return { kind: 'function table', call, lateral: false, ...rest, position } as const;
+      },
     });
-    if (!this.RECORDING_PHASE && call !== undefined) return call;
+    if (!this.RECORDING_PHASE && called !== undefined) return called;
     if (isFunctionWord) throw this.syntaxErrorAt(this.LA(1));
     this.OPTION1(() => this.CONSUME(T.Star));
     const alias = this.OPTION2(() => this.SUBRULE(this.alias));
@@ -375,9 +408,7 @@ export abstract class FromGrammar extends OperandGrammar {
   protected readonly tableFunction: Rule<TableFunction> = this.RULE(
     'tableFunction',
     (): TableFunction => {
-      const position = this.here();
-      const parts = this.SUBRULE(this.sourceName);
-      const call = this.SUBRULE(this.callTail, { ARGS: [parts, position] });
+      const call = this.SUBRULE(this.tableCall);
       const columnDefinitions = this.OPTION(() => {
         this.CONSUME(K.as);
         this.CONSUME(T.LeftParen);
@@ -396,13 +427,11 @@ export abstract class FromGrammar extends OperandGrammar {
     },
   );
 
-  protected readonly functionSource: Rule<
-    FunctionTable,
-    [parts: readonly string[], lateral: boolean, position: number]
-  > = this.RULE(
+  protected readonly functionSource: Rule<FunctionTable, [lateral: boolean]> = this.RULE(
     'functionSource',
-    (parts: readonly string[], lateral: boolean, position: number): FunctionTable => {
-      const call = this.SUBRULE(this.callTail, { ARGS: [parts, position] });
+    (lateral: boolean): FunctionTable => {
+      const position = this.here();
+      const call = this.SUBRULE(this.tableCall);
       const rest = this.SUBRULE(this.functionRest);
       return { kind: 'function table', call, lateral, ...rest, position };
     },

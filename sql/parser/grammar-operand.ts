@@ -212,7 +212,9 @@ export abstract class OperandGrammar extends CallGrammar {
         ALT: () => {
           const type = this.SUBRULE(this.keywordType);
           // `char 'abc'` keeps its length: only in a column is it `char(1)`.
-          const modifiers = this.LA(0).tokenType === T.RightParen ? type.modifiers : [];
+          const isWritten =
+            this.LA(0).tokenType === T.RightParen || this.LA(0).tokenType === K.zone;
+          const modifiers = isWritten ? type.modifiers : [];
           const token = this.CONSUME(T.StringLiteral);
           const fields = this.OPTION({
             GATE: () => type.name === 'interval' && modifiers.length === 0,

@@ -481,7 +481,7 @@ export abstract class QueryGrammar extends FromGrammar {
               { ALT: () => valueOf(this.CONSUME(T.BareLabel)) },
             ]);
           });
-          if (expr.kind === 'star ref' && alias === undefined) {
+          if (expr.kind === 'star ref') {
             return { kind: 'select star', qualifier: expr.qualifier, position };
           }
           return { kind: 'select expr', expr, alias, position };
@@ -615,6 +615,11 @@ export abstract class QueryGrammar extends FromGrammar {
           ]),
         ) ?? 'block';
       if (this.RECORDING_PHASE || strength === undefined) return;
+      const qualified = of?.find(({ schema }) => schema !== undefined);
+      if (qualified !== undefined) {
+        const message = `FOR ${strength.toUpperCase()} must specify unqualified relation names`;
+        throw this.errorAt(qualified.position, message);
+      }
       limits.locking.push({ strength, of: of ?? [], wait, position });
     },
   );

@@ -31,7 +31,10 @@ export abstract class WindowGrammar extends ExpressionGrammar {
         {
           ALT: () => {
             this.CONSUME(K.using);
-            usingOperator = valueOf(this.CONSUME(T.InfixOperator));
+            usingOperator = this.OR1([
+              { ALT: () => valueOf(this.CONSUME(T.InfixOperator)) },
+              { ALT: () => this.SUBRULE(this.operatorName).symbol },
+            ]);
           },
         },
       ]);

@@ -170,3 +170,5 @@ export const TYPE_FUNCTION_KEYWORDS = membersOf(TypeFunctionKeyword);
 export const TYPE_FUNCTION_NAMES = membersOf(TypeFunctionName);
 /** What can name a column. */
 export const COLUMN_NAMES = membersOf(ColumnName);
+export const CALL_KEYWORDS = membersOf(CallKeyword);
+export const VALUE_FUNCTION_KEYWORDS = membersOf(ValueFunctionKeyword);

@@ -58,6 +58,7 @@ import type {
   Running,
   StatementPlanner,
 } from './statement-planner.ts';
+import { withNamedReturning } from '../binder/named-oids.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   plan(request: PlanRequest): Plan {
@@ -75,7 +76,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
     const checksOf = (table: TableDescriptor): readonly TableCheck[] => this.checksOf(table);
     const builder = new PlanBuilder({ checksOf, instruments: request.instruments });
     if (statement.kind !== 'query')
-      return planChange(ctx, builder, bindChange(ctx, statement), request);
+      return planChange(ctx, builder, withNamedReturning(bindChange(ctx, statement)), request);
     return planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
   }
 }
@@ -125,7 +126,9 @@ function planQuery(
   const needsNames = someInRel(rel, asksForNames);
   const { views } = ctx;
   const isPlain = !needsNames && views.length === 0;
-  const isSingle = scans.every((scan) => scan.isSingleRequest) && scans.length <= 1;
+  const isSingle =
+    scans.length === 0 ||
+    (scans.length === 1 && scans.every((scan) => scan.isSingleRequest) && !readsLate(rel));
   return {
     columns: query.columns.map((column, i) => resultColumn(column, query.sources[i])),
     parameterTypes,
@@ -150,6 +153,11 @@ function planQuery(
       ),
     explain: (how) => explained(node, how),
   };
+}
+
+/** It may give rows before it reads a table, or read it again: too late for a latest read to become a snapshot. */
+function readsLate(rel: Rel): boolean {
+  return relsIn(rel).some(({ kind }) => ['set operation', 'recursion', 'join'].includes(kind));
 }
 
 /** Of one table that is read by an index anyway, values change little. */

@@ -70,7 +70,8 @@ export function classSetOf(name: string): CharSet {
 
 export function rangeSet(from: number, to = from): CharSet {
   const set = { key: `${from}-${to}`, has: (code: number) => code >= from && code <= to };
-  return from === to ? { ...set, only: String.fromCodePoint(from) } : set;
+  const isCharacter = from < 0xd800 || (from >= 0xe000 && from <= 0x10ffff);
+  return from === to && isCharacter ? { ...set, only: String.fromCodePoint(from) } : set;
 }
 
 export function unionSet(sets: readonly CharSet[]): CharSet {

@@ -31,6 +31,7 @@ import {
 
 const COUNT_MAX = 255;
 const DEPTH_MAX = 500;
+const CODE_MAX = 0x7ffffffe;
 const NEWLINE = 0x0a;
 
 const EDGES: Readonly<Record<string, Edge>> = {
@@ -218,7 +219,9 @@ class Parser {
   }
 
   #quantified(atom: Node, isEdge: boolean): Node {
-    const count = this.#count();
+    // In a basic expression `^*` is a star at the beginning.
+    const isStart = atom.kind === 'edge' && this.#units[this.#at - 1] === '^';
+    const count = isStart && this.#isBasic ? undefined : this.#count();
     if (count === undefined) return atom;
     if (isEdge && !this.#isBasic) throw new RegexError('quantifier operand invalid');
     const { min, max, isRange } = count;
@@ -280,7 +283,10 @@ class Parser {
       if (number < 10 || number <= this.groupCount) return this.#reference(number);
       this.#at = at;
     }
-    return this.#character(String.fromCodePoint(this.#code(unit)));
+    const code = this.#code(unit);
+    // No text has what is no character.
+    const isCharacter = code <= 0x10ffff && (code < 0xd800 || code >= 0xe000);
+    return isCharacter ? this.#character(String.fromCodePoint(code)) : setNode(complementSet(ANY));
   }
 
   #reference(number: number): Node {
@@ -306,8 +312,7 @@ class Parser {
     const digits = length === undefined ? '' : this.#while(/^[0-9a-fA-F]$/, length);
     const code = parseInt(digits, 16);
     const isWhole = length === Infinity ? digits !== '' : digits.length === length;
-    if (!isWhole || code > 0x10ffff || (code >= 0xd800 && code < 0xe000))
-      throw new RegexError('invalid escape \\ sequence');
+    if (!isWhole || code > CODE_MAX) throw new RegexError('invalid escape \\ sequence');
     return code;
   }
 
@@ -336,11 +341,11 @@ class Parser {
 
   #bracketItem(): CharSet {
     const from = this.#element();
-    const isRange = this.#sees('-') && this.#units[this.#at + 1] !== ']';
-    if (!isRange) return typeof from === 'number' ? rangeSet(from) : from;
+    const isRange = (): boolean => this.#sees('-') && this.#units[this.#at + 1] !== ']';
+    if (!isRange()) return typeof from === 'number' ? rangeSet(from) : from;
     this.#at++;
     const to = this.#element();
-    if (typeof from !== 'number' || typeof to !== 'number' || from > to)
+    if (typeof from !== 'number' || typeof to !== 'number' || from > to || isRange())
       throw new RegexError('invalid character range');
     return rangeSet(from, to);
   }
@@ -369,7 +374,8 @@ class Parser {
     }
     const char = NAMED[name] ?? name;
     if (Array.from(char).length !== 1) throw new RegexError('invalid collating element');
-    return char.codePointAt(0) ?? 0;
+    const code = char.codePointAt(0) ?? 0;
+    return mark === '=' ? rangeSet(code) : code;
   }
 
   /** In expanded syntax blanks and comments mean nothing; comments in `(?#...)` never do. */

@@ -33,6 +33,8 @@ export function compileProgram(
     if (code.length >= INSTRUCTIONS_MAX) throw new RegexError('regular expression is too complex');
     return code.push(instruction) - 1;
   };
+  /** Those that are being written: they repeat the characters of a group, and not its conditions on places. */
+  let references = 0;
   /** The instruction where `each` begins, which goes on at `next`. */
   const write = (each: Node, next: number): number => {
     switch (each.kind) {
@@ -40,7 +42,7 @@ export function compileProgram(
         return emit({ op: 'take', set: alphabet.add(each.set), next });
       case 'edge':
       case 'look':
-        return emit({ op: 'when', condition: boundaries.add(each), next });
+        return references > 0 ? next : emit({ op: 'when', condition: boundaries.add(each), next });
       case 'sequence':
         return direction === 'forward'
           ? each.parts.reduceRight((after, part) => write(part, after), next)
@@ -52,8 +54,13 @@ export function compileProgram(
       case 'either':
         return emit({ op: 'fork', next: each.branches.map((branch) => write(branch, next)) });
       case 'group':
-      case 'reference':
         return write(each.node, next);
+      case 'reference': {
+        references++;
+        const entry = write(each.node, next);
+        references--;
+        return entry;
+      }
       case 'repeat':
         return writeRounds(each.node, each.min, each.max, next);
     }

@@ -255,6 +255,21 @@ export class SessionEvalContext implements EvalContext {
     return this.#ctx.settings.examine(name);
   }
 
+  settingFlags(name: string): readonly string[] | undefined {
+    return this.#ctx.settings.flagsOf(name);
+  }
+
+  transactionNumber(): bigint {
+    const block = (this.#ctx.block ??= this.#ctx.newBlock(false));
+    block.isFresh = false;
+    return (block.number ??= this.#ctx.shared.kv.uniqueInt());
+  }
+
+  isTransactionNumbered(): boolean {
+    const { block } = this.#ctx;
+    return block !== undefined && (block.number !== undefined || block.txn.hasWrites);
+  }
+
   signalBackend(pid: number, signal: BackendSignal): boolean {
     return signalBackend(this.#ctx, pid, signal);
   }

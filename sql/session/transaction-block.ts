@@ -21,6 +21,7 @@ import type { SessionPortals } from './session-portals.ts';
 import type { SeenTransaction } from './session-context.ts';
 import type { Settings, SettingsMark } from './settings/settings.ts';
 import { ChangeCounts } from '../statistics/change-counts.ts';
+import type { TransactionModes } from '../parser/ast-statement.ts';
 
 interface SavepointRecord {
   readonly name: string;
@@ -64,6 +65,10 @@ export class TransactionBlock {
   readonly changes = new ChangeCounts();
   /** By LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
+  /** What pg_current_xact_id() says, from when it is first asked. */
+  number: bigint | undefined;
+  /** What AND CHAIN has begun it with. */
+  chainedModes: TransactionModes | undefined;
   #deferred: DeferredConstraints | undefined;
   /** What ROLLBACK restores. */
   readonly settingsAtBegin: SettingsMark;
@@ -121,6 +126,11 @@ export class TransactionBlock {
 
   get hasSavepoints(): boolean {
     return this.#savepoints.length > 0;
+  }
+
+  /** Undefined without a savepoint. */
+  get wasReadOnlyAtSavepoint(): boolean | undefined {
+    return this.#savepoints.at(-1)?.isReadOnly;
   }
 
   savepoint(name: string, settings: Settings): void {
@@ -196,8 +206,9 @@ export class TransactionBlock {
     yield* wait(this.#advisory.whenReleased());
   }
 
-  /** Savepoints of a block that is begun again before anything has run in it: all at its start. */
-  adoptSavepoints(from: TransactionBlock): void {
+  /** Of a block that is begun again before anything has run in it: its savepoints are all at its start. */
+  adopt(from: TransactionBlock): void {
+    this.chainedModes = from.chainedModes;
     const mark = this.txn.mark();
     const catalog = this.catalog.mark();
     const deferred = this.deferred.mark();

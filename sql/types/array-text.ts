@@ -41,17 +41,6 @@ function quoted(element: Datum, write: WriteElement): string {
   return PLAIN.test(text) ? text : `"${text.replace(/["\\]/g, '\\$&')}"`;
 }
 
-/** `(1,"a b",)`: the texts of the fields, nothing for NULL. */
-export function encodeRecord(fields: readonly (string | null)[]): string {
-  const shown = fields.map((text) => {
-    if (text === null) return '';
-    return text === '' || /["\\(), \t-\r]/.test(text)
-      ? `"${text.replace(/["\\]/g, '$&$&')}"`
-      : text;
-  });
-  return `(${shown.join()})`;
-}
-
 export function encodeVector(array: ArrayValue, write: WriteElement): string {
   return array.elements.map(write).join(' ');
 }

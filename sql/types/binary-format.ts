@@ -28,12 +28,13 @@ import { parseJson } from './json/json-document.ts';
 import { normalJsonPath } from './json/json-path-parser.ts';
 import { parseJsonb } from './json/jsonb-writer.ts';
 import { roundMicros } from './rounding.ts';
-import { elementOf, fieldsOf } from './sql-type.ts';
+import { INT8, XID8, elementOf, fieldsOf } from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
 import { packTimetz, unpackTimetz } from './time-tz.ts';
 import { dateOutOfRange } from './temporal-errors.ts';
 import { checkTimestamp, isInfiniteTimestamp, roundTimestamp } from './temporal.ts';
 import { decodeLabel, encodeText, fitCharacters, truncateName } from './text-format.ts';
+import { xid8Of } from './xid8.ts';
 
 const DATE_INFINITY = 2147483647;
 const DATE_MINUS_INFINITY = -2147483648;
@@ -81,9 +82,12 @@ export function decodeBinary(type: SqlType, value: Uint8Array, encoding = UTF8):
       return bytes.readFloatBE();
     case 'text':
     case 'citext':
-    case 'opaque':
     case 'unknown':
       return encoding.decode(bytes);
+    case 'opaque':
+      if (type.oid !== XID8.oid) return encoding.decode(bytes);
+      expectLength(bytes, 8);
+      return xid8Of(bytes.readBigUInt64BE());
     case 'enum':
       return decodeLabel(type, encoding.decode(bytes));
     case 'name':
@@ -197,10 +201,14 @@ export function encodeBinary(
     case 'bpchar':
     case 'citext':
     case 'name':
-    case 'opaque':
     case 'unknown':
     case 'json':
       writer.raw(encoding.encode(datum as string));
+      return;
+    case 'opaque':
+      if (type.oid === XID8.oid)
+        encodeBinary(INT8, BigInt.asIntN(64, BigInt(datum as string)), writer);
+      else writer.raw(encoding.encode(datum as string));
       return;
     case 'enum':
       writer.raw(encoding.encode(encodeText(type, datum, DEFAULT_FORMAT)));

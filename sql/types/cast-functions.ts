@@ -5,7 +5,7 @@
 import { SqlError, outOfRange } from '../errors/sql-error.ts';
 import { trimBlanks } from './compare.ts';
 import { MICROS_PER_DAY, MICROS_PER_SECOND, floorDiv } from './calendar.ts';
-import { mapArray } from './array.ts';
+import { listArray, mapArray } from './array.ts';
 import { decodeArray } from './array-text.ts';
 import type { ArrayValue, Datum, Interval } from './datum.ts';
 import {
@@ -31,6 +31,7 @@ import {
   categoryOf,
   displayName,
   elementOf,
+  fieldsOf,
   isArrayType,
   isIntegerType,
 } from './sql-type.ts';
@@ -48,6 +49,7 @@ import {
 import { decodeText, encodeText, fitCharacters, truncateName } from './text-format.ts';
 import { packTimetz, unpackTimetz } from './time-tz.ts';
 import type { TimeZone } from './time-zone.ts';
+import { must } from '../../src/base/assert.ts';
 
 export type CastFunction = (value: Datum, ctx: ReadContext) => Datum;
 
@@ -58,6 +60,7 @@ export function castFunction(from: SqlType, to: SqlType, isExplicit: boolean): C
   if (to.name === 'array' && isArrayType(from)) {
     return castElements(castFunction(elementOf(from), elementOf(to), isExplicit));
   }
+  if (from.name === 'record' && to.relation !== undefined) return castFields(from, to, isExplicit);
   if (from.oid === to.oid) return modifierFunction(from, to, isExplicit);
   if (to.name === 'unknown') return IDENTITY;
   if (from.name === 'unknown') return readText(to, isExplicit);
@@ -77,6 +80,18 @@ function castElements(cast: CastFunction): CastFunction {
   if (cast === IDENTITY) return IDENTITY;
   return (value, ctx) =>
     mapArray(value as ArrayValue, (element) => (element === null ? null : cast(element, ctx)));
+}
+
+function castFields(from: SqlType, to: SqlType, isExplicit: boolean): CastFunction {
+  const casts = fieldsOf(to).map(({ type }, i) =>
+    castFunction(must(fieldsOf(from)[i]).type, type, isExplicit),
+  );
+  return (value, ctx) =>
+    listArray(
+      (value as ArrayValue).elements.map((field, i) =>
+        field === null ? null : must(casts[i])(field, ctx),
+      ),
+    );
 }
 
 function readText(to: SqlType, isExplicit: boolean): CastFunction {

@@ -15,14 +15,15 @@ import type { CastFunction } from './cast-functions.ts';
 import {
   REGCLASS,
   TEXT,
-  hasFields,
   UNKNOWN,
   categoryOf,
   elementOf,
   fieldsOf,
   formatType,
+  hasFields,
   isArrayType,
   isPreferredType,
+  namesObjects,
   sameType,
   withModifier,
 } from './sql-type.ts';
@@ -247,6 +248,7 @@ function makeCast(from: SqlType, to: SqlType, context: CastContext): Cast | unde
 
 /** Zones, 'now' and output settings make a conversion depend on the session. */
 function isImmutableCast(from: SqlType, to: SqlType): boolean {
+  if (hasFields(from) || hasFields(to)) return isImmutableRowCast(innermost(from), innermost(to));
   if (from.oid === to.oid) return true;
   // Names of objects depend on what there is, and on the search path.
   if (from.name === 'reg' || to.name === 'reg') return from.name === 'oid' || to.name === 'oid';
@@ -258,11 +260,34 @@ function isImmutableCast(from: SqlType, to: SqlType): boolean {
   // Labels may be renamed. A literal stands for its label, whatever that is called later.
   if (from.name === 'enum' && writesText) return false;
   if (to.name === 'enum' && from.name !== UNKNOWN.name) return false;
+  if (readsText && namesObjects(to)) return false;
   if (readsText && (categoryOf(to) === 'D' || categoryOf(to) === 'T')) return false;
   if (writesText && (categoryOf(from) === 'D' || categoryOf(from) === 'T')) return false;
   if (writesText && from.name === 'bytea') return false;
   if (writesText && (from.name === 'float4' || from.name === 'float8')) return false;
   return !from.name.endsWith('tz') && !to.name.endsWith('tz');
+}
+
+/** Field by field, to or from another row or a text. */
+function isImmutableRowCast(from: SqlType, to: SqlType): boolean {
+  const partOf = (type: SqlType, i: number): SqlType => type.fields?.[i]?.type ?? type;
+  const count = Math.min(from.fields?.length ?? Infinity, to.fields?.length ?? Infinity);
+  return (from.fields ?? to.fields ?? [])
+    .slice(0, count)
+    .every((_field, i) => isImmutableCast(partOf(from, i), partOf(to, i)));
+}
+
+/** Why rows of one type cannot be cast to those of a table; undefined where they can. */
+export function rowMisfit(from: SqlType, to: SqlType): string | undefined {
+  const given = fieldsOf(from);
+  for (const [i, { type }] of fieldsOf(to).entries()) {
+    const field = given[i]?.type;
+    if (field === undefined) return 'Input has too few columns.';
+    if (!canCoerce(field, type, 'explicit')) {
+      return `Cannot cast type ${formatBare(field)} to ${formatBare(type)} in column ${i + 1}.`;
+    }
+  }
+  return given.length > fieldsOf(to).length ? 'Input has too many columns.' : undefined;
 }
 
 function innermost(type: SqlType): SqlType {

@@ -10,7 +10,7 @@ export interface Collation {
   readonly oid: number;
   readonly schema: string;
   readonly name: string;
-  /** As BCP 47 has it: `de-u-co-phonebk`; undefined: by code points. */
+  /** `de-u-co-phonebk` or `de@collation=phonebook`; undefined: by code points. */
   readonly locale: string | undefined;
 }
 
@@ -52,10 +52,44 @@ export function checkLocale(locale: string): void {
   collatorOf(locale);
 }
 
+/** ICU's own names of attributes and values, where a language tag has others. */
+const IN_TAGS: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    collation: 'co',
+    colalternate: 'ka',
+    colbackwards: 'kb',
+    colcasefirst: 'kf',
+    colcaselevel: 'kc',
+    colnormalization: 'kk',
+    colnumeric: 'kn',
+    colreorder: 'kr',
+    colstrength: 'ks',
+    dictionary: 'dict',
+    phonebook: 'phonebk',
+    traditional: 'trad',
+    'non-ignorable': 'noignore',
+    primary: 'level1',
+    secondary: 'level2',
+    tertiary: 'level3',
+    yes: 'true',
+    no: 'false',
+  }),
+);
+
+/** `de_AT@collation=phonebook` is `de-AT-u-co-phonebk`. */
+export function languageTag(locale: string): string {
+  const [name = '', attributes] = locale.replaceAll('_', '-').split('@');
+  if (attributes === undefined) return name;
+  const words = attributes.toLowerCase().split(/[;=]/);
+  return [name === '' ? 'und' : name, 'u', ...words.map((word) => IN_TAGS.get(word) ?? word)].join(
+    '-',
+  );
+}
+
 function collatorOf(locale: string): Intl.Collator {
   let tag: Intl.Locale;
   try {
-    tag = new Intl.Locale(locale.replaceAll('_', '-'));
+    tag = new Intl.Locale(languageTag(locale));
   } catch {
     const message = `could not open collator for locale "${locale}": U_ILLEGAL_ARGUMENT_ERROR`;
     throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);

@@ -10,7 +10,8 @@ const HALFWAY_MAX = 1e40;
 
 /** `extraDigits` is extra_float_digits: above 0 the shortest form, else 15 plus so many significant digits. */
 export function formatFloat8(value: number, extraDigits = 1): string {
-  if (Number.isInteger(value) && value > -1e15 && value < 1e15 && value !== 0) return String(value);
+  const isWhole = Number.isInteger(value) && value > -1e15 && value < 1e15 && value !== 0;
+  if (isWhole && extraDigits >= 0) return String(value);
   if (!Number.isFinite(value) || value === 0) return formatSpecial(value);
   if (extraDigits > 0) return layout(shortest(value), FLOAT8_DIGITS);
   const digits = Math.max(1, FLOAT8_DIGITS + extraDigits);

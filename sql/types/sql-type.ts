@@ -62,8 +62,8 @@ export interface SqlType {
   readonly element?: SqlType;
   /** Of rows. */
   readonly fields?: readonly RecordField[];
-  /** Of rows of a table or view: their fields are known by it. */
-  readonly isNamed?: boolean;
+  /** Of rows of a table or view: its name. */
+  readonly relation?: string;
   /** Of types that the catalog keeps: enum types, and citext. */
   readonly enumeration?: Enumeration;
   /** Of texts; missing: they are compared by code points, and nothing says so. */
@@ -122,10 +122,11 @@ export const REGCONFIG: SqlType = { name: 'reg', oid: 3734, modifier: -1 };
 export const REGDICTIONARY: SqlType = { name: 'reg', oid: 3769, modifier: -1 };
 export const REGNAMESPACE: SqlType = { name: 'reg', oid: 4089, modifier: -1 };
 export const REGROLE: SqlType = { name: 'reg', oid: 4096, modifier: -1 };
-/** Texts that only the catalogs have; nothing looks into them. */
+/** Kept as texts. But for `aclitem` and `xid8` only the catalogs have them, and nothing looks into them. */
 export const ACLITEM: SqlType = { name: 'opaque', oid: 1033, modifier: -1 };
 export const PG_NODE_TREE: SqlType = { name: 'opaque', oid: 194, modifier: -1 };
 export const XID: SqlType = { name: 'opaque', oid: 28, modifier: -1 };
+export const XID8: SqlType = { name: 'opaque', oid: 5069, modifier: -1 };
 const PG_LSN: SqlType = { name: 'opaque', oid: 3220, modifier: -1 };
 export const INET: SqlType = { name: 'opaque', oid: 869, modifier: -1 };
 const PG_NDISTINCT: SqlType = { name: 'opaque', oid: 3361, modifier: -1 };
@@ -230,6 +231,7 @@ const CATALOG_FACTS: ReadonlyMap<SqlType, TypeFacts> = new Map([
   [ACLITEM, opaqueFacts('U', 12, 'aclitem', 1034)],
   [PG_NODE_TREE, opaqueFacts('Z', -1, 'pg_node_tree')],
   [XID, opaqueFacts('U', 4, 'xid', 1011)],
+  [XID8, opaqueFacts('U', 8, 'xid8', 271)],
   [PG_LSN, opaqueFacts('U', 8, 'pg_lsn', 3221)],
   [INET, opaqueFacts('I', -1, 'inet', 1041)],
   [PG_NDISTINCT, opaqueFacts('Z', -1, 'pg_ndistinct')],
@@ -275,6 +277,7 @@ const BY_NAME = new Map<string, SqlType>([
   ...[...ARRAYS.values()]
     .filter((type) => elementOf(type).name !== 'opaque')
     .map((type) => [catalogNameOf(type), type] as const),
+  ['xid8', XID8],
   ['boolean', BOOL],
   ['smallint', INT2],
   ['int', INT4],
@@ -359,8 +362,8 @@ export function arrayOf(element: SqlType): SqlType | undefined {
   return array === undefined ? undefined : withModifier(array, element.modifier);
 }
 
-export function recordOf(fields: readonly RecordField[], isNamed = false): SqlType {
-  return { ...RECORD, fields, ...(isNamed ? { isNamed } : {}) };
+export function recordOf(fields: readonly RecordField[], relation?: string): SqlType {
+  return { ...RECORD, fields, ...(relation === undefined ? {} : { relation }) };
 }
 
 /** What the catalog keeps as a type. */
@@ -376,6 +379,12 @@ export function enumerationOf({ enumeration }: SqlType): Enumeration {
 /** Rows, and arrays of them. */
 export function hasFields({ name, element }: SqlType): boolean {
   return name === 'record' || element?.name === 'record';
+}
+
+/** Its text has names of objects, which only a running statement can look up. */
+export function namesObjects(type: SqlType): boolean {
+  const { name, oid, fields = [] } = type.element ?? type;
+  return name === 'reg' || oid === ACLITEM.oid || fields.some((field) => namesObjects(field.type));
 }
 
 /** Of a row. */
@@ -525,6 +534,7 @@ export function formatType(type: SqlType): string {
 /** The name without its modifier, as in Postgres' error messages: `character`, `integer`. */
 export function displayName(type: SqlType): string {
   if (type.name === 'array') return `${displayName(elementOf(type))}[]`;
+  if (type.relation !== undefined) return quoteIdentifier(type.relation);
   const { display } = factsOf(type);
   return type.name === 'opaque' ? quoteIdentifier(display) : display;
 }

@@ -12,13 +12,7 @@ import {
   trimSpace,
 } from './characters.ts';
 import { NamedOid } from './datum.ts';
-import {
-  decodeArray,
-  decodeVector,
-  encodeArray,
-  encodeRecord,
-  encodeVector,
-} from './array-text.ts';
+import { decodeArray, decodeVector, encodeArray, encodeVector } from './array-text.ts';
 import type { ArrayValue, Datum, Interval } from './datum.ts';
 import { applyNumericModifier, formatDecimal, parseDecimal } from './decimal.ts';
 import type { Decimal } from './decimal.ts';
@@ -34,7 +28,15 @@ import { formatJsonb } from './json/jsonb-text.ts';
 import { parseJsonb } from './json/jsonb-writer.ts';
 import { roundMicros } from './rounding.ts';
 import { decodeSingleByte, encodeSingleByte } from './single-byte.ts';
-import { characterLimit, displayName, elementOf, enumerationOf, fieldsOf } from './sql-type.ts';
+import {
+  ACLITEM,
+  XID8,
+  characterLimit,
+  displayName,
+  elementOf,
+  enumerationOf,
+  fieldsOf,
+} from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
 import { formatClock, formatDate, formatTimestamp, formatTimestamptz } from './temporal-format.ts';
 import {
@@ -47,6 +49,10 @@ import {
 import { roundTimestamp } from './temporal.ts';
 import { packTimetz, unpackTimetz } from './time-tz.ts';
 import { formatOffset } from './time-zone.ts';
+import { decodeRecord, encodeRecord } from './record-text.ts';
+import { listArray } from './array.ts';
+import { decodeAclItem } from './acl-item.ts';
+import { decodeXid8 } from './xid8.ts';
 
 const INT8_MAX = 9223372036854775807n;
 const INT8_MIN = -9223372036854775808n;
@@ -130,12 +136,27 @@ export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum
     case 'reg':
       return ctx.objectNames.oidOf(type.oid, text);
     case 'opaque':
-      return text;
+      if (type.oid === ACLITEM.oid) return decodeAclItem(text, ctx.objectNames);
+      return type.oid === XID8.oid ? decodeXid8(text) : text;
     case 'void':
       return '';
     case 'record':
-      throw notSupported('input of anonymous composite types is not implemented');
+      return decodeRow(type, text, ctx);
   }
+}
+
+function decodeRow(type: SqlType, text: string, ctx: ReadContext): Datum {
+  if (type.relation === undefined) {
+    throw notSupported('input of anonymous composite types is not implemented');
+  }
+  const fields = fieldsOf(type);
+  const texts = decodeRecord(text, fields.length);
+  return listArray(
+    fields.map((field, i) => {
+      const part = texts[i] ?? null;
+      return part === null ? null : decodeText(field.type, part, ctx);
+    }),
+  );
 }
 
 /** The text form of a non-null datum. */
@@ -152,12 +173,13 @@ export function encodeText(type: SqlType, datum: Datum, ctx: FormatContext): str
     case 'citext':
     case 'name':
     case 'uuid':
-    case 'opaque':
     case 'unknown':
     case 'void':
     case 'json':
     case 'jsonpath':
       return datum as string;
+    case 'opaque':
+      return type.oid === XID8.oid ? BigInt(datum as string).toString() : (datum as string);
     case 'enum':
       return labelOfRank(enumerationOf(type), datum as string);
     case 'jsonb':

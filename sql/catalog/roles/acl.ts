@@ -4,12 +4,12 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { quoteIdentifier } from '../../parser/print.ts';
+import { ACL_LETTERS, formatAclItem } from '../../types/acl-item.ts';
 
 export interface AclItem {
   readonly grantee: number;
   readonly grantor: number;
-  /** Letters, in the order of `LETTERS`. */
+  /** Letters, in the order of `ACL_LETTERS`. */
   readonly privileges: string;
   /** Of these, those that the grantee may grant in turn. */
   readonly options: string;
@@ -21,9 +21,6 @@ export const PUBLIC = 0;
 
 /** What can be granted on: PostgreSQL's letters for acldefault(), `c` for a column. */
 export type AclKind = 'c' | 'r' | 's' | 'd' | 'f' | 'l' | 'n' | 't' | 'T';
-
-/** In the order in which they are shown. */
-const LETTERS = 'arwdDxtXUCTcsA';
 
 const NAMES: Readonly<Record<string, string>> = {
   a: 'INSERT',
@@ -84,7 +81,7 @@ export function defaultAcl(kind: AclKind, owner: number): Acl {
 
 /** The letters that are in one of both, in their order. */
 export function union(a: string, b: string): string {
-  return Array.from(LETTERS)
+  return Array.from(ACL_LETTERS)
     .filter((letter) => a.includes(letter) || b.includes(letter))
     .join('');
 }
@@ -177,7 +174,7 @@ function checkCircle(acl: Acl, owner: number, { grantee, grantor, privileges }: 
 
 /** What a role may grant by its own name. */
 export function optionsOf(acl: Acl, owner: number, role: number): string {
-  if (role === owner) return LETTERS;
+  if (role === owner) return ACL_LETTERS;
   return acl.reduce((all, item) => (item.grantee === role ? union(all, item.options) : all), '');
 }
 
@@ -216,11 +213,8 @@ export function aclText(
   { grantee, grantor, privileges, options }: AclItem,
   nameOf: (role: number) => string,
 ): string {
-  const letters = Array.from(privileges).map((each) =>
-    options.includes(each) ? `${each}*` : each,
-  );
-  const name = (role: number): string => (role === PUBLIC ? '' : quoteIdentifier(nameOf(role)));
-  return `${name(grantee)}=${letters.join('')}/${name(grantor)}`;
+  const name = (role: number): string => (role === PUBLIC ? '' : nameOf(role));
+  return formatAclItem({ grantee: name(grantee), grantor: name(grantor), privileges, options });
 }
 
 export function sameAcl(a: Acl, b: Acl): boolean {

@@ -36,10 +36,15 @@ function gathering<T>(
 export function arrayAggregate([type]: readonly SqlType[]): AggregateSteps<Datum[]> {
   const of = must(type);
   const write = toJsonFor(of);
-  const between = isArrayType(of) || of.name === 'record' ? ', \n ' : ', ';
+  const indent = isArrayType(of) || of.name === 'record' ? '\n ' : '';
   return gathering(
     (value) => value,
-    (values, ctx) => `[${values.map((value) => write(value, ctx)).join(between)}]`,
+    (values, ctx) => {
+      const texts = values.map(
+        (value, i) => (i > 0 && value !== null ? indent : '') + write(value, ctx),
+      );
+      return `[${texts.join(', ')}]`;
+    },
   );
 }
 

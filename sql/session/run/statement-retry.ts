@@ -55,7 +55,7 @@ export class RetryUnit {
     }
     before.rollback();
     const block = ctx.newBlock(before.isExplicit, before);
-    block.adoptSavepoints(before);
+    block.adopt(before);
     ctx.block = block;
   }
 }

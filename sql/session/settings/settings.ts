@@ -129,6 +129,15 @@ export class Settings {
     ]);
   }
 
+  /** Those of PostgreSQL's flags that say something here; undefined for an unknown setting. */
+  flagsOf(name: string): readonly string[] | undefined {
+    const key = name.toLowerCase();
+    if (this.get(key) === undefined) return undefined;
+    const isShown = ALL_SETTINGS.some((each) => each.name.toLowerCase() === key);
+    const isKept = USER_SETTINGS.includes(key) || BLOCK_SETTINGS.includes(key);
+    return [...(isKept ? ['NO_RESET_ALL'] : []), ...(isShown ? [] : ['NO_SHOW_ALL'])];
+  }
+
   reported(): readonly (readonly [string, string])[] {
     return REPORTED_SETTINGS.map(({ name }) => [name, this.show(name)]);
   }

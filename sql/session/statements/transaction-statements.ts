@@ -74,6 +74,7 @@ function readingAsOf(
   }
   const asOf = pastTime(ctx, clause, { text, ...NO_PARAMETERS });
   const past = ctx.newBlock(block.isExplicit, { asOf, insteadOf: block });
+  past.adopt(block);
   block.rollback();
   ctx.block = past;
   setMode(ctx, past, 'transaction_read_only', 'on');
@@ -91,7 +92,7 @@ export function* commit(ctx: SessionContext, statement: Commit, sink: ResultSink
   const { isFailed } = block;
   const next = statement.andChain ? modesToGoOn(ctx, block) : undefined;
   yield* isFailed ? endUndone(ctx) : commitBlock(ctx);
-  if (next !== undefined) beginBlock(ctx, next);
+  if (next !== undefined) beginChained(ctx, next);
   return isFailed ? 'ROLLBACK' : 'COMMIT';
 }
 
@@ -107,7 +108,7 @@ export function* rollback(
   }
   const next = statement.andChain ? modesToGoOn(ctx, block) : undefined;
   yield* endUndone(ctx);
-  if (next !== undefined) beginBlock(ctx, next);
+  if (next !== undefined) beginChained(ctx, next);
   return 'ROLLBACK';
 }
 
@@ -119,12 +120,17 @@ export function* rollbackToSavepoint(ctx: SessionContext, name: string): Steps<s
   return 'ROLLBACK';
 }
 
-/** Those of the block, which ended with it if it failed and no savepoint could bring it back. */
+/** Those of the block. A failure takes back what was said since its last savepoint, or its BEGIN, but not what a chain gave it. */
 function modesToGoOn(ctx: SessionContext, block: TransactionBlock | undefined): TransactionModes {
-  const hasEnded = block?.isFailed === true && !block.hasSavepoints;
-  return hasEnded
-    ? { isolation: undefined, readOnly: undefined, deferrable: undefined }
-    : modesOf(ctx);
+  if (block?.isFailed !== true) return modesOf(ctx);
+  const readOnly = block.wasReadOnlyAtSavepoint;
+  if (readOnly !== undefined) return { ...modesOf(ctx), readOnly };
+  return block.chainedModes ?? { isolation: undefined, readOnly: undefined, deferrable: undefined };
+}
+
+function beginChained(ctx: SessionContext, modes: TransactionModes): void {
+  beginBlock(ctx, modes);
+  must(ctx.block).chainedModes = modesOf(ctx);
 }
 
 /** The explicit block, or 25P01 in the name of the statement that needs one. */

@@ -1,0 +1,149 @@
+/** Functions in FROM, one or several in step: their rows, and the columns that these come apart into. */
+import { must } from '../../src/base/assert.ts';
+import type { FunctionRel, ProjectItem, Rel, SetCallRel } from '../algebra/rel.ts';
+import { outputColumns } from '../algebra/rel.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import type { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { ResolvedSetFunction } from '../functions/function-types.ts';
+import { isSetFunctionName, resolveSetFunction } from '../functions/scalar-functions.ts';
+import type { FunctionCall, FunctionTable, RowsFrom, TableFunction } from '../parser/ast.ts';
+import { INT8, fieldsOf } from '../types/sql-type.ts';
+import type { BindContext } from './bind-context.ts';
+import { columnScalar } from './bind-context.ts';
+import { checkSchema, refuseAggregateSyntax } from './calls.ts';
+import { coerceArgument, finishUnknown } from './coerce.ts';
+import { definedType, withDefinitions } from './column-definitions.ts';
+import { ExpressionBinder } from './expression-binder.ts';
+import { argumentsInOrder } from './named-arguments.ts';
+import { outputName } from './output-name.ts';
+import { fieldAt } from './rows.ts';
+import type { Scope } from './scope.ts';
+
+/** `isScalar`: the alias stands for plain values, and not for rows. */
+export function bindFunctions(
+  ctx: BindContext,
+  item: FunctionTable | RowsFrom,
+  scope: Scope,
+): { readonly rel: Rel; readonly alias: string; readonly isScalar: boolean } {
+  const { withOrdinality } = item;
+  const functions = functionsOf(ctx, item);
+  const binder = new ExpressionBinder(ctx, scope.in('functions in FROM'));
+  const [first, second] = functions;
+  const alias = item.alias?.name ?? outputName(must(first).call);
+  const calls = functions.flatMap((each) => {
+    const name = second === undefined ? alias : outputName(each.call);
+    return isSetCall(each.call)
+      ? bindRowCalls(binder, each.call, name, each.columnDefinitions)
+      : [onlyRow(ctx, name, plainValue(binder, each))];
+  });
+  const ordinality = withOrdinality ? ctx.newColumn('ordinality', INT8) : undefined;
+  const rel = withFields(ctx, { kind: 'function', calls, ordinality });
+  const isScalar = calls.length === 1 && !withOrdinality && rel.kind === 'function';
+  if (!isScalar || isSetCall(must(first).call)) return { rel, alias, isScalar };
+  const { column, args } = must(calls[0]);
+  return { rel: { kind: 'values', columns: [column], rows: [args] }, alias, isScalar };
+}
+
+/** What stands behind all of them defines the columns of the only one. */
+function functionsOf(ctx: BindContext, item: FunctionTable | RowsFrom): readonly TableFunction[] {
+  const { columnDefinitions, withOrdinality } = item;
+  const functions = item.kind === 'rows from' ? item.functions : [item];
+  const [definition] = columnDefinitions;
+  if (definition === undefined) return functions;
+  const fail = (message: string, hint: string): SqlError =>
+    ctx.error(SQLSTATE.SYNTAX_ERROR, message, definition.position, { hint });
+  const [only, ...others] = functions;
+  if (others.length > 0) {
+    throw fail(
+      'ROWS FROM() with multiple functions cannot have a column definition list',
+      'Put a separate column definition list for each function inside ROWS FROM().',
+    );
+  }
+  if (item.kind === 'rows from' && must(only).columnDefinitions.length > 0) {
+    const message = 'multiple column definition lists are not allowed for the same function';
+    throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, definition.position);
+  }
+  if (withOrdinality) {
+    throw fail(
+      'WITH ORDINALITY cannot be used with a column definition list',
+      'Put the column definition list inside ROWS FROM().',
+    );
+  }
+  return [{ call: must(only).call, columnDefinitions }];
+}
+
+function isSetCall(call: TableFunction['call']): call is FunctionCall {
+  return call.kind === 'function call' && isSetFunctionName(call.name);
+}
+
+function plainValue(binder: ExpressionBinder, { call, columnDefinitions }: TableFunction): Scalar {
+  const { ctx } = binder;
+  const value = finishUnknown(ctx, binder.placed(call));
+  return {
+    ...value,
+    type: definedType(ctx, value.type, columnDefinitions, call.kind === 'function call'),
+  };
+}
+
+/** A value in the place of a function that gives rows. */
+function onlyRow(ctx: BindContext, name: string, value: Scalar): SetCallRel {
+  const fn: ResolvedSetFunction = {
+    name,
+    argTypes: [value.type],
+    argCasts: [undefined],
+    resultType: value.type,
+    volatility: 'immutable',
+    rows: ([only = null]) => [only],
+  };
+  return { column: ctx.newColumn(name, value.type), fn, args: [value] };
+}
+
+/** Rows that a function gives come apart into their fields. */
+function withFields(ctx: BindContext, rel: FunctionRel): Rel {
+  if (!rel.calls.some(({ column }) => column.type.name === 'record')) return rel;
+  const items = outputColumns(rel).flatMap((column): ProjectItem[] => {
+    const value = columnScalar(column);
+    if (column.type.name !== 'record') return [{ column, expr: value }];
+    return fieldsOf(column.type).map(({ name, type }, i) => {
+      return { column: ctx.newColumn(name, type), expr: fieldAt(value, i) };
+    });
+  });
+  return { kind: 'project', input: rel, items };
+}
+
+/** `unnest(a, b)` is a call for each array; the columns of several have the function's name. */
+function bindRowCalls(
+  binder: ExpressionBinder,
+  call: FunctionCall,
+  alias: string,
+  definitions: FunctionTable['columnDefinitions'],
+): readonly SetCallRel[] {
+  const { ctx } = binder;
+  const { name, position } = call;
+  checkSchema(ctx, call);
+  refuseAggregateSyntax(binder, call);
+  const args = argumentsInOrder(ctx, call);
+  const [definition] = definitions;
+  if (name === 'unnest' && args.length > 1 && definition !== undefined) {
+    const message = 'UNNEST() with multiple arguments cannot have a column definition list';
+    throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, definition.position, {
+      hint:
+        'Use separate UNNEST() calls inside ROWS FROM(), ' +
+        'and attach a column definition list to each one.',
+    });
+  }
+  const lists = name === 'unnest' && args.length > 1 ? args.map((arg) => [arg]) : [args];
+  return lists.map((list) => {
+    const placed = list.map((arg) => binder.placed(arg));
+    const types = placed.map(({ scalar }) => scalar.type);
+    const resolved = must(ctx.at(position, () => resolveSetFunction(name, types)));
+    ctx.calls(resolved);
+    const fn = withDefinitions(ctx, resolved, definitions, position);
+    return {
+      column: ctx.newColumn(fn.columnName ?? (lists.length > 1 ? name : alias), fn.resultType),
+      fn,
+      args: placed.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type)),
+    };
+  });
+}

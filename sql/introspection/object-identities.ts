@@ -1,0 +1,253 @@
+/** What the object at an address of pg_depend is, and what it is called: for `pg_identify_object` and its kin. */
+import { SYSTEM_COLLATIONS } from '../catalog/collations.ts';
+import type { RelationDescriptor } from '../catalog/descriptors.ts';
+import { columnsByName } from '../catalog/descriptors.ts';
+import { allFunctions } from '../catalog/system/function-rows.ts';
+import { CLASS } from '../catalog/system/oids.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
+import { writtenType } from '../catalog/type-names.ts';
+import type { ObjectAddress, ObjectIdentity } from '../functions/eval-context.ts';
+import { quoteIdentifier } from '../parser/print.ts';
+import type { ObjectNames } from '../types/format-context.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import {
+  REGCLASS,
+  REGCOLLATION,
+  REGPROCEDURE,
+  REGTYPE,
+  catalogNameOf,
+  displayName,
+  typeOfOid,
+} from '../types/sql-type.ts';
+import { notSupported } from '../errors/sql-error.ts';
+import { policiesOf } from './policy-rows.ts';
+import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
+import { accessMethodRows, databaseRows, languageRows, tablespaceRows } from './server-rows.ts';
+import { indexesOf } from './table-parts.ts';
+
+interface Named {
+  readonly oid: number | undefined;
+  readonly name: string;
+}
+
+interface Kind<T> {
+  readonly kind: string;
+  readonly catalog: number;
+  readonly all: (of: T) => readonly Named[];
+}
+
+function namedRows(rows: Iterable<SystemRow>, column: string): Named[] {
+  return Array.from(rows, (row) => ({ oid: row.oid as number, name: row[column] as string }));
+}
+
+/** Objects outside of schemas. */
+export const GLOBAL_KINDS: readonly Kind<SchemaSnapshot>[] = [
+  { kind: 'schema', catalog: CLASS.schema, all: ({ schemas }) => schemas },
+  { kind: 'role', catalog: CLASS.role, all: ({ roles }) => roles.roles },
+  { kind: 'extension', catalog: CLASS.extension, all: ({ extensions }) => extensions },
+  {
+    kind: 'database',
+    catalog: CLASS.database,
+    all: ({ roles }) => namedRows(databaseRows(roles), 'datname'),
+  },
+  {
+    kind: 'tablespace',
+    catalog: CLASS.tablespace,
+    all: () => namedRows(tablespaceRows(), 'spcname'),
+  },
+  { kind: 'language', catalog: CLASS.language, all: () => namedRows(languageRows(), 'lanname') },
+  {
+    kind: 'access method',
+    catalog: CLASS.accessMethod,
+    all: () => namedRows(accessMethodRows(), 'amname'),
+  },
+];
+
+/** Objects whose names are those within a relation. */
+export const PART_KINDS: readonly (Kind<Relation> & { readonly word: string })[] = [
+  {
+    kind: 'table constraint',
+    word: 'constraint',
+    catalog: CLASS.constraint,
+    all: (of) => {
+      if (of.kind !== 'table') return [];
+      const keys = indexesOf(of).filter(({ isConstraint }) => isConstraint);
+      const others = [...of.checks, ...of.foreignKeys].map(({ oid, name }) => ({ oid, name }));
+      return [...keys.map(({ constraintOid: oid, name }) => ({ oid, name })), ...others];
+    },
+  },
+  {
+    kind: 'policy',
+    word: 'policy',
+    catalog: CLASS.policy,
+    all: (of) =>
+      of.kind === 'table' ? policiesOf(of).map(({ oid, name }) => ({ oid, name })) : [],
+  },
+  {
+    kind: 'rule',
+    word: 'rule',
+    catalog: CLASS.rule,
+    all: (of) => (of.kind === 'view' ? [{ oid: of.ruleOid, name: '_RETURN' }] : []),
+  },
+];
+
+/** Undefined: there is none. */
+export function identify(
+  schema: SchemaSnapshot,
+  shown: ObjectNames,
+  address: ObjectAddress,
+): ObjectIdentity | undefined {
+  const { catalog, object, column } = address;
+  switch (catalog) {
+    case CLASS.relation: {
+      const relation = schema.relation(object);
+      if (relation === undefined || column === 0) return relation && ofRelation(shown, relation);
+      if (relation.kind === 'index') return undefined;
+      const found = columnsByName(relation)[column - 1];
+      return found && ofColumn(shown, relation, found.name);
+    }
+    case CLASS.default: {
+      const found = schema.default(object);
+      if (found === undefined) return undefined;
+      const { identity, names, description } = ofColumn(shown, found.table, found.column.name);
+      return {
+        ...UNNAMED,
+        kind: 'default value',
+        identity: `for ${identity}`,
+        names,
+        description: `default value for ${description}`,
+      };
+    }
+    case CLASS.type: {
+      const type = schema.type(object) ?? typeOfOid(object);
+      return type && ofType(shown, type);
+    }
+    case CLASS.function:
+      return ofFunction(shown, object);
+    case CLASS.collation:
+      return ofCollation(schema, shown, object);
+    case CLASS.defaultAcl:
+      throw notSupported('default privileges as an object are not supported');
+    default:
+      return ofGlobal(schema, address) ?? ofPart(schema, shown, address);
+  }
+}
+
+const UNNAMED = { schema: undefined, name: undefined, args: [] } as const;
+
+function inSchema(
+  kind: string,
+  { schema, name }: { readonly schema: string; readonly name: string },
+  shown: string,
+): ObjectIdentity {
+  const names = [schema, name];
+  const identity = names.map(quoteIdentifier).join('.');
+  return { kind, schema, name, identity, names, args: [], description: `${kind} ${shown}` };
+}
+
+function ofRelation(shown: ObjectNames, relation: Relation): ObjectIdentity {
+  return inSchema(relation.kind, relation, shown.nameOf(REGCLASS.oid, relation.id));
+}
+
+function ofColumn(shown: ObjectNames, relation: RelationDescriptor, name: string): ObjectIdentity {
+  const whole = ofRelation(shown, relation);
+  return {
+    ...whole,
+    kind: `${whole.kind} column`,
+    identity: `${whole.identity}.${quoteIdentifier(name)}`,
+    names: [...whole.names, name],
+    description: `column ${name} of ${whole.description}`,
+  };
+}
+
+function ofType(shown: ObjectNames, type: SqlType): ObjectIdentity {
+  const place = {
+    schema: (type.element ?? type).enumeration?.schema ?? 'pg_catalog',
+    name: catalogNameOf(type),
+  };
+  const identity = fullTypeName(type);
+  return {
+    ...inSchema('type', place, shown.nameOf(REGTYPE.oid, type.oid)),
+    identity,
+    names: [identity],
+  };
+}
+
+/** Those that SQL has words for need no schema. */
+function fullTypeName(type: SqlType): string {
+  if (type.name === 'array' && type.element !== undefined) return `${fullTypeName(type.element)}[]`;
+  if (type.enumeration !== undefined) return writtenType(type);
+  const name = displayName(type);
+  const isWord =
+    type.name !== 'char' &&
+    (name !== catalogNameOf(type) || ['numeric', 'interval'].includes(name));
+  return isWord ? name : `pg_catalog.${name}`;
+}
+
+function ofFunction(shown: ObjectNames, oid: number): ObjectIdentity | undefined {
+  const found = allFunctions().find((each) => each.oid === oid);
+  if (found === undefined) return undefined;
+  const whole = inSchema(
+    'function',
+    { schema: 'pg_catalog', name: found.name },
+    shown.nameOf(REGPROCEDURE.oid, oid),
+  );
+  const args = found.argTypes.map((each) => {
+    const type = typeOfOid(each);
+    return type === undefined ? String(each) : fullTypeName(type);
+  });
+  const kind = found.row.prokind === 'a' ? 'aggregate' : 'function';
+  return { ...whole, kind, name: undefined, identity: `${whole.identity}(${args.join()})`, args };
+}
+
+function ofCollation(
+  schema: SchemaSnapshot,
+  shown: ObjectNames,
+  oid: number,
+): ObjectIdentity | undefined {
+  const found =
+    schema.collations.find(({ id }) => id === oid) ??
+    [...SYSTEM_COLLATIONS.values()].find((each) => each.oid === oid);
+  return found && inSchema('collation', found, shown.nameOf(REGCOLLATION.oid, oid));
+}
+
+function ofGlobal(
+  schema: SchemaSnapshot,
+  { catalog, object }: ObjectAddress,
+): ObjectIdentity | undefined {
+  const of = GLOBAL_KINDS.find((each) => each.catalog === catalog);
+  const name = of?.all(schema).find(({ oid }) => oid === object)?.name;
+  if (of === undefined || name === undefined) return undefined;
+  const { kind } = of;
+  return {
+    ...UNNAMED,
+    kind,
+    name,
+    identity: quoteIdentifier(name),
+    names: [name],
+    description: `${kind} ${name}`,
+  };
+}
+
+function ofPart(
+  schema: SchemaSnapshot,
+  shown: ObjectNames,
+  { catalog, object }: ObjectAddress,
+): ObjectIdentity | undefined {
+  const of = PART_KINDS.find((each) => each.catalog === catalog);
+  if (of === undefined) return undefined;
+  for (const relation of schema.withoutIndexes) {
+    const name = of.all(relation).find(({ oid }) => oid === object)?.name;
+    if (name === undefined) continue;
+    const whole = ofRelation(shown, relation);
+    return {
+      ...UNNAMED,
+      kind: of.kind,
+      schema: catalog === CLASS.constraint ? relation.schema : undefined,
+      identity: `${quoteIdentifier(name)} on ${whole.identity}`,
+      names: [...whole.names, name],
+      description: `${of.word} ${name} on ${whole.description}`,
+    };
+  }
+  return undefined;
+}
