@@ -16,7 +16,8 @@ const VARIANTS_MAX = 100;
 
 /** Quorate has no such thing; or it takes a parameter of any type for text, where Postgres asks for a cast; or Postgres was slow. */
 export function refusalIn({ ours, theirs }: Compared): string | undefined {
-  if (codeOf(ours) === REFUSED) return ours;
+  // NaN as an integer has the code too, but is a bad value.
+  if (codeOf(ours) === REFUSED && !ours.includes('cannot convert')) return ours;
   if (codeOf(ours) === INTERNAL) return undefined;
   return ['42P18', '57014'].includes(codeOf(theirs) ?? '') ? `PostgreSQL: ${theirs}` : undefined;
 }
@@ -121,11 +122,13 @@ export class Comparison {
     const text = render(tree);
     const isOurs = FAILED.test(compared.ours);
     if (!isOfValues(compared) || (isOurs && /\b(case|coalesce)\b/.test(text))) return false;
-    const from = /\bfrom t\b/.test(text) ? ' from t' : '';
+    const hasRows = /\bfrom t\b/.test(text);
     const open = new Set(failuresOf(compared));
     for (const part of treesIn(tree)) {
-      const alone = await this.ask({ text: `select ${render(part)}${from}` });
-      if (isSame(alone)) open.delete(alone.ours);
+      const alone = hasRows
+        ? await this.#inRows(render(part))
+        : [await this.ask({ text: `select ${render(part)}` })];
+      for (const each of alone.filter(isSame)) open.delete(each.ours);
       if (open.size === 0) return this.#isRightWithout(tree, compared);
     }
     return false;

@@ -64,6 +64,10 @@ const INTENDED: Readonly<
       given.every(isLengthLost)
     );
   },
+  'V of a template does not wrap an integer around': (ours, theirs, statement) =>
+    /to_char\(.*'\w*V\d/.test(statement) && ours.includes('##') && !FAILED.test(theirs),
+  'a FULL JOIN may have any condition': (ours, theirs) =>
+    !FAILED.test(ours) && theirs.startsWith('ERROR 0A000 FULL JOIN is only supported with'),
   'types that do not go together are no internal error': (ours, theirs) =>
     ours.startsWith('ERROR 42') && theirs.startsWith('ERROR XX000 failed to find conversion'),
   'an UPDATE passes unique values on in another order': (ours, theirs) =>

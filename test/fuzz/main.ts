@@ -153,11 +153,13 @@ async function compareScene(scene: readonly Tree[]): Promise<void> {
     counts['of order']++;
   } else {
     const least = await comparison.smallestScene(scene.slice(0, answers.length), last);
-    const shown = (await comparison.play(least)).at(-1);
-    report(
-      least.map((tree) => ({ text: render(tree) })),
-      shown ?? last,
-    );
+    const shown = (await comparison.play(least)).at(-1) ?? last;
+    if (await comparison.isSceneOfOrder(least, shown)) counts['of order']++;
+    else
+      report(
+        least.map((tree) => ({ text: render(tree) })),
+        shown,
+      );
   }
 }
 
