@@ -12,9 +12,11 @@ import {
   addDecimals,
   decimalOfBigint,
   divideDecimals,
+  exactProduct,
+  exactSum,
   multiplyDecimals,
+  negateDecimal,
   signOf,
-  subtractDecimals,
 } from '../types/decimal.ts';
 import type { Decimal } from '../types/decimal.ts';
 import { sqrtToScale } from '../types/decimal-math.ts';
@@ -271,14 +273,14 @@ const DECIMAL_STATS: Omit<AggregateSteps<DecimalStats>, 'final'> = {
   step: (state, value) => {
     const x = value as Decimal;
     state.count++;
-    state.sum = addDecimals(state.sum, x);
-    state.squares = addDecimals(state.squares, multiplyDecimals(x, x));
+    state.sum = exactSum(state.sum, x);
+    state.squares = exactSum(state.squares, exactProduct(x, x));
     return state;
   },
   merge: (state, other) => {
     state.count += other.count;
-    state.sum = addDecimals(state.sum, other.sum);
-    state.squares = addDecimals(state.squares, other.squares);
+    state.sum = exactSum(state.sum, other.sum);
+    state.squares = exactSum(state.squares, other.squares);
     return state;
   },
 };
@@ -509,9 +511,9 @@ function decimalVariance(state: DecimalStats, spread: Spread): Decimal | null {
   const divisor = spread === 'pop' ? state.count : state.count - 1;
   if (divisor <= 0) return null;
   const n = decimalCount(state.count);
-  const numerator = subtractDecimals(
-    multiplyDecimals(n, state.squares),
-    multiplyDecimals(state.sum, state.sum),
+  const numerator = exactSum(
+    exactProduct(n, state.squares),
+    negateDecimal(exactProduct(state.sum, state.sum)),
   );
   if (numerator.kind !== 'finite') return DECIMAL_NAN;
   if (signOf(numerator) <= 0) return DECIMAL_ZERO;

@@ -67,7 +67,7 @@ class NumberWriter {
     const { text, freePlaces } = this.#digits;
     const point = text.indexOf('.');
     if (point < 0) return undefined;
-    const last = point + text.slice(point + 1).replace(/0+$/, '').length;
+    const last = point + text.slice(point + 1).replace(/(?<!0)0+$/, '').length;
     const { zerosEnd } = this.#template;
     if (zerosEnd <= freePlaces) return last;
     return Math.max(last, Math.min(text.length - 1, zerosEnd - freePlaces));

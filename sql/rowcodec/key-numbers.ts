@@ -161,7 +161,7 @@ export function encodeKeyDecimal(value: Decimal): string {
   if (value.unscaled === 0n) return String.fromCharCode(DECIMAL_HEADER.zero);
   const isNegative = value.unscaled < 0n;
   const text = (isNegative ? -value.unscaled : value.unscaled).toString();
-  const digits = text.replace(/0+$/, '');
+  const digits = text.replace(/(?<!0)0+$/, '');
   // The value is 0.digits times ten to this power.
   let piece = encodeKeyInteger(text.length - value.scale);
   for (let i = 0; i < digits.length; i += 2) {

@@ -151,11 +151,22 @@ export function formatDecimal(value: Decimal): string {
 }
 
 export function addDecimals(a: Decimal, b: Decimal): Decimal {
+  return checked(exactSum(a, b));
+}
+
+/** Of any size: for what is no value of the type yet. */
+export function exactSum(a: Decimal, b: Decimal): Decimal {
   if (a.kind !== 'finite' || b.kind !== 'finite') return ofSpecial(special(a) + special(b));
-  if (a.scale === b.scale) return checked(makeDecimal(a.unscaled + b.unscaled, a.scale));
+  if (a.scale === b.scale) return makeDecimal(a.unscaled + b.unscaled, a.scale);
   return a.scale > b.scale
-    ? checked(makeDecimal(a.unscaled + b.unscaled * pow10(a.scale - b.scale), a.scale))
-    : checked(makeDecimal(a.unscaled * pow10(b.scale - a.scale) + b.unscaled, b.scale));
+    ? makeDecimal(a.unscaled + b.unscaled * pow10(a.scale - b.scale), a.scale)
+    : makeDecimal(a.unscaled * pow10(b.scale - a.scale) + b.unscaled, b.scale);
+}
+
+/** Likewise. */
+export function exactProduct(a: Decimal, b: Decimal): Decimal {
+  if (a.kind !== 'finite' || b.kind !== 'finite') return ofSpecial(special(a) * special(b));
+  return makeDecimal(a.unscaled * b.unscaled, a.scale + b.scale);
 }
 
 export function subtractDecimals(a: Decimal, b: Decimal): Decimal {
@@ -164,8 +175,7 @@ export function subtractDecimals(a: Decimal, b: Decimal): Decimal {
 }
 
 export function multiplyDecimals(a: Decimal, b: Decimal): Decimal {
-  if (a.kind !== 'finite' || b.kind !== 'finite') return ofSpecial(special(a) * special(b));
-  const product = makeDecimal(a.unscaled * b.unscaled, a.scale + b.scale);
+  const product = exactProduct(a, b);
   return checked(product.scale > MAX_SCALE ? rescale(product, MAX_SCALE) : product);
 }
 
@@ -177,7 +187,7 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
     return ofSpecial(special(a) / special(b));
   }
   if (b.unscaled === 0n) throw divisionByZero();
-  return divideToScale(a, b, quotientScale(a, b));
+  return checked(divideToScale(a, b, quotientScale(a, b)));
 }
 
 /** Both finite, `b` not zero. */
@@ -193,7 +203,7 @@ export function divideTruncated(a: Decimal, b: Decimal): Decimal {
   if (a.kind !== 'finite' || b.kind !== 'finite') return divideDecimals(a, b);
   if (b.unscaled === 0n) throw divisionByZero();
   const scale = Math.max(a.scale, b.scale);
-  return makeDecimal(rescale(a, scale).unscaled / rescale(b, scale).unscaled, 0);
+  return checked(makeDecimal(rescale(a, scale).unscaled / rescale(b, scale).unscaled, 0));
 }
 
 /** The remainder has the sign of `a`. */
@@ -248,9 +258,12 @@ export function decimalKey(value: Decimal): string {
 export function stripZeros(value: Decimal): Decimal {
   let { unscaled, scale } = value;
   if (unscaled === 0n) return DECIMAL_ZERO;
-  while (scale > 0 && unscaled % 10n === 0n) {
-    unscaled /= 10n;
-    scale--;
+  // Ever more at a time: one by one, thousands of them take seconds.
+  for (let step = 1; scale > 0 && unscaled % 10n === 0n;) {
+    if (step > scale || unscaled % pow10(step) !== 0n) step = 1;
+    unscaled /= pow10(step);
+    scale -= step;
+    step *= 2;
   }
   return scale === value.scale ? value : makeDecimal(unscaled, scale);
 }

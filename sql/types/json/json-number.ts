@@ -38,7 +38,7 @@ export function compactNumber(text: string): string {
   const { sign, digits, zeros, scale } = partsOf(text);
   if (scale - digits.length > ZEROS_MAX) return `${sign}${digits === '' ? '0' : digits}e-${scale}`;
   if (scale === 0) {
-    const short = digits.replace(/0+$/, '');
+    const short = digits.replace(/(?<!0)0+$/, '');
     const all = zeros + digits.length - short.length;
     if (all > ZEROS_MAX) return `${sign}${short}e${all}`;
   }
@@ -59,7 +59,7 @@ function written({ sign, digits, zeros, scale }: Parts): string {
 /** The same for numbers that are equal, and only for them. */
 export function numberKey(compact: string): string {
   const { sign, digits, zeros, scale } = partsOf(compact);
-  const short = digits.replace(/0+$/, '');
+  const short = digits.replace(/(?<!0)0+$/, '');
   if (short === '') return '0';
   return `${sign}${short}e${zeros - scale + digits.length - short.length}`;
 }
