@@ -229,8 +229,8 @@ function* smallerParts(tree: Tree): Iterable<Tree> {
 export function* expressionsOf(tree: Tree): Iterable<Tree> {
   const holes = [...tree.template.matchAll(HOLE)];
   for (const [i, part] of tree.parts.entries()) {
-    if (holes[i]?.[0].startsWith('@') !== true || part.sort.startsWith('column')) continue;
-    yield part;
+    if (part.sort.startsWith('column')) continue;
+    if (holes[i]?.[0].startsWith('@') === true) yield part;
     yield* expressionsOf(part);
   }
 }
