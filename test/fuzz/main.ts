@@ -51,7 +51,7 @@ const explained = new Map<string, number>();
 /** Whether it is a refusal or an intended difference, which are counted. */
 function isExplained(compared: Compared): boolean {
   const refusal = refusalIn(compared);
-  const why = refusal ?? intendedDifference(compared.ours, compared.theirs);
+  const why = refusal ?? intendedDifference(compared.ours, compared.theirs, compared.text);
   if (why === undefined) return false;
   counts[refusal === undefined ? 'intended' : 'refused']++;
   explained.set(why, (explained.get(why) ?? 0) + 1);
@@ -153,11 +153,13 @@ async function compareScene(scene: readonly Tree[]): Promise<void> {
     counts['of order']++;
   } else {
     const least = await comparison.smallestScene(scene.slice(0, answers.length), last);
-    const shown = (await comparison.play(least)).at(-1);
-    report(
-      least.map((tree) => ({ text: render(tree) })),
-      shown ?? last,
-    );
+    const shown = (await comparison.play(least)).at(-1) ?? last;
+    if (await comparison.isSceneOfOrder(least, shown)) counts['of order']++;
+    else
+      report(
+        least.map((tree) => ({ text: render(tree) })),
+        shown,
+      );
   }
 }
 

@@ -41,13 +41,14 @@ function* nothing(): Work<null> {
 
 function* joined<T>(
   members: readonly T[],
-  write: (member: T) => string,
+  write: (member: T, index: number) => string,
   [open, between, close]: readonly [string, string, string],
 ): Work<string> {
   const parts = [open];
   yield* inParts(members.length, (from, to) => {
     if (from > 0) parts.push(between);
-    parts.push(members.slice(from, to).map(write).join(between));
+    const texts = members.slice(from, to).map((member, i) => write(member, from + i));
+    parts.push(texts.join(between));
   });
   parts.push(close);
   return parts.join('');
@@ -57,10 +58,14 @@ function* joined<T>(
 export function arrayAggregate([type]: readonly SqlType[]): AggregateSteps<Datum[]> {
   const of = must(type);
   const write = toJsonFor(of);
-  const between = isArrayType(of) || of.name === 'record' ? ', \n ' : ', ';
+  const indent = isArrayType(of) || of.name === 'record' ? '\n ' : '';
   return gathering(
     (value) => value,
-    (values, ctx) => joined(values, (value) => write(value, ctx), ['[', between, ']']),
+    (values, ctx) => {
+      const line = (value: Datum, i: number): string =>
+        (i > 0 && value !== null ? indent : '') + write(value, ctx);
+      return joined(values, line, ['[', ', ', ']']);
+    },
   );
 }
 
