@@ -80,7 +80,12 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
     const checksOf = (table: TableDescriptor): readonly TableCheck[] => this.checksOf(table);
     const builder = new PlanBuilder({ checksOf, instruments: request.instruments });
     if (statement.kind !== 'query')
-      return yield* planChange(ctx, builder, withNamedReturning(bindChange(ctx, statement)), request);
+      return yield* planChange(
+        ctx,
+        builder,
+        withNamedReturning(bindChange(ctx, statement)),
+        request,
+      );
     return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
   }
 }
