@@ -11,7 +11,6 @@ import type { Datum, Interval } from '../types/datum.ts';
 import {
   DECIMAL_NAN,
   DECIMAL_ZERO,
-  addDecimals,
   decimalOfBigint,
   divideDecimals,
   exactProduct,
