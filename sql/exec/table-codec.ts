@@ -45,6 +45,9 @@ export interface RowReader {
   readonly readPacked: (rows: PackedRows, row: number, out: Datum[]) => void;
 }
 
+/** Of one table, for different sets of its columns. */
+const READERS_MAX = 1024;
+
 const codecs = new WeakMap<TableDescriptor, TableCodec>();
 
 /** The codec of a descriptor; the same object for the same descriptor. */
@@ -164,7 +167,10 @@ export class TableCodec {
 
   #readerFor(id: string, make: () => RowReader): RowReader {
     let reader = this.#readers.get(id);
-    if (reader === undefined) this.#readers.set(id, (reader = make()));
+    if (reader === undefined) {
+      if (this.#readers.size === READERS_MAX) this.#readers.clear();
+      this.#readers.set(id, (reader = make()));
+    }
     return reader;
   }
 

@@ -257,7 +257,10 @@ export class MvccStore implements Mvcc {
     const id = { ts, attemptId };
     const isHistorical = options.isHistorical === true;
     for (const { key, value } of writes) this.#active.put(key, value, id, isHistorical);
-    this.#pages.note(writes, ts);
+    // NB: such is the fence where a range now begins, which is no row: no page may have it among its own.
+    if (isHistorical)
+      for (const { key } of writes) this.#pages.removeSpan({ start: key, end: keyAfter(key) });
+    else this.#pages.note(writes, ts);
     this.#highestTs = maxTimestamp(this.#highestTs, ts);
     this.#maybeAnnounce();
   }

@@ -53,6 +53,21 @@ describe('a scan of many ranges', () => {
     ]);
   });
 
+  it('reads columns of pages that were there before a split', async () => {
+    const at = await Setting.start(4);
+    const client = await at.world.settle(at.connect(at.leader));
+    const sum = 'SELECT sum(k), sum(v) FROM t';
+    const said = await at.all(client, [
+      'CREATE TABLE t (k int PRIMARY KEY, v int)',
+      'INSERT INTO t SELECT i, 1 FROM generate_series(1, 2000) i',
+      'ANALYZE',
+      sum,
+      'ALTER TABLE t SPLIT AT VALUES (500)',
+      ...Array<string>(4).fill(sum),
+    ]);
+    expect(said.slice(5)).toEqual(Array(4).fill('SELECT 1 2001000 2000'));
+  });
+
   it('goes on when ranges are cut before it has come to them', async () => {
     const { at, client } = await start(3);
     const other = await at.world.settle(at.connect(at.others[0]));

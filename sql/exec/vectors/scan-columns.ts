@@ -14,6 +14,7 @@ import { Vector } from './vector.ts';
 const WORTH_DECODING = 1 / 4;
 /** Where there was no room for a vector, so many scans go by before it is tried again. */
 const SCANS_WITHOUT_ROOM = 16;
+const READERS_MAX = 256;
 
 /** What is kept of one page, by the ordinals of a table: another version of its schema begins anew. */
 class PageVectors {
@@ -34,7 +35,7 @@ export class ScanColumns {
   readonly #table: TableDescriptor;
   readonly #ordinals: readonly number[];
   readonly #readerOf: (ordinals: readonly number[]) => RowReader;
-  /** By their slots. A scan has one for each condition and each set of vectors that pages have, at most. */
+  /** By their slots. */
   readonly #readers = new Map<string, RowReader['readPacked']>();
   readonly slots: readonly number[];
 
@@ -57,6 +58,7 @@ export class ScanColumns {
     if (read === undefined) {
       const some = this.#ordinals.map((ordinal, slot) => (slots.includes(slot) ? ordinal : -1));
       read = this.#readerOf(some).readPacked;
+      if (this.#readers.size === READERS_MAX) this.#readers.clear();
       this.#readers.set(id, read);
     }
     return read;
