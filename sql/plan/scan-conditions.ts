@@ -4,8 +4,8 @@
  */
 import type { Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isSilent } from '../algebra/walk.ts';
-import type { CompiledComparison } from '../compile/compile-numbers.ts';
-import { compileComparison } from '../compile/compile-numbers.ts';
+import type { CompiledComparison } from './compile-numbers.ts';
+import { compileComparison } from './compile-numbers.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { predicateIn } from '../compile/row-env.ts';

@@ -2,7 +2,7 @@
 import type { SortKeyRel } from '../algebra/rel.ts';
 import type { SortKey } from '../exec/key-order.ts';
 import { sortOrderFor } from '../types/compare.ts';
-import { compileCutOff } from '../compile/compile-numbers.ts';
+import { compileCutOff } from './compile-numbers.ts';
 import type { Frame } from '../compile/frame.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { evaluateIn } from '../compile/row-env.ts';

@@ -16,9 +16,9 @@ import type { BinaryOperator } from '../functions/function-types.ts';
 import type { Cast } from '../types/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType, TypeName } from '../types/sql-type.ts';
-import type { Frame } from './frame.ts';
-import { NO_ROW } from './frame.ts';
-import type { RowEnv } from './row-env.ts';
+import type { Frame } from '../compile/frame.ts';
+import { NO_ROW } from '../compile/frame.ts';
+import type { RowEnv } from '../compile/row-env.ts';
 
 /** What it gives holds until the next of its kind is called. Undefined: not of these rows. */
 export type CompiledNumbers = (selection: Selection, frame: Frame) => Numbers | undefined;
