@@ -270,8 +270,8 @@ export class MvccStore implements Mvcc {
     for (const name of names) {
       if (this.isFull()) await this.whenRoom();
       const part = must(this.staged(name), 'a staged part is missing');
-      if (this.#tryTake(part, id) || (await this.#tryTakeAmong(part, id)))
-        await turn(this.#scheduler);
+      if (this.#tryTake(part, id)) await turn(this.#scheduler);
+      else if (this.#fitsAmong(part)) await this.#takeAmong(part, id);
       else await this.#applyRows(new ChunkWrites(part), ts, attemptId);
     }
   }
@@ -284,24 +284,33 @@ export class MvccStore implements Mvcc {
     return true;
   }
 
+  /** Between its rows lie entries alone, and few. */
+  #fitsAmong(part: Buffer): boolean {
+    const span = chunkSpan(part);
+    if (this.#active.bulk.firstIn(span) !== undefined) return false;
+    return this.#active.entriesIn(span) <= new ChunkWrites(part).count * ENTRIES_PER_ROW;
+  }
+
   /** Among entries, which get its versions first. Nobody adds one meanwhile: a range applies one commit at a time. */
-  async #tryTakeAmong(part: Buffer, id: VersionId): Promise<boolean> {
+  async #takeAmong(part: Buffer, id: VersionId): Promise<void> {
+    reached('bulk: a part was kept beside entries');
     const table = this.#active;
     const rows = new ChunkWrites(part);
     const span = chunkSpan(part);
-    if (table.bulk.firstIn(span) !== undefined) return false;
-    if (table.entriesIn(span) > rows.count * ENTRIES_PER_ROW) return false;
-    reached('bulk: a part was kept beside entries');
     let { start } = span;
     while (table === this.#active) {
       const keys = table.keysIn({ start, end: span.end }, bulkSizes.turnWrites);
-      if (keys.length === 0) return this.#tryTake(part, id, start);
+      const last = keys.at(-1);
+      if (last === undefined) break;
       this.apply(rows.among(keys), id.ts, id.attemptId);
-      start = keyAfter(must(keys.at(-1)));
+      start = keyAfter(last);
+      if (keys.length < bulkSizes.turnWrites) break;
       if (this.isFull()) await this.whenRoom();
       await turn(this.#scheduler);
     }
-    return this.#tryTake(part, id);
+    const from = table === this.#active ? start : undefined;
+    if (this.#tryTake(part, id, from)) await turn(this.#scheduler);
+    else await this.#applyRows(rows, id.ts, id.attemptId);
   }
 
   async #applyRows(rows: ChunkWrites, ts: Timestamp, attemptId: AttemptId): Promise<void> {

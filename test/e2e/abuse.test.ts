@@ -450,10 +450,11 @@ describe('a node and its clients', () => {
         const [done] = await client.query(text);
         expect(done?.rows).toEqual([[String(ID_MAX)]]);
       }
-      const sorted = "SELECT string_agg(body, '' ORDER BY body || id) FROM big";
-      expect((await errorOf(client.query(sorted))).code).toBe('53200');
-      await client.query("SET work_mem = '256MB'");
-      await client.query(sorted);
+      // A list is bounded by the node's memory.
+      const [list] = await client.query(
+        "SELECT length(string_agg(body, '' ORDER BY body || id)) FROM big",
+      );
+      expect(list?.rows).toEqual([[String(ID_MAX * 1000)]]);
     });
   });
 

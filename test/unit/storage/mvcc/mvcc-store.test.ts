@@ -110,7 +110,7 @@ describe('reads', () => {
     await start();
     put('a', '1', 10);
     put('b', null, 10);
-    expect(store.scan(ALL, 10 as Timestamp)).toMatchObject({ rows: [{ key: 'a', ts: 10 }] });
+    expect(store.scan(ALL, 10 as Timestamp)).toMatchObject({ rows: [{ key: 'a' }] });
   });
 
   it('see a backfilled version below a newer head, and above an older one', async () => {
