@@ -20,6 +20,8 @@ const SCALE = tpchScale(0.1);
 const SEED = 12;
 /** A sample is a question asked again and again for this part of the window: there are many questions. */
 const WINDOW_SHARE = 1 / 30;
+/** Of each question on each side: until then the compiler is what short ones measure. */
+const WARM_UP_MS = 1000;
 
 interface Question extends Compared {
   readonly sql: string;
@@ -99,6 +101,21 @@ const TPCH_QUESTIONS: readonly Question[] = tpchQueries(SCALE).map(({ number, sq
 /** What each cell was answered last. */
 const answers = new Map<string, string>();
 
+/** Asks again and again, once at least. */
+async function timeOf(
+  session: Session,
+  sql: string,
+  windowMs: number,
+): Promise<{ readonly micros: number; readonly answer: string }> {
+  const start = performance.now();
+  for (let count = 1; ; count++) {
+    const results = await session.query(sql);
+    const tookMs = performance.now() - start;
+    if (tookMs < windowMs) continue;
+    return { micros: (tookMs * 1000) / count, answer: JSON.stringify(results.at(-1)?.rows) };
+  }
+}
+
 function cellOf({ name, sql, data }: Omit<Question, 'title' | 'limits'>, side: Side): Cell {
   const cell = cellName(name, side);
   return {
@@ -110,18 +127,11 @@ function cellOf({ name, sql, data }: Omit<Question, 'title' | 'limits'>, side: S
           await data.load(session);
           await session.query('vacuum analyze');
         });
-        // Instead of a warm-up by the clock, which would take longer than all windows together.
-        if (repetition === 1) await session.query(sql);
-        const start = performance.now();
-        const end = start + seconds * 1000 * WINDOW_SHARE;
-        let count = 0;
-        do {
-          const answer = (await session.query(sql)).at(-1);
-          answers.set(cell, JSON.stringify(answer?.rows));
-          count++;
-        } while (performance.now() < end);
-        const value = ((performance.now() - start) * 1000) / count;
-        return { value, failed: 0, violations: [] };
+        // Instead of `--warmup`, which would take longer than all windows together.
+        if (repetition === 1) await timeOf(session, sql, WARM_UP_MS);
+        const { micros, answer } = await timeOf(session, sql, seconds * 1000 * WINDOW_SHARE);
+        answers.set(cell, answer);
+        return { value: micros, failed: 0, violations: [] };
       } finally {
         session.close();
       }
