@@ -54,9 +54,9 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-5', workloads: ['reversals'], faults: ['late news', 'shuffle'], seed: 2 },
   { rule: 'TXN-6', workloads: ['queues', 'bank'], faults: ['transfer', 'crash'], seed: 8 },
   { rule: 'TXN-7', workloads: ALL, seed: 2 },
-  { rule: 'TXN-8', workloads: ALL, seed: 2 },
+  { rule: 'TXN-8', workloads: ALL, seed: 4 },
   { rule: 'TXN-9', workloads: ['fresh'], faults: ['unheard commit', 'slow disk'], seed: 4 },
-  { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 7 },
+  { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 9 },
   {
     rule: 'TXN-11',
     workloads: ['bank', 'registers'],

@@ -1,5 +1,5 @@
 /** The golden SQL scripts over a whole cluster: what they say does not depend on where rows and clients are. */
-import { readdirSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'vitest';
 import type { ClusterHostOptions } from '../support/cluster-host.ts';
@@ -19,10 +19,17 @@ const PLACES: readonly [string, ClusterHostOptions][] = [
   ['with changes that are deferred', { at: 'leader', settings: { deferAfterWaits: 0 } }],
 ];
 
+/** Only blocks defer changes. Who waits for whom is another matter where these wait for their COMMIT. */
+function mayDefer(file: string): boolean {
+  const hasBlocks = /\b(begin|start transaction)\b/i.test(
+    readFileSync(path.join(DIR, file), 'utf8'),
+  );
+  return hasBlocks && !ABOUT_LOCKS.has(file);
+}
+
 describe.each(PLACES)('sql scripts %s', (_, options) => {
   for (const file of scripts.sort()) {
-    // Who waits for whom is another matter where changes wait for their COMMIT.
-    if (ABOUT_LOCKS.has(file) && options.settings?.deferAfterWaits === 0) continue;
+    if (options.settings?.deferAfterWaits === 0 && !mayDefer(file)) continue;
     it(file, async () => runGolden(path.join(DIR, file), await clusterHost(options)));
   }
 });
