@@ -46,7 +46,7 @@ function nameOf(expr: Expr): Name | undefined {
       return otherwise?.isWeak === false ? otherwise : { name: 'case', isWeak: true };
     }
     case 'scalar subquery':
-      return queryName(expr.query);
+      return strong(queryName(expr.query)?.name ?? UNNAMED);
     default:
       return undefined;
   }
