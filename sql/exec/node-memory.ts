@@ -2,12 +2,20 @@
  * What the statements of a node hold together, so that many that are each within `work_mem` do not end the process. An
  * operator asks for room as it grows and gives it back when it is closed; what it has forgotten goes back with the statement.
  */
+
+/** From here on statements hold many rows, until they hold less than half of it. */
+const MANY_BYTES = 2 << 20;
+
 export class NodeMemory {
   readonly bytesMax: number;
+  readonly #onMany: (holdsMany: boolean) => void;
   #heldBytes = 0;
+  #holdsMany = false;
 
-  constructor(bytesMax = Infinity) {
+  /** `onMany` is told when statements begin to hold many rows, and when that is over. */
+  constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
     this.bytesMax = bytesMax;
+    this.#onMany = onMany;
   }
 
   get heldBytes(): number {
@@ -23,11 +31,19 @@ export class NodeMemory {
   take(bytes: number): boolean {
     if (this.#heldBytes + bytes > this.bytesMax) return false;
     this.#heldBytes += bytes;
+    if (this.#heldBytes >= MANY_BYTES) this.#noteMany(true);
     return true;
   }
 
   giveBack(bytes: number): void {
     this.#heldBytes -= bytes;
+    if (this.#heldBytes < MANY_BYTES / 2) this.#noteMany(false);
+  }
+
+  #noteMany(holdsMany: boolean): void {
+    if (holdsMany === this.#holdsMany) return;
+    this.#holdsMany = holdsMany;
+    this.#onMany(holdsMany);
   }
 }
 

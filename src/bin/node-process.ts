@@ -13,6 +13,7 @@ import type { NetworkStatus } from '../admin/status.ts';
 import { DiskError } from '../env/disk.ts';
 import type { Logger } from '../env/env.ts';
 import { letHeapGrow } from '../env/node/heap-growth.ts';
+import { collectNurseryEarly } from '../env/node/nursery.ts';
 import type { HttpServer } from '../env/node/http-server.ts';
 import { serveHttp } from '../env/node/http-server.ts';
 import { NodeCertificates } from '../env/node/node-certificates.ts';
@@ -193,7 +194,7 @@ async function openNode(
         databases: DATABASES,
         isReady,
         scratch,
-        memory: new NodeMemory(config.settings.statementsBytes),
+        memory: new NodeMemory(config.settings.statementsBytes, collectNurseryEarly),
         clientRules: {
           written: () => writtenRules(dir, config),
           reload: () => {

@@ -77,3 +77,14 @@ it.each<[sql: string, error?: string]>([
   expect(mostBytes).toBeGreaterThan(2 * MIB);
   expect(memory.heldBytes).toBe(0);
 });
+
+it('says when statements begin to hold many rows, and when that is over', async () => {
+  const told: boolean[] = [];
+  const session = await nodeWith(new NodeMemory(Infinity, (holdsMany) => told.push(holdsMany)))();
+  await say(session, 'SELECT i FROM generate_series(1, 100) AS i ORDER BY -i');
+  expect(told).toEqual([]);
+  await say(session, `BEGIN; DECLARE c CURSOR FOR ${SORTED}; FETCH 1 FROM c`);
+  expect(told).toEqual([true]);
+  await say(session, 'COMMIT');
+  expect(told).toEqual([true, false]);
+});
