@@ -32,6 +32,9 @@ const FORMAT_WITH_ROW_SECURITY = 8;
 /** Of what has columns with a collation: who does not know them would sort by code points. */
 const FORMAT_WITH_COLLATIONS = 9;
 
+/** Of what has columns of ranges or of the types of modules, or exclusion constraints. */
+const FORMAT_WITH_MORE_TYPES = 12;
+
 /** What a name stands for. An index is found through its table. */
 export interface NameEntry {
   readonly kind: 'table' | 'sequence' | 'index' | 'view' | 'type' | 'collation';
@@ -57,7 +60,7 @@ export function decodeDescriptor(bytes: Uint8Array): Descriptor {
     return revive(value);
   });
   const { format, descriptor } = parsed as { format: number; descriptor: Descriptor };
-  if (format < FORMAT || format > FORMAT_WITH_COLLATIONS)
+  if (format < FORMAT || format > FORMAT_WITH_MORE_TYPES)
     throw internalError(`descriptor of unknown format ${format}`);
   return descriptor.kind === 'table' ? withDerivedOids(descriptor) : descriptor;
 }
@@ -68,6 +71,9 @@ function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'type') return FORMAT_WITH_ENUMS;
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;
   if (descriptor.kind === 'sequence') return FORMAT;
+  if (descriptor.columns.some(({ type }) => (type.element ?? type).name === 'module')) {
+    return FORMAT_WITH_MORE_TYPES;
+  }
   if (descriptor.columns.some(({ type }) => type.collation !== undefined)) {
     return FORMAT_WITH_COLLATIONS;
   }

@@ -66,6 +66,7 @@ import type { DeclaredType } from './open-types.ts';
 import { castOrNone } from './operators.ts';
 import { REGRESSION } from './regression.ts';
 import { chooseOverload } from './resolve-overload.ts';
+import { FAMILIES } from './families/all-families.ts';
 
 interface AggregateEntry {
   readonly argTypes: readonly DeclaredType[];
@@ -299,6 +300,7 @@ function defineExtremes(): void {
     TIMESTAMPTZ,
     INTERVAL,
     XID8,
+    ...FAMILIES.flatMap(({ extremes = [] }) => extremes),
   ];
   for (const type of types) {
     define('min', [type], type, ([given = type]) => extreme(given, -1));

@@ -10,7 +10,6 @@ const FAMILIES = [
   /_to_(xml|xmlschema|xml_and_xmlschema|tsvector|tsquery)$/,
   /^(has_[a-z_]+_privilege|row_security_active|(obj|shobj|col)_description)$/,
   /^(xmlagg|xmlcomment|xpath|xpath_exists|setweight|numnode|querytree|strip|tsquery_phrase)$/,
-  /^(abbrev|broadcast|family|host|hostmask|masklen|netmask|network|set_masklen)$/,
   /^(int4|int8|num|date|ts|tstz)(multi)?range$|^range_(agg|merge|intersect_agg)$|^(lower|upper)_in[cf]$|^multirange$/,
   /^(point|line|lseg|box|path|polygon|circle|area|center|diameter|radius|npoints|slope|isopen|isclosed)$/,
 ];

@@ -97,6 +97,10 @@ import { regexOf } from './regex-functions.ts';
 import { latin1 } from './text-functions.ts';
 import { aclContains } from '../types/acl-item.ts';
 import { must } from '../../src/base/assert.ts';
+import { MODULES } from '../types/modules/all-modules.ts';
+import { typeOfModule } from '../types/modules/type-module.ts';
+import { FAMILIES } from './families/all-families.ts';
+import type { InfixOperator } from './families/family.ts';
 
 export interface BinaryEntry {
   readonly symbol: string;
@@ -114,12 +118,6 @@ export interface UnaryEntry {
   readonly impl: UnaryImpl;
 }
 
-interface TypedBinary extends Pick<BinaryEntry, 'symbol' | 'implFor'> {
-  readonly types: readonly [DeclaredType, DeclaredType, DeclaredType];
-  readonly volatility?: Volatility;
-  readonly isStrict?: boolean;
-}
-
 export const BINARY = new Map<string, BinaryEntry[]>();
 export const UNARY = new Map<string, UnaryEntry[]>();
 
@@ -133,7 +131,7 @@ function binary(
 }
 
 /** An implementation that depends on the types of the operands. */
-function typedBinary(operator: TypedBinary): void {
+function typedBinary(operator: InfixOperator): void {
   const { symbol, types, implFor, volatility = 'immutable', isStrict = true } = operator;
   const [left, right, resultType] = types;
   const entries = BINARY.get(symbol) ?? [];
@@ -225,6 +223,11 @@ function defineComparisons(): void {
     binary(symbol, [must(arrayOf(ACLITEM)), ACLITEM, BOOL], (list, item) =>
       aclContains(list as ArrayValue, item as string),
     );
+  }
+  for (const module of MODULES) {
+    if (module.order === 'none' || module.borrowsOperators === true) continue;
+    const type = typeOfModule(module);
+    comparisons(type, type, comparatorFor(type));
   }
   defineDateComparisons();
 }
@@ -439,3 +442,7 @@ ARRAY_OPERATORS.forEach(typedBinary);
 ENUM_OPERATORS.forEach(typedBinary);
 CITEXT_OPERATORS.forEach(typedBinary);
 JSON_OPERATORS.forEach(typedBinary);
+for (const { operators = [], prefixOperators = [] } of FAMILIES) {
+  operators.forEach(typedBinary);
+  for (const { symbol, types, impl } of prefixOperators) unary(symbol, ...types, impl);
+}

@@ -43,6 +43,7 @@ import { TEXT_FUNCTIONS } from './text-functions.ts';
 import { TEXT_LIST_FUNCTIONS } from './text-lists.ts';
 import { UNICODE_FUNCTIONS } from './unicode-functions.ts';
 import { takingArray } from './variadic.ts';
+import { FAMILIES } from './families/all-families.ts';
 
 const SCALARS = byName<FunctionEntry>([
   ...ARRAY_FUNCTIONS,
@@ -66,6 +67,7 @@ const SCALARS = byName<FunctionEntry>([
   ...PATH_FUNCTIONS,
   ...EXTENSION_FUNCTIONS,
   ...CITEXT_FUNCTIONS,
+  ...FAMILIES.flatMap(({ functions = [] }) => functions),
 ]);
 const SETS = byName([
   ...SET_FUNCTIONS,
@@ -75,6 +77,7 @@ const SETS = byName([
   ...JSON_RECORDS,
   ...PATH_SETS,
   ...CITEXT_SETS,
+  ...FAMILIES.flatMap(({ sets = [] }) => sets),
 ]);
 
 function byName<T extends { readonly name: string }>(entries: readonly T[]): Map<string, T[]> {

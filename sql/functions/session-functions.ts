@@ -14,7 +14,6 @@ import { formatFloat8 } from '../types/float-format.ts';
 import {
   BOOL,
   FLOAT8,
-  INET,
   INT4,
   INT8,
   INTERVAL,
@@ -40,6 +39,7 @@ import { entry, typedEntry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
 import { socketAddress } from './socket-address.ts';
 import { xid8Of } from '../types/xid8.ts';
+import { INET, inetOfHost } from '../types/modules/inet.ts';
 
 const INT4_ARRAY = must(arrayOf(INT4));
 const STABLE = { volatility: 'stable' } as const;
@@ -273,7 +273,7 @@ const SESSION: readonly FunctionEntry[] = [
       `inet_${end}_addr`,
       [],
       INET,
-      (_args, ctx) => socketAddress(ctx.addresses[end])?.host ?? null,
+      (_args, ctx) => inetOfHost(socketAddress(ctx.addresses[end])?.host),
       STABLE,
     ),
     entry(

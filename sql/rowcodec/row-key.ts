@@ -9,6 +9,7 @@
  *   bytea     0x80, the bytes with 0x00, 0x01, 0x02 written 0x02 0x03, 0x02 0x04, 0x02 0x05, then 0x01
  *   uuid      0x80, sixteen bytes
  *   jsonb     key-json.ts
+ *   modules   as the type they are kept as, or their sort key as bytea
  *   arrays    0x80, the elements as columns (NULLs last), 0x01, 0x80 plus the number of dimensions, then as integers
  *             their lengths, if there are several, and their lower bounds
  *
@@ -21,7 +22,8 @@ import { formatUuid, lowerCase, padCharacters } from '../types/characters.ts';
 import { incomparable, intervalSpan, trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/decimal.ts';
-import { numericScale, characterLimit, elementOf } from '../types/sql-type.ts';
+import { moduleOf } from '../types/modules/all-modules.ts';
+import { keptAs, numericScale, characterLimit, elementOf } from '../types/sql-type.ts';
 import { rescale } from '../types/decimal.ts';
 import { JsonbNode } from '../types/json/jsonb-node.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -135,6 +137,8 @@ export function keyKeepsValue(type: SqlType): boolean {
     case 'jsonb':
     case 'citext':
       return false;
+    case 'module':
+      return moduleOf(type).order === 'kept';
     case 'array':
       return keyKeepsValue(elementOf(type));
     default:
@@ -201,6 +205,8 @@ function valueEncoderFor(type: SqlType): PieceEncoder {
     case 'int2vector':
     case 'oidvector':
       return arrayEncoder(pieceEncoderFor(elementColumn(type)));
+    case 'module':
+      return moduleEncoder(type);
     case 'void':
       return () => '\x80';
   }
@@ -263,9 +269,20 @@ function pieceReaderFor(type: SqlType): PieceReader {
     case 'int2vector':
     case 'oidvector':
       return arrayReader(pieceReaderFor(elementOf(type)));
+    case 'module':
+      return keyKeepsValue(type) ? pieceReaderFor(keptAs(type)) : decodeKeyBytes;
     case 'void':
       return () => '';
   }
+}
+
+function moduleEncoder(type: SqlType): PieceEncoder {
+  const { order } = moduleOf(type);
+  if (order === 'kept') return valueEncoderFor(keptAs(type));
+  return (datum) => {
+    if (order === 'none') throw incomparable('a comparison function', type);
+    return encodeKeyBytes(order.sortKey(datum));
+  };
 }
 
 function numericReader(type: SqlType): PieceReader {

@@ -13,7 +13,7 @@ import {
   makeDecimal,
 } from '../types/decimal.ts';
 import type { Decimal } from '../types/decimal.ts';
-import { characterLimit, elementOf } from '../types/sql-type.ts';
+import { characterLimit, elementOf, keptAs } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { integerToDate } from './row-key.ts';
 import { DECIMAL_FLAG } from './row-value-write.ts';
@@ -92,6 +92,8 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
     case 'bytea':
     case 'jsonb':
       return (bytes, start, kind, end) => bytes.subarray(contentStart(start, kind), end);
+    case 'module':
+      return payloadReaderFor(keptAs(type));
     case 'uuid':
       return (bytes, start, kind, end) => {
         expectKind(kind, 7);

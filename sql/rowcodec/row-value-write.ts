@@ -7,7 +7,7 @@ import { blanks } from '../types/characters.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/decimal.ts';
-import { characterLimit, elementOf } from '../types/sql-type.ts';
+import { characterLimit, elementOf, keptAs } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { dateToInteger } from './row-key.ts';
 
@@ -235,6 +235,8 @@ export function payloadWriterFor(type: SqlType): PayloadWriter {
     case 'bytea':
     case 'jsonb':
       return (out, delta, datum) => out.bytes(delta, datum as Uint8Array);
+    case 'module':
+      return payloadWriterFor(keptAs(type));
     case 'uuid':
       return (out, delta, datum) => out.uuid(delta, datum as string);
     case 'numeric':

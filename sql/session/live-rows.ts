@@ -31,6 +31,7 @@ import { SUPERUSER_SETTINGS } from './settings/superuser-settings.ts';
 import { run } from '../../src/base/steps.ts';
 import { allUpkeep, upkeepOf } from '../statistics/table-upkeep.ts';
 import { withCatalog } from './table-lookup.ts';
+import { inetOfHost } from '../types/modules/inet.ts';
 
 type ServerRows = (ctx: SessionContext) => MaybePromise<Iterable<SystemRow>>;
 
@@ -106,7 +107,7 @@ async function activityRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
         state,
         query,
         backend_type: 'client backend',
-        client_addr: client?.host,
+        client_addr: inetOfHost(client?.host),
         client_port: client?.port,
         wait_event,
         wait_event_type: wait_event === undefined ? null : 'Lock',

@@ -35,6 +35,8 @@ import { dateOutOfRange } from './temporal-errors.ts';
 import { checkTimestamp, isInfiniteTimestamp, roundTimestamp } from './temporal.ts';
 import { decodeLabel, encodeText, fitCharacters, truncateName } from './text-format.ts';
 import { xid8Of } from './xid8.ts';
+import { BinaryInput } from './binary-input.ts';
+import { fitModule, moduleOf } from './modules/all-modules.ts';
 
 const DATE_INFINITY = 2147483647;
 const DATE_MINUS_INFINITY = -2147483648;
@@ -140,6 +142,12 @@ export function decodeBinary(type: SqlType, value: Uint8Array, encoding = UTF8):
     case 'oidvector': {
       const element = elementOf(type);
       return decodeBinaryArray(bytes, element, (part) => decodeBinary(element, part, encoding));
+    }
+    case 'module': {
+      const input = new BinaryInput(bytes, (text) => encoding.decode(text));
+      const datum = moduleOf(type).receive(input);
+      input.end();
+      return fitModule(type, datum, false);
     }
     case 'void':
       return '';
@@ -251,6 +259,9 @@ export function encodeBinary(
       encodeBinaryRecord(fieldsOf(type), datum as ArrayValue, writer, (field, part) => {
         encodeBinary(field, part, writer, encoding);
       });
+      return;
+    case 'module':
+      moduleOf(type).send(datum, writer, (text) => encoding.encode(text));
       return;
     case 'void':
       return;

@@ -34,6 +34,7 @@ import {
   fieldsOf,
   isArrayType,
   isIntegerType,
+  withModifier,
 } from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
 import {
@@ -50,6 +51,8 @@ import { decodeText, encodeText, fitCharacters, truncateName } from './text-form
 import { packTimetz, unpackTimetz } from './time-tz.ts';
 import type { TimeZone } from './time-zone.ts';
 import { must } from '../../src/base/assert.ts';
+import { fitModule, moduleCast, moduleOf } from './modules/all-modules.ts';
+import type { ModuleCast } from './modules/type-module.ts';
 
 export type CastFunction = (value: Datum, ctx: ReadContext) => Datum;
 
@@ -64,6 +67,8 @@ export function castFunction(from: SqlType, to: SqlType, isExplicit: boolean): C
   if (from.oid === to.oid) return modifierFunction(from, to, isExplicit);
   if (to.name === 'unknown') return IDENTITY;
   if (from.name === 'unknown') return readText(to, isExplicit);
+  const listed = moduleCast(from, to);
+  if (listed !== undefined) return listedCast(listed, to, isExplicit);
   if (isOid(from) && isOid(to)) return IDENTITY;
   if (categoryOf(to) === 'S') return toStringType(from, to, isExplicit);
   if (categoryOf(from) === 'S') {
@@ -74,6 +79,11 @@ export function castFunction(from: SqlType, to: SqlType, isExplicit: boolean): C
   if (categoryOf(to) === 'N') return toNumber(from, to);
   if (to.name === 'bool') return (value) => value !== 0;
   return toTemporal(from, to);
+}
+
+function listedCast({ convert }: ModuleCast, to: SqlType, isExplicit: boolean): CastFunction {
+  const fit = modifierFunction(withModifier(to, -1), to, isExplicit);
+  return convert === undefined ? fit : (value, ctx) => fit(convert(value, to.modifier), ctx);
 }
 
 function castElements(cast: CastFunction): CastFunction {
@@ -101,6 +111,9 @@ function readText(to: SqlType, isExplicit: boolean): CastFunction {
   }
   if (isExplicit && (to.name === 'varchar' || to.name === 'bpchar')) {
     return (value) => fitCharacters(value as string, to, 'cut');
+  }
+  if (to.name === 'module') {
+    return (value, ctx) => fitModule(to, moduleOf(to).read(value as string, ctx), isExplicit);
   }
   return (value, ctx) => decodeText(to, value as string, ctx);
 }
@@ -132,6 +145,8 @@ function modifierFunction(from: SqlType, to: SqlType, isExplicit: boolean): Cast
       return (value) => roundTimestamp(value as bigint, to.modifier);
     case 'interval':
       return (value) => applyIntervalModifier(value as Interval, to.modifier);
+    case 'module':
+      return (value) => fitModule(to, value, isExplicit);
     default:
       return IDENTITY;
   }

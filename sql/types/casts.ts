@@ -28,6 +28,7 @@ import {
   withModifier,
 } from './sql-type.ts';
 import type { SqlType, TypeName } from './sql-type.ts';
+import { moduleCast, moduleOf } from './modules/all-modules.ts';
 
 export type CastContext = 'implicit' | 'assignment' | 'explicit';
 
@@ -112,9 +113,9 @@ export function* listedCasts(types: readonly SqlType[]): Iterable<{
 }> {
   for (const from of types) {
     const listed = CASTS[from.name];
-    if (listed === undefined) continue;
     for (const to of types) {
-      const context = CONTEXTS.find((each) => listed[each].includes(to.name));
+      const context =
+        moduleCast(from, to)?.context ?? CONTEXTS.find((each) => listed?.[each].includes(to.name));
       const cast = context === undefined ? undefined : findCast(from, to, context);
       if (context !== undefined && cast !== undefined) yield { cast, context };
     }
@@ -222,6 +223,8 @@ function neededRank(from: SqlType, to: SqlType): number {
   }
   // Names of relations may stand wherever relations are asked for.
   if (to.oid === REGCLASS.oid && (from.name === 'text' || from.name === 'varchar')) return 0;
+  const listed = moduleCast(from, to);
+  if (listed !== undefined) return RANK[listed.context];
   const row = CASTS[from.name];
   if (row !== undefined) {
     if (row.implicit.includes(to.name)) return 0;
@@ -257,6 +260,8 @@ function isImmutableCast(from: SqlType, to: SqlType): boolean {
   }
   const readsText = categoryOf(from) === 'S' || from.name === UNKNOWN.name;
   const writesText = categoryOf(to) === 'S';
+  if (readsText && to.name === 'module') return moduleOf(to).dependsOnSettings !== true;
+  if (writesText && from.name === 'module') return moduleOf(from).dependsOnSettings !== true;
   // Labels may be renamed. A literal stands for its label, whatever that is called later.
   if (from.name === 'enum' && writesText) return false;
   if (to.name === 'enum' && from.name !== UNKNOWN.name) return false;

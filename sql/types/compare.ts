@@ -17,7 +17,8 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { JsonbNode } from './json/jsonb-node.ts';
 import { compareJsonb, jsonbKey } from './json/jsonb-order.ts';
 import { compareIn } from './collation.ts';
-import { withoutCollation, displayName, elementOf, fieldsOf } from './sql-type.ts';
+import { moduleOf } from './modules/all-modules.ts';
+import { BYTEA, keptAs, withoutCollation, displayName, elementOf, fieldsOf } from './sql-type.ts';
 
 export type Comparator = (a: Datum, b: Datum) => number;
 
@@ -52,6 +53,8 @@ export function comparatorFor(type: SqlType): Comparator {
       return () => {
         throw incomparable('a comparison function', type);
       };
+    case 'module':
+      return compareModule(type);
     case 'jsonb':
       return (a, b) => compareJsonb(JsonbNode.of(a), JsonbNode.of(b));
     case 'interval':
@@ -126,6 +129,13 @@ export function groupKey(type: SqlType, datum: Datum): string | number | bigint 
     case 'json':
     case 'jsonpath':
       throw incomparable('an equality operator', type);
+    case 'module': {
+      const { order } = moduleOf(type);
+      if (order === 'none') throw incomparable('an equality operator', type);
+      return order === 'kept'
+        ? groupKey(keptAs(type), datum)
+        : groupKey(BYTEA, order.sortKey(datum));
+    }
     case 'jsonb':
       return jsonbKey(JsonbNode.of(datum));
     case 'record': {
@@ -168,8 +178,8 @@ export function groupKeyFor(type: SqlType): (datum: Datum) => string | number | 
 }
 
 /**
- * Postgres' words for a type without an order; only `json` and `jsonpath` have none, and what has them within. `what` is
- * what is looked for.
+ * Postgres' words for a type without an order; `json`, `jsonpath` and some of modules have none, nor what has them
+ * within. `what` is what is looked for.
  */
 export function incomparable(what: string, type: SqlType, hint?: string): SqlError {
   const message = `could not identify ${what} for type ${displayName(type)}`;
@@ -181,6 +191,7 @@ export function isComparable(type: SqlType): boolean {
   return (
     type.name !== 'json' &&
     type.name !== 'jsonpath' &&
+    (type.name !== 'module' || moduleOf(type).order !== 'none') &&
     parts.every((part) => part === undefined || isComparable(part))
   );
 }
@@ -211,6 +222,15 @@ export function compareFloats(a: number, b: number): number {
 
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return bytesAsBuffer(a).compare(b);
+}
+
+function compareModule(type: SqlType): Comparator {
+  const { order } = moduleOf(type);
+  if (order === 'kept') return comparatorFor(keptAs(type));
+  return (a, b) => {
+    if (order === 'none') throw incomparable('a comparison function', type);
+    return compareBytes(order.sortKey(a), order.sortKey(b));
+  };
 }
 
 function compareCollated(type: SqlType, locale: string): Comparator {

@@ -23,6 +23,7 @@
  * | jsonb                       | Uint8Array, see json/jsonb-node.ts                             |
  * | arrays, int2vector, oidvector | `ArrayValue`                                                 |
  * | aclitem, pg_node_tree, ...  | string                                                         |
+ * | types of modules            | string, Uint8Array or bigint: modules/type-module.ts           |
  * | any                         | null is SQL NULL                                               |
  */
 import type { Decimal } from './decimal.ts';

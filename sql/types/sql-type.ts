@@ -12,6 +12,9 @@ import type { Enumeration } from './enumeration.ts';
 import { intervalModifier, showIntervalModifier } from './interval-fields.ts';
 import { FACTS } from './type-facts.ts';
 import type { TypeCategory, TypeFacts } from './type-facts.ts';
+import { MODULES, moduleOf } from './modules/all-modules.ts';
+import { typeOfModule } from './modules/type-module.ts';
+import type { TypeModule } from './modules/type-module.ts';
 
 export type TypeName =
   | 'bool'
@@ -45,6 +48,7 @@ export type TypeName =
   | 'oidvector'
   | 'reg'
   | 'opaque'
+  | 'module'
   | 'record'
   | 'unknown'
   | 'void';
@@ -128,7 +132,6 @@ export const PG_NODE_TREE: SqlType = { name: 'opaque', oid: 194, modifier: -1 };
 export const XID: SqlType = { name: 'opaque', oid: 28, modifier: -1 };
 export const XID8: SqlType = { name: 'opaque', oid: 5069, modifier: -1 };
 const PG_LSN: SqlType = { name: 'opaque', oid: 3220, modifier: -1 };
-export const INET: SqlType = { name: 'opaque', oid: 869, modifier: -1 };
 const PG_NDISTINCT: SqlType = { name: 'opaque', oid: 3361, modifier: -1 };
 const PG_DEPENDENCIES: SqlType = { name: 'opaque', oid: 3402, modifier: -1 };
 const PG_MCV_LIST: SqlType = { name: 'opaque', oid: 5017, modifier: -1 };
@@ -215,6 +218,11 @@ function opaqueFacts(
   };
 }
 
+function moduleFacts(module: TypeModule): TypeFacts {
+  const { category, isPreferred = false, length = -1, name, display = name, arrayOid } = module;
+  return { category, isPreferred, length, display, array: arrayOid };
+}
+
 /** Of types whose name says how they are kept: by oid. */
 const CATALOG_FACTS: ReadonlyMap<SqlType, TypeFacts> = new Map([
   [REGCLASS, regFacts('regclass', 2210)],
@@ -233,10 +241,10 @@ const CATALOG_FACTS: ReadonlyMap<SqlType, TypeFacts> = new Map([
   [XID, opaqueFacts('U', 4, 'xid', 1011)],
   [XID8, opaqueFacts('U', 8, 'xid8', 271)],
   [PG_LSN, opaqueFacts('U', 8, 'pg_lsn', 3221)],
-  [INET, opaqueFacts('I', -1, 'inet', 1041)],
   [PG_NDISTINCT, opaqueFacts('Z', -1, 'pg_ndistinct')],
   [PG_DEPENDENCIES, opaqueFacts('Z', -1, 'pg_dependencies')],
   [PG_MCV_LIST, opaqueFacts('Z', -1, 'pg_mcv_list')],
+  ...MODULES.map((module): [SqlType, TypeFacts] => [typeOfModule(module), moduleFacts(module)]),
   ...PSEUDO_TYPES.map(([oid, name, length, array]): [SqlType, TypeFacts] => [
     { name: 'opaque', oid, modifier: -1 },
     opaqueFacts('P', length, name, array),
@@ -252,7 +260,7 @@ function factsOf(type: SqlType): TypeFacts {
     const display = quoteIdentifier(enumerationOf(type).name);
     return { category: 'E', isPreferred: false, length: 4, display, array: ENUM_ARRAYS + oid };
   }
-  if (name !== 'reg' && name !== 'opaque') return FACTS[name];
+  if (name !== 'reg' && name !== 'opaque' && name !== 'module') return FACTS[name];
   const facts = CATALOG_FACTS_BY_OID.get(oid);
   assert(facts !== undefined, `no type ${oid}`);
   return facts;
@@ -314,6 +322,8 @@ export function catalogNameOf(type: SqlType): string {
     case 'reg':
     case 'opaque':
       return factsOf(type).display;
+    case 'module':
+      return moduleOf(type).name;
     default:
       return type.name;
   }
@@ -392,6 +402,13 @@ export function fieldsOf({ fields }: SqlType): readonly RecordField[] {
   return must(fields, 'not a row');
 }
 
+const KEPT = { text: TEXT, bytea: BYTEA, int8: INT8 };
+
+/** Of the type of a module: the type whose datums it has. */
+export function keptAs(type: SqlType): SqlType {
+  return KEPT[moduleOf(type).keptAs];
+}
+
 export function isArrayType(type: SqlType): boolean {
   return type.element !== undefined;
 }
@@ -447,8 +464,18 @@ export function typeByName(name: string, modifiers: readonly number[] = []): Sql
     case 'interval':
       return withModifier(type, intervalModifier(undefined, timePrecision(type, modifiers)));
     default:
-      throw new SqlError('42601', `type modifier is not allowed for type "${type.name}"`);
+      return withModifier(type, moduleModifier(type, modifiers));
   }
+}
+
+function moduleModifier(type: SqlType, [first = -1, ...others]: readonly number[]): number {
+  const modifier = type.name === 'module' ? moduleOf(type).modifier : undefined;
+  if (modifier === undefined) {
+    throw new SqlError('42601', `type modifier is not allowed for type "${catalogNameOf(type)}"`);
+  }
+  if (others.length > 0) throw new SqlError('22023', 'invalid type modifier');
+  modifier.check(first);
+  return first;
 }
 
 function floatOf(modifiers: readonly number[]): SqlType {
@@ -526,6 +553,8 @@ export function formatType(type: SqlType): string {
     }
     case 'interval':
       return display + showIntervalModifier(modifier);
+    case 'module':
+      return `${display}(${modifier})`;
     default:
       return display;
   }

@@ -53,6 +53,7 @@ import { decodeRecord, encodeRecord } from './record-text.ts';
 import { listArray } from './array.ts';
 import { decodeAclItem } from './acl-item.ts';
 import { decodeXid8 } from './xid8.ts';
+import { fitModule, moduleOf } from './modules/all-modules.ts';
 
 const INT8_MAX = 9223372036854775807n;
 const INT8_MIN = -9223372036854775808n;
@@ -138,6 +139,8 @@ export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum
     case 'opaque':
       if (type.oid === ACLITEM.oid) return decodeAclItem(text, ctx.objectNames);
       return type.oid === XID8.oid ? decodeXid8(text) : text;
+    case 'module':
+      return fitModule(type, moduleOf(type).read(text, ctx), false);
     case 'void':
       return '';
     case 'record':
@@ -180,6 +183,8 @@ export function encodeText(type: SqlType, datum: Datum, ctx: FormatContext): str
       return datum as string;
     case 'opaque':
       return type.oid === XID8.oid ? BigInt(datum as string).toString() : (datum as string);
+    case 'module':
+      return moduleOf(type).print(datum, ctx);
     case 'enum':
       return labelOfRank(enumerationOf(type), datum as string);
     case 'jsonb':

@@ -1,6 +1,7 @@
 /** How PostgreSQL lays out values of a type: what pg_type and pg_attribute say, and the operator class that sorts them. */
 import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf, elementOf, typeLength } from '../../types/sql-type.ts';
+import { MODULES, moduleOf } from '../../types/modules/all-modules.ts';
 
 export interface TypeLayout {
   readonly length: number;
@@ -11,7 +12,8 @@ export interface TypeLayout {
 
 export function typeLayout(type: SqlType): TypeLayout {
   const length = typeLength(type);
-  const isByValue = length > 0 && length <= 8;
+  const isByValue =
+    length > 0 && length <= 8 && (type.name !== 'module' || moduleOf(type).keptAs === 'int8');
   return { length, isByValue, align: alignOf(type, length), storage: storageOf(type, length) };
 }
 
@@ -21,15 +23,16 @@ function alignOf(type: SqlType, length: number): TypeLayout['align'] {
   if (length === 1 || type.name === 'name' || type.name === 'uuid' || length === -2) return 'c';
   if (length === 2) return 's';
   if (length === -1 && categoryOf(type) === 'P') return 'd';
+  if (categoryOf(type) === 'G') return 'd';
+  if (type.name === 'module' && moduleOf(type).keptAs !== 'int8') return 'i';
   return length === 8 || type.name === 'interval' || type.name === 'timetz' ? 'd' : 'i';
 }
 
 function storageOf(type: SqlType, length: number): TypeLayout['storage'] {
   if (length !== -1 || type.name === 'int2vector' || type.name === 'oidvector') return 'p';
-  return type.name === 'numeric' || type.oid === INET ? 'm' : 'x';
+  return type.name === 'numeric' || categoryOf(type) === 'I' ? 'm' : 'x';
 }
 
-const INET = 869;
 /** pg_collation: `default` and `C`. */
 export const DEFAULT_COLLATION = 100;
 export const C_COLLATION = 950;
@@ -41,6 +44,8 @@ export function collationOf(type: SqlType): number {
   if (type.name === 'name') return C_COLLATION;
   return categoryOf(type) === 'S' ? DEFAULT_COLLATION : 0;
 }
+
+const FIRST_CLASS_OF_MODULES = 10200;
 
 /** B-tree operator classes: OID, name, and the type they are the default for. */
 export const OPERATOR_CLASSES: readonly (readonly [oid: number, name: string, type: number])[] = [
@@ -68,6 +73,9 @@ export const OPERATOR_CLASSES: readonly (readonly [oid: number, name: string, ty
   [3127, 'timestamptz_ops', 1184],
   [10041, 'timetz_ops', 1266],
   [10065, 'uuid_ops', 2950],
+  ...MODULES.filter(({ order }) => order !== 'none').map(
+    ({ name, oid }, i) => [FIRST_CLASS_OF_MODULES + i, `${name}_ops`, oid] as const,
+  ),
 ];
 const CLASS_BY_TYPE = new Map(OPERATOR_CLASSES.map(([oid, , type]) => [type, oid]));
 const ANYARRAY = 2277;

@@ -81,7 +81,12 @@ export function typeFunctions(type: SqlType): readonly string[] {
   const isOwn = type.name === 'array' || type.name === 'enum';
   const name = isOwn ? type.name : catalogNameOf(type);
   const isPseudo = categoryOf(type) === 'P';
-  const infix = isPseudo || WITH_UNDERSCORE.has(name) ? '_' : '';
+  const infix =
+    isPseudo ||
+    WITH_UNDERSCORE.has(name) ||
+    (type.name === 'module' && !WITHOUT_UNDERSCORE.has(name))
+      ? '_'
+      : '';
   const isSent = !isPseudo || SENT_PSEUDO_TYPES.has(name);
   return ['in', 'out', ...(isSent ? ['recv', 'send'] : [])].map((what) => name + infix + what);
 }
@@ -108,13 +113,14 @@ const WITH_UNDERSCORE = new Set([
   'json',
   'jsonb',
   'jsonpath',
-  'inet',
   'pg_lsn',
   'pg_node_tree',
   'pg_ndistinct',
   'pg_dependencies',
   'pg_mcv_list',
 ]);
+/** Of modules. */
+const WITHOUT_UNDERSCORE = new Set(['tsvector', 'tsquery', 'tid']);
 export const WITH_MODIFIER: ReadonlySet<string> = new Set([
   'varchar',
   'bpchar',

@@ -1,0 +1,8 @@
+/** The families of operators and functions (family.ts). */
+import type { Family } from './family.ts';
+import { NETWORK_FAMILY } from './network.ts';
+
+// prettier-ignore
+export const FAMILIES: readonly Family[] = [
+  NETWORK_FAMILY,
+];

@@ -1,0 +1,40 @@
+/** What can be done with the values of some types: their operators and functions, which are listed in one place. */
+import type { SqlType } from '../../types/sql-type.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+import type { BinaryImpl, UnaryImpl, Volatility } from '../function-types.ts';
+import type { DeclaredType } from '../open-types.ts';
+import type { SetEntry } from '../set-functions.ts';
+
+export interface InfixOperator {
+  readonly symbol: string;
+  /** Left, right, result. */
+  readonly types: readonly [DeclaredType, DeclaredType, DeclaredType];
+  readonly implFor: (left: SqlType, right: SqlType) => BinaryImpl;
+  readonly volatility?: Volatility;
+  readonly isStrict?: boolean;
+}
+
+interface PrefixOperator {
+  readonly symbol: string;
+  /** Operand, result. */
+  readonly types: readonly [SqlType, SqlType];
+  readonly impl: UnaryImpl;
+}
+
+export interface Family {
+  readonly operators?: readonly InfixOperator[];
+  readonly prefixOperators?: readonly PrefixOperator[];
+  readonly functions?: readonly FunctionEntry[];
+  readonly sets?: readonly SetEntry[];
+  /** The types that `min` and `max` take. */
+  readonly extremes?: readonly SqlType[];
+}
+
+export function infix(
+  symbol: string,
+  types: InfixOperator['types'],
+  impl: BinaryImpl,
+  volatility: Volatility = 'immutable',
+): InfixOperator {
+  return { symbol, types, implFor: () => impl, volatility };
+}

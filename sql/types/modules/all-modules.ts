@@ -1,0 +1,38 @@
+/** The types that are modules (type-module.ts). */
+import { must } from '../../../src/base/assert.ts';
+import type { Datum } from '../datum.ts';
+import type { SqlType } from '../sql-type.ts';
+import { NETWORK_TYPES } from './inet.ts';
+import { MAC_ADDRESS_TYPES } from './mac-address.ts';
+import type { ModuleCast, TypeModule } from './type-module.ts';
+
+// prettier-ignore
+export const MODULES: readonly TypeModule[] = [
+  ...NETWORK_TYPES,
+  ...MAC_ADDRESS_TYPES,
+];
+
+const BY_OID = new Map(MODULES.map((module) => [module.oid, module]));
+
+const CASTS = new Map(
+  MODULES.flatMap(({ casts = [] }) => casts.map((cast) => [`${cast.from} ${cast.to}`, cast])),
+);
+
+/** Of a type whose name is 'module'. */
+export function moduleOf({ oid }: SqlType): TypeModule {
+  return must(BY_OID.get(oid), 'not the type of a module');
+}
+
+/** Undefined: no module lists it. */
+export function moduleCast(from: SqlType, to: SqlType): ModuleCast | undefined {
+  if (from.name !== 'module' && to.name !== 'module') return undefined;
+  const nameOf = (type: SqlType): string => (type.name === 'module' ? moduleOf(type) : type).name;
+  return CASTS.get(`${nameOf(from)} ${nameOf(to)}`);
+}
+
+/** With the modifier of `type` applied. */
+export function fitModule(type: SqlType, datum: Datum, isExplicit: boolean): Datum {
+  const { modifier } = moduleOf(type);
+  if (type.modifier < 0 || modifier === undefined) return datum;
+  return modifier.fit(datum, type.modifier, isExplicit);
+}

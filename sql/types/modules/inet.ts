@@ -1,0 +1,128 @@
+/**
+ * `inet` and `cidr`. A datum of either is bytes that sort as the values do: the number of bytes of an address, the
+ * network, its length, the address.
+ */
+import { SqlError, invalidTextRepresentation } from '../../errors/sql-error.ts';
+import type { BinaryInput } from '../binary-input.ts';
+import type { Datum } from '../datum.ts';
+import { formatHost, hostMask, networkOf, parseIp } from './ip-address.ts';
+import type { IpAddress } from './ip-address.ts';
+import { typeOfModule } from './type-module.ts';
+import type { ModuleCast, TypeModule } from './type-module.ts';
+
+/** In the binary form. */
+const FAMILY = { 32: 2, 128: 3 } as const;
+
+export function packIp(ip: IpAddress): Uint8Array {
+  const hex = (value: bigint | number, bits: number): string =>
+    value.toString(16).padStart(bits / 4, '0');
+  const { width, address, bits } = ip;
+  const network = hex(networkOf(ip).address, width);
+  return Buffer.from(hex(width / 8, 8) + network + hex(bits, 8) + hex(address, width), 'hex');
+}
+
+export function unpackIp(datum: Datum): IpAddress {
+  const bytes = datum as Uint8Array;
+  const size = bytes[0] ?? 0;
+  return ipOf(bytes.subarray(size + 2), bytes[size + 1] ?? 0);
+}
+
+function ipOf(bytes: Uint8Array, bits: number): IpAddress {
+  const address = BigInt(`0x${Buffer.from(bytes).toString('hex')}`);
+  return { width: bytes.length === 4 ? 32 : 128, address, bits };
+}
+
+/** The address of one end of a connection, without the zone that one of IPv6 may have. */
+export function inetOfHost(host: string | undefined): Datum {
+  const ip = parseIp(host?.replace(/%.*/, '') ?? '', false);
+  return ip === undefined ? null : packIp(ip);
+}
+
+function formatWithLength(datum: Datum): string {
+  const ip = unpackIp(datum);
+  return `${formatHost(ip)}/${ip.bits}`;
+}
+
+function hasHostBits(ip: IpAddress): boolean {
+  return (ip.address & hostMask(ip)) !== 0n;
+}
+
+const HOST_BITS = { detail: 'Value has bits set to right of mask.' };
+
+function read(name: string, text: string): Uint8Array {
+  const ip = parseIp(text, name === 'cidr');
+  if (ip === undefined) throw invalidTextRepresentation(name, text);
+  if (name === 'cidr' && hasHostBits(ip)) {
+    throw new SqlError('22P02', `invalid cidr value: "${text}"`, HOST_BITS);
+  }
+  return packIp(ip);
+}
+
+function receive(name: string, input: BinaryInput): Uint8Array {
+  const invalid = (what: string): SqlError =>
+    new SqlError('22P03', `invalid ${what} in external "${name}" value`);
+  const family = input.u8();
+  if (family !== FAMILY[32] && family !== FAMILY[128]) throw invalid('address family');
+  const size = family === FAMILY[32] ? 4 : 16;
+  const bits = input.u8();
+  if (bits > size * 8) throw invalid('bits');
+  // Whether it was sent as a cidr: nobody asks.
+  input.u8();
+  if (input.u8() !== size) throw invalid('length');
+  const ip = ipOf(input.bytes(size), bits);
+  if (name === 'cidr' && hasHostBits(ip)) {
+    throw new SqlError('22P03', 'invalid external "cidr" value', HOST_BITS);
+  }
+  return packIp(ip);
+}
+
+function common(name: string): Omit<TypeModule<Uint8Array>, 'oid' | 'arrayOid' | 'print'> {
+  return {
+    name,
+    category: 'I',
+    keptAs: 'bytea',
+    order: 'kept',
+    read: (text) => read(name, text),
+    receive: (input) => receive(name, input),
+    send(datum, writer) {
+      const { width, bits } = unpackIp(datum);
+      writer.raw(Uint8Array.of(FAMILY[width], bits, name === 'cidr' ? 1 : 0, width / 8));
+      writer.raw(datum.subarray(width / 8 + 2));
+    },
+  };
+}
+
+const INET_MODULE: TypeModule<Uint8Array> = {
+  ...common('inet'),
+  oid: 869,
+  arrayOid: 1041,
+  isPreferred: true,
+  print(datum) {
+    const ip = unpackIp(datum);
+    return ip.bits === ip.width ? formatHost(ip) : formatWithLength(datum);
+  },
+  casts: ['text', 'varchar', 'bpchar'].map((to): ModuleCast => {
+    return { from: 'inet', to, context: 'assignment', convert: formatWithLength };
+  }),
+};
+
+const CIDR_MODULE: TypeModule<Uint8Array> = {
+  ...common('cidr'),
+  oid: 650,
+  arrayOid: 651,
+  borrowsOperators: true,
+  print: formatWithLength,
+  casts: [
+    { from: 'cidr', to: 'inet', context: 'implicit' },
+    {
+      from: 'inet',
+      to: 'cidr',
+      context: 'assignment',
+      convert: (datum) => packIp(networkOf(unpackIp(datum))),
+    },
+  ],
+};
+
+export const NETWORK_TYPES = [INET_MODULE, CIDR_MODULE];
+export const INET = typeOfModule(INET_MODULE);
+export const CIDR = typeOfModule(CIDR_MODULE);
