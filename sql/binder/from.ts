@@ -1,6 +1,6 @@
 /** FROM: tables, subqueries, functions and joins, and the names that they bring. */
 import { must, unreachable } from '../../src/base/assert.ts';
-import type { ColumnId, Scalar } from '../algebra/scalar.ts';
+import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { JoinRel, ProjectItem, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import { relsIn } from '../algebra/walk.ts';
@@ -40,6 +40,7 @@ import { noSample, withSample } from './table-sample.ts';
 import { bindView } from './views.ts';
 import { readCte } from './with-queries.ts';
 import { Mentions, withPresence } from './presence.ts';
+import type { SqlType } from '../types/sql-type.ts';
 
 /** A relation and what it is called. */
 export interface BoundFrom {
@@ -492,8 +493,8 @@ function joinUsing(
     const type = commonTypeOf(ctx, [placed.left, placed.right], 'JOIN/USING');
     conditions.push(bindOperator(ctx, '=', placed, position));
     const values = [placed.left, placed.right].map((p) => coerceTo(ctx, p, type, 'JOIN/USING'));
-    const value = mergedValue(join.joinType, must(values[0]), must(values[1]));
-    if (value.kind === 'column' && value.type.modifier === type.modifier) {
+    const value = mergedValue(join.joinType, type, must(values[0]), must(values[1]));
+    if (isColumnOf(type, value)) {
       merged.push({ ...(value.id === l.column.id ? l : r), name });
       continue;
     }
@@ -514,7 +515,16 @@ function joinUsing(
   };
 }
 
-function mergedValue(joinType: Join['joinType'], left: Scalar, right: Scalar): Scalar {
+function isColumnOf(type: SqlType, value: Scalar): value is ColumnScalar {
+  return value.kind === 'column' && value.type.modifier === type.modifier;
+}
+
+function mergedValue(
+  joinType: Join['joinType'],
+  type: SqlType,
+  left: Scalar,
+  right: Scalar,
+): Scalar {
   switch (joinType) {
     case 'right':
       return right;
@@ -524,7 +534,7 @@ function mergedValue(joinType: Join['joinType'], left: Scalar, right: Scalar): S
       return left;
     default:
       // Equal values may be written differently: the one that has the type already.
-      return left.kind !== 'column' && right.kind === 'column' ? right : left;
+      return !isColumnOf(type, left) && isColumnOf(type, right) ? right : left;
   }
 }
 

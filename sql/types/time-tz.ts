@@ -18,6 +18,9 @@ const ZONE_BITS = 17;
 const ZONE_SHIFT = 65536;
 
 export function packTimetz({ micros, offset }: ZonedTime): bigint {
+  if (Math.abs(offset) >= ZONE_SHIFT) {
+    throw new SqlError('22009', 'time zone displacement out of range');
+  }
   const utc = micros - BigInt(offset) * MICROS_PER_SECOND;
   return (utc << BigInt(ZONE_BITS)) + BigInt(ZONE_SHIFT - offset);
 }
@@ -29,8 +32,6 @@ export function unpackTimetz(value: bigint): ZonedTime {
 
 /** The same moment with another offset. */
 export function timetzAt(value: bigint, offset: number): bigint {
-  if (Math.abs(offset) >= ZONE_SHIFT)
-    throw new SqlError('22009', 'time zone displacement out of range');
   const time = unpackTimetz(value);
   return shiftTimetz({ ...time, offset }, BigInt(offset - time.offset) * MICROS_PER_SECOND);
 }
