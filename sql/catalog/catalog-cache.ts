@@ -3,16 +3,23 @@
  * stand for under a search path. It may be behind: every request names the version it was planned with, the fence of
  * the table answers with the one in force, and then what is known here is dropped. That a relation is *not* there no
  * fence says; it is known only as part of what a name stands for, and `announce` ends that: see `CatalogNews`.
- * Bounded; shared by all sessions of a node.
+ * Bounded; shared by all sessions that a node has in one database.
  */
 import type { Descriptor, TableDescriptor } from './descriptors.ts';
 import { keyNameOf } from './descriptors.ts';
 import type { AutoStatistics, TableStatistics } from './statistics.ts';
+import { FIRST_DATABASE } from '../functions/databases.ts';
+import { DatabaseKeys } from './catalog-keys.ts';
+import { rolesIn } from './roles/databases.ts';
+import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 
 const DESCRIPTORS_MAX = 20000;
 const MEANINGS_MAX = 20000;
 
 export class CatalogCache {
+  /** Its OID. */
+  readonly database: number;
+  readonly keys: DatabaseKeys;
   readonly #byId = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();
   /** By name, then by search path: the relation that is found. Paths are compared as objects (`Settings`). */
@@ -22,10 +29,17 @@ export class CatalogCache {
   #generation = 0;
   #epoch = 0;
   /** By table. Never wrong, only old: so they stay when all else is forgotten. */
-  readonly #statistics = new Map<number, AutoStatistics>();
+  readonly #statistics: Map<number, AutoStatistics>;
   #statisticsVersion = 0;
   /** Told when other roles are known than before. */
-  onRoles: () => void = () => undefined;
+  onRoles: (roles: RolesDescriptor) => void = () => undefined;
+
+  /** `other`: one with which it shares the statistics. */
+  constructor(database = FIRST_DATABASE, other?: CatalogCache) {
+    this.database = database;
+    this.keys = new DatabaseKeys(database);
+    this.#statistics = other === undefined ? new Map<number, AutoStatistics>() : other.#statistics;
+  }
 
   get generation(): number {
     return this.#generation;
@@ -98,10 +112,11 @@ export class CatalogCache {
       this.forget(descriptor.id);
     }
     if (this.#byId.size >= DESCRIPTORS_MAX) this.clear();
-    this.#byId.set(descriptor.id, descriptor);
+    const own = seenFrom(this.database, descriptor);
+    this.#byId.set(descriptor.id, own);
     this.#ids.set(nameOf(descriptor), descriptor.id);
     this.#generation++;
-    if (descriptor.kind === 'roles') this.onRoles();
+    if (own.kind === 'roles') this.onRoles(own);
   }
 
   /**
@@ -142,6 +157,11 @@ export class CatalogCache {
     this.#meanings = new Map();
     this.#meaningCount = 0;
   }
+}
+
+/** Roles are the same in all databases, but what they say of the things in one. */
+export function seenFrom(database: number, descriptor: Descriptor): Descriptor {
+  return descriptor.kind === 'roles' ? rolesIn(descriptor, database) : descriptor;
 }
 
 function nameOf(descriptor: Descriptor): string {

@@ -9,6 +9,9 @@
  *   0x02 'e' <name>                  an extension that was created: its OID and schema
  *   0x02 'c' <catalog> <object>      the comment on an object of the system, or an extension
  *   0x02 'v'                         another value after each change of what is above
+ *   0x02 'D' <database> ...          of a database other than the first: 'd', 'n', 'u', 's', 'e', 'c', 'v' and 'q'
+ *   0x02 'w' <id>                    the OID of such a database, for each descriptor in it
+ *   0x02 'x' <database>              whether such a database is there
  *   0x02 'i'                         the highest object id given out
  *   0x02 'q' <state id>              the state of a sequence
  *   0x02 'g' <table> <index>         rows of an index that is no more, to be removed (garbage-sweeper.ts)
@@ -16,70 +19,113 @@
  *   0x02 'a' <table>                 how many of its rows have changed (sql/statistics)
  *   0x02 't' <table>                 statistics that a node has made of it unasked
  *
+ * Ids of descriptors are unique over all databases. The roles, and comments on what all databases share, lie in the first.
  * Names are UTF-8 bytes; they hold no 0x00.
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
 import { CATALOG_SPAN, encodeId } from '../../src/kv/keyspace.ts';
+import { FIRST_DATABASE } from '../functions/databases.ts';
 
 const ROOT = CATALOG_SPAN.start;
 
-export const DESCRIPTOR_SPAN: Span = prefixSpan((ROOT + 'd') as Key);
-export const SCHEMA_SPAN: Span = prefixSpan((ROOT + 's') as Key);
 export const GARBAGE_SPAN: Span = prefixSpan((ROOT + 'g') as Key);
 export const BUILD_SPAN: Span = prefixSpan((ROOT + 'b') as Key);
 export const UPKEEP_SPAN: Span = prefixSpan((ROOT + 'a') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
-export const CATALOG_VERSION_KEY = (ROOT + 'v') as Key;
 
 /** Object ids below are Postgres' own: catalog tables, types. */
 export const FIRST_OBJECT_ID = 16384;
 
-export function descriptorKey(id: number): Key {
-  return (ROOT + 'd' + encodeId(id)) as Key;
+/** The kinds of rows that each database has for itself. */
+export const PARTS = {
+  descriptors: 'd',
+  names: 'n',
+  uses: 'u',
+  schemas: 's',
+  extensions: 'e',
+  comments: 'c',
+  sequences: 'q',
+  version: 'v',
+} as const;
+
+export type CatalogPart = keyof typeof PARTS;
+
+/** The keys of one database. */
+export class DatabaseKeys {
+  readonly #root: string;
+
+  constructor(database: number) {
+    this.#root = database === FIRST_DATABASE ? ROOT : ROOT + 'D' + encodeId(database);
+  }
+
+  span(part: CatalogPart): Span {
+    return prefixSpan(this.key(part));
+  }
+
+  key(part: CatalogPart, rest = ''): Key {
+    return (this.#root + PARTS[part] + rest) as Key;
+  }
+
+  /** What `key` was given. */
+  restOf(key: Key): string {
+    return key.slice(this.#root.length + 1);
+  }
+
+  descriptor(id: number): Key {
+    return this.key('descriptors', encodeId(id));
+  }
+
+  name(schema: string, name: string): Key {
+    return this.key('names', binary(schema) + '\0' + binary(name));
+  }
+
+  /** All names of a schema. */
+  namesIn(schema: string): Span {
+    return prefixSpan(this.name(schema, ''));
+  }
+
+  extension(name: string): Key {
+    return this.key('extensions', binary(name));
+  }
+
+  /** Both are in the value, too. */
+  comment(catalog: number, object: number): Key {
+    return this.key('comments', encodeId(catalog) + encodeId(object));
+  }
+
+  schema(name: string): Key {
+    return this.key('schemas', binary(name));
+  }
+
+  /** Of a schema or an extension. */
+  nameOf(key: Key): string {
+    return Buffer.from(this.restOf(key), 'latin1').toString('utf8');
+  }
+
+  sequence(stateId: string): Key {
+    return this.key('sequences', stateId);
+  }
+
+  use(relationId: number, readerId: number): Key {
+    return this.key('uses', encodeId(relationId) + encodeId(readerId));
+  }
+
+  /** Who reads a relation: their ids are the values. */
+  usesOf(relationId: number): Span {
+    return prefixSpan(this.key('uses', encodeId(relationId)));
+  }
 }
 
-export function nameKey(schema: string, name: string): Key {
-  return (ROOT + 'n' + binary(schema) + '\0' + binary(name)) as Key;
+export const FIRST_KEYS = new DatabaseKeys(FIRST_DATABASE);
+
+export function homeKey(id: number): Key {
+  return (ROOT + 'w' + encodeId(id)) as Key;
 }
 
-export const EXTENSION_SPAN: Span = prefixSpan((ROOT + 'e') as Key);
-
-export function extensionKey(name: string): Key {
-  return (ROOT + 'e' + binary(name)) as Key;
-}
-
-export const COMMENT_SPAN: Span = prefixSpan((ROOT + 'c') as Key);
-
-/** Both are in the value, too. */
-export function commentKey(catalog: number, object: number): Key {
-  return (ROOT + 'c' + encodeId(catalog) + encodeId(object)) as Key;
-}
-
-export function schemaKey(name: string): Key {
-  return (ROOT + 's' + binary(name)) as Key;
-}
-
-export function schemaNameOfKey(key: Key): string {
-  return Buffer.from(key.slice(ROOT.length + 1), 'latin1').toString('utf8');
-}
-
-/** All names of a schema. */
-export function schemaNamesSpan(schema: string): Span {
-  return prefixSpan((ROOT + 'n' + binary(schema) + '\0') as Key);
-}
-
-export function sequenceKey(stateId: string): Key {
-  return (ROOT + 'q' + stateId) as Key;
-}
-
-export function useKey(relationId: number, readerId: number): Key {
-  return (ROOT + 'u' + encodeId(relationId) + encodeId(readerId)) as Key;
-}
-
-/** Who reads a relation: their ids are the values. */
-export function usesSpan(relationId: number): Span {
-  return prefixSpan((ROOT + 'u' + encodeId(relationId)) as Key);
+/** Has a value while a database that was made is there, and once one that is always there has been dropped. */
+export function databaseKey(database: number): Key {
+  return (ROOT + 'x' + encodeId(database)) as Key;
 }
 
 /** The table and index are in the value too (`encodeGarbage`), so that nothing has to take the key apart. */

@@ -9,39 +9,41 @@ import type { KvClient, TableFence } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from './roles/roles-descriptor.ts';
-import { newestById } from './txn-catalog.ts';
+import { newestAnywhere } from './txn-catalog.ts';
 
 export class CatalogNews {
   readonly #kv: KvClient;
-  readonly #cache: CatalogCache;
+  /** Of the databases that the node works with now. */
+  readonly #caches: () => readonly CatalogCache[];
   readonly #signal = new AbortController().signal;
 
-  constructor(kv: KvClient, cache: CatalogCache) {
+  constructor(kv: KvClient, caches: () => readonly CatalogCache[]) {
     this.#kv = kv;
-    this.#cache = cache;
+    this.#caches = caches;
   }
 
   /** `table`: a relation and its new version, 0 if it was dropped; undefined: anything may have changed. */
   async hear(table: TableFence | undefined): Promise<void> {
     if (table === undefined) {
-      this.#cache.clear();
+      for (const cache of this.#caches()) cache.clear();
       // Sessions do not ask who they are, but are told.
       await this.hear({ tableId: ROLES_ID, version: -1 });
       return;
     }
     const { tableId, version } = table;
-    if (this.#cache.byId(tableId)?.version === version) return;
-    if (version === 0) {
-      this.#cache.forget(tableId);
-      return;
-    }
+    if (this.#caches().some((cache) => cache.byId(tableId)?.version === version)) return;
     try {
-      const descriptor = await run(newestById(this.#kv, tableId, this.#signal));
-      if (descriptor === undefined) this.#cache.forget(tableId);
-      else this.#cache.announce(descriptor);
+      const found =
+        version === 0 ? undefined : await run(newestAnywhere(this.#kv, tableId, this.#signal));
+      for (const cache of this.#caches()) {
+        if (found === undefined) cache.forget(tableId);
+        else if (found.database === cache.database || tableId === ROLES_ID) {
+          cache.announce(found.descriptor);
+        }
+      }
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      this.#cache.clear();
+      for (const cache of this.#caches()) cache.clear();
     }
   }
 }

@@ -1,38 +1,28 @@
 /**
- * The catalog as one transaction sees it. As long as the transaction has not changed the schema itself, names are
+ * The catalog of a database as one transaction sees it. As long as the transaction has not changed the schema itself, names are
  * answered from the node's cache, or by a short read of their own: so an ordinary transaction never has the catalog
  * in its read set, and the fences of the tables say whether what was found is in force. Once it has changed the
  * schema, or met a version other than the newest, everything is read within the transaction.
  *
  * Absence is never remembered beyond the statement's own reads, so a name that was just created elsewhere is found.
  */
-import type { Key } from '../../src/base/span.ts';
+import type { Key, Span } from '../../src/base/span.ts';
 import type { KvClient, KvRow, KvTxn } from '../../src/kv/kv-client.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { CatalogCache } from './catalog-cache.ts';
-import {
-  CATALOG_VERSION_KEY,
-  COMMENT_SPAN,
-  DESCRIPTOR_SPAN,
-  EXTENSION_SPAN,
-  FIRST_OBJECT_ID,
-  SCHEMA_SPAN,
-  commentKey,
-  descriptorKey,
-  extensionKey,
-  nameKey,
-  schemaKey,
-  schemaNameOfKey,
-  useKey,
-  usesSpan,
-} from './catalog-keys.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { FIRST_DATABASE } from '../functions/databases.ts';
+import { CatalogCache, seenFrom } from './catalog-cache.ts';
+import { DatabaseKeys, FIRST_KEYS, FIRST_OBJECT_ID, databaseKey, homeKey } from './catalog-keys.ts';
 import type { NameEntry } from './descriptor-codec.ts';
 import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import type { Descriptor } from './descriptors.ts';
 import { derivedSchemaOid } from './part-oids.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import { FIRST_ROLES, ROLES_ID } from './roles/roles-descriptor.ts';
+import { rolesIn } from './roles/databases.ts';
+import { SHARED_CLASSES } from './system/oids.ts';
 
 /** Schemas that always exist. */
 export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
@@ -73,6 +63,12 @@ export interface NamedDescriptor {
   readonly descriptor: Descriptor;
 }
 
+export interface PlacedDescriptor {
+  /** Its OID. */
+  readonly database: number;
+  readonly descriptor: Descriptor;
+}
+
 const READ_BYTES = 1 << 20;
 
 export class TxnCatalog {
@@ -100,6 +96,20 @@ export class TxnCatalog {
     this.#kv = kv;
     this.#cache = cache;
     this.#caller = caller;
+  }
+
+  /** The OID of the one that it is of. */
+  get database(): number {
+    return this.#cache.database;
+  }
+
+  get keys(): DatabaseKeys {
+    return this.#cache.keys;
+  }
+
+  /** That of another database, to be read within the same transaction. */
+  ofDatabase(database: number): TxnCatalog {
+    return new TxnCatalog(this.#txn, this.#kv, new CatalogCache(database), this.#caller);
   }
 
   /** Own schema changes, or a snapshot below the newest schema: nothing planned here is of use to others. */
@@ -206,10 +216,10 @@ export class TxnCatalog {
   *newestByName(schema: string, name: string): Steps<NamedDescriptor | undefined> {
     const reader = this.#kv.begin({ txnMaxBytes: READ_BYTES, signal: this.#caller.signal });
     try {
-      const bytes = yield* wait(reader.get(nameKey(schema, name), undefined));
+      const bytes = yield* wait(reader.get(this.keys.name(schema, name), undefined));
       if (bytes === undefined) return undefined;
       const entry = decodeName(bytes);
-      const descriptor = yield* readDescriptor(reader, entry.id);
+      const descriptor = yield* readDescriptor(reader, this.#cache, entry.id);
       return descriptor === undefined ? undefined : { kind: entry.kind, descriptor };
     } finally {
       reader.rollback();
@@ -226,7 +236,7 @@ export class TxnCatalog {
   *newestById(id: number): Steps<Descriptor | undefined> {
     const known = this.#cache.byId(id);
     if (known !== undefined) return known;
-    const descriptor = yield* newestById(this.#kv, id, this.#caller.signal);
+    const descriptor = yield* this.#newest(id);
     if (descriptor !== undefined) this.#cache.put(descriptor);
     return descriptor;
   }
@@ -241,15 +251,24 @@ export class TxnCatalog {
   *roles(): Steps<RolesDescriptor> {
     const known = this.ownRoles ?? this.#cache.byId(ROLES_ID);
     if (known?.kind === 'roles') return known;
-    const found = yield* newestById(this.#kv, ROLES_ID, this.#caller.signal);
-    const roles = found?.kind === 'roles' ? found : FIRST_ROLES;
+    const found = yield* this.#newest(ROLES_ID);
+    const roles = found?.kind === 'roles' ? found : rolesIn(FIRST_ROLES, this.database);
     this.#cache.put(roles);
     return roles;
   }
 
+  *#newest(id: number): Steps<Descriptor | undefined> {
+    const reader = this.#kv.begin({ txnMaxBytes: READ_BYTES, signal: this.#caller.signal });
+    try {
+      return yield* readDescriptor(reader, this.#cache, id);
+    } finally {
+      reader.rollback();
+    }
+  }
+
   /** Within the transaction: the answer, also that there is nothing, joins its read set. */
   *nameInTxn(schema: string, name: string): Steps<NameEntry | undefined> {
-    const key = nameKey(schema, name);
+    const key = this.keys.name(schema, name);
     if (this.#localNames.has(key)) return this.#localNames.get(key);
     const bytes = yield* wait(this.#txn.get(key, undefined));
     const entry = bytes === undefined ? undefined : decodeName(bytes);
@@ -263,7 +282,7 @@ export class TxnCatalog {
 
   *hasSchema(name: string): Steps<boolean> {
     if (SYSTEM_SCHEMAS.includes(name)) return true;
-    const bytes = yield* wait(this.#txn.get(schemaKey(name), undefined));
+    const bytes = yield* wait(this.#txn.get(this.keys.schema(name), undefined));
     if (bytes === undefined) return name === FIRST_SCHEMA;
     return Buffer.from(bytes).toString('utf8') !== DROPPED;
   }
@@ -271,10 +290,10 @@ export class TxnCatalog {
   /** Those that were made, and those that always exist if something was said of them; in the order of their names. */
   *schemas(): Steps<SchemaEntry[]> {
     const found: SchemaEntry[] = [];
-    const cursor = this.#txn.scan(SCHEMA_SPAN, undefined);
+    const cursor = this.#txn.scan(this.keys.span('schemas'), undefined);
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       for (const { key, value } of rows) {
-        const name = schemaNameOfKey(key);
+        const name = this.keys.nameOf(key);
         const [number = '', ...words] = Buffer.from(value).toString('utf8').split(' ');
         if (number === DROPPED) {
           found.push({ name, oid: 0, isDropped: true });
@@ -290,32 +309,30 @@ export class TxnCatalog {
 
   *extensions(): Steps<ExtensionEntry[]> {
     const found: ExtensionEntry[] = [];
-    const cursor = this.#txn.scan(EXTENSION_SPAN, undefined);
+    const cursor = this.#txn.scan(this.keys.span('extensions'), undefined);
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       for (const { key, value } of rows) {
         const [oid = '', ...schema] = Buffer.from(value).toString('utf8').split(' ');
-        found.push({ name: schemaNameOfKey(key), oid: Number(oid), schema: schema.join(' ') });
+        found.push({ name: this.keys.nameOf(key), oid: Number(oid), schema: schema.join(' ') });
       }
     }
     return found;
   }
 
+  /** With those on what all databases share. */
   *comments(): Steps<CatalogComment[]> {
-    const found: CatalogComment[] = [];
-    const cursor = this.#txn.scan(COMMENT_SPAN, undefined);
-    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-      for (const { value } of rows) {
-        const [catalog, object, ...words] = Buffer.from(value).toString('utf8').split(' ');
-        found.push({ catalog: Number(catalog), object: Number(object), text: words.join(' ') });
-      }
-    }
-    return found;
+    const own = yield* commentsIn(this.#txn, this.keys);
+    if (this.database === FIRST_DATABASE) return own;
+    const ofFirst = yield* commentsIn(this.#txn, FIRST_KEYS);
+    return [...own, ...ofFirst.filter(({ catalog }) => SHARED_CLASSES.has(catalog))];
   }
 
   /** Another one after each change, also of this transaction; empty as long as there was none. */
   *version(): Steps<string> {
-    const bytes = yield* wait(this.#txn.get(CATALOG_VERSION_KEY, undefined));
-    return Buffer.from(bytes ?? []).toString('latin1');
+    // NB: what all databases share changes the version of the first.
+    const keys = [...new Set([FIRST_KEYS.key('version'), this.keys.key('version')])];
+    const values = yield* wait(this.#txn.getMany(keys, undefined));
+    return values.map((bytes) => Buffer.from(bytes ?? []).toString('latin1')).join(' ');
   }
 
   /**
@@ -331,23 +348,24 @@ export class TxnCatalog {
 
   /** All descriptors at the transaction's snapshot. */
   *all(): Steps<Descriptor[]> {
-    return (yield* this.rows()).map(({ value }) => decodeDescriptor(value));
+    return (yield* this.rows()).map(({ value }) =>
+      seenFrom(this.database, decodeDescriptor(value)),
+    );
   }
 
-  /** The descriptors as they are stored. */
+  /** The descriptors as they are stored, with the roles. */
   *rows(): Steps<KvRow[]> {
-    const found: KvRow[] = [];
-    const cursor = this.#txn.scan(DESCRIPTOR_SPAN, undefined);
-    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-      for (const row of rows) found.push(row);
-    }
-    return found;
+    const found = yield* rowsIn(this.#txn, this.keys.span('descriptors'));
+    if (this.database === FIRST_DATABASE) return found;
+    const key = FIRST_KEYS.descriptor(ROLES_ID);
+    const value = yield* wait(this.#txn.get(key, undefined));
+    return [{ key, value: value ?? encodeDescriptor(FIRST_ROLES) }, ...found];
   }
 
   /** Of the views that read a relation, and of the tables whose policies do. */
   *readersOf(relationId: number): Steps<number[]> {
     const found: number[] = [];
-    const cursor = this.#txn.scan(usesSpan(relationId), undefined);
+    const cursor = this.#txn.scan(this.keys.usesOf(relationId), undefined);
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       for (const { value } of rows) found.push(Number(Buffer.from(value).toString('latin1')));
     }
@@ -357,16 +375,30 @@ export class TxnCatalog {
   // -- changes ------------------------------------------------------------------------------------------------
 
   /** Whoever keeps all of the catalog (`SystemCatalog`) sees by the version that it is another one. */
-  *#change(): Steps<void> {
-    this.#hasChanged = true;
+  *#change(keys = this.keys): Steps<void> {
+    yield* this.#begin();
     const version = Buffer.from(this.#kv.uniqueInt().toString(16), 'latin1');
-    yield* wait(this.#txn.put(CATALOG_VERSION_KEY, version, undefined));
+    yield* wait(this.#txn.put(keys.key('version'), version, undefined));
+  }
+
+  *#begin(): Steps<void> {
+    if (!this.#hasChanged) yield* this.#mustBeThere();
+    this.#hasChanged = true;
+  }
+
+  /** A session may not have heard that its database is gone: nothing is to be made there. */
+  *#mustBeThere(): Steps<void> {
+    const { database } = this;
+    if (database === FIRST_DATABASE) return;
+    const said = yield* wait(this.#txn.get(databaseKey(database), undefined));
+    if (database < FIRST_OBJECT_ID ? said === undefined : said !== undefined) return;
+    throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, 'the current database has been dropped');
   }
 
   *writeSchema({ name, oid, comment }: SchemaEntry): Steps<void> {
     yield* this.#change();
     const value = comment === undefined ? String(oid) : `${oid} ${comment}`;
-    yield* wait(this.#txn.put(schemaKey(name), Buffer.from(value, 'utf8'), undefined));
+    yield* wait(this.#txn.put(this.keys.schema(name), Buffer.from(value, 'utf8'), undefined));
   }
 
   *commentOnSchema(name: string, comment: string | undefined): Steps<void> {
@@ -377,13 +409,14 @@ export class TxnCatalog {
   *writeExtension({ name, oid, schema }: ExtensionEntry): Steps<void> {
     yield* this.#change();
     const value = Buffer.from(`${oid} ${schema}`, 'utf8');
-    yield* wait(this.#txn.put(extensionKey(name), value, undefined));
+    yield* wait(this.#txn.put(this.keys.extension(name), value, undefined));
   }
 
   /** On what has no descriptor. Text undefined: none any more. */
   *writeComment({ catalog, object, text }: CatalogComment): Steps<void> {
-    yield* this.#change();
-    const key = commentKey(catalog, object);
+    const keys = SHARED_CLASSES.has(catalog) ? FIRST_KEYS : this.keys;
+    yield* this.#change(keys);
+    const key = keys.comment(catalog, object);
     const value = Buffer.from(`${catalog} ${object} ${text}`, 'utf8');
     yield* wait(
       text === undefined ? this.#txn.delete(key, undefined) : this.#txn.put(key, value, undefined),
@@ -392,52 +425,57 @@ export class TxnCatalog {
 
   *removeExtension(name: string): Steps<void> {
     yield* this.#change();
-    yield* wait(this.#txn.delete(extensionKey(name), undefined));
+    yield* wait(this.#txn.delete(this.keys.extension(name), undefined));
   }
 
   *removeSchema(name: string): Steps<void> {
     yield* this.#change();
-    const key = schemaKey(name);
+    const key = this.keys.schema(name);
     if (name === FIRST_SCHEMA) yield* wait(this.#txn.put(key, Buffer.from(DROPPED), undefined));
     else yield* wait(this.#txn.delete(key, undefined));
   }
 
-  *write(descriptor: Descriptor): Steps<void> {
-    yield* this.#change();
+  *write(given: Descriptor): Steps<void> {
+    const descriptor = seenFrom(this.database, given);
+    const { id } = descriptor;
+    const keys = id === ROLES_ID ? FIRST_KEYS : this.keys;
+    yield* this.#change(keys);
     this.#changes = [...this.#changes, descriptor];
-    const bytes = encodeDescriptor(descriptor);
-    yield* wait(this.#txn.put(descriptorKey(descriptor.id), bytes, undefined));
+    const bytes = encodeDescriptor(seenFrom(FIRST_DATABASE, descriptor));
+    yield* wait(this.#txn.put(keys.descriptor(id), bytes, undefined));
+    if (id !== ROLES_ID) yield* writeHome(this.#txn, id, this.database);
     this.#local.set(descriptor.id, descriptor);
   }
 
   *remove(id: number): Steps<void> {
     yield* this.#change();
     this.#dropped = [...this.#dropped, id];
-    yield* wait(this.#txn.delete(descriptorKey(id), undefined));
+    yield* wait(this.#txn.delete(this.keys.descriptor(id), undefined));
+    if (this.database !== FIRST_DATABASE) yield* wait(this.#txn.delete(homeKey(id), undefined));
     this.#local.set(id, undefined);
   }
 
   *writeName(schema: string, name: string, entry: NameEntry): Steps<void> {
-    this.#hasChanged = true;
-    const key = nameKey(schema, name);
+    yield* this.#begin();
+    const key = this.keys.name(schema, name);
     yield* wait(this.#txn.put(key, encodeName(entry), undefined));
     this.#localNames.set(key, entry);
   }
 
   *removeName(schema: string, name: string): Steps<void> {
-    this.#hasChanged = true;
-    const key = nameKey(schema, name);
+    yield* this.#begin();
+    const key = this.keys.name(schema, name);
     yield* wait(this.#txn.delete(key, undefined));
     this.#localNames.set(key, undefined);
   }
 
   *writeUse(relationId: number, readerId: number): Steps<void> {
     const value = Buffer.from(String(readerId), 'latin1');
-    yield* wait(this.#txn.put(useKey(relationId, readerId), value, undefined));
+    yield* wait(this.#txn.put(this.keys.use(relationId, readerId), value, undefined));
   }
 
   *removeUse(relationId: number, readerId: number): Steps<void> {
-    yield* wait(this.#txn.delete(useKey(relationId, readerId), undefined));
+    yield* wait(this.#txn.delete(this.keys.use(relationId, readerId), undefined));
   }
 
   mark(): CatalogMark {
@@ -468,26 +506,74 @@ export class TxnCatalog {
 
   *#describe(id: number): Steps<Descriptor | undefined> {
     if (this.#local.has(id)) return this.#local.get(id);
-    const descriptor = yield* readDescriptor(this.#txn, id);
+    const descriptor = yield* readDescriptor(this.#txn, this.#cache, id);
     this.#local.set(id, descriptor);
     return descriptor;
   }
 }
 
+/** In whatever database it is. */
 export function* newestById(
   kv: KvClient,
   id: number,
   signal: AbortSignal,
 ): Steps<Descriptor | undefined> {
+  return (yield* newestAnywhere(kv, id, signal))?.descriptor;
+}
+
+export function* newestAnywhere(
+  kv: KvClient,
+  id: number,
+  signal: AbortSignal,
+): Steps<PlacedDescriptor | undefined> {
   const reader = kv.begin({ txnMaxBytes: READ_BYTES, signal });
   try {
-    return yield* readDescriptor(reader, id);
+    return yield* readAnywhere(reader, id);
   } finally {
     reader.rollback();
   }
 }
 
-function* readDescriptor(txn: KvTxn, id: number): Steps<Descriptor | undefined> {
-  const bytes = yield* wait(txn.get(descriptorKey(id), undefined));
-  return bytes === undefined ? undefined : decodeDescriptor(bytes);
+export function* readAnywhere(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined> {
+  const ofFirst = yield* wait(txn.get(FIRST_KEYS.descriptor(id), undefined));
+  if (ofFirst !== undefined) {
+    return { database: FIRST_DATABASE, descriptor: decodeDescriptor(ofFirst) };
+  }
+  const home = id === ROLES_ID ? undefined : yield* wait(txn.get(homeKey(id), undefined));
+  if (home === undefined) return undefined;
+  const database = Number(Buffer.from(home).toString('latin1'));
+  const descriptor = yield* readDescriptor(txn, { database, keys: new DatabaseKeys(database) }, id);
+  return descriptor && { database, descriptor };
+}
+
+/** Says where a descriptor is found by who has only its id. */
+export function* writeHome(txn: KvTxn, id: number, database: number): Steps<void> {
+  if (database === FIRST_DATABASE) return;
+  yield* wait(txn.put(homeKey(id), Buffer.from(String(database), 'latin1'), undefined));
+}
+
+export function* rowsIn(txn: KvTxn, span: Span): Steps<KvRow[]> {
+  const found: KvRow[] = [];
+  const cursor = txn.scan(span, undefined);
+  for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+    for (const row of rows) found.push(row);
+  }
+  return found;
+}
+
+function* commentsIn(txn: KvTxn, keys: DatabaseKeys): Steps<CatalogComment[]> {
+  return (yield* rowsIn(txn, keys.span('comments'))).map(({ value }) => {
+    const [catalog, object, ...words] = Buffer.from(value).toString('utf8').split(' ');
+    return { catalog: Number(catalog), object: Number(object), text: words.join(' ') };
+  });
+}
+
+function* readDescriptor(
+  txn: KvTxn,
+  { database, keys }: Pick<CatalogCache, 'database' | 'keys'>,
+  id: number,
+): Steps<Descriptor | undefined> {
+  const key = (id === ROLES_ID ? FIRST_KEYS : keys).descriptor(id);
+  const bytes = yield* wait(txn.get(key, undefined));
+  return bytes === undefined ? undefined : seenFrom(database, decodeDescriptor(bytes));
 }

@@ -1,2 +1,7 @@
-/** The names that clients may connect to: they all mean the one database there is. */
-export const DATABASES: readonly string[] = ['postgres', 'quorate'];
+/** The database that a cluster begins with, and that cannot be dropped. */
+
+/** Its OID, as that of `postgres` in PostgreSQL. */
+export const FIRST_DATABASE = 5;
+/** The catalogs show the first of them. */
+export const FIRST_DATABASE_NAMES = ['postgres', 'quorate'] as const;
+export const DATABASES: readonly string[] = FIRST_DATABASE_NAMES;

@@ -7,7 +7,6 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Truncate } from '../parser/ast-change.ts';
 import type { QualifiedName } from '../parser/ast.ts';
 import type { Drop } from '../parser/ast-schema.ts';
-import { schemaNamesSpan } from '../catalog/catalog-keys.ts';
 import type { SequenceDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
@@ -192,7 +191,7 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
   }
   yield* dropDependents(editor, `schema ${name}`, dependents, statement.cascade);
   // Read as a span: an object that someone creates in the schema at the same time is a conflict.
-  const cursor = txn.scan(schemaNamesSpan(name), undefined, { limit: 1 });
+  const cursor = txn.scan(catalog.keys.namesIn(name), undefined, { limit: 1 });
   yield* wait(cursor.next());
   cursor.close();
   yield* catalog.removeSchema(name);

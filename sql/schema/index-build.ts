@@ -19,7 +19,7 @@ import { ObjectIds } from './object-ids.ts';
 import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
 import { SchemaEditor } from './schema-change.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
-import { TxnCatalog } from '../catalog/txn-catalog.ts';
+import { TxnCatalog, readAnywhere } from '../catalog/txn-catalog.ts';
 
 /** An index to be filled. */
 export type IndexBuild = Garbage;
@@ -148,10 +148,11 @@ async function changeIndex(
   for (let tries = 1; ; tries++) {
     try {
       return await inTxn(kv, signal, function* (txn): Steps<boolean> {
-        const editor = editorOf(kv, txn, signal);
         yield* wait(txn.delete(buildKey(build.tableId, build.indexId), undefined));
-        const table = yield* editor.ports.catalog.descriptorInTxn(build.tableId);
-        if (table?.kind !== 'table') return false;
+        const found = yield* readAnywhere(txn, build.tableId);
+        if (found?.descriptor.kind !== 'table') return false;
+        const table = found.descriptor;
+        const editor = editorOf(kv, txn, signal, found.database);
         const index = table.indexes.find(({ id }) => id === build.indexId);
         if (index?.isBuilding !== true) return false;
         yield* change(editor, table, index);
@@ -179,12 +180,12 @@ async function inTxn<T>(
 }
 
 /** For changes that touch no rows and take no expressions. */
-function editorOf(kv: KvClient, txn: KvTxn, signal: AbortSignal): SchemaEditor {
+function editorOf(kv: KvClient, txn: KvTxn, signal: AbortSignal, database: number): SchemaEditor {
   const none = (): never => {
     throw internalError('a schema change without a session needs one');
   };
   return new SchemaEditor({
-    catalog: new TxnCatalog(txn, kv, new CatalogCache(), { signal }),
+    catalog: new TxnCatalog(txn, kv, new CatalogCache(database), { signal }),
     txn,
     lock: LOCK,
     searchPath: [],

@@ -17,6 +17,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { readAnywhere } from '../catalog/txn-catalog.ts';
 
 /** `places` empty: there is none any more. */
 export function* preferLeaders(
@@ -24,14 +25,14 @@ export function* preferLeaders(
   table: TableDescriptor,
   places: readonly string[],
 ): Steps<void> {
-  const { txn, lock, catalog } = ports;
+  const { txn, lock } = ports;
   const known = [...new Set(places.map((text) => placeOf(text, ports.nodes())))];
   const [row] = yield* wait(txn.lock([LEADER_PREFERENCES_KEY], undefined, lock));
   const preferences = new Map(decodePreferences(row?.value));
   preferences.delete(table.id);
   // Nobody has taken out those of tables that were dropped since.
   for (const id of preferences.keys()) {
-    if ((yield* catalog.descriptorInTxn(id)) === undefined) preferences.delete(id);
+    if ((yield* readAnywhere(txn, id)) === undefined) preferences.delete(id);
   }
   if (known.length > 0) preferences.set(table.id, known);
   yield* wait(txn.put(LEADER_PREFERENCES_KEY, encodePreferences(preferences), undefined));

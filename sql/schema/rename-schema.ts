@@ -5,7 +5,6 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { RenameSchema } from '../parser/ast-schema.ts';
 import { alterTable } from './alter-table.ts';
-import { schemaNamesSpan } from '../catalog/catalog-keys.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { alterCollation } from './collations.ts';
 import { alterType } from './enum-types.ts';
@@ -52,7 +51,7 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
     if (extension.schema === name) yield* catalog.writeExtension({ ...extension, schema: to });
   }
   // Read as a span: an object that someone creates in the schema at the same time is a conflict.
-  const cursor = txn.scan(schemaNamesSpan(name), undefined, { limit: 1 });
+  const cursor = txn.scan(catalog.keys.namesIn(name), undefined, { limit: 1 });
   yield* wait(cursor.next());
   cursor.close();
   yield* catalog.removeSchema(name);

@@ -17,8 +17,8 @@ import { keepsLabels } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { sameType } from '../types/sql-type.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
-import { DATABASES } from '../functions/databases.ts';
-import { garbageKey, nameKey, sequenceKey } from '../catalog/catalog-keys.ts';
+import { databaseWithOid, rolesIn } from '../catalog/roles/databases.ts';
+import { garbageKey } from '../catalog/catalog-keys.ts';
 import type { NameEntry } from '../catalog/descriptor-codec.ts';
 import { encodeGarbage } from '../catalog/descriptor-codec.ts';
 import type {
@@ -47,7 +47,6 @@ import {
   typeKeyName,
   typeOf,
 } from '../catalog/descriptors.ts';
-import { DATABASE } from '../catalog/system/oids.ts';
 import type { TableStatistics } from '../catalog/statistics.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import type { NamedBuild } from './index-build.ts';
@@ -206,8 +205,9 @@ export class SchemaEditor {
 
   /** To be changed, or depended on: whoever changes them meanwhile is in the way. */
   *rolesInTxn(): Steps<RolesDescriptor> {
-    const found = yield* this.ports.catalog.descriptorInTxn(ROLES_ID);
-    return found?.kind === 'roles' ? found : FIRST_ROLES;
+    const { catalog } = this.ports;
+    const found = yield* catalog.descriptorInTxn(ROLES_ID);
+    return found?.kind === 'roles' ? found : rolesIn(FIRST_ROLES, catalog.database);
   }
 
   *writeRoles(roles: RolesDescriptor): Steps<void> {
@@ -256,9 +256,16 @@ export class SchemaEditor {
 
   /** CREATE on the database is for schemas. */
   *mustLetCreateSchemas(): Steps<void> {
-    const database = ownedObject(yield* this.ports.catalog.roles(), 'd', DATABASE);
-    if ((yield* this.rights()).privileges('d', database).includes('C')) return;
-    throw permissionDenied('database', DATABASES[0] ?? '');
+    yield* this.mustHaveOnDatabase('C');
+  }
+
+  /** 42501 without this privilege on the session's database. */
+  *mustHaveOnDatabase(letter: 'C' | 'T'): Steps<void> {
+    const { catalog } = this.ports;
+    const roles = yield* catalog.roles();
+    const database = ownedObject(roles, 'd', catalog.database);
+    if ((yield* this.rights()).privileges('d', database).includes(letter)) return;
+    throw permissionDenied('database', databaseWithOid(roles, catalog.database)?.name ?? '');
   }
 
   newObjectId(): Steps<number> {
@@ -321,7 +328,7 @@ export class SchemaEditor {
   /** Gives an object its name. Who wants the same one waits, and then finds it taken. */
   *takeName(schema: string, name: string, entry: NameEntry): Steps<void> {
     const { catalog, txn, lock } = this.ports;
-    yield* wait(txn.lock([nameKey(schema, name)], undefined, lock));
+    yield* wait(txn.lock([catalog.keys.name(schema, name)], undefined, lock));
     yield* catalog.writeName(schema, name, entry);
   }
 
@@ -461,7 +468,8 @@ export class SchemaEditor {
 
   /** Begins anew: where it was said to start, unless the changes name a `first`. */
   *restartSequence(sequence: SequenceDescriptor, changes: SequenceChanges = {}): Steps<void> {
-    yield* wait(this.ports.txn.delete(sequenceKey(sequence.stateId), undefined));
+    const { catalog, txn } = this.ports;
+    yield* wait(txn.delete(catalog.keys.sequence(sequence.stateId), undefined));
     const stateId = this.newStateId();
     yield* this.changeSequence(sequence, { first: undefined, ...changes, stateId });
   }
@@ -501,7 +509,7 @@ export class SchemaEditor {
     yield* wait(txn.bumpFence(droppedFence(sequence.id), lock));
     yield* catalog.removeName(sequence.schema, sequence.name);
     yield* catalog.remove(sequence.id);
-    yield* wait(txn.delete(sequenceKey(sequence.stateId), undefined));
+    yield* wait(txn.delete(catalog.keys.sequence(sequence.stateId), undefined));
   }
 
   /** 55006 for a table whose rows are still to be looked at. */

@@ -8,9 +8,10 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import { ownedObject, rightsOf, roleNamed } from '../catalog/roles/rights.ts';
-import type { Role, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import type { Database, Role, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
-import { DATABASE } from '../catalog/system/oids.ts';
+import { databaseNamed, databaseWithOid } from '../catalog/roles/databases.ts';
+import { FIRST_DATABASE } from '../functions/databases.ts';
 import { newestById } from '../catalog/txn-catalog.ts';
 import { fromKv } from '../errors/from-kv.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -89,11 +90,30 @@ function saltKeyOf({ saltKey, roles }: RolesDescriptor): string {
   return saltKey ?? roles.find(({ password }) => password !== undefined)?.password ?? '';
 }
 
+/** `others`: more names of the first database; undefined: any. */
+export function databaseFor(
+  roles: RolesDescriptor,
+  { database, user }: SessionOptions,
+  others: readonly string[] | undefined,
+): Database {
+  // Clients that name no database ask for one called like the user.
+  const meansFirst = database === user || (others?.includes(database) ?? true);
+  const first = meansFirst ? databaseWithOid(roles, FIRST_DATABASE) : undefined;
+  const found = databaseNamed(roles, database) ?? first;
+  if (found === undefined) {
+    throw fatal(SQLSTATE.INVALID_CATALOG_NAME, `database "${database}" does not exist`);
+  }
+  if (found.allowsConnections) return found;
+  const message = `database "${database}" is not currently accepting connections`;
+  throw fatal(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+}
+
 /** Undefined: no role has the name. */
 export function admit(
   { sessions }: SharedState,
   roles: RolesDescriptor,
   { user, database, mustBeRole }: SessionOptions,
+  { oid, connectionLimit }: Database,
 ): Role | undefined {
   const role = roleNamed(roles, user);
   if (role === undefined) {
@@ -106,7 +126,7 @@ export function admit(
     throw fatal(SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION, message);
   }
   if (role.isSuperuser) return role;
-  const isAllowed = rightsOf(roles, role.oid).privileges('d', ownedObject(roles, 'd', DATABASE));
+  const isAllowed = rightsOf(roles, role.oid).privileges('d', ownedObject(roles, 'd', oid));
   if (!isAllowed.includes('c')) {
     const message = `permission denied for database "${database}"`;
     const detail = 'User does not have CONNECT privilege.';
@@ -115,6 +135,10 @@ export function admit(
   const count = [...sessions.values()].filter((session) => session.user === user).length;
   if (role.connectionLimit >= 0 && count >= role.connectionLimit) {
     throw fatal(SQLSTATE.TOO_MANY_CONNECTIONS, `too many connections for role "${user}"`);
+  }
+  const others = [...sessions.values()].filter((session) => session.database === oid).length;
+  if (connectionLimit >= 0 && others >= connectionLimit) {
+    throw fatal(SQLSTATE.TOO_MANY_CONNECTIONS, `too many connections for database "${database}"`);
   }
   return role;
 }

@@ -12,6 +12,8 @@ import type { KnownSession, SessionActivity, SharedState } from './session-conte
 /** A session as its node tells it. */
 export interface SeenSession extends SessionActivity {
   readonly pid: number;
+  /** Its OID. Nodes that know only the first do not say it. */
+  readonly database?: number;
   readonly user: string;
   readonly remote: string | undefined;
   readonly encryption: SessionEncryption | undefined;
@@ -48,12 +50,13 @@ function viewHere({ sessions, kv }: SharedState): NodeView {
   const txnIds = kv.txnIds();
   const here = Array.from(
     sessions,
-    ([pid, { user, remote, encryption, role, activity, lockOwners }]): SeenSession => {
+    ([pid, { database, user, remote, encryption, role, activity, lockOwners }]): SeenSession => {
       const seen = activity();
       const ids = lockOwners().flatMap((owner) => txnIds.get(owner) ?? []);
       const own = seen.transaction === undefined ? [] : [seen.transaction.id];
       return {
         pid,
+        database,
         user,
         remote,
         encryption,

@@ -1,5 +1,5 @@
 /**
- * Numbers of sequences, for the sessions of a node. Not transactional: numbers are taken by small transactions of
+ * Numbers of sequences, for a node's sessions in one database. Not transactional: numbers are taken by small transactions of
  * their own, and what is taken is gone, as in Postgres. Requests for one sequence that arrive while an increment is
  * under way, or in the same turn, share the next one. One queue per sequence; bounded by the number of sessions.
  *
@@ -8,7 +8,7 @@
  */
 import type { KvClient, LockOptions } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
-import { descriptorKey, sequenceKey } from '../catalog/catalog-keys.ts';
+import type { DatabaseKeys } from '../catalog/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/descriptor-codec.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -57,9 +57,11 @@ const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10000 
 export class SequenceAllocator {
   readonly #kv: KvClient;
   readonly #env: SessionEnv;
+  readonly #keys: DatabaseKeys;
   readonly #queues = new Map<string, Request[]>();
 
-  constructor(kv: KvClient, env: SessionEnv) {
+  constructor(kv: KvClient, env: SessionEnv, keys: DatabaseKeys) {
+    this.#keys = keys;
     this.#kv = kv;
     this.#env = env;
   }
@@ -98,7 +100,7 @@ export class SequenceAllocator {
     const { signal } = new AbortController();
     const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
     try {
-      return decodeState(sequence, await txn.get(sequenceKey(sequence.stateId), undefined));
+      return decodeState(sequence, await txn.get(this.#keys.sequence(sequence.stateId), undefined));
     } finally {
       txn.rollback();
     }
@@ -155,8 +157,8 @@ export class SequenceAllocator {
       const signal = new AbortController().signal;
       const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
       try {
-        const key = sequenceKey(descriptor.stateId);
-        const alsoRead = [descriptorKey(descriptor.id)];
+        const key = this.#keys.sequence(descriptor.stateId);
+        const alsoRead = [this.#keys.descriptor(descriptor.id)];
         const [row, known] = await txn.lock([key], undefined, { ...LOCK, alsoRead });
         if (!isOwn) checkInForce(descriptor, known?.value);
         const { next, result } = change(decodeState(descriptor, row?.value));

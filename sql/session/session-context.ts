@@ -52,9 +52,18 @@ import type { SystemCatalogs } from './system-rows.ts';
 import type { StatementPlanner } from '../plan/statement-planner.ts';
 import { TimeSlice } from '../exec/time-slice.ts';
 import type { ChangeCounts } from '../statistics/change-counts.ts';
+import { rolesIn } from '../catalog/roles/databases.ts';
 
-/** One per node. */
+/** See `NodeDatabases`. */
+export interface KnownDatabases {
+  stateOf(database: number): SharedState;
+  knowing(id: number): SharedState | undefined;
+  having(id: number, signal: AbortSignal): Promise<SharedState | undefined>;
+}
+
+/** One for each database that a node works with; what does not depend on a catalog is the same in all. */
 export interface SharedState {
+  readonly databases: KnownDatabases;
   readonly kv: KvClient;
   readonly env: SessionEnv;
   /** Unix milliseconds. */
@@ -81,6 +90,8 @@ export interface SharedState {
 
 /** A session as others see it. */
 export interface KnownSession {
+  /** Its OID. */
+  readonly database: number;
   readonly user: string;
   readonly remote: string | undefined;
   readonly encryption: SessionEncryption | undefined;
@@ -168,7 +179,7 @@ export class SessionContext {
   #abort = new AbortController();
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The last that were known. */
-  #roles = FIRST_ROLES;
+  #roles: RolesDescriptor;
 
   constructor(
     shared: SharedState,
@@ -177,6 +188,7 @@ export class SessionContext {
   ) {
     this.shared = shared;
     this.options = options;
+    this.#roles = rolesIn(FIRST_ROLES, shared.catalogCache.database);
     const user = new SessionUser(options.user, () => this.roles);
     this.settings = new Settings(options.user, serverSettings, user);
     this.settings.onReported = (name, value) => this.sink?.parameter(name, value);

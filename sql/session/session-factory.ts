@@ -4,10 +4,9 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
 import type { KvClient } from '../../src/kv/kv-client.ts';
-import { CatalogCache } from '../catalog/catalog-cache.ts';
 import { CatalogNews } from '../catalog/catalog-news.ts';
 import { terminated } from './backend-signals.ts';
-import { admit, applicantOf, knownRoles } from './login.ts';
+import { admit, applicantOf, databaseFor, knownRoles } from './login.ts';
 import { NotificationQueue } from './notification-queue.ts';
 import { firstSettings } from '../schema/roles/role-settings.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
@@ -29,7 +28,7 @@ import type {
   SessionFactory,
   SessionOptions,
 } from './session-api.ts';
-import type { SharedState } from './session-context.ts';
+import type { KnownSession, SharedState } from './session-context.ts';
 import { SessionContext } from './session-context.ts';
 import type { SessionEnv } from './session-env.ts';
 import { QuorateSession } from './session.ts';
@@ -39,10 +38,14 @@ import type { StatementPlanner } from '../plan/statement-planner.ts';
 import type { AutoAnalyzeOptions } from '../statistics/auto-analyze.ts';
 import { AutoAnalyze } from '../statistics/auto-analyze.ts';
 import { ChangeCounts } from '../statistics/change-counts.ts';
+import { LongWork } from '../../src/base/long-work.ts';
+import { rolesIn } from '../catalog/roles/databases.ts';
+import { SystemTables } from '../introspection/system-catalog.ts';
+import { NodeDatabases } from './node-databases.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
-  /** Names a client may connect to; they all mean the one database. Undefined: any. */
+  /** Names that mean the first database, unless another is called so. Undefined: any. */
   readonly databases?: readonly string[];
   /** False until the cluster serves: then 57P03. */
   readonly isReady?: () => boolean;
@@ -57,21 +60,16 @@ export interface SessionFactoryOptions {
 }
 
 export class SqlSessionFactory implements SessionFactory {
+  readonly #databases: NodeDatabases;
+  /** Of the first. */
   readonly #shared: SharedState;
   readonly #options: SessionFactoryOptions;
 
   constructor(kv: KvClient, env: SessionEnv, options: SessionFactoryOptions) {
-    const catalogCache = new CatalogCache();
-    catalogCache.onRoles = () => {
-      for (const session of this.#shared.sessions.values()) session.renewUser();
-    };
-    const news = new CatalogNews(kv, catalogCache);
-    kv.onSchemaChange((table) => news.hear(table));
     this.#options = options;
-    this.#shared = {
+    const ofNode = {
       kv,
       env,
-      catalogCache,
       changes: new ChangeCounts(),
       planner: options.planner,
       clientRules: options.clientRules,
@@ -79,15 +77,25 @@ export class SqlSessionFactory implements SessionFactory {
       memory: options.memory ?? new NodeMemory(),
       startedMs: env.clock.wallMs(),
       statements: new StatementCache(),
-      plans: new PlanCache(catalogCache),
-      pointTexts: new PointTexts(),
       leaderRuns: new LeaderRuns(),
-      sequences: new SequenceAllocator(kv, env),
-      systemCatalogs: new SystemCatalogs(env, catalogCache),
-      sessions: new Map(),
+      sessions: new Map<number, KnownSession>(),
       objectIds: new ObjectIds(kv),
       notifications: new NotificationQueue(kv, env),
     };
+    const work = new LongWork(env);
+    const systemTables = new SystemTables(work);
+    this.#databases = new NodeDatabases((catalogCache, databases) => ({
+      databases,
+      catalogCache,
+      plans: new PlanCache(catalogCache),
+      pointTexts: new PointTexts(),
+      sequences: new SequenceAllocator(kv, env, catalogCache.keys),
+      systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache),
+      ...ofNode,
+    }));
+    this.#shared = this.#databases.first;
+    const news = new CatalogNews(kv, () => this.#databases.caches());
+    kv.onSchemaChange((table) => news.hear(table));
     kv.onQuestion((question) => answerPeer(this.#shared, question));
     const peers = new PeerPrograms(this.#shared);
     kv.onProgram((program, txn) => peers.run(program, txn));
@@ -96,7 +104,8 @@ export class SqlSessionFactory implements SessionFactory {
 
   /** What keeps the statistics of these sessions' tables current, once it is started. */
   autoAnalyze(options: AutoAnalyzeOptions): AutoAnalyze {
-    return new AutoAnalyze(this.#shared, options);
+    const { kv, env, changes } = this.#shared;
+    return new AutoAnalyze({ kv, env, changes, catalogCache: this.#databases }, options);
   }
 
   applicant(user: string): MaybePromise<Applicant> {
@@ -108,7 +117,6 @@ export class SqlSessionFactory implements SessionFactory {
 
   async open(options: SessionOptions): Promise<Session> {
     this.#checkReady();
-    this.#checkDatabase(options);
     return this.#open(options, await knownRoles(this.#shared));
   }
 
@@ -119,25 +127,19 @@ export class SqlSessionFactory implements SessionFactory {
     });
   }
 
-  #checkDatabase({ database, user }: SessionOptions): void {
-    const { databases } = this.#options;
-    // Clients that name no database ask for one called like the user.
-    if (databases !== undefined && database !== user && !databases.includes(database)) {
-      throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, `database "${database}" does not exist`, {
-        severity: 'FATAL',
-        hint: `There is one database: "${databases[0]}".`,
-      });
-    }
-  }
-
-  #open(options: SessionOptions, roles: RolesDescriptor): Session {
+  #open(options: SessionOptions, known: RolesDescriptor): Session {
     const { user, parameters, defaults = [] } = options;
-    const role = admit(this.#shared, roles, options);
-    const ctx = new SessionContext(this.#shared, options, this.#options.serverSettings);
+    const database = databaseFor(known, options, this.#options.databases);
+    const roles = rolesIn(known, database.oid);
+    const role = admit(this.#shared, roles, options, database);
+    const shared = this.#databases.stateOf(database.oid);
+    shared.catalogCache.put(roles);
+    const ctx = new SessionContext(shared, options, this.#options.serverSettings);
     const ofRole = firstSettings(roles, role?.oid ?? 0);
     ctx.settings.setDefaults(parameters, new Map([...defaults, ...ofRole]));
     const session = new QuorateSession(ctx);
     this.#shared.sessions.set(options.processId, {
+      database: database.oid,
       user,
       remote: options.remote,
       encryption: options.encryption,

@@ -8,20 +8,21 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { LongWorkPorts } from '../../src/base/long-work.ts';
-import { LongWork } from '../../src/base/long-work.ts';
+import type { LongWork } from '../../src/base/long-work.ts';
 import type { KvCursor, KvRow, TableFence } from '../../src/kv/kv-client.ts';
 import { decodeDescriptor } from '../catalog/descriptor-codec.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { SchemaSnapshot } from '../introspection/schema-snapshot.ts';
 import type { SortedRows } from '../introspection/sorted-rows.ts';
-import { SystemCatalog, SystemTables } from '../introspection/system-catalog.ts';
+import type { SystemTables } from '../introspection/system-catalog.ts';
+import { SystemCatalog } from '../introspection/system-catalog.ts';
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
 import { LruCache } from './lru-cache.ts';
 import type { SessionContext } from './session-context.ts';
 import { withCatalog } from './table-lookup.ts';
 import type { CatalogCache } from '../catalog/catalog-cache.ts';
+import { seenFrom } from '../catalog/catalog-cache.ts';
 
 /** The newest, and those that transactions with older snapshots or changes of their own still see. */
 const STATES_MAX = 3;
@@ -38,7 +39,7 @@ interface OwnState {
   readonly found: SystemCatalog;
 }
 
-/** What a node keeps: the newest states of the catalog by their versions, and what they were made from. */
+/** What a node keeps of a database: the newest states of the catalog by their versions, and what they were made from. */
 export class SystemCatalogs {
   readonly #work: LongWork;
   readonly #cache: CatalogCache;
@@ -48,10 +49,11 @@ export class SystemCatalogs {
   readonly #own = new WeakMap<TxnCatalog, OwnState>();
   #decoded: ReadonlyMap<Key, Decoded> = new Map();
 
-  constructor(ports: LongWorkPorts, cache: CatalogCache) {
+  /** `tables`: the node's, with the rows that are the same in all databases. */
+  constructor(work: LongWork, tables: SystemTables, cache: CatalogCache) {
     this.#cache = cache;
-    this.#work = new LongWork(ports);
-    this.#tables = new SystemTables(this.#work);
+    this.#work = work;
+    this.#tables = tables;
   }
 
   *seenBy(catalog: TxnCatalog): Steps<SystemCatalog> {
@@ -89,7 +91,7 @@ export class SystemCatalogs {
     for (const { key, value } of rows) {
       let known = this.#decoded.get(key);
       if (known === undefined || Buffer.compare(known.value, value) !== 0) {
-        const stored = decodeDescriptor(value);
+        const stored = seenFrom(this.#cache.database, decodeDescriptor(value));
         known = { value, stored, descriptor: stored };
         yield* this.#work.giveWay();
       }

@@ -24,7 +24,7 @@ import { allUpkeep, readJson, upkeepOf, writeJson } from './table-upkeep.ts';
 interface AutoAnalyzePorts {
   readonly kv: KvClient;
   readonly env: SessionEnv;
-  readonly catalogCache: CatalogCache;
+  readonly catalogCache: Pick<CatalogCache, 'byId' | 'statisticsOf' | 'learnStatistics'>;
   readonly changes: ChangeCounts;
 }
 

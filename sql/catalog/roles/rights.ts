@@ -2,13 +2,14 @@
  * What a role may do, by the roles whose privileges it has: its own, and those it is a member of, as far as roles on
  * the way inherit. Computed once for each role and state of the roles.
  */
-import { DATABASE } from '../system/oids.ts';
 import type { Acl, AclKind } from './acl.ts';
 import { PUBLIC, allPrivileges, common, defaultAcl, union, withNewOwner } from './acl.ts';
+import { ownDatabase } from './databases.ts';
 import type { ObjectKind, OwnedObject, Role, RolesDescriptor } from './roles-descriptor.ts';
 import {
   BOOTSTRAP,
   DATABASE_OWNER,
+  FIRST_TEMPLATES,
   LIMITED_FUNCTIONS,
   READ_ALL_DATA,
   WRITE_ALL_DATA,
@@ -62,7 +63,8 @@ export function ownedObject(
   of: string | number,
 ): OwnedObject {
   const isIt = (each: OwnedObject): boolean => each.kind === kind && each.of === of;
-  return objects.find(isIt) ?? LIMITED_FUNCTIONS.find(isIt) ?? { kind, of };
+  const first = kind === 'd' ? FIRST_TEMPLATES : LIMITED_FUNCTIONS;
+  return objects.find(isIt) ?? first.find(isIt) ?? { kind, of };
 }
 
 export class Rights {
@@ -158,7 +160,7 @@ export class Rights {
 
 function rolesAbove(roles: RolesDescriptor, oid: number, inherits: boolean): ReadonlySet<number> {
   const found = new Set([oid]);
-  const databaseOwner = ownerOf(ownedObject(roles, 'd', DATABASE));
+  const databaseOwner = ownerOf(ownedObject(roles, 'd', ownDatabase(roles)));
   // NB: grows on the way.
   for (const member of found) {
     if (member === databaseOwner) found.add(DATABASE_OWNER);

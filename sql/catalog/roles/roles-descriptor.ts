@@ -70,6 +70,25 @@ export interface OwnedObject {
 /** Database, function, schema, type; `e` is an extension, which has no privileges. */
 export type ObjectKind = Extract<AclKind, 'd' | 'f' | 'n' | 'T'> | 'e';
 
+/** What is said of one database alone. */
+export interface DatabaseParts {
+  readonly objects: readonly OwnedObject[];
+  readonly defaults: readonly DefaultPrivileges[];
+  readonly settings: readonly RoleSettings[];
+}
+
+/** Its owner and privileges are those of an `OwnedObject`. */
+export interface Database {
+  readonly oid: number;
+  readonly name: string;
+  readonly isTemplate: boolean;
+  readonly allowsConnections: boolean;
+  /** -1: as many as the node takes. */
+  readonly connectionLimit: number;
+  /** Missing: the roles are about this one (databases.ts). */
+  readonly parts?: DatabaseParts | undefined;
+}
+
 export interface RolesDescriptor {
   readonly kind: 'roles';
   readonly id: typeof ROLES_ID;
@@ -84,6 +103,10 @@ export interface RolesDescriptor {
   readonly settings?: readonly RoleSettings[] | undefined;
   readonly defaults: readonly DefaultPrivileges[];
   readonly objects: readonly OwnedObject[];
+  /** Missing: those that a cluster begins with. */
+  readonly databases?: readonly Database[] | undefined;
+  /** The OID of the one that `objects`, `defaults` and `settings` are about; missing: the first. */
+  readonly database?: number | undefined;
 }
 
 function predefined(oid: number, name: string): Role {
@@ -161,6 +184,15 @@ export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forSuperusers('pg_hba_file_rules()'),
   forSuperusers('pg_reload_conf()'),
 ];
+
+export const TEMPLATE1 = 1;
+export const TEMPLATE0 = 4;
+
+/** Others may connect, and no more, unless a GRANT says so. */
+export const FIRST_TEMPLATES: readonly OwnedObject[] = [TEMPLATE1, TEMPLATE0].map((of) => {
+  const own = { grantee: BOOTSTRAP, grantor: BOOTSTRAP, privileges: 'CTc', options: '' };
+  return { kind: 'd', of, acl: [{ ...own, grantee: PUBLIC, privileges: 'c' }, own] };
+});
 
 /** As long as nobody has said anything. */
 export const FIRST_ROLES: RolesDescriptor = {

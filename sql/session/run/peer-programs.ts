@@ -38,7 +38,7 @@ export class PeerPrograms {
   run(bytes: Uint8Array, txn: KvTxn): MaybePromise<boolean> {
     const received = new ReceivedProgram(bytes);
     const { planKey, table } = received;
-    const plan = this.#shared.plans.get(planKey)?.plan;
+    const plan = this.#shared.databases.knowing(table.tableId)?.plans.get(planKey)?.plan;
     if (plan === undefined) {
       this.#plan(planKey, table);
       return false;
@@ -68,7 +68,7 @@ export class PeerPrograms {
     const failed = this.#unplannable.get(planKey);
     if (isBusy || (failed !== undefined && isSame(failed, table))) return;
     this.#planning.add(planKey);
-    void this.#tryPlan(planKey)
+    void this.#tryPlan(planKey, table)
       .catch((error: unknown) => {
         if (!(error instanceof SqlError)) throw error;
         return false;
@@ -84,10 +84,11 @@ export class PeerPrograms {
   }
 
   /** False: it never will be. NB: a plan that was made may be gone already, with what was known of its tables. */
-  async #tryPlan(planKey: string): Promise<boolean> {
+  async #tryPlan(planKey: string, { tableId }: TableFence): Promise<boolean> {
     const source = sourceOfKey(planKey);
-    if (source === undefined) return false;
-    const ctx = SessionContext.ofNobody(this.#shared);
+    const shared = await this.#shared.databases.having(tableId, this.#signal);
+    if (source === undefined || shared === undefined) return false;
+    const ctx = SessionContext.ofNobody(shared);
     ctx.settings.setDefaults(new Map([['search_path', source.searchPath.map(quoted).join(', ')]]));
     const [parsed] = this.#shared.statements.parse(source.text);
     const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);

@@ -24,10 +24,15 @@ const WORK_MEM_BYTES = 8 << 20;
 
 export function scanRunner(shared: SharedState): ScanRunner {
   return async (program, rows, signal) => {
-    const ctx = SessionContext.ofNobody(shared);
-    signal.addEventListener('abort', () => ctx.abort(signal.reason), { once: true });
     try {
-      return await run(answerOf(ctx, program, rows));
+      const decoded = decodeProgram(program);
+      const { tableId } = decoded.table;
+      const { databases } = shared;
+      const state = databases.knowing(tableId) ?? (await databases.having(tableId, signal));
+      if (state === undefined || signal.aborted) return undefined;
+      const ctx = SessionContext.ofNobody(state);
+      signal.addEventListener('abort', () => ctx.abort(signal.reason), { once: true });
+      return await run(answerOf(ctx, decoded, rows));
     } catch (error) {
       if (error instanceof SqlError) return undefined;
       throw error;
@@ -37,10 +42,9 @@ export function scanRunner(shared: SharedState): ScanRunner {
 
 function* answerOf(
   ctx: SessionContext,
-  program: Uint8Array,
+  { table: fence, fragment, parameters }: ReturnType<typeof decodeProgram>,
   cursor: KvCursor,
 ): Steps<Uint8Array | undefined> {
-  const { table: fence, fragment, parameters } = decodeProgram(program);
   const table = yield* ctx.related.byId(fence.tableId);
   if (table?.version !== fence.version) return undefined;
   const memory = ctx.shared.memory.share();

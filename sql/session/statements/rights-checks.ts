@@ -6,7 +6,6 @@ import type { Rights } from '../../catalog/roles/rights.ts';
 import { ownedObject, rightsOf } from '../../catalog/roles/rights.ts';
 import { CHECKPOINT } from '../../catalog/roles/roles-descriptor.ts';
 import { isHeldByPolicies, showsSome } from '../../catalog/held-by-policies.ts';
-import { DATABASE } from '../../catalog/system/oids.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -60,7 +59,7 @@ export function mayMaintain(
   relation: RelationDescriptor,
   command: 'vacuum' | 'analyze',
 ): boolean {
-  const database = ownedObject(ctx.roles, 'd', DATABASE);
+  const database = ownedObject(ctx.roles, 'd', ctx.shared.catalogCache.database);
   if (owns(ctx, relation) || limitedRights(ctx)?.owns(database) === true) return true;
   const who = 'only table or database owner';
   ctx.warn(SQLSTATE.WARNING, `skipping "${relation.name}" --- ${who} can ${command} it`);

@@ -248,7 +248,7 @@ describe('a client that has made a mistake is told how to mend it, and so is the
     [
       'a database that is not there',
       serialize.startup({ user: 'postgres', database: 'shop' }),
-      'Mdatabase "shop" does not exist\0HThere is one database: "postgres".',
+      'Mdatabase "shop" does not exist',
       'database "shop" does not exist',
     ],
     [
