@@ -35,6 +35,9 @@ const FORMAT_WITH_COLLATIONS = 9;
 /** Of what has columns of ranges or of the types of modules, or exclusion constraints. */
 const FORMAT_WITH_MORE_TYPES = 12;
 
+/** Of partitions and other tables with parents or children: who does not know them would miss rows, or misplace them. */
+const FORMAT_OF_FAMILIES = 15;
+
 /** What a name stands for. An index is found through its table. */
 export interface NameEntry {
   readonly kind: 'table' | 'sequence' | 'index' | 'view' | 'type' | 'collation';
@@ -60,7 +63,7 @@ export function decodeDescriptor(bytes: Uint8Array): Descriptor {
     return revive(value);
   });
   const { format, descriptor } = parsed as { format: number; descriptor: Descriptor };
-  if (format < FORMAT || format > FORMAT_WITH_MORE_TYPES)
+  if (format < FORMAT || format > FORMAT_OF_FAMILIES)
     throw internalError(`descriptor of unknown format ${format}`);
   return descriptor.kind === 'table' ? withDerivedOids(descriptor) : descriptor;
 }
@@ -71,6 +74,7 @@ function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'type') return FORMAT_WITH_ENUMS;
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;
   if (descriptor.kind === 'sequence') return FORMAT;
+  if (descriptor.kind === 'table' && descriptor.family !== undefined) return FORMAT_OF_FAMILIES;
   if (descriptor.columns.some(({ type }) => (type.element ?? type).name === 'module')) {
     return FORMAT_WITH_MORE_TYPES;
   }

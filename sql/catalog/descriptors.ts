@@ -17,6 +17,7 @@ import type { Acl } from './roles/acl.ts';
 import type { Owned } from './roles/rights.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import type { Analyses, TableStatistics } from './statistics.ts';
+import type { Family } from './family.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -32,6 +33,8 @@ export interface ColumnDescriptor {
   readonly acl?: Acl | undefined;
   /** What rows written before the column existed hold in it. */
   readonly missing: Datum;
+  /** It is there only because a parent has it. */
+  readonly isInherited?: boolean | undefined;
   /** The hidden row id of a table without primary key: not in `*`, found by no name. */
   readonly isHidden: boolean;
   readonly identity: 'always' | 'by default' | undefined;
@@ -77,12 +80,20 @@ export interface IndexDescriptor {
   readonly isBuilding?: boolean | undefined;
   readonly oid?: number | undefined;
   readonly comment?: string | undefined;
+  /** In a partition: the index of the parent that it is part of. */
+  readonly parentOid?: number | undefined;
+  /** In a partitioned table: made by ONLY, and some partition has no part of it yet. */
+  readonly lacksParts?: boolean | undefined;
   /** Of the constraint that made it. */
   readonly constraintOid?: number | undefined;
   readonly constraintComment?: string | undefined;
 }
 
 export interface CheckDescriptor {
+  /** It is there only because a parent has it. */
+  readonly isInherited?: boolean | undefined;
+  /** NO INHERIT: children do not get it. */
+  readonly noInherit?: boolean | undefined;
   readonly oid?: number | undefined;
   readonly comment?: string | undefined;
   readonly name: string;
@@ -102,6 +113,8 @@ export interface ForeignKeyDescriptor {
   readonly onUpdate: ReferentialAction;
   /** What ON DELETE SET NULL or SET DEFAULT sets; missing: all its columns. */
   readonly setColumnIds?: readonly number[] | undefined;
+  /** In a partition: the foreign key of the parent that it is part of. */
+  readonly parentOid?: number | undefined;
   /** Added as NOT VALID: rows from before it may refer to nothing. */
   readonly isNotValidated?: boolean | undefined;
   readonly timing?: ConstraintTiming | undefined;
@@ -168,6 +181,8 @@ export interface TableDescriptor extends Owned {
   readonly foreignKeys: readonly ForeignKeyDescriptor[];
   /** Missing: there are none. */
   readonly referencedBy?: readonly Referrer[] | undefined;
+  /** Missing: it is not partitioned, and has neither parents nor children. */
+  readonly family?: Family | undefined;
   readonly nextColumnId: number;
   readonly nextIndexId: number;
   /** Missing: there are no policies, and they are not enabled. */

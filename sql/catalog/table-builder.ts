@@ -62,6 +62,7 @@ export class TableBuilder {
   statistics: TableStatistics | undefined;
   analyses: TableDescriptor['analyses'];
   parameters: TableDescriptor['parameters'];
+  family: TableDescriptor['family'];
   #nextColumnId: number;
   #nextIndexId: number;
 
@@ -81,6 +82,7 @@ export class TableBuilder {
     this.statistics = table.statistics;
     this.analyses = table.analyses;
     this.parameters = table.parameters;
+    this.family = table.family;
     this.#nextColumnId = table.nextColumnId;
     this.#nextIndexId = table.nextIndexId;
   }
@@ -343,6 +345,7 @@ export class TableBuilder {
       checks: this.checks,
       foreignKeys: this.foreignKeys,
       referencedBy: this.referencedBy.length === 0 ? undefined : this.referencedBy,
+      family: this.family,
       nextColumnId: this.#nextColumnId,
       nextIndexId: this.#nextIndexId,
       rowSecurity: this.rowSecurity,

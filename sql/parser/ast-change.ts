@@ -110,7 +110,7 @@ export type RowStatement = Insert | Update | Delete | Merge;
 
 export interface Truncate {
   readonly kind: 'truncate';
-  readonly tables: readonly QualifiedName[];
+  readonly tables: readonly (QualifiedName & { readonly only?: boolean })[];
   readonly restartIdentity: boolean;
   readonly cascade: boolean;
   readonly position: number;

@@ -6,6 +6,7 @@ import type { IndexElement } from './ast-change.ts';
 import type { RoleSpec } from './ast-roles.ts';
 import type { Execute } from './ast-statement.ts';
 import type { Expr, Identifier, QualifiedName, Query, TypeName } from './ast.ts';
+import type { FamilyAction, PartitionBy, PartitionOf } from './ast-partition.ts';
 
 // ---------------------------------------------------------------------------------------------------------------
 // CREATE, DROP
@@ -21,8 +22,8 @@ export interface CreateTable {
   /** LIKE source. */
   readonly like: readonly QualifiedName[];
   readonly inherits: readonly QualifiedName[];
-  /** `PARTITION BY ...` was given: to be refused. */
-  readonly isPartitioned: boolean;
+  readonly partitionOf?: PartitionOf | undefined;
+  readonly partitionBy?: PartitionBy | undefined;
   readonly storage: readonly StorageParameter[];
   readonly onCommit: 'preserve rows' | 'delete rows' | 'drop' | undefined;
   readonly tablespace: string | undefined;
@@ -167,6 +168,8 @@ export interface CreateIndex {
   /** Undefined: the server chooses one. */
   readonly name: string | undefined;
   readonly table: QualifiedName;
+  /** ON ONLY: not of its partitions. */
+  readonly only?: boolean;
   /** Lower case; 'btree' when not given. */
   readonly method: string;
   readonly elements: readonly IndexElement[];
@@ -327,6 +330,7 @@ export interface AlterTable {
   readonly position: number;
 }
 export type AlterTableAction =
+  | FamilyAction
   | {
       readonly kind: 'add column';
       readonly ifNotExists: boolean;

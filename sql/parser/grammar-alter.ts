@@ -136,6 +136,7 @@ export abstract class AlterGrammar extends CreateGrammar {
             return { kind: 'row security', change, position };
           },
         },
+        { GATE: () => this.isFamilyActionNext(), ALT: () => this.SUBRULE(this.familyAction) },
         { ALT: () => this.SUBRULE(this.refusedAction, { ARGS: [position] }) },
       ]);
     },
@@ -256,13 +257,10 @@ export abstract class AlterGrammar extends CreateGrammar {
     'refusedAction',
     (position: number): AlterTableAction => {
       const token = this.OR([
-        { ALT: () => this.CONSUME(K.attach) },
         { ALT: () => this.CONSUME(K.cluster) },
-        { ALT: () => this.CONSUME(K.detach) },
         { ALT: () => this.CONSUME(K.disable) },
         { ALT: () => this.CONSUME(K.enable) },
         { ALT: () => this.CONSUME(K.force) },
-        { ALT: () => this.CONSUME(K.inherit) },
         { ALT: () => this.CONSUME(K.no) },
         { ALT: () => this.CONSUME(K.not) },
         { ALT: () => this.CONSUME(K.of) },
@@ -613,6 +611,14 @@ export abstract class AlterGrammar extends CreateGrammar {
             this.CONSUME(T.Identifier);
             const rows = this.SUBRULE(this.splitPoints);
             return { kind: 'alter index split', table, index, rows, position };
+          },
+        },
+        {
+          GATE: () => this.isNext(K.attach),
+          ALT: () => {
+            const actions = [this.SUBRULE(this.familyAction)];
+            const parent = { objectType: 'index', table: index, ifExists, only: false } as const;
+            return { kind: 'alter table', ...parent, actions, position };
           },
         },
         {

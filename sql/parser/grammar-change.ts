@@ -444,8 +444,9 @@ export abstract class ChangeGrammar extends QueryGrammar {
       this.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
-          this.OPTION(() => this.CONSUME(K.only));
-          tables.push(this.SUBRULE(this.qualifiedName));
+          const only = this.OPTION(() => this.CONSUME(K.only)) !== undefined;
+          const name = this.SUBRULE(this.qualifiedName);
+          tables.push(only ? { ...name, only } : name);
           this.OPTION1(() => this.CONSUME(T.Star));
         },
       });

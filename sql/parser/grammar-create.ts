@@ -17,6 +17,7 @@ import type { Rule } from './grammar-base.ts';
 import { PolicyGrammar } from './grammar-policy.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
+import type { TableElements } from './grammar-table.ts';
 
 type Persistence = CreateTable['persistence'];
 
@@ -96,7 +97,7 @@ export abstract class CreateGrammar extends PolicyGrammar {
 
   /** Whether `AS query` is to come, perhaps behind names without types. */
   #isColumnNamesNext(): boolean {
-    if (!this.isNext(T.LeftParen)) return true;
+    if (!this.isNext(T.LeftParen)) return !this.isNext(K.partition);
     const third = this.LA(3).tokenType;
     return third === T.Comma || (third === T.RightParen && !this.isSecond(T.RightParen));
   }
@@ -107,18 +108,25 @@ export abstract class CreateGrammar extends PolicyGrammar {
   > = this.RULE(
     'createTableColumns',
     (opening: Opening = NO_OPENING, ifNotExists: boolean, name: QualifiedName): Statement => {
-      const elements = this.SUBRULE(this.tableElements);
+      let partitionOf: CreateTable['partitionOf'];
+      const elements = this.OR<TableElements>([
+        { ALT: () => this.SUBRULE(this.tableElements) },
+        {
+          ALT: () => {
+            partitionOf = this.SUBRULE(this.partitionOf);
+            return { columns: [], constraints: [], like: [] };
+          },
+        },
+      ]);
       const inherits = this.OPTION(() => {
-        this.CONSUME(K.inherits);
+        const token = this.CONSUME(K.inherits);
+        if (!this.RECORDING_PHASE && partitionOf !== undefined) throw this.syntaxErrorAt(token);
         this.CONSUME(T.LeftParen);
         const parents = this.SUBRULE(this.qualifiedNameList);
         this.CONSUME(T.RightParen);
         return parents;
       });
-      this.OPTION1(() => {
-        const token = this.CONSUME(K.partition);
-        this.refuse(token.startOffset, 'PARTITION BY', 'Ranges split by themselves.');
-      });
+      const partitionBy = this.OPTION1(() => this.SUBRULE(this.partitionBy));
       this.OPTION2(() => {
         this.CONSUME1(K.using);
         this.CONSUME(T.ColumnName);
@@ -136,7 +144,8 @@ export abstract class CreateGrammar extends PolicyGrammar {
         constraints: elements.constraints,
         like: elements.like,
         inherits: inherits ?? [],
-        isPartitioned: false,
+        partitionOf,
+        partitionBy,
         storage: storage ?? [],
         onCommit,
         tablespace,
@@ -178,7 +187,6 @@ export abstract class CreateGrammar extends PolicyGrammar {
     'createTableAs',
     (opening: Opening = NO_OPENING, ifNotExists: boolean, name: QualifiedName): Statement => {
       const columns = this.OPTION(() => this.SUBRULE(this.parenthesizedNames)) ?? [];
-      if (this.isNext(K.partition)) this.refuse(this.here(), 'PARTITION OF');
       const storage = this.OPTION1(() => this.SUBRULE(this.tableStorage)) ?? [];
       this.OPTION2(() => this.SUBRULE(this.onCommit));
       this.OPTION3(() => this.SUBRULE(this.tablespace));
@@ -223,7 +231,7 @@ export abstract class CreateGrammar extends PolicyGrammar {
         throw this.syntaxErrorAt(this.LA(1));
       }
       this.CONSUME(K.on);
-      this.OPTION3(() => this.CONSUME(K.only));
+      const only = this.OPTION3(() => this.CONSUME(K.only)) !== undefined;
       const table = this.SUBRULE(this.qualifiedName);
       const method = this.OPTION4(() => {
         this.CONSUME(K.using);
@@ -245,6 +253,7 @@ export abstract class CreateGrammar extends PolicyGrammar {
         ifNotExists,
         name,
         table,
+        only,
         method: method ?? 'btree',
         elements,
         include,

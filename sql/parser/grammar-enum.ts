@@ -3,7 +3,7 @@ import type { QualifiedName } from './ast.ts';
 import type { RoleSpec } from './ast-roles.ts';
 import type { ObjectMove, TypeChange } from './ast-schema.ts';
 import type { Statement } from './ast-statement.ts';
-import { TableGrammar } from './grammar-table.ts';
+import { PartitionGrammar } from './grammar-partition.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
@@ -11,7 +11,7 @@ import { K } from './tokens.ts';
 
 type Place = Extract<TypeChange, { kind: 'add value' }>['place'];
 
-export abstract class EnumGrammar extends TableGrammar {
+export abstract class EnumGrammar extends PartitionGrammar {
   protected readonly createType: Rule<Statement, [position: number]> = this.RULE(
     'createType',
     (position: number): Statement => {

@@ -196,6 +196,8 @@ function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<b
       yield* preferLeaders(editor, before, action.places);
       return false;
     }
+    case 'family':
+      throw notSupported(`ALTER TABLE ... ${action.change.toUpperCase()} is not supported here`);
     case 'split at':
       throw notSupported('SPLIT AT stands alone in ALTER TABLE');
     case 'unsupported action':

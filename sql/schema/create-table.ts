@@ -383,7 +383,7 @@ function refuseUnsupported(statement: CreateTable): void {
     'a temporary table',
     `Create "${shown}" without TEMP.`,
   );
-  refuse(statement.isPartitioned, 'PARTITION BY', 'Ranges are split and spread automatically.');
+  refuse((statement.partitionBy ?? statement.partitionOf) !== undefined, 'partitioning');
   refuse(statement.inherits.length > 0, 'table inheritance');
   refuse(statement.like.length > 0, 'CREATE TABLE ... LIKE', 'Write the columns out.');
   refuse(

@@ -589,6 +589,7 @@ function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
     before.name === after.name &&
     before.primary.id === after.primary.id &&
     before.rowSecurity === after.rowSecurity &&
+    before.family?.children === after.family?.children &&
     before.columns.every(isColumnKept) &&
     before.indexes.every(isIndexKept)
   );
