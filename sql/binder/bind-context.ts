@@ -26,6 +26,7 @@ import { AccessLog } from './access-log.ts';
 import type { QueryNotes } from './query-notes.ts';
 import type { TablePolicies } from './row-security.ts';
 import type { Scope } from './scope.ts';
+import type { CheckerOf } from '../functions/value-checks.ts';
 
 /** A query as another part of the statement sees it. */
 export interface BoundQuery {
@@ -54,6 +55,8 @@ export interface BindOptions {
   readonly evalContext: EvalContext;
   /** A query within the statement: the query binder, which the expression binder must not import. */
   readonly bindQuery: (ctx: BindContext, query: Query, outer: Scope) => BoundQuery;
+  /** What domains ask of values: their conditions are compiled, which the binder cannot do. */
+  readonly checkerOf: CheckerOf;
   /** Missing: it is no statement of its own. */
   readonly top?: TopWith | undefined;
   /** Where the query is to be kept. */
@@ -94,6 +97,7 @@ export class BindContext {
   readonly text: string;
   readonly parameters: ParameterTypes;
   readonly evalContext: EvalContext;
+  readonly checkerOf: CheckerOf;
   readonly notes: QueryNotes | undefined;
   readonly top: TopWith | undefined;
   /** Literals that were read as values of enum types. */
@@ -126,6 +130,7 @@ export class BindContext {
       policies: new Map(),
     };
     this.#statement = statement;
+    this.checkerOf = options.checkerOf;
     this.notes = options.notes;
     this.top = options.top;
     this.text = options.text;
@@ -189,12 +194,15 @@ export class BindContext {
     if (!isSystemRelation(view)) this.#noteView(view);
     const rights = this.#port;
     const options = { text: view.sql, catalog, parameters, evalContext, bindQuery, rights };
-    return new BindContext(options, {
-      statement: this.#statement,
-      rights: this.#rightsIn(view),
-      through,
-      policyTables: this.policyTables,
-    });
+    return new BindContext(
+      { ...options, checkerOf: this.checkerOf },
+      {
+        statement: this.#statement,
+        rights: this.#rightsIn(view),
+        through,
+        policyTables: this.policyTables,
+      },
+    );
   }
 
   #noteView(view: ViewDescriptor): void {
@@ -227,12 +235,15 @@ export class BindContext {
     const { parameters, evalContext, rights } = this;
     const bindQuery = this.#bindQuery;
     const options = { text, catalog, parameters, evalContext, bindQuery, rights: this.#port };
-    return new BindContext(options, {
-      statement: this.#statement,
-      rights,
-      through: undefined,
-      policyTables: [...this.policyTables, table.id],
-    });
+    return new BindContext(
+      { ...options, checkerOf: this.checkerOf },
+      {
+        statement: this.#statement,
+        rights,
+        through: undefined,
+        policyTables: [...this.policyTables, table.id],
+      },
+    );
   }
 
   get isRowSecurityOn(): boolean {

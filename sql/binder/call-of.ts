@@ -2,6 +2,7 @@
 import type { Scalar } from '../algebra/scalar.ts';
 import type { ScalarImpl } from '../functions/function-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import { listArray } from '../types/array.ts';
 
 /** Two calls are the same if their names and arguments are. */
 export function callOf(
@@ -23,4 +24,11 @@ export function callOf(
     impl,
   } as const;
   return { kind: 'call', type: resultType, fn, args };
+}
+
+export const ROW = 'row';
+
+/** `values` have the types of the fields. */
+export function rowOfType(type: SqlType, values: readonly Scalar[]): Scalar {
+  return callOf(ROW, type, values, (all) => listArray(all), false);
 }

@@ -7,7 +7,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ConstantScalar, Scalar } from '../algebra/scalar.ts';
 import type { NumberLiteral } from '../parser/ast.ts';
 import type { Cast, CastContext } from '../types/casts.ts';
-import { commonType, findCast, mustFindCast, rowMisfit } from '../types/casts.ts';
+import { commonType, findCast, rowMisfit } from '../types/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import { hasOwnParts } from '../types/enumeration.ts';
 import {
@@ -15,6 +15,7 @@ import {
   INT4,
   INT8,
   NUMERIC,
+  RECORD,
   TEXT,
   UNKNOWN,
   displayName,
@@ -22,12 +23,18 @@ import {
   isStringCategory,
   namesObjects,
   sameType,
+  typeOid,
   withModifier,
+  withoutDomain,
 } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { decodeText } from '../types/text-format.ts';
 import type { BindContext } from './bind-context.ts';
 import { named } from './named-oids.ts';
+import { must } from '../../src/base/assert.ts';
+import { isSameLayout } from '../types/made-types.ts';
+import { ROW, callOf, rowOfType } from './call-of.ts';
+import { asBaseValue, checkedAs, isChecked } from './domain-values.ts';
 
 /** An expression with the place that errors about it point at. */
 export interface Placed {
@@ -69,12 +76,60 @@ export function numberConstant(
 /** Undefined when the context does not allow the conversion. */
 export function tryCoerce(
   ctx: BindContext,
+  placed: Placed,
+  to: SqlType,
+  context: CastContext,
+): Scalar | undefined {
+  const { scalar, position } = placed;
+  if (!hasOwnParts(to) && scalar.type.domain === undefined)
+    return converted(ctx, placed, to, context);
+  const isSame = typeOid(scalar.type) === typeOid(to) && isSameLayout(scalar.type, to);
+  const isKnown = isSame && (context === 'implicit' || isChecked(scalar));
+  if (isKnown && to.domain !== undefined) return scalar;
+  const given = { scalar: asBaseValue(scalar), position };
+  const base = withoutDomain(to);
+  if (base.name === 'record' && base.relation === undefined) {
+    return given.scalar.type.name === 'record' ? given.scalar : converted(ctx, given, to, context);
+  }
+  const value = asNamedRow(ctx, given, base, context) ?? converted(ctx, given, base, context);
+  return value === undefined || isKnown ? value : checkedAs(ctx, value, to);
+}
+
+/** ROW(...) field by field, where texts that were given no type are read as literals are. Undefined: not so. */
+function asNamedRow(
+  ctx: BindContext,
+  { scalar, position }: Placed,
+  to: SqlType,
+  context: CastContext,
+): Scalar | undefined {
+  const isWritten = scalar.kind === 'call' && scalar.fn.name === ROW;
+  if (!isWritten || scalar.type.relation !== undefined) return undefined;
+  if (to.fields?.length !== scalar.args.length) return undefined;
+  const values = to.fields.map(({ type }, i) => {
+    const field = untyped(must(scalar.args[i]));
+    return tryCoerce(ctx, { scalar: field, position }, type, context);
+  });
+  return values.every((value) => value !== undefined) ? rowOfType(to, values) : undefined;
+}
+
+function untyped(scalar: Scalar): Scalar {
+  if (scalar.type !== TEXT) return scalar;
+  if (scalar.kind === 'constant') return constant(UNKNOWN, scalar.value);
+  if (scalar.kind !== 'parameter') return scalar;
+  return callOf('untyped', UNKNOWN, [scalar], ([text = null]) => text);
+}
+
+/** To what is no domain, from what is none. */
+function converted(
+  ctx: BindContext,
   { scalar, position }: Placed,
   to: SqlType,
   context: CastContext,
 ): Scalar | undefined {
   const from = scalar.type;
-  if (from.oid === to.oid && (to.modifier < 0 || sameType(from, to))) return scalar;
+  if (from.oid === to.oid && (to.modifier < 0 || sameType(from, to))) {
+    if ((to.element ?? to).relation === undefined || isSameLayout(from, to)) return scalar;
+  }
   if (from.name === 'unknown') {
     const { collation } = from;
     const isCollated = collation !== undefined && scalar.kind !== 'collate' && isStringCategory(to);
@@ -163,17 +218,14 @@ export function coerceExplicit(
     const message = `cannot cast type ${displayName(type)} to ${displayName(to)}`;
     return ctx.error(SQLSTATE.CANNOT_COERCE, message, castPosition, fields);
   };
-  if (type.oid === to.oid && (to.element ?? to).relation !== undefined) {
-    const detail = rowMisfit(type.element ?? type, to.element ?? to);
-    if (detail !== undefined) throw cannot({ detail });
-    return applyCast(ctx, operand.scalar, mustFindCast(type, to, 'explicit'));
-  }
   const coerced = tryCoerce(ctx, operand, to, 'explicit');
   if (coerced !== undefined) {
     // NB: `x::varchar` of a varchar(3) column takes the length away.
     return coerced.type.modifier === to.modifier ? coerced : retyped(coerced, to);
   }
-  throw cannot();
+  const [from, wanted] = [type.element ?? type, to.element ?? to];
+  const isOfRows = from.oid === RECORD.oid && wanted.relation !== undefined;
+  throw cannot(isOfRows ? { detail: rowMisfit(from, wanted, 'explicit') } : {});
 }
 
 function retyped(scalar: Scalar, to: SqlType): Scalar {

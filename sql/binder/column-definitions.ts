@@ -85,7 +85,9 @@ function rowType(ctx: BindContext, definitions: FunctionTable['columnDefinitions
         );
       }
       names.add(name);
-      return { name, type: ctx.at(type.position, () => resolveTypeName(type, ctx.catalog.type)) };
+      const named = ctx.at(type.position, () => resolveTypeName(type, ctx.catalog.type));
+      ctx.notes?.type(type, named);
+      return { name, type: named };
     }),
   );
 }

@@ -10,14 +10,16 @@ import { ExpressionBinder } from './expression-binder.ts';
 import { ParameterTypes } from './parameters.ts';
 import { Scope } from './scope.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { checkedAs } from './domain-values.ts';
 
-/** NULL where there is none. Errors do not point into the statement, which does not have the text. */
+/** That of its domain, or else NULL, where there is none. Errors do not point into the statement, which does not have the text. */
 export function bindDefault(
   ctx: BindContext,
   column: Pick<ColumnDescriptor, 'defaultSql' | 'type' | 'name'>,
 ): Scalar {
-  if (column.defaultSql === undefined) return constant(column.type, null);
-  const text = column.defaultSql;
+  const { type } = column;
+  const text = column.defaultSql ?? type.domain?.defaultSql;
+  if (text === undefined) return checkedAs(ctx, constant(type, null), type);
   const own = new BindContext({
     text,
     parameters: new ParameterTypes([]),
@@ -28,6 +30,7 @@ export function bindDefault(
       collation: SYSTEM_ONLY,
     },
     evalContext: ctx.evalContext,
+    checkerOf: ctx.checkerOf,
     bindQuery: () => {
       throw notSupported('a query in a default is not supported');
     },

@@ -183,7 +183,7 @@ function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Sc
     const table = ctx.relation(name);
     const shown = alias?.name ?? name.name;
     const schema = alias === undefined ? table.schema : undefined;
-    const names = { alias: shown, schema, relation: { schema: table.schema, name: name.name } };
+    const names = { alias: shown, schema, relation: table };
     const access = ctx.reads(table);
     const { rel, hidden, columns: own, keyColumn } = bindRelation(ctx, table, shown, access);
     if (access !== undefined) {

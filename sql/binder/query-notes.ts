@@ -21,7 +21,9 @@ import type {
   TypeName,
 } from '../parser/ast.ts';
 import type { Collation } from '../types/collation.ts';
-import type { Enumeration } from '../types/enumeration.ts';
+import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
+import type { MadeName } from '../types/made-types.ts';
+import { madeName, namedPart } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 
 export class QueryNotes {
@@ -30,8 +32,7 @@ export class QueryNotes {
     readonly columns: readonly RelColumn[];
   }[] = [];
   readonly #needed = new Set<ColumnId>();
-  /** Enum types by their OIDs. */
-  readonly #types = new Map<number, Enumeration>();
+  readonly #types = new Map<number, MadeName>();
   readonly #collations = new Map<number, Collation>();
   /** What is different in a node of the tree. */
   readonly #changes = new Map<unknown, object>();
@@ -50,11 +51,10 @@ export class QueryNotes {
 
   /** `name`: where the type is named; undefined: a literal was read as a value of it. */
   type(name: TypeName | undefined, type: SqlType): void {
-    const element = type.element ?? type;
-    if (element.enumeration === undefined) return;
-    const { schema } = element.enumeration;
-    this.#types.set(element.oid, element.enumeration);
-    if (name !== undefined) this.#changes.set(name, { schema });
+    const made = madeName(namedPart(type));
+    if (made === undefined) return;
+    if (made.oid >= FIRST_OBJECT_ID) this.#types.set(made.oid, made);
+    if (name !== undefined) this.#changes.set(name, { schema: made.schema });
   }
 
   collation(name: QualifiedName, collation: Collation): void {
@@ -97,9 +97,6 @@ export class QueryNotes {
 
   uses(): readonly ViewUse[] {
     const uses = new Map<number, ViewUse>();
-    for (const [relationId, { schema, name }] of this.#types) {
-      uses.set(relationId, { relationId, schema, name: typeKeyName(name), columns: [] });
-    }
     for (const [relationId, { schema, name }] of this.#collations) {
       uses.set(relationId, { relationId, schema, name: collationKeyName(name), columns: [] });
     }
@@ -117,7 +114,11 @@ export class QueryNotes {
         }),
       });
     }
-    return [...uses.values()];
+    // NB: a relation may be read, and be named as a type besides: who looks for it by its id finds the former.
+    const types = [...this.#types].map(([relationId, { schema, name }]): ViewUse => {
+      return { relationId, schema, name: typeKeyName(name), columns: [] };
+    });
+    return [...uses.values(), ...types];
   }
 
   #rewritten(node: unknown): unknown {

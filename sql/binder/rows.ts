@@ -4,8 +4,9 @@ import type { Scalar } from '../algebra/scalar.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ScalarImpl } from '../functions/function-types.ts';
 import type { Expr, FieldAccess, RowConstructor, TypeName } from '../parser/ast.ts';
-import { columnsByName } from '../catalog/descriptors.ts';
-import { isBuiltInType, resolveTypeName } from '../catalog/type-names.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { isSameLayout } from '../types/made-types.ts';
+import { resolveTypeName } from '../catalog/type-names.ts';
 import { listArray } from '../types/array.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import {
@@ -20,7 +21,7 @@ import {
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
-import { callOf } from './call-of.ts';
+import { ROW, callOf, rowOfType } from './call-of.ts';
 import { columnType } from './collations.ts';
 import type { Placed } from './coerce.ts';
 import { finishUnknown } from './coerce.ts';
@@ -28,15 +29,10 @@ import type { ExprBinder } from './expr-binder.ts';
 import type { ScopeTable } from './scope.ts';
 import { startOf } from './start-of.ts';
 
-const ROW = 'row';
 const ROW_IF_THERE = 'row if there';
 
-export function rowOf(
-  fields: readonly RecordField[],
-  values: readonly Scalar[],
-  relation?: string,
-): Scalar {
-  return callOf(ROW, recordOf(fields, relation), values, (all) => listArray(all), false);
+export function rowOf(fields: readonly RecordField[], values: readonly Scalar[]): Scalar {
+  return rowOfType(recordOf(fields), values);
 }
 
 /** What a table's name means where a column may stand. Of a function that gives plain values, it is the value. */
@@ -46,29 +42,27 @@ export function bindWholeRow(table: ScopeTable, position: number): Scalar {
   );
   const [only] = values;
   if (table.isScalar === true && only !== undefined) return only;
-  const fields = table.columns.map(({ name, column }) => ({ name, type: column.type }));
-  const relation = table.relation?.name;
-  if (table.presence === undefined) return rowOf(fields, values, relation);
+  const type = wholeRowType(table);
+  if (table.presence === undefined) return rowOfType(type, values);
   const impl: ScalarImpl = (all) => (all.at(-1) === null ? null : listArray(all.slice(0, -1)));
   const presence = { ...columnScalar(table.presence), position };
-  return callOf(ROW_IF_THERE, recordOf(fields, relation), [...values, presence], impl, false);
+  return callOf(ROW_IF_THERE, type, [...values, presence], impl, false);
+}
+
+/** A view that was made before its table got other columns has rows of it that are no longer of its type. */
+function wholeRowType({ relation, columns }: ScopeTable): SqlType {
+  const named = typeOfDescriptor(relation);
+  const isSame = (field: RecordField, i: number): boolean => {
+    const type = columns[i]?.column.type;
+    return type?.oid === field.type.oid && isSameLayout(type, field.type);
+  };
+  if (named?.fields?.length === columns.length && named.fields.every(isSame)) return named;
+  return recordOf(columns.map(({ name, column }) => ({ name, type: column.type })));
 }
 
 /** The type of a name: also that of the rows of a table or view. */
 export function bindTypeName(ctx: BindContext, name: TypeName): SqlType {
   const { type: find } = ctx.catalog;
-  if (!isBuiltInType(name) && find(name.schema, name.name) === undefined) {
-    const relation = ctx.catalog.relation(name.schema, name.name);
-    const hasRows = relation?.kind === 'table' || relation?.kind === 'view';
-    if (hasRows) {
-      // Its query is kept as text, in which such a name could come to mean another table.
-      if (ctx.notes !== undefined) {
-        throw ctx.refused('a row type in a view is not supported', name.position);
-      }
-      const row = recordOf(columnsByName(relation), relation.name);
-      return name.arrayDimensions === 0 ? row : must(arrayOf(row));
-    }
-  }
   const isRecord =
     name.name === 'record' && name.schema === undefined && name.arrayDimensions === 0;
   if (isRecord) return RECORD;

@@ -14,6 +14,7 @@ import type { SetCallCollector } from './set-calls.ts';
 import type { WindowCollector } from './windows.ts';
 import { missingColumn, missingTable } from './missing-name.ts';
 import type { KnownTables } from './missing-name.ts';
+import type { RelationDescriptor } from '../catalog/descriptors.ts';
 
 export interface ScopeColumn {
   readonly name: string;
@@ -34,7 +35,7 @@ export interface ScopeTable {
   /** Of a table that has no alias of its own. */
   readonly schema: string | undefined;
   /** The table's own name, where an alias stands for it. */
-  readonly relation?: { readonly schema: string; readonly name: string } | undefined;
+  readonly relation?: RelationDescriptor | undefined;
   /** What it is, if there are no rows of tables in it that could be locked. */
   readonly unlocked?: 'a function' | 'a join' | 'a WITH query' | 'VALUES' | undefined;
   /** Of an outer join, on the side of which there may be no row: NULL there, and nowhere else. See presence.ts. */

@@ -9,7 +9,7 @@ import type {
   ViewUseColumn,
 } from '../catalog/descriptors.ts';
 import { collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
-import { asRelation, hasOption, typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { asRelation, hasOption, typeKeyName } from '../catalog/descriptors.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { Query } from '../parser/ast.ts';
 import { parseStatements } from '../parser/parse.ts';
@@ -18,7 +18,8 @@ import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { constant, tryCoerce } from './coerce.ts';
 import { Scope } from './scope.ts';
-import { withModifier } from '../types/sql-type.ts';
+import { typeOid, withModifier } from '../types/sql-type.ts';
+import { currentType } from '../catalog/row-types.ts';
 
 const queries = new WeakMap<ViewDescriptor, Query>();
 
@@ -45,7 +46,10 @@ export function bindView(
   const items = view.columns.map(({ name, type: then }): ProjectItem => {
     const source = byName.get(name);
     // An enum type may have other labels now.
-    const type = source?.type.oid === then.oid ? withModifier(source.type, then.modifier) : then;
+    const type =
+      source !== undefined && typeOid(source.type) === typeOid(then)
+        ? withModifier(source.type, then.modifier)
+        : then;
     const column = ctx.newColumn(name, type);
     columns.push(column);
     if (source === undefined) return { column, expr: constant(type, null) };
@@ -78,9 +82,14 @@ export class NamesThen implements CatalogNames {
   readonly type: FindType = (schema, name) => {
     const key = typeKeyName(name);
     const use = this.#uses.find((each) => each.schema === schema && each.name === key);
-    const found = use === undefined ? undefined : this.byId(use.relationId);
-    return found?.kind === 'type' ? typeOf(found) : undefined;
+    if (use !== undefined) return currentType(this, use.relationId);
+    const isOfSystem = schema === 'pg_catalog' || schema === 'information_schema';
+    return isOfSystem ? this.#now.type(schema, name) : undefined;
   };
+
+  dependOn(found: Descriptor): void {
+    this.#now.dependOn?.(found);
+  }
 
   readonly collation: FindCollation = (schema, name) => {
     const key = collationKeyName(name);

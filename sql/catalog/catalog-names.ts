@@ -6,12 +6,14 @@ import type { Descriptor, RelationDescriptor, ViewUseColumn } from './descriptor
 export interface CatalogNames {
   /** The relation of a name: undefined when there is none. Throws `CatalogMiss` when that is not known yet. */
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined;
-  /** Likewise the type that somebody made under this name. */
+  /** Likewise the type that somebody made under this name, or that of the rows of a table or view. */
   type: FindType;
   /** Likewise the collation. */
   collation: FindCollation;
   /** The same for what a view reads. */
   byId(id: number): Descriptor | undefined;
+  /** What is planned holds only as long as this is the newest. */
+  dependOn?(found: Descriptor): void;
   /** The same at another time, by the index of a clause AS OF SYSTEM TIME; missing: there is none. */
   at?(asOf: number): CatalogNames;
   /** Within a view: the columns that a relation had when the view was made. Undefined: those that it has. */

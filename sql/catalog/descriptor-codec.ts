@@ -8,9 +8,15 @@ import type { Datum } from '../types/datum.ts';
 import { hasOwnParts } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeOfOid } from '../types/sql-type.ts';
-import type { ColumnDescriptor, Descriptor } from './descriptors.ts';
+import type {
+  ColumnDescriptor,
+  Descriptor,
+  TableDescriptor,
+  ViewDescriptor,
+} from './descriptors.ts';
 import { hasDeferrableKeys, isPlainIndex } from './descriptors.ts';
 import { withDerivedOids } from './part-oids.ts';
+import { madeTypesIn } from '../types/made-types.ts';
 
 const FORMAT = 1;
 /** Of tables with foreign keys, or that others refer to: whoever does not know what these ask of writers is not to write. */
@@ -31,6 +37,9 @@ const FORMAT_WITH_ROW_SECURITY = 8;
 
 /** Of what has columns with a collation: who does not know them would sort by code points. */
 const FORMAT_WITH_COLLATIONS = 9;
+
+/** Of domains and composite types, and of what has them within: who does not know them would check nothing. */
+const FORMAT_WITH_OWN_TYPES = 11;
 
 /** Of what has columns of ranges or of the types of modules, or exclusion constraints. */
 const FORMAT_WITH_MORE_TYPES = 12;
@@ -71,13 +80,16 @@ export function decodeDescriptor(bytes: Uint8Array): Descriptor {
 /** The first that has all that is in it. */
 function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'roles') return FORMAT_OF_ROLES;
-  if (descriptor.kind === 'type') return FORMAT_WITH_ENUMS;
+  if (descriptor.kind === 'type') {
+    return (descriptor.domain ?? descriptor.attributes) ? FORMAT_WITH_OWN_TYPES : FORMAT_WITH_ENUMS;
+  }
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;
   if (descriptor.kind === 'sequence') return FORMAT;
   if (descriptor.kind === 'table' && descriptor.family !== undefined) return FORMAT_OF_FAMILIES;
   if (descriptor.columns.some(({ type }) => (type.element ?? type).name === 'module')) {
     return FORMAT_WITH_MORE_TYPES;
   }
+  if (hasOwnTypes(descriptor)) return FORMAT_WITH_OWN_TYPES;
   if (descriptor.columns.some(({ type }) => type.collation !== undefined)) {
     return FORMAT_WITH_COLLATIONS;
   }
@@ -89,6 +101,14 @@ function formatOf(descriptor: Descriptor): number {
   if (hasDeferrableKeys(descriptor)) return FORMAT_WITH_DEFERRABLE_KEYS;
   const hasReferences = descriptor.foreignKeys.length > 0 || descriptor.referencedBy !== undefined;
   return hasReferences ? FORMAT_WITH_REFERENCES : FORMAT;
+}
+
+function hasOwnTypes(relation: TableDescriptor | ViewDescriptor): boolean {
+  const types = madeTypesIn(relation.columns.map(({ type }) => type));
+  if (types.some(({ domain, relation: name }) => (domain ?? name) !== undefined)) return true;
+  if (relation.kind === 'view') return false;
+  const { namedTypes, ofTypeId, columns } = relation;
+  return (namedTypes ?? ofTypeId) !== undefined || columns.some((each) => each.defaultTypes);
 }
 
 export function encodeName(entry: NameEntry): Uint8Array {

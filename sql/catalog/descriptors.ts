@@ -18,6 +18,8 @@ import type { Owned } from './roles/rights.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import type { Analyses, TableStatistics } from './statistics.ts';
 import type { Family } from './family.ts';
+import type { DomainDefinition } from '../types/made-types.ts';
+import { domainType, namedRowType } from '../types/made-types.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -27,6 +29,8 @@ export interface ColumnDescriptor {
   /** SQL text; undefined: NULL. */
   readonly defaultSql: string | undefined;
   readonly defaultOid?: number | undefined;
+  /** Those of the catalog that the default names, besides that of the column. */
+  readonly defaultTypes?: readonly SqlType[] | undefined;
   /** COMMENT ON, of all that has one. */
   readonly comment?: string | undefined;
   /** Privileges on this column, besides those on the table. */
@@ -183,6 +187,10 @@ export interface TableDescriptor extends Owned {
   readonly referencedBy?: readonly Referrer[] | undefined;
   /** Missing: it is not partitioned, and has neither parents nor children. */
   readonly family?: Family | undefined;
+  /** Types of the catalog that checks and indexes name, besides those of the columns. */
+  readonly namedTypes?: readonly SqlType[] | undefined;
+  /** Of CREATE TABLE OF: the composite type whose attributes are its columns. */
+  readonly ofTypeId?: number | undefined;
   readonly nextColumnId: number;
   readonly nextIndexId: number;
   /** Missing: there are no policies, and they are not enabled. */
@@ -219,13 +227,25 @@ export interface SequenceDescriptor extends Owned {
 }
 
 /**
- * An enum type, or citext. Tables hold what it says of their columns' types too, so that all that reads a row is in one
+ * An enum type, citext, a domain or a composite type. Tables hold what it says of their columns' types too, so that all that reads a row is in one
  * place.
  */
 export interface TypeDescriptor extends Enumeration, Owned {
   readonly kind: 'type';
   readonly id: number;
   readonly version: number;
+  readonly comment?: string | undefined;
+  readonly domain?: DomainDefinition | undefined;
+  /** Of a composite type. */
+  readonly attributes?: readonly Attribute[] | undefined;
+  /** Their ids are never used again. */
+  readonly nextAttributeId?: number | undefined;
+}
+
+export interface Attribute {
+  readonly id: number;
+  readonly name: string;
+  readonly type: SqlType;
   readonly comment?: string | undefined;
 }
 
@@ -392,6 +412,17 @@ export function collationOfDescriptor(made: CollationDescriptor): Collation {
   return { oid: id, schema, name, locale };
 }
 
-export function typeOf({ id, schema, name, labels }: TypeDescriptor): SqlType {
-  return typeOfCatalog(id, { schema, name, labels });
+const madeTypes = new WeakMap<TypeDescriptor, SqlType>();
+
+/** The same object for the same descriptor. */
+export function typeOf(descriptor: TypeDescriptor): SqlType {
+  let type = madeTypes.get(descriptor);
+  if (type === undefined) {
+    const { id: oid, schema, name, labels, domain, attributes } = descriptor;
+    if (domain !== undefined) type = domainType({ ...domain, oid, schema, name });
+    else if (attributes !== undefined) type = namedRowType({ oid, schema, name }, attributes);
+    else type = typeOfCatalog(oid, { schema, name, labels });
+    madeTypes.set(descriptor, type);
+  }
+  return type;
 }

@@ -14,8 +14,10 @@ import {
   intervalOf,
   opaqueTypeByName,
   typeByName,
+  typeOid,
   withModifier,
 } from '../types/sql-type.ts';
+import { domainType, madeName, madeTypesIn, namedPart } from '../types/made-types.ts';
 
 const SERIALS: ReadonlyMap<string, SqlType> = new Map([
   ['smallserial', INT2],
@@ -83,11 +85,11 @@ export function resolveAnyType(type: TypeName, find: FindType): SqlType {
 
 /** Names the type wherever the search path leads; without its modifier. */
 export function writtenType(type: SqlType): string {
-  const { enumeration } = type.element ?? type;
-  if (enumeration === undefined) return formatType(withModifier(type, -1));
-  const { schema, name } = enumeration;
-  const brackets = type.element === undefined ? '' : '[]';
-  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}${brackets}`;
+  const named = namedPart(type);
+  const made = madeName(named);
+  if (made === undefined) return formatType(withModifier(type, -1));
+  const brackets = named === type ? '' : '[]';
+  return `${quoteIdentifier(made.schema)}.${quoteIdentifier(made.name)}${brackets}`;
 }
 
 /** Whether the name means one of the types that are always there, wherever the search path leads. */
@@ -97,22 +99,18 @@ export function isBuiltInType({ schema, name, intervalFields }: TypeName): boole
   return schema === 'pg_catalog' || (schema === undefined && isKnown);
 }
 
-/**
- * What the catalog keeps as text can name no enum types but those of the columns it goes with: they are found without
- * looking for them, and go with the columns when these are dropped.
- */
+/** What the catalog keeps as text names types that are kept with it, or are parts of these: nothing has to be looked up. */
 export function typesOf(types: readonly SqlType[]): FindType {
-  const enums = types.flatMap((type) => {
-    const own = type.element ?? type;
-    return own.enumeration === undefined ? [] : [own];
-  });
   return (schema, name) => {
-    const named = enums.filter(({ enumeration }) => {
-      const isInSchema = schema === undefined || enumeration?.schema === schema;
-      return isInSchema && enumeration?.name === name;
+    const named = madeTypesIn(types).filter((type) => {
+      const made = madeName(type);
+      return made?.name === name && (schema === undefined || made.schema === schema);
     });
     const [found] = named;
-    if (named.every(({ oid }) => oid === found?.oid)) return found;
+    if (found === undefined) return undefined;
+    // A column may have another collation than its domain.
+    const own = found.domain === undefined ? found : domainType(found.domain);
+    if (named.every((type) => typeOid(type) === typeOid(found))) return own;
     throw new SqlError(SQLSTATE.AMBIGUOUS_ALIAS, `type name "${name}" is ambiguous`, {
       hint: 'Write its schema, too.',
     });

@@ -15,7 +15,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesOf } from '../catalog/type-names.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import { foldScalar } from './fold.ts';
+import { foldScalar, isImmutable } from './fold.ts';
 import type { Expr } from '../parser/ast.ts';
 import { SYSTEM_ONLY } from '../catalog/collations.ts';
 import { parseExpression } from '../parser/parse.ts';
@@ -25,6 +25,8 @@ import { FOLD_CONTEXT } from './fold-context.ts';
 import type { Compiled, Frame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
 import { OuterColumns, RowEnv } from './row-env.ts';
+import type { CheckerOf } from '../functions/value-checks.ts';
+import { checkersBy } from '../functions/value-checks.ts';
 
 function noQuery(): never {
   throw notSupported('a query is not supported here');
@@ -56,6 +58,7 @@ export function contextIn(
     catalog,
     parameters: new ParameterTypes(parameterTypes),
     bindQuery,
+    checkerOf,
     evalContext: FOLD_CONTEXT,
     notes,
   });
@@ -114,6 +117,29 @@ function bindOverRow(
   }
   return { ctx, scalar, target };
 }
+
+/** A condition of a domain, over the one column `value`. `types`: what it may name. */
+export function bindDomainCondition(
+  base: SqlType,
+  expr: Expr,
+  text: string,
+  types: readonly SqlType[] = [],
+): { readonly ctx: BindContext; readonly scalar: Scalar; readonly value: number } {
+  const ctx = contextOf(text, [base, ...types]);
+  const column = ctx.newColumn('value', base);
+  const columns = [{ name: 'value', column, tableId: 0, columnNumber: 0 }];
+  const binder = new ExpressionBinder(ctx, new Scope({ columns }).in('check constraints'));
+  return { ctx, scalar: binder.condition(expr, 'CHECK'), value: column.id };
+}
+
+export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types }) => {
+  const { scalar, value } = bindDomainCondition(base, parseExpression(sql), sql, types);
+  const compiled = compileIn(scalar, [value]);
+  return {
+    isImmutable: isImmutable(scalar),
+    test: (given, ctx) => compiled([given], frameOf(ctx)),
+  };
+});
 
 export function compileIn(scalar: Scalar, columns: readonly number[]): Compiled {
   if (hasSubquery(scalar)) {

@@ -10,12 +10,14 @@ import { commonType } from '../types/casts.ts';
 import { hasOwnParts } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import {
+  RECORD,
   arrayOf,
   displayName,
   elementOf,
   isArrayType,
   isUnknown,
   withModifier,
+  withoutDomain,
 } from '../types/sql-type.ts';
 
 type OpenType =
@@ -53,7 +55,9 @@ export function closeTypes(
 function withFields(given: readonly SqlType[]): (type: SqlType, i: number) => SqlType {
   return (type, i) => {
     const own = given[i];
-    return own !== undefined && hasOwnParts(own) && own.name === type.name ? own : type;
+    if (own === undefined || !hasOwnParts(own) || type.domain !== undefined) return type;
+    const isMeant = type.oid === RECORD.oid ? own.name === 'record' : own.oid === type.oid;
+    return isMeant && hasOwnParts(type) ? withoutDomain(own) : type;
   };
 }
 
@@ -80,7 +84,8 @@ export function closeResult(
 
 function withOwnParts(result: DeclaredType, argTypes: readonly SqlType[]): DeclaredType {
   if (typeof result === 'string' || result.name !== 'citext') return result;
-  return argTypes.find(({ name }) => name === result.name) ?? result;
+  if (result.domain !== undefined) return result;
+  return withoutDomain(argTypes.find(({ name }) => name === result.name) ?? result);
 }
 
 /** Arrays have no arrays of their own. */
@@ -120,14 +125,15 @@ function meaningOf(
     given.flatMap((type, i) =>
       declared[i] === open && !isUnknown(type) ? [withModifier(type, -1)] : [],
     );
-  const arrays = of('anyarray');
+  const arrays = of('anyarray').map(withoutDomain);
   const single = of('anynonarray');
   if (![...arrays, ...of('anycompatiblearray')].every(isArrayType) || single.some(isArrayType)) {
     return undefined;
   }
   const enums = of('anyenum');
   const isWithout = enums.length === 0 && declared.includes('anyenum');
-  if (isWithout || !enums.every(({ name }) => name === 'enum')) return undefined;
+  if (isWithout || !enums.every(({ name, domain }) => name === 'enum' && domain === undefined))
+    return undefined;
   const elements = [...of('anyelement'), ...single, ...enums, ...arrays.map(elementOf)];
   if (!isOneType(arrays) || !isOneType(elements)) return undefined;
   // In the order of the arguments: of equals the first type stays.

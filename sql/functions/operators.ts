@@ -6,7 +6,7 @@ import { SqlError, undefinedOperator } from '../errors/sql-error.ts';
 import { findCast } from '../types/casts.ts';
 import type { Cast } from '../types/casts.ts';
 import { hasOwnParts } from '../types/enumeration.ts';
-import { BOOL, RECORD, displayName } from '../types/sql-type.ts';
+import { BOOL, RECORD, displayName, withoutDomain } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BinaryOperator, UnaryOperator } from './function-types.ts';
 import { closeResult } from './open-types.ts';
@@ -112,7 +112,8 @@ export function negatorOf(symbol: string): string | undefined {
 }
 
 function findBinary(symbol: string, left: SqlType, right: SqlType): BinaryOperator {
-  const asRow = (type: SqlType): SqlType => (type.name === 'unknown' ? RECORD : type);
+  const asRow = (type: SqlType): SqlType =>
+    type.name === 'unknown' ? RECORD : withoutDomain(type);
   const isOfRows = left.name === 'record' || right.name === 'record';
   if (isOfRows && asRow(left).name === asRow(right).name) {
     const comparison = compareRows(symbol, asRow(left), asRow(right));
@@ -150,7 +151,7 @@ function operatorOf(
   argTypes: readonly SqlType[],
   given: readonly [SqlType, SqlType],
 ): BinaryOperator {
-  const [leftType = given[0], rightType = given[1]] = argTypes;
+  const [leftType = given[0], rightType = given[1]] = argTypes.map(withoutDomain);
   return {
     symbol: entry.symbol,
     leftType,

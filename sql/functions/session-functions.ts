@@ -32,6 +32,7 @@ import {
   formatType,
   typeLength,
   typeOfOid,
+  typeOid,
 } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
@@ -346,7 +347,7 @@ const OTHERS: readonly FunctionEntry[] = [
     REGTYPE,
     ([type = TEXT]) =>
       () =>
-        type.oid,
+        typeOid(type),
     {
       isStrict: false,
       volatility: 'stable',

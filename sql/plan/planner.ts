@@ -60,6 +60,7 @@ import type {
   StatementPlanner,
 } from './statement-planner.ts';
 import { withNamedReturning } from '../binder/named-oids.ts';
+import { checkerOf } from '../compile/row-expressions.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
@@ -74,6 +75,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
       parameters,
       evalContext: request.evalContext,
       bindQuery,
+      checkerOf,
       rights: request.rights,
       top: { clause: statement.with, bindChange },
     });

@@ -9,6 +9,7 @@
  *   bytea     0x80, the bytes with 0x00, 0x01, 0x02 written 0x02 0x03, 0x02 0x04, 0x02 0x05, then 0x01
  *   uuid      0x80, sixteen bytes
  *   jsonb     key-json.ts
+ *   rows      key-rows.ts
  *   modules   as the type they are kept as, or their sort key as bytea
  *   arrays    0x80, the elements as columns (NULLs last), 0x01, 0x80 plus the number of dimensions, then as integers
  *             their lengths, if there are several, and their lower bounds
@@ -23,7 +24,7 @@ import { incomparable, intervalSpan, trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/decimal.ts';
 import { moduleOf } from '../types/modules/all-modules.ts';
-import { keptAs, numericScale, characterLimit, elementOf } from '../types/sql-type.ts';
+import { keptAs, numericScale, characterLimit, elementOf, fieldsOf } from '../types/sql-type.ts';
 import { rescale } from '../types/decimal.ts';
 import { JsonbNode } from '../types/json/jsonb-node.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -41,6 +42,7 @@ import {
 import type { KeyCursor } from './key-numbers.ts';
 import { decodeKeyJson, encodeKeyJson } from './key-json.ts';
 import { decodeKeyBytes, decodeKeyText, encodeKeyBytes, encodeKeyText } from './key-texts.ts';
+import { decodeKeyRow, encodeKeyRow } from './key-rows.ts';
 
 export interface KeyColumn {
   readonly type: SqlType;
@@ -136,6 +138,7 @@ export function keyKeepsValue(type: SqlType): boolean {
     case 'interval':
     case 'jsonb':
     case 'citext':
+    case 'record':
       return false;
     case 'module':
       return moduleOf(type).order === 'kept';
@@ -188,10 +191,13 @@ function valueEncoderFor(type: SqlType): PieceEncoder {
       return (datum) => encodeKeyJson(JsonbNode.of(datum));
     case 'json':
     case 'jsonpath':
-    case 'record':
       return () => {
         throw incomparable('a comparison function', type);
       };
+    case 'record': {
+      const fields = fieldsOf(type).map((field) => pieceEncoderFor(partColumn(field.type)));
+      return (datum) => encodeKeyRow(fields, datum);
+    }
     case 'bytea':
       return (datum) => encodeKeyBytes(datum as Uint8Array);
     case 'uuid':
@@ -204,7 +210,7 @@ function valueEncoderFor(type: SqlType): PieceEncoder {
     case 'array':
     case 'int2vector':
     case 'oidvector':
-      return arrayEncoder(pieceEncoderFor(elementColumn(type)));
+      return arrayEncoder(pieceEncoderFor(partColumn(elementOf(type))));
     case 'module':
       return moduleEncoder(type);
     case 'void':
@@ -250,8 +256,9 @@ function pieceReaderFor(type: SqlType): PieceReader {
       return decodeKeyJson;
     case 'json':
     case 'jsonpath':
-    case 'record':
       throw incomparable('a comparison function', type);
+    case 'record':
+      return rowReader(fieldsOf(type).map((field) => pieceReaderFor(field.type)));
     case 'bytea':
       return decodeKeyBytes;
     case 'uuid':
@@ -293,8 +300,17 @@ function numericReader(type: SqlType): PieceReader {
   };
 }
 
-function elementColumn(type: SqlType): KeyColumn {
-  return { type: elementOf(type), isDescending: false, isNullsFirst: false };
+function partColumn(type: SqlType): KeyColumn {
+  return { type, isDescending: false, isNullsFirst: false };
+}
+
+function rowReader(fields: readonly PieceReader[]): PieceReader {
+  return (key, cursor, _header, mask) => {
+    const readers = fields.map((read) => (header: number) => {
+      return header === NULL_LAST_CODE ? null : read(key, cursor, header, mask);
+    });
+    return decodeKeyRow(readers, () => byteAt(key, cursor.offset++) ^ mask);
+  };
 }
 
 function arrayEncoder(encode: PieceEncoder): PieceEncoder {

@@ -13,10 +13,11 @@ import {
   makeDecimal,
 } from '../types/decimal.ts';
 import type { Decimal } from '../types/decimal.ts';
-import { characterLimit, elementOf, keptAs } from '../types/sql-type.ts';
+import { characterLimit, elementOf, fieldsOf, keptAs } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { integerToDate } from './row-key.ts';
 import { DECIMAL_FLAG } from './row-value-write.ts';
+import { listArray } from '../types/array.ts';
 
 /** The payload of `kind` lies in [start, end). */
 export type PayloadReader = (bytes: Buffer, start: number, kind: number, end: number) => Datum;
@@ -108,7 +109,7 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
     case 'oidvector':
       return arrayReader(payloadReaderFor(elementOf(type)));
     case 'record':
-      throw new Error('no column is a row');
+      return rowReader(type);
   }
 }
 
@@ -197,6 +198,31 @@ function arrayReader(read: PayloadReader): PayloadReader {
     const elements: Datum[] = [];
     while (at < end) elements.push(next(read));
     return { lengths: shape.slice(0, dimensions), lowerBounds: shape.slice(dimensions), elements };
+  };
+}
+
+/** Fields that the type has no more are passed over. */
+function rowReader(type: SqlType): PayloadReader {
+  const fields = fieldsOf(type);
+  const readers = new Map(
+    fields.map((field, place) => {
+      return [field.id ?? place + 1, { place, read: payloadReaderFor(field.type) }] as const;
+    }),
+  );
+  return (bytes, start, kind, end): ArrayValue => {
+    const elements = fields.map((): Datum => null);
+    for (let at = contentStart(start, kind); at < end;) {
+      const idKind = bytes[at] ?? 0;
+      const entry = payloadEnd(bytes, at + 1, idKind);
+      const valueKind = bytes[entry] ?? 0;
+      const next = payloadEnd(bytes, entry + 1, valueKind);
+      if (next > end) throw new ByteDecodeError('composite value in row ends early');
+      const field = readers.get(readInteger(bytes, at + 1, idKind));
+      if (field !== undefined)
+        elements[field.place] = field.read(bytes, entry + 1, valueKind, next);
+      at = next;
+    }
+    return listArray(elements);
   };
 }
 

@@ -7,7 +7,7 @@ import { blanks } from '../types/characters.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/decimal.ts';
-import { characterLimit, elementOf, keptAs } from '../types/sql-type.ts';
+import { characterLimit, elementOf, fieldsOf, keptAs } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { dateToInteger } from './row-key.ts';
 
@@ -248,8 +248,26 @@ export function payloadWriterFor(type: SqlType): PayloadWriter {
     case 'oidvector':
       return arrayWriter(payloadWriterFor(elementOf(type)));
     case 'record':
-      throw new Error('no column is a row');
+      return rowWriter(type);
   }
+}
+
+/** Of each field that is not NULL two entries as in arrays: its id, and its value. */
+function rowWriter(type: SqlType): PayloadWriter {
+  const fields = fieldsOf(type).map((field, i) => {
+    return { id: field.id ?? i + 1, write: payloadWriterFor(field.type) };
+  });
+  return (out, delta, datum) => {
+    const { elements } = datum as ArrayValue;
+    out.sized(delta, () => {
+      fields.forEach(({ id, write }, i) => {
+        const element = elements[i] ?? null;
+        if (element === null) return;
+        out.integer(0, id);
+        write(out, 0, element);
+      });
+    });
+  };
 }
 
 /** Entries of one value each, whose tags are no more than a kind. */

@@ -7,9 +7,10 @@ import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-n
 import { CatalogMiss } from '../catalog/catalog-names.ts';
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
 import { asRelation, collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
-import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { typeKeyName } from '../catalog/descriptors.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
 
 /** Beyond these, a name that is found is missing again the next time. */
 const LOOKUPS_MAX = 10_000;
@@ -43,8 +44,7 @@ class NamesInTxn implements CatalogNames {
   }
 
   readonly type: FindType = (schema, name) => {
-    const found = this.#named(schema, typeKeyName(name));
-    return found?.kind === 'type' ? typeOf(found) : undefined;
+    return typeOfDescriptor(this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name));
   };
 
   readonly collation: FindCollation = (schema, name) => {

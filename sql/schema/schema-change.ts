@@ -45,7 +45,6 @@ import {
   ownedSequenceIds,
   owning,
   typeKeyName,
-  typeOf,
 } from '../catalog/descriptors.ts';
 import type { TableStatistics } from '../catalog/statistics.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
@@ -62,6 +61,8 @@ import { readByPolicies } from '../catalog/held-by-policies.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP, FIRST_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { systemRelationInPath } from '../catalog/system/system-table.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -382,10 +383,14 @@ export class SchemaEditor {
 
   /** What `resolveTypeName` asks for a type that a statement names. */
   *typesFor(type: TypeName): Steps<FindType> {
-    const found = isBuiltInType(type)
-      ? undefined
-      : yield* this.findType(type.schema, typeKeyName(type.name));
-    return found === undefined ? NO_TYPES : () => typeOf(found);
+    if (isBuiltInType(type)) return NO_TYPES;
+    const { schema, name, position } = type;
+    const own =
+      (yield* this.findType(schema, typeKeyName(name))) ??
+      systemRelationInPath(this.ports.searchPath, schema, name);
+    if (own !== undefined) return () => typeOfDescriptor(own);
+    const found = yield* this.find({ catalog: undefined, schema, name, position });
+    return found?.kind === 'index' ? NO_TYPES : () => typeOfDescriptor(found?.descriptor);
   }
 
   /** Tables have row types in Postgres: what is called like one cannot be a type, and the other way round. */

@@ -4,15 +4,13 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
 import type {
-  CollationDescriptor,
   Descriptor,
   RelationDescriptor,
   SequenceDescriptor,
   TableDescriptor,
-  TypeDescriptor,
 } from '../catalog/descriptors.ts';
 import { asRelation, collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
-import { keyNameOf, typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { keyNameOf, typeKeyName } from '../catalog/descriptors.ts';
 import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
 import { CatalogMiss } from '../catalog/catalog-names.ts';
 import type { RightsPort } from '../binder/access-log.ts';
@@ -28,13 +26,14 @@ import { TxnCatalog } from '../catalog/txn-catalog.ts';
 import { NO_TYPES, isBuiltInType } from '../catalog/type-names.ts';
 import { enumOidOf, hasOwnParts } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { arrayOf, typeOfOid } from '../types/sql-type.ts';
+import { typeOid } from '../types/sql-type.ts';
 import type { QualifiedName, TypeName } from '../parser/ast.ts';
 import type { MaintenanceTarget } from '../parser/ast-statement.ts';
 import type { KnownSequence } from './sequence-allocator.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SequenceNames } from './sequence-state.ts';
 import { parseExpression } from '../parser/parse.ts';
+import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 
@@ -82,21 +81,17 @@ function findNamed(
 /** For `resolveTypeName`, outside of planned statements. */
 export function* typesFor(ctx: SessionContext, type: TypeName): Steps<FindType> {
   if (isBuiltInType(type)) return NO_TYPES;
-  const found = yield* findNamed(ctx, type.schema, typeKeyName(type.name));
-  return found?.kind === 'type' ? () => typeOf(found) : NO_TYPES;
+  const { schema, name } = type;
+  const found =
+    (yield* findNamed(ctx, schema, typeKeyName(name))) ?? (yield* findRelation(ctx, schema, name));
+  return () => typeOfDescriptor(found);
 }
 
 /** The type of an OID that a client names; undefined if there is none. */
 export function* typeWithOid(ctx: SessionContext, oid: number): Steps<SqlType | undefined> {
-  const known = typeOfOid(oid);
-  if (known !== undefined || oid < FIRST_OBJECT_ID) return known;
+  if (enumOidOf(oid) < FIRST_OBJECT_ID) return systemTypeOfOid(oid);
   const found = yield* withCatalog(ctx, (catalog) => catalog.byId(enumOidOf(oid)));
-  return found?.kind === 'type' ? typeOrArray(found, oid) : undefined;
-}
-
-function typeOrArray(descriptor: TypeDescriptor, oid: number): SqlType | undefined {
-  const type = typeOf(descriptor);
-  return type.oid === oid ? type : arrayOf(type);
+  return typeOrArray(found, oid);
 }
 
 export function* findTable(ctx: SessionContext, name: QualifiedName): Steps<TableDescriptor> {
@@ -138,7 +133,7 @@ export class StatementNames implements CatalogNames, RightsPort {
   readonly #found = new Map<string, Descriptor | undefined>();
   /** What the node's cache has answered. */
   readonly #taken = new Set<Descriptor>();
-  readonly #types = new Set<TypeDescriptor | CollationDescriptor>();
+  readonly #types = new Set<Descriptor>();
   #roles: RolesDescriptor | undefined;
   /** Whether they exist. */
   readonly #schemas = new Map<string, boolean>();
@@ -211,11 +206,14 @@ export class StatementNames implements CatalogNames, RightsPort {
   }
 
   readonly type: FindType = (schema, name) => {
-    const found = this.#named(schema, typeKeyName(name));
-    if (found?.kind !== 'type') return undefined;
-    this.#types.add(found);
-    return typeOf(found);
+    const found = this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name);
+    if (found !== undefined) this.dependOn(found);
+    return typeOfDescriptor(found);
   };
+
+  dependOn(found: Descriptor): void {
+    if (found.id >= FIRST_OBJECT_ID) this.#types.add(found);
+  }
 
   readonly collation: FindCollation = (schema, name) => {
     const found = this.#named(schema, collationKeyName(name));
@@ -232,10 +230,11 @@ export class StatementNames implements CatalogNames, RightsPort {
         newest.push(type);
         continue;
       }
-      const id = enumOidOf(type.oid);
-      const found = yield* this.#with((catalog) => catalog.byId(id));
-      if (found?.kind === 'type') this.#types.add(found);
-      newest.push(found?.kind === 'type' ? typeOrArray(found, type.oid) : type);
+      const id = enumOidOf(typeOid(type));
+      const found =
+        id < FIRST_OBJECT_ID ? undefined : yield* this.#with((catalog) => catalog.byId(id));
+      if (found !== undefined) this.dependOn(found);
+      newest.push(typeOrArray(found, typeOid(type)) ?? type);
     }
     return newest;
   }

@@ -5,9 +5,15 @@
 import type { ByteWriter } from '../../src/base/bytes.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { EMPTY_ARRAY, MAX_DIMENSIONS, countElements, tooManyDimensions } from './array.ts';
+import {
+  EMPTY_ARRAY,
+  MAX_DIMENSIONS,
+  countElements,
+  listArray,
+  tooManyDimensions,
+} from './array.ts';
 import type { ArrayValue, Datum } from './datum.ts';
-import { displayName, typeOfOid } from './sql-type.ts';
+import { displayName, typeOfOid, typeOid } from './sql-type.ts';
 import type { RecordField, SqlType } from './sql-type.ts';
 
 const NULL_LENGTH = 0xffffffff;
@@ -29,7 +35,7 @@ export function writeArrayHead(
 ): void {
   writer.u32(lengths.length);
   writer.u32(elements.includes(null) ? 1 : 0);
-  writer.u32(element.oid);
+  writer.u32(typeOid(element));
   lengths.forEach((length, i) => {
     writer.u32(length);
     writer.u32((lowerBounds[i] ?? 1) >>> 0);
@@ -61,7 +67,7 @@ export function encodeBinaryRecord(
 ): void {
   writer.u32(fields.length);
   fields.forEach(({ type }, i) => {
-    writer.u32(type.oid);
+    writer.u32(typeOid(type));
     const datum = elements[i] ?? null;
     if (datum === null) {
       writer.u32(NULL_LENGTH);
@@ -73,11 +79,35 @@ export function encodeBinaryRecord(
   });
 }
 
-export function decodeBinaryArray(
+export function decodeBinaryRecord(
   bytes: Buffer,
-  element: SqlType,
-  read: (bytes: Buffer) => Datum,
+  fields: readonly RecordField[],
+  read: (type: SqlType, bytes: Buffer) => Datum,
 ): ArrayValue {
+  const { take, integer, end } = readerOf(bytes);
+  const count = integer();
+  if (count !== fields.length) {
+    const message = `wrong number of columns: ${count}, expected ${fields.length}`;
+    throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+  }
+  const elements = fields.map(({ type }, i) => {
+    checkType(integer() >>> 0, type, 'type', ` in record column ${i + 1}`);
+    const size = integer();
+    if (size < -1) throw invalid('insufficient data left in message');
+    return size === -1 ? null : read(type, take(size));
+  });
+  end();
+  return listArray(elements);
+}
+
+interface PartReader {
+  readonly take: (size: number) => Buffer;
+  readonly integer: () => number;
+  /** 22P03 where something is left. */
+  readonly end: () => void;
+}
+
+function readerOf(bytes: Buffer): PartReader {
   let at = 0;
   const take = (size: number): Buffer => {
     if (at + size > bytes.length) {
@@ -86,13 +116,24 @@ export function decodeBinaryArray(
     at += size;
     return bytes.subarray(at - size, at);
   };
-  const integer = (): number => take(4).readInt32BE();
+  const end = (): void => {
+    if (at < bytes.length) throw invalid('incorrect binary data format');
+  };
+  return { take, integer: () => take(4).readInt32BE(), end };
+}
+
+export function decodeBinaryArray(
+  bytes: Buffer,
+  element: SqlType,
+  read: (bytes: Buffer) => Datum,
+): ArrayValue {
+  const { take, integer, end } = readerOf(bytes);
   const dimensions = integer();
   if (dimensions < 0) throw invalid(`invalid number of dimensions: ${dimensions}`);
   if (dimensions > MAX_DIMENSIONS) throw tooManyDimensions(dimensions);
   const flags = integer();
   if (flags !== 0 && flags !== 1) throw invalid('invalid array flags');
-  checkElement(integer() >>> 0, element);
+  checkType(integer() >>> 0, element, 'array element type');
   const shape = Array.from({ length: dimensions }, () => [integer(), integer()] as const);
   const lengths = shape.map(([length]) => length);
   const lowerBounds = shape.map(([, lower]) => lower);
@@ -103,20 +144,20 @@ export function decodeBinaryArray(
     if (size < -1) throw invalid('insufficient data left in message');
     elements.push(size === -1 ? null : read(take(size)));
   }
-  if (at < bytes.length) throw invalid('incorrect binary data format');
+  end();
   return count === 0 ? EMPTY_ARRAY : { lengths, lowerBounds, elements };
 }
 
 /** Types beyond have other oids elsewhere. */
 const BUILT_IN_OIDS = 10_000;
 
-function checkElement(oid: number, expected: SqlType): void {
+function checkType(oid: number, expected: SqlType, what: string, where = ''): void {
   if (oid === expected.oid || oid >= BUILT_IN_OIDS) return;
   const given = typeOfOid(oid);
   throw new SqlError(
     SQLSTATE.DATATYPE_MISMATCH,
-    `binary data has array element type ${oid} (${given === undefined ? '???' : displayName(given)})` +
-      ` instead of expected ${expected.oid} (${displayName(expected)})`,
+    `binary data has ${what} ${oid} (${given === undefined ? '???' : displayName(given)})` +
+      ` instead of expected ${expected.oid} (${displayName(expected)})${where}`,
   );
 }
 

@@ -6,7 +6,12 @@
 import type { ByteWriter } from '../../src/base/bytes.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { END_DATE_DAYS, MICROS_PER_DAY, MIN_DATE_DAYS } from './calendar.ts';
-import { decodeBinaryArray, encodeBinaryArray, encodeBinaryRecord } from './array-binary.ts';
+import {
+  decodeBinaryArray,
+  decodeBinaryRecord,
+  encodeBinaryArray,
+  encodeBinaryRecord,
+} from './array-binary.ts';
 import { formatUuid } from './characters.ts';
 import { NamedOid } from './datum.ts';
 import type { ArrayValue, Datum, Interval } from './datum.ts';
@@ -152,7 +157,12 @@ export function decodeBinary(type: SqlType, value: Uint8Array, encoding = UTF8):
     case 'void':
       return '';
     case 'record':
-      throw notSupported('input of anonymous composite types is not implemented');
+      if (type.relation === undefined) {
+        throw notSupported('input of anonymous composite types is not implemented');
+      }
+      return decodeBinaryRecord(bytes, fieldsOf(type), (field, part) => {
+        return decodeBinary(field, part, encoding);
+      });
   }
 }
 

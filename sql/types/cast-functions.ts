@@ -53,6 +53,7 @@ import type { TimeZone } from './time-zone.ts';
 import { must } from '../../src/base/assert.ts';
 import { fitModule, moduleCast, moduleOf } from './modules/all-modules.ts';
 import type { ModuleCast } from './modules/type-module.ts';
+import { isSameLayout, valueAsNow } from './made-types.ts';
 
 export type CastFunction = (value: Datum, ctx: ReadContext) => Datum;
 
@@ -63,7 +64,7 @@ export function castFunction(from: SqlType, to: SqlType, isExplicit: boolean): C
   if (to.name === 'array' && isArrayType(from)) {
     return castElements(castFunction(elementOf(from), elementOf(to), isExplicit));
   }
-  if (from.name === 'record' && to.relation !== undefined) return castFields(from, to, isExplicit);
+  if (from.name === 'record' && to.name === 'record') return castFields(from, to, isExplicit);
   if (from.oid === to.oid) return modifierFunction(from, to, isExplicit);
   if (to.name === 'unknown') return IDENTITY;
   if (from.name === 'unknown') return readText(to, isExplicit);
@@ -93,6 +94,10 @@ function castElements(cast: CastFunction): CastFunction {
 }
 
 function castFields(from: SqlType, to: SqlType, isExplicit: boolean): CastFunction {
+  if (to.relation === undefined) return IDENTITY;
+  if (from.oid === to.oid) {
+    return isSameLayout(from, to) ? IDENTITY : (value) => valueAsNow(value, from, to);
+  }
   const casts = fieldsOf(to).map(({ type }, i) =>
     castFunction(must(fieldsOf(from)[i]).type, type, isExplicit),
   );

@@ -26,6 +26,7 @@ import {
   namesObjects,
   sameType,
   withModifier,
+  withoutDomain,
 } from './sql-type.ts';
 import type { SqlType, TypeName } from './sql-type.ts';
 import { moduleCast, moduleOf } from './modules/all-modules.ts';
@@ -145,6 +146,11 @@ export function commonType(
   what: string,
   onMisfit: (index: number) => void = () => undefined,
 ): SqlType {
+  const [first] = types;
+  if (first !== undefined && types.some(({ domain }) => domain !== undefined)) {
+    const isOne = types.every(({ domain }) => domain?.oid === first.domain?.oid);
+    return isOne ? first : commonType(types.map(withoutDomain), what, onMisfit);
+  }
   let chosen: SqlType | undefined;
   for (const [i, type] of types.entries()) {
     if (type.name === 'unknown') continue;
@@ -221,6 +227,7 @@ function neededRank(from: SqlType, to: SqlType): number {
     const [source, target] = [elementOf(from), elementOf(to)];
     return source.oid === target.oid ? 0 : neededRank(source, target);
   }
+  if (from.name === 'record' && to.name === 'record') return neededRankOfRows(from, to);
   // Names of relations may stand wherever relations are asked for.
   if (to.oid === REGCLASS.oid && (from.name === 'text' || from.name === 'varchar')) return 0;
   const listed = moduleCast(from, to);
@@ -235,6 +242,14 @@ function neededRank(from: SqlType, to: SqlType): number {
   // Through text: to a string type by assignment, from one explicitly.
   if (categoryOf(to) === 'S') return 1;
   return categoryOf(from) === 'S' ? 2 : 3;
+}
+
+/** Any row is a `record`; one without a name becomes one with a name as its fields do. */
+function neededRankOfRows(from: SqlType, to: SqlType): number {
+  if (to.relation === undefined) return 0;
+  if (from.relation !== undefined) return 3;
+  const least = CONTEXTS.findIndex((context) => rowMisfit(from, to, context) === undefined);
+  return least < 0 ? 3 : least;
 }
 
 function makeCast(from: SqlType, to: SqlType, context: CastContext): Cast | undefined {
@@ -282,13 +297,13 @@ function isImmutableRowCast(from: SqlType, to: SqlType): boolean {
     .every((_field, i) => isImmutableCast(partOf(from, i), partOf(to, i)));
 }
 
-/** Why rows of one type cannot be cast to those of a table; undefined where they can. */
-export function rowMisfit(from: SqlType, to: SqlType): string | undefined {
+/** Why rows of one type cannot be cast to those of a type with a name; undefined where they can. */
+export function rowMisfit(from: SqlType, to: SqlType, context: CastContext): string | undefined {
   const given = fieldsOf(from);
   for (const [i, { type }] of fieldsOf(to).entries()) {
     const field = given[i]?.type;
     if (field === undefined) return 'Input has too few columns.';
-    if (!canCoerce(field, type, 'explicit')) {
+    if (!canCoerce(field, type, context)) {
       return `Cannot cast type ${formatBare(field)} to ${formatBare(type)} in column ${i + 1}.`;
     }
   }

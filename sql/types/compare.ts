@@ -66,7 +66,7 @@ export function comparatorFor(type: SqlType): Comparator {
       return (a, b) => compareArrays(a as ArrayValue, b as ArrayValue, compare);
     }
     case 'record': {
-      // NB: no index has rows in it, so that each field may have the order of its collation.
+      // NB: no index has rows with collated fields, so that each field may have the order of its collation.
       const orders = fieldsOf(type).map((field) => comparatorFor(inOwnOrder(field.type)));
       return (a, b) => compareRecords(a as ArrayValue, b as ArrayValue, orders);
     }

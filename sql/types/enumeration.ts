@@ -41,8 +41,9 @@ export function isOfCatalog({ name }: Pick<SqlType, 'name'>): boolean {
   return name === 'enum' || name === 'citext';
 }
 
-/** Types that say more than their OID: rows, enum types, and arrays of them. Nothing is remembered by their OIDs. */
-export function hasOwnParts({ name, element }: SqlType): boolean {
+/** Types that say more than their OID: rows, enum types, domains, and arrays of them. Nothing is remembered by their OIDs. */
+export function hasOwnParts({ name, element, domain }: SqlType): boolean {
+  if (domain !== undefined) return true;
   return (
     isOfCatalog({ name }) || name === 'record' || (element !== undefined && hasOwnParts(element))
   );
@@ -73,7 +74,9 @@ function mapsOf(enumeration: Enumeration): LabelMaps {
 
 /** Whether what was printed as a value of `before` is printed as the same of `after`: no label has another name. */
 export function keepsLabels(before: SqlType, after: SqlType): boolean {
-  const [old, now] = [before, after].map((type) => (type.element ?? type).enumeration);
+  if (before.element !== undefined) return keepsLabels(before.element, after.element ?? after);
+  if (before.fields !== undefined) return before.fields === after.fields;
+  const [old, now] = [before.enumeration, after.enumeration];
   if (old === undefined || now === undefined || old === now) return true;
   return old.labels.every(({ name, rank }) => rankOfLabel(now, name) === rank);
 }

@@ -15,6 +15,7 @@ import type { TypeCategory, TypeFacts } from './type-facts.ts';
 import { MODULES, moduleOf } from './modules/all-modules.ts';
 import { typeOfModule } from './modules/type-module.ts';
 import type { TypeModule } from './modules/type-module.ts';
+import type { Domain } from './made-types.ts';
 
 export type TypeName =
   | 'bool'
@@ -66,8 +67,11 @@ export interface SqlType {
   readonly element?: SqlType;
   /** Of rows. */
   readonly fields?: readonly RecordField[];
-  /** Of rows of a table or view: its name. */
+  /** Of a composite type, and of rows of a table or view: its name, and where that is. */
   readonly relation?: string;
+  readonly schema?: string;
+  /** Of a domain; all else is as of its base type, `oid` too: see `typeOid`. */
+  readonly domain?: Domain;
   /** Of types that the catalog keeps: enum types, and citext. */
   readonly enumeration?: Enumeration;
   /** Of texts; missing: they are compared by code points, and nothing says so. */
@@ -75,6 +79,8 @@ export interface SqlType {
 }
 
 export interface RecordField {
+  /** Of the fields of a type with a name: stored values know them by it. */
+  readonly id?: number | undefined;
   readonly name: string;
   readonly type: SqlType;
 }
@@ -108,7 +114,7 @@ export const VOID: SqlType = { name: 'void', oid: 2278, modifier: -1 };
 export const UUID: SqlType = { name: 'uuid', oid: 2950, modifier: -1 };
 export const JSONPATH: SqlType = { name: 'jsonpath', oid: 4072, modifier: -1 };
 export const JSONB: SqlType = { name: 'jsonb', oid: 3802, modifier: -1 };
-/** A row as one value, of any fields: see `recordOf`. No column has this type. */
+/** A row as one value, of any fields: see `recordOf`. No column has it. */
 export const RECORD: SqlType = { name: 'record', oid: 2249, modifier: -1, fields: [] };
 /** Arrays of one dimension, counted from 0, that the catalogs have. They print as `1 2 3`. */
 export const INT2VECTOR: SqlType = { name: 'int2vector', oid: 22, modifier: -1, element: INT2 };
@@ -260,6 +266,10 @@ function factsOf(type: SqlType): TypeFacts {
     const display = quoteIdentifier(enumerationOf(type).name);
     return { category: 'E', isPreferred: false, length: 4, display, array: ENUM_ARRAYS + oid };
   }
+  if (type.relation !== undefined) {
+    const display = quoteIdentifier(type.relation);
+    return { category: 'C', isPreferred: false, length: -1, display, array: ENUM_ARRAYS + oid };
+  }
   if (name !== 'reg' && name !== 'opaque' && name !== 'module') return FACTS[name];
   const facts = CATALOG_FACTS_BY_OID.get(oid);
   assert(facts !== undefined, `no type ${oid}`);
@@ -314,6 +324,8 @@ const MAX_TIME_PRECISION = 6;
 
 /** pg_type.typname: `int4`, `_int4`. */
 export function catalogNameOf(type: SqlType): string {
+  const own = type.domain?.name ?? type.relation;
+  if (own !== undefined) return own;
   switch (type.name) {
     case 'array':
       return `_${catalogNameOf(elementOf(type))}`;
@@ -349,6 +361,7 @@ export function allTypes(): Iterable<SqlType> {
 
 /** pg_type.typarray; 0 where there are no arrays of it. */
 export function arrayOidOf(type: SqlType): number {
+  if (type.domain !== undefined) return ENUM_ARRAYS + type.domain.oid;
   return type.name === 'array' ? 0 : (factsOf(type).array ?? 0);
 }
 
@@ -359,21 +372,38 @@ export function withoutCollation(type: SqlType): SqlType {
   return plain;
 }
 
+/** What the catalogs know it by: of a domain its own OID, not that of its base type. */
+export function typeOid(type: SqlType): number {
+  return type.domain?.oid ?? type.oid;
+}
+
+/** The type that a domain is over in the end; any other type itself. */
+export function withoutDomain(type: SqlType): SqlType {
+  if (type.domain === undefined) return type;
+  const base = withoutDomain(type.domain.base);
+  const { collation } = type;
+  if (collation === base.collation) return base;
+  return collation === undefined ? withoutCollation(base) : { ...base, collation };
+}
+
+/** The modifier of a domain is part of it, and stays. */
 export function withModifier(type: SqlType, modifier: number): SqlType {
-  return type.modifier === modifier ? type : { ...type, modifier };
+  return type.modifier === modifier || type.domain !== undefined ? type : { ...type, modifier };
 }
 
 /** `element[]`, or undefined where there is no such type. An array of more dimensions has the same type. */
 export function arrayOf(element: SqlType): SqlType | undefined {
-  if (element.name === 'record') return { name: 'array', oid: 2287, modifier: -1, element };
+  if (element.domain !== undefined || element.name === 'record') {
+    return { name: 'array', oid: arrayOidOf(element), modifier: -1, element };
+  }
   if (isOfCatalog(element))
     return { name: 'array', oid: ENUM_ARRAYS + element.oid, modifier: -1, element };
   const array = ARRAYS.get(element.oid);
   return array === undefined ? undefined : withModifier(array, element.modifier);
 }
 
-export function recordOf(fields: readonly RecordField[], relation?: string): SqlType {
-  return { ...RECORD, fields, ...(relation === undefined ? {} : { relation }) };
+export function recordOf(fields: readonly RecordField[]): SqlType {
+  return { ...RECORD, fields };
 }
 
 /** What the catalog keeps as a type. */
@@ -533,6 +563,7 @@ function timePrecision(type: SqlType, modifiers: readonly number[]): number {
 
 /** As `format_type` prints it: `character varying(20)`, `numeric(10,2)`, `timestamp(3) without time zone`. */
 export function formatType(type: SqlType): string {
+  if (type.domain !== undefined) return displayName(type);
   if (type.name === 'array') return `${formatType(elementOf(type))}[]`;
   const { modifier } = type;
   const display = type.name === 'opaque' ? displayName(type) : factsOf(type).display;
@@ -562,8 +593,8 @@ export function formatType(type: SqlType): string {
 
 /** The name without its modifier, as in Postgres' error messages: `character`, `integer`. */
 export function displayName(type: SqlType): string {
+  if (type.domain !== undefined) return quoteIdentifier(type.domain.name);
   if (type.name === 'array') return `${displayName(elementOf(type))}[]`;
-  if (type.relation !== undefined) return quoteIdentifier(type.relation);
   const { display } = factsOf(type);
   return type.name === 'opaque' ? quoteIdentifier(display) : display;
 }

@@ -3,7 +3,7 @@ import { CITEXT_OID, ENUM_ARRAYS } from './enumeration.ts';
 
 /** As pg_type.typcategory. */
 export type TypeCategory =
-  'A' | 'B' | 'E' | 'G' | 'I' | 'N' | 'R' | 'S' | 'D' | 'T' | 'U' | 'V' | 'X' | 'P' | 'Z';
+  'A' | 'B' | 'C' | 'E' | 'G' | 'I' | 'N' | 'R' | 'S' | 'D' | 'T' | 'U' | 'V' | 'X' | 'P' | 'Z';
 
 export interface TypeFacts {
   readonly category: TypeCategory;

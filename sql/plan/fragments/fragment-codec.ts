@@ -25,7 +25,7 @@ import { findCast } from '../../types/casts.ts';
 import type { Row } from '../../types/datum.ts';
 import { hasOwnParts } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { typeOfOid } from '../../types/sql-type.ts';
+import { typeOfOid, withoutDomain } from '../../types/sql-type.ts';
 import type { Fragment } from './fragment.ts';
 
 const FORMAT = 1;
@@ -124,7 +124,8 @@ function nameOf(name: string, types: readonly SqlType[]): Named {
   return [name, ...types.map(nameOfType)];
 }
 
-function nameOfType(type: SqlType): TypeName {
+function nameOfType(given: SqlType): TypeName {
+  const type = withoutDomain(given);
   const isPlain = !hasOwnParts(type) && type.collation === undefined;
   if (!isPlain || typeOfOid(type.oid) === undefined) throw unknown();
   return [type.oid, type.modifier];

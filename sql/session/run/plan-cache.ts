@@ -6,7 +6,7 @@
 import type { CatalogCache } from '../../catalog/catalog-cache.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { typeOfOid } from '../../types/sql-type.ts';
+import { typeOfOid, typeOid } from '../../types/sql-type.ts';
 import { LruCache } from '../lru-cache.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -114,7 +114,7 @@ export function planKey(
   rights = '',
 ): string {
   const { text, start = 0, declaredTypes, isCursor = false } = source;
-  const types = declaredTypes.map((t) => (t === undefined ? '0' : `${t.oid}.${t.modifier}`));
+  const types = declaredTypes.map((t) => (t === undefined ? '0' : `${typeOid(t)}.${t.modifier}`));
   // NB: a text may hold several statements, whose errors name positions in the whole of it.
   const place = isCursor ? `${start} cursor` : start;
   const key = `${searchPath.join(',')}\0${types.join(',')}\0${place}`;

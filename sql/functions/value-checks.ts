@@ -1,0 +1,93 @@
+/** What domains ask of a value: its own, and those of its elements and fields. Made once for each type. */
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { Domain, DomainCheck } from '../types/made-types.ts';
+import { hasDomains } from '../types/made-types.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName, withoutDomain } from '../types/sql-type.ts';
+import type { EvalContext } from './eval-context.ts';
+
+export interface ValueCheck {
+  /** It says the same at all times. */
+  readonly isImmutable: boolean;
+  /** 23502, 23514. */
+  readonly run: (value: Datum, ctx: EvalContext) => void;
+}
+
+/** Undefined: all values pass. */
+export type CheckerOf = (type: SqlType) => ValueCheck | undefined;
+
+export interface DomainCondition {
+  readonly isImmutable: boolean;
+  readonly test: (value: Datum, ctx: EvalContext) => Datum;
+}
+
+type CompileCondition = (domain: Domain, check: DomainCheck) => DomainCondition;
+
+export function checkersBy(compile: CompileCondition): CheckerOf {
+  const known = new WeakMap<SqlType, ValueCheck | undefined>();
+  const checkerOf: CheckerOf = (type) => {
+    if (!hasDomains(type)) return undefined;
+    if (!known.has(type)) {
+      const parts = partChecks(withoutDomain(type), checkerOf);
+      known.set(type, allOf([...parts, ...ownChecks(type, compile)]));
+    }
+    return known.get(type);
+  };
+  return checkerOf;
+}
+
+function partChecks({ element, fields = [] }: SqlType, checkerOf: CheckerOf): ValueCheck[] {
+  const parts = element === undefined ? fields.map(({ type }) => type) : [element];
+  return parts.flatMap((part, at) => {
+    const check = checkerOf(part);
+    if (check === undefined) return [];
+    const run: ValueCheck['run'] = (value, ctx) => {
+      if (value === null) return;
+      const { elements } = value as ArrayValue;
+      if (element === undefined) check.run(elements[at] ?? null, ctx);
+      else for (const each of elements) check.run(each, ctx);
+    };
+    return [{ isImmutable: check.isImmutable, run }];
+  });
+}
+
+/** NOT NULL, then the conditions of the innermost domain first, each domain's by their names. */
+function ownChecks(type: SqlType, compile: CompileCondition): ValueCheck[] {
+  const domains: Domain[] = [];
+  for (let each = type.domain; each !== undefined; each = each.base.domain) domains.unshift(each);
+  const shown = displayName(type);
+  const place = { schema: type.domain?.schema, dataType: type.domain?.name };
+  const notNull: ValueCheck['run'] = (value) => {
+    if (value !== null) return;
+    const message = `domain ${shown} does not allow null values`;
+    throw new SqlError(SQLSTATE.NOT_NULL_VIOLATION, message, place);
+  };
+  const conditions = domains.flatMap((domain) =>
+    domain.checks
+      .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+      .map((check): ValueCheck => {
+        const { isImmutable, test } = compile(domain, check);
+        const run: ValueCheck['run'] = (value, ctx) => {
+          if (test(value, ctx) !== false) return;
+          const message = `value for domain ${shown} violates check constraint "${check.name}"`;
+          const fields = { ...place, constraint: check.name };
+          throw new SqlError(SQLSTATE.CHECK_VIOLATION, message, fields);
+        };
+        return { isImmutable, run };
+      }),
+  );
+  const isNotNull = domains.some((domain) => domain.isNotNull);
+  return isNotNull ? [{ isImmutable: true, run: notNull }, ...conditions] : conditions;
+}
+
+function allOf(checks: readonly ValueCheck[]): ValueCheck | undefined {
+  if (checks.length < 2) return checks[0];
+  return {
+    isImmutable: checks.every(({ isImmutable }) => isImmutable),
+    run(value, ctx): void {
+      for (const { run } of checks) run(value, ctx);
+    },
+  };
+}
