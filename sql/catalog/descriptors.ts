@@ -20,6 +20,7 @@ import type { Analyses, TableStatistics } from './statistics.ts';
 import type { Family } from './family.ts';
 import type { DomainDefinition } from '../types/made-types.ts';
 import { domainType, namedRowType } from '../types/made-types.ts';
+import type { ColumnGroup, ColumnTuning } from './tuning.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -28,7 +29,11 @@ export interface ColumnDescriptor {
   readonly isNotNull: boolean;
   /** SQL text; undefined: NULL. */
   readonly defaultSql: string | undefined;
+  /** GENERATED ALWAYS AS: SQL text over the other columns of the row. */
+  readonly generatedSql?: string | undefined;
+  /** Of either. */
   readonly defaultOid?: number | undefined;
+  readonly tuning?: ColumnTuning | undefined;
   /** Those of the catalog that the default names, besides that of the column. */
   readonly defaultTypes?: readonly SqlType[] | undefined;
   /** COMMENT ON, of all that has one. */
@@ -71,6 +76,13 @@ export interface IndexDescriptor {
   readonly columns: readonly IndexColumn[];
   /** SQL of a condition: there are entries only of rows for which it is true. */
   readonly where?: string | undefined;
+  /** INCLUDE: columns that have no part in its key. */
+  readonly includedIds?: readonly number[] | undefined;
+  /** NULLS NOT DISTINCT: in a unique index NULL is a value like others. */
+  readonly areNullsEqual?: boolean | undefined;
+  /** CLUSTER ON and REPLICA IDENTITY USING INDEX have named it. */
+  readonly isClustered?: boolean | undefined;
+  readonly isReplicaIdentity?: boolean | undefined;
   /** Made by a UNIQUE constraint (of the same name), not by CREATE INDEX. */
   readonly isConstraint: boolean;
   /**
@@ -169,6 +181,28 @@ export interface PolicyCondition {
   readonly uses: readonly ViewUse[];
 }
 
+/** What few tables have. */
+export interface TableTraits {
+  /** Its rows are as durable as all others. */
+  readonly isUnlogged?: boolean | undefined;
+  /** Of a temporary table; missing: its rows stay. */
+  readonly onCommit?: 'delete rows' | 'drop' | undefined;
+  /** Missing: the default. */
+  readonly replicaIdentity?: 'full' | 'nothing' | 'index' | undefined;
+  readonly columnGroups?: readonly ColumnGroup[] | undefined;
+  /** It is a materialized view. */
+  readonly materialized?: MaterializedQuery | undefined;
+}
+
+/** What REFRESH fills a materialized view with; as in `ViewDescriptor`. */
+export interface MaterializedQuery {
+  readonly sql: string;
+  readonly uses: readonly ViewUse[];
+  readonly ruleOid: number;
+  /** False: it cannot be read. */
+  readonly isPopulated: boolean;
+}
+
 export interface TableDescriptor extends Owned {
   readonly kind: 'table';
   readonly id: number;
@@ -193,6 +227,7 @@ export interface TableDescriptor extends Owned {
   readonly ofTypeId?: number | undefined;
   readonly nextColumnId: number;
   readonly nextIndexId: number;
+  readonly traits?: TableTraits | undefined;
   /** Missing: there are no policies, and they are not enabled. */
   readonly rowSecurity?: RowSecurity | undefined;
   readonly comment?: string | undefined;
@@ -284,6 +319,9 @@ export interface ViewDescriptor extends Owned {
 export interface ViewColumn {
   readonly name: string;
   readonly type: SqlType;
+  /** For rows that are inserted through the view. */
+  readonly defaultSql?: string | undefined;
+  readonly defaultOid?: number | undefined;
   readonly comment?: string | undefined;
   readonly acl?: Acl | undefined;
 }

@@ -63,6 +63,7 @@ export class TableBuilder {
   analyses: TableDescriptor['analyses'];
   parameters: TableDescriptor['parameters'];
   family: TableDescriptor['family'];
+  traits: TableDescriptor['traits'];
   #nextColumnId: number;
   #nextIndexId: number;
 
@@ -82,6 +83,7 @@ export class TableBuilder {
     this.statistics = table.statistics;
     this.analyses = table.analyses;
     this.parameters = table.parameters;
+    this.traits = table.traits;
     this.family = table.family;
     this.#nextColumnId = table.nextColumnId;
     this.#nextIndexId = table.nextIndexId;
@@ -144,6 +146,10 @@ export class TableBuilder {
     const before = ownerOf(this.#owned);
     this.#owned = givenTo(this.#owned, owner);
     this.columns = columnsGivenTo(this.columns, before, owner);
+  }
+
+  setTraits(changes: NonNullable<TableDescriptor['traits']>): void {
+    this.traits = { ...this.traits, ...changes };
   }
 
   addColumn(column: NewColumn): ColumnDescriptor {
@@ -284,6 +290,15 @@ export class TableBuilder {
     return added;
   }
 
+  /** The primary one, too. Gives what it has become. */
+  changeIndex(name: string, change: (index: IndexDescriptor) => IndexDescriptor): IndexDescriptor {
+    const at = this.indexes.findIndex((index) => index.name === name);
+    const changed = change(this.indexes[at] ?? this.primary);
+    if (at < 0) this.primary = changed;
+    else this.indexes = this.indexes.with(at, changed);
+    return changed;
+  }
+
   /** Of a constraint, too, which is called as its index is. */
   renameIndex(from: string, to: string): void {
     const renamed = (index: IndexDescriptor): IndexDescriptor =>
@@ -352,6 +367,7 @@ export class TableBuilder {
       statistics: this.statistics,
       analyses: this.analyses,
       parameters: this.parameters,
+      traits: this.traits,
     };
   }
 

@@ -4,9 +4,10 @@
  */
 import type { IndexElement } from './ast-change.ts';
 import type { RoleSpec } from './ast-roles.ts';
-import type { Execute } from './ast-statement.ts';
+import type { Execute, Statement } from './ast-statement.ts';
 import type { Expr, Identifier, QualifiedName, Query, TypeName } from './ast.ts';
 import type { FamilyAction, PartitionBy, PartitionOf } from './ast-partition.ts';
+import type { Tuning } from './ast-upkeep.ts';
 
 // ---------------------------------------------------------------------------------------------------------------
 // CREATE, DROP
@@ -19,8 +20,7 @@ export interface CreateTable {
   readonly columns: readonly ColumnDefinition[];
   /** Table constraints; those written at a column are in its definition. */
   readonly constraints: readonly TableConstraint[];
-  /** LIKE source. */
-  readonly like: readonly QualifiedName[];
+  readonly like: readonly LikeClause[];
   readonly inherits: readonly QualifiedName[];
   readonly partitionOf?: PartitionOf | undefined;
   readonly partitionBy?: PartitionBy | undefined;
@@ -30,6 +30,28 @@ export interface CreateTable {
   readonly position: number;
 }
 
+export const LIKE_OPTIONS = [
+  'comments',
+  'compression',
+  'constraints',
+  'defaults',
+  'generated',
+  'identity',
+  'indexes',
+  'statistics',
+  'storage',
+] as const;
+export type LikeOption = (typeof LIKE_OPTIONS)[number];
+
+/** `LIKE source INCLUDING ...`: its place among the columns is by its position. */
+export interface LikeClause {
+  readonly source: QualifiedName;
+  /** What is included in the end. */
+  readonly options: readonly LikeOption[];
+  readonly position: number;
+}
+
+/** Also CREATE MATERIALIZED VIEW. */
 export interface CreateTableAs {
   readonly kind: 'create table as';
   readonly name: QualifiedName;
@@ -37,6 +59,8 @@ export interface CreateTableAs {
   readonly persistence: 'permanent' | 'temporary' | 'unlogged';
   readonly columns: readonly string[];
   readonly query: Query | Execute;
+  readonly isMaterialized?: boolean | undefined;
+  readonly onCommit?: CreateTable['onCommit'];
   readonly withData: boolean;
   readonly storage: readonly StorageParameter[];
   readonly position: number;
@@ -53,6 +77,7 @@ export interface ColumnDefinition {
   readonly name: string;
   readonly type: TypeName;
   readonly collation: QualifiedName | undefined;
+  readonly compression?: string | undefined;
   /** In the order written. */
   readonly constraints: readonly ColumnConstraint[];
   readonly position: number;
@@ -212,6 +237,8 @@ export interface CreateSchema {
   readonly name: string | undefined;
   readonly ifNotExists: boolean;
   readonly authorization: RoleSpec | undefined;
+  /** What is made in it at once. */
+  readonly elements: readonly Statement[];
   readonly position: number;
 }
 export interface CreateSequence {
@@ -249,9 +276,7 @@ export interface CreateView {
   readonly name: QualifiedName;
   readonly orReplace: boolean;
   readonly isTemporary: boolean;
-  readonly isMaterialized: boolean;
   readonly isRecursive: boolean;
-  readonly ifNotExists: boolean;
   readonly columns: readonly string[];
   /** `WITH (security_barrier)` */
   readonly options: readonly StorageParameter[];
@@ -306,7 +331,15 @@ export interface ObjectMove {
 export interface Drop {
   readonly kind: 'drop';
   readonly objectType:
-    'table' | 'index' | 'schema' | 'sequence' | 'collation' | 'type' | 'view' | 'materialized view';
+    | 'table'
+    | 'index'
+    | 'schema'
+    | 'sequence'
+    | 'collation'
+    | 'type'
+    | 'view'
+    | 'materialized view'
+    | 'statistics';
   readonly ifExists: boolean;
   readonly concurrently: boolean;
   /** A schema's name is in `name`. */
@@ -321,7 +354,7 @@ export interface Drop {
 export interface AlterTable {
   readonly kind: 'alter table';
   /** ALTER VIEW and ALTER INDEX are statements of the same kind: each renames any relation. */
-  readonly objectType: 'table' | 'view' | 'index';
+  readonly objectType: 'table' | 'view' | 'materialized view' | 'index';
   readonly table: QualifiedName;
   readonly ifExists: boolean;
   readonly only: boolean;
@@ -410,6 +443,13 @@ export type AlterTableAction =
       readonly options: readonly SequenceOption[];
       readonly position: number;
     }
+  | {
+      readonly kind: 'drop expression';
+      readonly column: Identifier;
+      readonly ifExists: boolean;
+      readonly position: number;
+    }
+  | { readonly kind: 'tuning'; readonly tuning: Tuning; readonly position: number }
   | {
       readonly kind: 'drop identity';
       readonly column: Identifier;

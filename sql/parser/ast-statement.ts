@@ -32,6 +32,7 @@ import type {
   ShowRanges,
   StorageParameter,
 } from './ast-schema.ts';
+import type { UpkeepStatement } from './ast-upkeep.ts';
 
 export type Statement =
   | Query
@@ -87,6 +88,7 @@ export type Statement =
   | Notify
   | Unlisten
   | Checkpoint
+  | UpkeepStatement
   | RoleStatement
   | Unsupported;
 

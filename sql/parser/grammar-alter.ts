@@ -2,13 +2,19 @@
  * ALTER: tables, and what moves and splits ranges. The other objects of Postgres are named and refused.
  */
 import type { Expr, Identifier, QualifiedName } from './ast.ts';
-import type { AlterSequence, AlterTableAction, StorageParameter } from './ast-schema.ts';
+import type {
+  AlterSequence,
+  AlterTable,
+  AlterTableAction,
+  StorageParameter,
+} from './ast-schema.ts';
 import type { Statement } from './ast-statement.ts';
 import { CreateGrammar } from './grammar-create.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
+import type { ColumnTuningChange } from './ast-upkeep.ts';
 
 type RowSecurityChange = Extract<AlterTableAction, { kind: 'row security' }>['change'];
 type IdentityChange = Pick<
@@ -52,15 +58,12 @@ export abstract class AlterGrammar extends CreateGrammar {
       },
       {
         ALT: () => {
-          const token = this.OR1([
-            { ALT: () => this.CONSUME(K.extension) },
-            { ALT: () => this.CONSUME(K.materialized) },
-          ]);
-          const word = valueOf(token) === 'materialized' ? 'materialized view' : valueOf(token);
+          this.CONSUME(K.extension);
           this.SUBRULE(this.skipRest);
-          return { kind: 'unsupported', phrase: `ALTER ${word.toUpperCase()}`, position };
+          return { kind: 'unsupported', phrase: 'ALTER EXTENSION', position };
         },
       },
+      { ALT: () => this.SUBRULE(this.alterStatistics, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.alterCollation, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.refusedObject, { ARGS: ['ALTER', position] }) },
     ]);
@@ -69,9 +72,16 @@ export abstract class AlterGrammar extends CreateGrammar {
   protected readonly alterTable: Rule<Statement, [position: number]> = this.RULE(
     'alterTable',
     (position: number): Statement => {
-      const objectType = this.OR<'table' | 'view'>([
+      const objectType = this.OR<AlterTable['objectType']>([
         { ALT: () => (this.CONSUME(K.table), 'table') },
         { ALT: () => (this.CONSUME(K.view), 'view') },
+        {
+          ALT: () => {
+            this.CONSUME(K.materialized);
+            this.CONSUME1(K.view);
+            return 'materialized view';
+          },
+        },
       ]);
       const ifExists = this.SUBRULE(this.ifExists);
       const only = this.OPTION(() => this.CONSUME(K.only)) !== undefined;
@@ -98,6 +108,7 @@ export abstract class AlterGrammar extends CreateGrammar {
         { ALT: () => this.SUBRULE(this.alterColumn, { ARGS: [position] }) },
         { ALT: () => this.SUBRULE(this.renameAction, { ARGS: [position] }) },
         { ALT: () => this.SUBRULE(this.setAction, { ARGS: [position] }) },
+        { ALT: () => ({ kind: 'tuning', tuning: this.SUBRULE(this.indexRole), position }) },
         {
           ALT: () => {
             this.CONSUME(K.reset);
@@ -257,14 +268,12 @@ export abstract class AlterGrammar extends CreateGrammar {
     'refusedAction',
     (position: number): AlterTableAction => {
       const token = this.OR([
-        { ALT: () => this.CONSUME(K.cluster) },
         { ALT: () => this.CONSUME(K.disable) },
         { ALT: () => this.CONSUME(K.enable) },
         { ALT: () => this.CONSUME(K.force) },
         { ALT: () => this.CONSUME(K.no) },
         { ALT: () => this.CONSUME(K.not) },
         { ALT: () => this.CONSUME(K.of) },
-        { ALT: () => this.CONSUME(K.replica) },
       ]);
       const second = this.OPTION(() => valueOf(this.CONSUME(T.ColumnLabel)));
       this.SUBRULE(this.skipRest);
@@ -336,6 +345,13 @@ export abstract class AlterGrammar extends CreateGrammar {
       });
       if (constraint !== undefined && !this.RECORDING_PHASE) return constraint;
       this.OPTION(() => this.CONSUME(K.column));
+      const numbered = this.OPTION2(() => {
+        const number = Number(valueOf(this.CONSUME(T.IntegerLiteral)));
+        this.CONSUME1(K.set);
+        const target = this.SUBRULE(this.statisticsTarget);
+        return tuningOf(number, { kind: 'set statistics', target }, position);
+      });
+      if (numbered !== undefined && !this.RECORDING_PHASE) return numbered;
       const column = this.SUBRULE(this.identifier);
       return this.OR<AlterTableAction>([
         {
@@ -377,8 +393,8 @@ export abstract class AlterGrammar extends CreateGrammar {
         {
           ALT: () => {
             this.CONSUME(K.reset);
-            this.SUBRULE(this.skipRest);
-            return { kind: 'unsupported action', what: 'ALTER COLUMN', position };
+            const parameters = this.SUBRULE(this.storageParameters);
+            return tuningOf(column.name, { kind: 'reset', parameters }, position);
           },
         },
       ]);
@@ -413,8 +429,8 @@ export abstract class AlterGrammar extends CreateGrammar {
       {
         ALT: () => {
           this.CONSUME(K.expression);
-          this.SUBRULE(this.skipRest);
-          return { kind: 'unsupported action', what: 'DROP EXPRESSION', position };
+          const ifExists = this.SUBRULE1(this.ifExists);
+          return { kind: 'drop expression', column, ifExists, position };
         },
       },
     ]),
@@ -451,15 +467,8 @@ export abstract class AlterGrammar extends CreateGrammar {
         },
         {
           ALT: () => {
-            const token = this.OR1([
-              { ALT: () => this.CONSUME(K.statistics) },
-              { ALT: () => this.CONSUME(K.storage) },
-              { ALT: () => this.CONSUME(K.compression) },
-              { ALT: () => this.CONSUME(T.LeftParen) },
-            ]);
-            this.SUBRULE(this.skipRest);
-            const what = `SET ${valueOf(token).toUpperCase()}`;
-            return { kind: 'unsupported action', what, position };
+            const change = this.SUBRULE(this.columnSetting);
+            return tuningOf(this.RECORDING_PHASE ? '' : column.name, change, position);
           },
         },
       ]),
@@ -569,25 +578,12 @@ export abstract class AlterGrammar extends CreateGrammar {
             return { kind: 'set schema', name: this.SUBRULE(this.identifier), position };
           },
         },
-        {
-          ALT: () => {
-            const token = this.OR1([
-              { ALT: () => this.CONSUME(K.access) },
-              { ALT: () => this.CONSUME(K.logged) },
-              { ALT: () => this.CONSUME(K.tablespace) },
-              { ALT: () => this.CONSUME(K.unlogged) },
-              { ALT: () => this.CONSUME(K.without) },
-            ]);
-            this.SUBRULE(this.skipRest);
-            const what = `SET ${valueOf(token).toUpperCase()}`;
-            return { kind: 'unsupported action', what, position };
-          },
-        },
+        { ALT: () => ({ kind: 'tuning', tuning: this.SUBRULE(this.tableSetting), position }) },
       ]);
     },
   );
 
-  /** `ALTER INDEX [t@]i SPLIT AT VALUES ...`; every other change of an index is refused by name. */
+  /** `ALTER INDEX [t@]i SPLIT AT VALUES ...`, or an action as of tables. */
   protected readonly alterIndex: Rule<Statement, [position: number]> = this.RULE(
     'alterIndex',
     (position: number): Statement => {
@@ -622,21 +618,10 @@ export abstract class AlterGrammar extends CreateGrammar {
           },
         },
         {
-          GATE: () => this.LA(1).tokenType === K.rename,
           ALT: () => {
-            this.CONSUME(K.rename);
-            this.CONSUME(K.to);
-            const action = { kind: 'rename table', position } as const;
-            const actions = [{ ...action, name: this.SUBRULE(this.identifier) }];
-            const renamed = { objectType: 'index', table: index, ifExists, only: false } as const;
-            return { kind: 'alter table', ...renamed, actions, position };
-          },
-        },
-        {
-          ALT: () => {
-            this.CONSUME(T.NonReservedWord);
-            this.SUBRULE(this.skipRest);
-            return { kind: 'unsupported', phrase: 'ALTER INDEX', position };
+            const actions = [this.SUBRULE(this.alterAction)];
+            const altered = { objectType: 'index', table: index, ifExists, only: false } as const;
+            return { kind: 'alter table', ...altered, actions, position };
           },
         },
       ]);
@@ -657,4 +642,12 @@ export abstract class AlterGrammar extends CreateGrammar {
       return { kind: 'alter range transfer', rangeId, nodeId, position };
     },
   );
+}
+
+function tuningOf(
+  column: string | number,
+  change: ColumnTuningChange,
+  position: number,
+): AlterTableAction {
+  return { kind: 'tuning', tuning: { kind: 'of column', column, change }, position };
 }

@@ -14,7 +14,7 @@ import type {
 import type { Execute, Statement, Unsupported } from './ast-statement.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
-import { PolicyGrammar } from './grammar-policy.ts';
+import { TuningGrammar } from './grammar-tuning.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 import type { TableElements } from './grammar-table.ts';
@@ -35,8 +35,9 @@ interface TypedSequenceOptions {
   readonly options: readonly SequenceOption[];
 }
 
-export abstract class CreateGrammar extends PolicyGrammar {
+export abstract class CreateGrammar extends TuningGrammar {
   protected abstract readonly execute: Rule<Execute>;
+  protected abstract readonly grant: Rule<Statement>;
 
   protected readonly create: Rule<Statement> = this.RULE('create', (): Statement => {
     const position = this.CONSUME(K.create).startOffset;
@@ -53,6 +54,8 @@ export abstract class CreateGrammar extends PolicyGrammar {
       { ALT: () => this.SUBRULE(this.createSchema, { ARGS: [opening] }) },
       { ALT: () => this.SUBRULE(this.createSequence, { ARGS: [opening] }) },
       { ALT: () => this.SUBRULE(this.createView, { ARGS: [opening] }) },
+      { ALT: () => this.SUBRULE(this.createMaterialized, { ARGS: [opening] }) },
+      { ALT: () => this.SUBRULE(this.createStatistics, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createExtension, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createType, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createCollation, { ARGS: [position] }) },
@@ -187,8 +190,12 @@ export abstract class CreateGrammar extends PolicyGrammar {
     'createTableAs',
     (opening: Opening = NO_OPENING, ifNotExists: boolean, name: QualifiedName): Statement => {
       const columns = this.OPTION(() => this.SUBRULE(this.parenthesizedNames)) ?? [];
+      this.OPTION4(() => {
+        this.CONSUME(K.using);
+        this.CONSUME(T.ColumnName);
+      });
       const storage = this.OPTION1(() => this.SUBRULE(this.tableStorage)) ?? [];
-      this.OPTION2(() => this.SUBRULE(this.onCommit));
+      const onCommit = this.OPTION2(() => this.SUBRULE(this.onCommit));
       this.OPTION3(() => this.SUBRULE(this.tablespace));
       this.CONSUME(K.as);
       const query = this.OR<Query | Execute>([
@@ -198,8 +205,21 @@ export abstract class CreateGrammar extends PolicyGrammar {
       const withData = this.SUBRULE(this.withData);
       const names = this.list(columns).map((column) => column.name);
       const { position, persistence } = opening;
-      const given = { name, ifNotExists, persistence, columns: names, storage };
+      const given = { name, ifNotExists, persistence, columns: names, storage, onCommit };
       return { kind: 'create table as', ...given, query, withData, position };
+    },
+  );
+
+  protected readonly createMaterialized: Rule<Statement, [opening: Opening]> = this.RULE(
+    'createMaterialized',
+    (opening: Opening = NO_OPENING): Statement => {
+      const token = this.CONSUME(K.materialized);
+      if (opening.orReplace || opening.persistence === 'temporary') throw this.syntaxErrorAt(token);
+      this.CONSUME(K.view);
+      const ifNotExists = this.SUBRULE(this.ifNotExists);
+      const name = this.SUBRULE(this.qualifiedName);
+      const table = this.SUBRULE(this.createTableAs, { ARGS: [opening, ifNotExists, name] });
+      return table.kind === 'create table as' ? { ...table, isMaterialized: true } : table;
     },
   );
 
@@ -282,8 +302,23 @@ export abstract class CreateGrammar extends PolicyGrammar {
       if (name === undefined && authorization === undefined && !this.RECORDING_PHASE) {
         throw this.syntaxErrorAt(this.LA(1));
       }
+      const elements: Statement[] = [];
+      this.MANY(() => {
+        const first = this.LA(1);
+        const outer = this.enter();
+        const element = this.OR([
+          { ALT: () => this.SUBRULE(this.create) },
+          { ALT: () => this.SUBRULE(this.grant) },
+        ]);
+        this.leave(outer);
+        if (ifNotExists) {
+          const message = 'CREATE SCHEMA IF NOT EXISTS cannot include schema elements';
+          this.refuseAs(first.startOffset, message);
+        }
+        elements.push(element);
+      });
       const position = opening.position;
-      return { kind: 'create schema', name, ifNotExists, authorization, position };
+      return { kind: 'create schema', name, ifNotExists, authorization, elements, position };
     },
   );
 
@@ -374,9 +409,7 @@ export abstract class CreateGrammar extends PolicyGrammar {
     'createView',
     (opening: Opening = NO_OPENING): CreateView => {
       const isRecursive = this.OPTION(() => this.CONSUME(K.recursive)) !== undefined;
-      const isMaterialized = this.OPTION1(() => this.CONSUME(K.materialized)) !== undefined;
       this.CONSUME(K.view);
-      const ifNotExists = this.SUBRULE(this.ifNotExists);
       const name = this.SUBRULE(this.qualifiedName);
       const columns = this.OPTION2(() => this.SUBRULE(this.parenthesizedNames)) ?? [];
       const options = this.OPTION3(() => {
@@ -391,9 +424,7 @@ export abstract class CreateGrammar extends PolicyGrammar {
         name,
         orReplace: opening.orReplace,
         isTemporary: opening.persistence === 'temporary',
-        isMaterialized,
         isRecursive,
-        ifNotExists,
         columns: this.list(columns).map((column) => column.name),
         options: options ?? [],
         checkOption: check,
@@ -403,22 +434,15 @@ export abstract class CreateGrammar extends PolicyGrammar {
     },
   );
 
-  /** WITH [LOCAL] CHECK OPTION; undefined for WITH [NO] DATA */
-  protected readonly viewCheck: Rule<CheckOption | undefined> = this.RULE('viewCheck', () => {
-    const words: string[] = [];
+  /** WITH [LOCAL | CASCADED] CHECK OPTION */
+  protected readonly viewCheck: Rule<CheckOption> = this.RULE('viewCheck', (): CheckOption => {
     this.CONSUME(K.with);
-    this.MANY(() => {
-      this.OR<unknown>([
-        { ALT: () => words.push(valueOf(this.CONSUME(K.local))) },
-        { ALT: () => this.CONSUME(K.cascaded) },
-        { ALT: () => this.CONSUME(K.no) },
-        { ALT: () => this.CONSUME(K.data) },
-        { ALT: () => words.push(valueOf(this.CONSUME(K.check))) },
-        { ALT: () => this.CONSUME(K.option) },
-      ]);
-    });
-    if (!words.includes('check')) return undefined;
-    return words.includes('local') ? 'local' : 'cascaded';
+    const scope = this.OPTION(() =>
+      this.OR([{ ALT: () => this.CONSUME(K.local) }, { ALT: () => this.CONSUME(K.cascaded) }]),
+    );
+    this.CONSUME(K.check);
+    this.CONSUME(K.option);
+    return scope?.tokenType === K.local ? 'local' : 'cascaded';
   });
 
   protected readonly drop: Rule<Statement> = this.RULE('drop', (): Statement => {
@@ -440,6 +464,7 @@ export abstract class CreateGrammar extends PolicyGrammar {
         { ALT: () => (this.CONSUME(K.index), 'index') },
         { ALT: () => (this.CONSUME(K.schema), 'schema') },
         { ALT: () => (this.CONSUME(K.sequence), 'sequence') },
+        { ALT: () => (this.CONSUME(K.statistics), 'statistics') },
         { ALT: () => (this.CONSUME(K.type), 'type') },
         { ALT: () => (this.CONSUME(K.view), 'view') },
         {
@@ -511,7 +536,6 @@ export abstract class CreateGrammar extends PolicyGrammar {
       { ALT: () => valueOf(this.CONSUME(K.routine)) },
       { ALT: () => valueOf(this.CONSUME(K.rule)) },
       { ALT: () => valueOf(this.CONSUME(K.server)) },
-      { ALT: () => valueOf(this.CONSUME(K.statistics)) },
       { ALT: () => valueOf(this.CONSUME(K.subscription)) },
       { ALT: () => valueOf(this.CONSUME(K.system)) },
       { ALT: () => valueOf(this.CONSUME(K.tablespace)) },

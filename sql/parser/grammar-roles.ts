@@ -12,7 +12,7 @@ import type {
 import type { ResetVariable, SetVariable, Statement } from './ast-statement.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
-import { UtilityGrammar } from './grammar-utility.ts';
+import { UpkeepGrammar } from './grammar-upkeep.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 
@@ -21,7 +21,7 @@ const isAll = ({ name }: Privilege): boolean => name === 'all';
 /** Options that are no keywords; each but `inherit` can have `no` in front. */
 const FLAGS = /^(no)?(superuser|createrole|replication|createdb|login|bypassrls|inherit)$/;
 
-export abstract class RoleGrammar extends UtilityGrammar {
+export abstract class RoleGrammar extends UpkeepGrammar {
   /** Behind CREATE, ALTER and DROP. USER MAPPING is something else. */
   protected isRoleSecond(): boolean {
     const second = this.LA(2).tokenType;

@@ -8,6 +8,8 @@ import type {
   ColumnDefinition,
   CreateTable,
   ForeignKeyConstraint,
+  LikeClause,
+  LikeOption,
   ReferentialAction,
   StorageParameter,
   TableConstraint,
@@ -15,6 +17,8 @@ import type {
 } from './ast-schema.ts';
 import { OptionGrammar } from './grammar-option.ts';
 import { POWER } from './grammar-expression.ts';
+import { LIKE_OPTIONS } from './ast-schema.ts';
+import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
@@ -31,7 +35,7 @@ interface Attributes {
 export interface TableElements {
   readonly columns: ColumnDefinition[];
   readonly constraints: TableConstraint[];
-  readonly like: QualifiedName[];
+  readonly like: LikeClause[];
 }
 
 export abstract class TableGrammar extends OptionGrammar {
@@ -64,27 +68,37 @@ export abstract class TableGrammar extends OptionGrammar {
     return !this.isNext(K.exclude) || this.isSecond(K.using) || this.isSecond(T.LeftParen);
   }
 
-  protected readonly likeElement: Rule<QualifiedName> = this.RULE(
-    'likeElement',
-    (): QualifiedName => {
-      this.CONSUME(K.like);
-      const name = this.SUBRULE(this.qualifiedName);
-      this.MANY(() => {
-        this.OR([
-          { ALT: () => this.CONSUME(K.including) },
-          { ALT: () => this.CONSUME(K.excluding) },
-        ]);
-        this.CONSUME(T.ColumnLabel);
-      });
-      return name;
-    },
-  );
+  protected readonly likeElement: Rule<LikeClause> = this.RULE('likeElement', (): LikeClause => {
+    const position = this.CONSUME(K.like).startOffset;
+    const source = this.SUBRULE(this.qualifiedName);
+    let options: readonly LikeOption[] = [];
+    this.MANY(() => {
+      const isIncluded = this.OR([
+        { ALT: () => (this.CONSUME(K.including), true) },
+        { ALT: () => (this.CONSUME(K.excluding), false) },
+      ]);
+      const word = this.CONSUME(T.ColumnLabel);
+      const named = LIKE_OPTIONS.filter((option) => [option, 'all'].includes(valueOf(word)));
+      if (named.length === 0 && !this.RECORDING_PHASE) throw this.syntaxErrorAt(word);
+      const others = options.filter((option) => !named.includes(option));
+      options = isIncluded ? [...others, ...named] : others;
+    });
+    return { source, options, position };
+  });
+
+  protected readonly compression: Rule<string> = this.RULE('compression', (): string => {
+    this.CONSUME(K.compression);
+    return valueOf(
+      this.OR([{ ALT: () => this.CONSUME(K.default) }, { ALT: () => this.CONSUME(T.ColumnName) }]),
+    );
+  });
 
   protected readonly columnDefinition: Rule<ColumnDefinition> = this.RULE(
     'columnDefinition',
     (): ColumnDefinition => {
       const column = this.SUBRULE(this.identifier);
       const type = this.SUBRULE(this.typeName);
+      const compression = this.OPTION(() => this.SUBRULE(this.compression));
       let collation: QualifiedName | undefined;
       const constraints: ColumnConstraint[] = [];
       this.MANY(() => {
@@ -103,7 +117,7 @@ export abstract class TableGrammar extends OptionGrammar {
         ]);
       });
       const { name, position } = column;
-      return { name, type, collation, constraints, position };
+      return { name, type, collation, compression, constraints, position };
     },
   );
 

@@ -389,12 +389,9 @@ export abstract class UtilityGrammar extends CommentGrammar {
     (): Statement => {
       const token = this.OR([
         { ALT: () => this.CONSUME(K.call) },
-        { ALT: () => this.CONSUME(K.cluster) },
         { ALT: () => this.CONSUME(K.do) },
         { ALT: () => this.CONSUME(K.import) },
         { ALT: () => this.CONSUME(K.load) },
-        { ALT: () => this.CONSUME(K.refresh) },
-        { ALT: () => this.CONSUME(K.reindex) },
         { ALT: () => this.CONSUME(K.security) },
       ]);
       this.SUBRULE(this.skipRest);
@@ -406,7 +403,6 @@ export abstract class UtilityGrammar extends CommentGrammar {
 
 const PHRASES: ReadonlyMap<string, string> = new Map([
   ['import', 'IMPORT FOREIGN SCHEMA'],
-  ['refresh', 'REFRESH MATERIALIZED VIEW'],
   ['security', 'SECURITY LABEL'],
 ]);
 

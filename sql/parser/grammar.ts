@@ -110,6 +110,7 @@ export class Grammar extends RoleGrammar {
       { ALT: () => this.SUBRULE(this.drop) },
       { ALT: () => this.SUBRULE(this.alter) },
       { ALT: () => this.SUBRULE(this.truncate) },
+      { ALT: () => this.SUBRULE(this.upkeep) },
       { ALT: () => this.SUBRULE(this.vacuum) },
       { ALT: () => this.SUBRULE(this.analyze) },
       { ALT: () => this.SUBRULE(this.lockTable) },

@@ -5,7 +5,8 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction } from '../parser/ast-schema.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isIntegerType } from '../types/sql-type.ts';
-import { addOwnSequence, notForIdentity } from './create-table.ts';
+import { addOwnSequence } from './column-defaults.ts';
+import { notForIdentity } from './create-table.ts';
 import type {
   ColumnDescriptor,
   SequenceDescriptor,

@@ -27,7 +27,9 @@ import {
   setSchema,
 } from './alter-names.ts';
 import { inOrder } from './alter-order.ts';
-import { addColumn, addConstraint, collatedType, setDefault } from './create-table.ts';
+import { addColumn, addConstraint, collatedType } from './create-table.ts';
+import { setDefault } from './column-defaults.ts';
+import { tune, tuneIndex } from './table-tuning.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
 import type {
@@ -96,8 +98,19 @@ export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<
     yield* renameIndex(editor, found, statement.table.name, only.name.name);
     return;
   }
-  if (found !== undefined && statement.objectType === 'view') {
-    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${statement.table.name}" is not a view`);
+  if (found?.kind === 'index' && found.descriptor.kind === 'table') {
+    const index = { table: found.descriptor, name: statement.table.name };
+    for (const action of statement.actions) yield* tuneIndex(editor, index, action);
+    return;
+  }
+  if (found !== undefined && statement.objectType === 'index' && only?.kind !== 'rename table') {
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${statement.table.name}" is not an index`);
+  }
+  if (found !== undefined && statement.objectType.endsWith('view')) {
+    throw new SqlError(
+      SQLSTATE.WRONG_OBJECT_TYPE,
+      `"${statement.table.name}" is not a ${statement.objectType}`,
+    );
   }
   const before = yield* editor.findTable(statement.table);
   if (before === undefined) {
@@ -198,6 +211,11 @@ function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<b
     }
     case 'family':
       throw notSupported(`ALTER TABLE ... ${action.change.toUpperCase()} is not supported here`);
+    case 'tuning':
+      yield* tune(alteration.editor, builder, action.tuning);
+      return true;
+    case 'drop expression':
+      throw notSupported('ALTER TABLE ... DROP EXPRESSION is not supported');
     case 'split at':
       throw notSupported('SPLIT AT stands alone in ALTER TABLE');
     case 'unsupported action':

@@ -86,6 +86,7 @@ function checkHash({ isUnique, elements }: CreateIndex): void {
 }
 
 export function* createSchema(editor: SchemaEditor, statement: CreateSchema): Steps<void> {
+  refuse(statement.elements.length > 0, 'CREATE SCHEMA with elements');
   const { authorization } = statement;
   const owner = authorization === undefined ? undefined : yield* newOwner(editor, authorization);
   const isNamed = authorization !== undefined && authorization.who === undefined;

@@ -7,27 +7,28 @@ import type {
   ColumnConstraint,
   ColumnDefinition,
   CreateTable,
+  CreateTableAs,
   IdentityConstraint,
-  SequenceOption,
+  LikeClause,
   TableConstraint,
   UniqueConstraint,
 } from '../parser/ast-schema.ts';
 import type { Expr, QualifiedName } from '../parser/ast.ts';
-import { quoteLiteral } from '../parser/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { isIntegerType, withModifier } from '../types/sql-type.ts';
+import { isIntegerType } from '../types/sql-type.ts';
 import { collationFor } from '../catalog/collations.ts';
 import { chooseName } from '../catalog/constraint-names.ts';
 import type { ColumnDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { collationOfDescriptor, ownedSequenceIds, owning } from '../catalog/descriptors.ts';
+import { collationOfDescriptor } from '../catalog/descriptors.ts';
 import { addForeignKey, tellReferenced, timingOf } from './foreign-keys.ts';
 import { checkTypesIn } from './named-types.ts';
 import { ownedByUser } from './roles/owners.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { refuse, relationNames, shownName } from './schema-change.ts';
-import { createOwnedSequence } from './sequence-change.ts';
-import { addUse, fullName, linkDefault } from './sequence-uses.ts';
+import { addOwnSequence, setDefault } from './column-defaults.ts';
+import { copyLikeColumns, copyLikeParts } from './copy-table.ts';
+import { tuneColumn } from './table-tuning.ts';
 import { checkTableParameters, checkTablespace, parametersAfter } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { resolveTypeName, serialType } from '../catalog/type-names.ts';
@@ -40,18 +41,29 @@ export function* createTable(editor: SchemaEditor, statement: CreateTable): Step
   if (builder === undefined) return;
   const { schema } = builder;
   const constraints: TableConstraint[] = [];
-  const names = new Set<string>();
-  for (const column of statement.columns) {
-    if (names.has(column.name)) {
+  const likes = new Map<LikeClause, TableDescriptor | undefined>();
+  const elements = [...statement.columns, ...statement.like];
+  for (const column of elements.sort((a, b) => a.position - b.position)) {
+    if ('source' in column) {
+      likes.set(column, yield* copyLikeColumns(editor, builder, column));
+      continue;
+    }
+    if (builder.columns.some(({ name, isHidden }) => name === column.name && !isHidden)) {
       const message = `column "${column.name}" specified more than once`;
       throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, message);
     }
-    names.add(column.name);
     yield* addColumn(editor, builder, { schema, definition: column, constraints });
   }
   constraints.push(...statement.constraints);
+  for (const constraint of constraints.filter(({ kind }) => kind !== 'foreign key')) {
+    yield* addConstraint(editor, builder, { schema, constraint, isEmpty: true });
+  }
+  for (const [{ options }, source] of likes) {
+    if (source !== undefined) yield* copyLikeParts(editor, builder, source, options);
+  }
   // Foreign keys may refer to the table's own keys.
-  for (const constraint of withForeignKeysLast(constraints)) {
+  const foreignKeys = constraints.filter(({ kind }) => kind === 'foreign key');
+  for (const constraint of foreignKeys.sort((a, b) => a.position - b.position)) {
     yield* addConstraint(editor, builder, { schema, constraint, isEmpty: true });
   }
   const table = builder.finish();
@@ -62,7 +74,7 @@ export function* createTable(editor: SchemaEditor, statement: CreateTable): Step
 /** Undefined: there is one of the name, and that is no error. */
 export function* beginTable(
   editor: SchemaEditor,
-  { name, ifNotExists, storage }: Pick<CreateTable, 'name' | 'ifNotExists' | 'storage'>,
+  { name, ifNotExists, storage, persistence }: CreateTable | CreateTableAs,
 ): Steps<TableBuilder | undefined> {
   const schema = yield* editor.schemaFor(name);
   yield* placed(editor, name.position, editor.mustLetCreate(schema));
@@ -77,6 +89,7 @@ export function* beginTable(
   const owned = yield* ownedByUser(editor, 'r', schema);
   const builder = TableBuilder.create(yield* editor.newObjectId(), schema, name.name, owned);
   builder.parameters = parametersAfter(undefined, storage);
+  if (persistence === 'unlogged') builder.setTraits({ isUnlogged: true });
   return builder;
 }
 
@@ -98,12 +111,6 @@ function* placed<T>(editor: SchemaEditor, position: number, steps: Steps<T>): St
       throw error;
     });
   }
-}
-
-function withForeignKeysLast(constraints: readonly TableConstraint[]): readonly TableConstraint[] {
-  const isForeign = ({ kind }: TableConstraint): boolean => kind === 'foreign key';
-  const others = constraints.filter((each) => !isForeign(each));
-  return [...others, ...constraints.filter(isForeign).sort((a, b) => a.position - b.position)];
 }
 
 interface ColumnToAdd {
@@ -137,11 +144,15 @@ export function* addColumn(
     isSerial: serial !== undefined,
   });
   const { identity } = facts;
-  const added = builder.addColumn({
+  let added = builder.addColumn({
     name: definition.name,
     type,
     isNotNull: facts.isNotNull || serial !== undefined || identity !== undefined,
   });
+  if (definition.compression !== undefined) {
+    const change = { kind: 'set compression', name: definition.compression } as const;
+    added = tuneColumn(editor, builder, added, change);
+  }
   constraints.push(...facts.constraints);
   if (serial === undefined && identity === undefined) {
     if (facts.default === undefined) return added;
@@ -167,61 +178,6 @@ export function* collatedType(
     return collationFor(name.name, type, made && collationOfDescriptor(made));
   });
   return collation.name === 'default' ? type : { ...type, collation };
-}
-
-/** `expr`: undefined or NULL for none. */
-export function* setDefault(
-  editor: SchemaEditor,
-  builder: TableBuilder,
-  column: ColumnDescriptor,
-  expr: Expr | undefined,
-): Steps<ColumnDescriptor> {
-  const isNone = expr === undefined || expr.kind === 'null';
-  if (!isNone) yield* checkTypesIn(editor, expr, [column.type]);
-  const linked = isNone ? undefined : yield* linkDefault(editor, expr);
-  const { expressions } = editor.ports;
-  const defaultSql =
-    linked === undefined
-      ? undefined
-      : // Whether it fits the length is seen when it is used.
-        // The fields of an interval say how its text is read.
-        expressions.defaultSql(
-          linked.expr,
-          column.name,
-          column.type.name === 'interval' ? column.type : withModifier(column.type, -1),
-        );
-  const changed = { ...column, defaultSql };
-  builder.replaceColumn(changed);
-  const place = { tableId: builder.id, columnId: column.id };
-  for (const { id } of linked?.sequences ?? []) yield* addUse(editor, id, place);
-  return changed;
-}
-
-/** Gives a column a sequence of its own, which its default takes numbers of. */
-export function* addOwnSequence(
-  editor: SchemaEditor,
-  builder: TableBuilder,
-  column: ColumnDescriptor,
-  how: {
-    readonly schema: string;
-    readonly options: readonly SequenceOption[];
-    readonly identity: ColumnDescriptor['identity'];
-  },
-): Steps<ColumnDescriptor> {
-  const { schema, options, identity } = how;
-  const sequence = yield* createOwnedSequence(editor, {
-    schema,
-    table: builder.name,
-    tableId: builder.id,
-    column,
-    options,
-    owner: builder.owner,
-  });
-  const owned = owning(column, [sequence.id, ...ownedSequenceIds(column)]);
-  const defaultSql = `nextval(${quoteLiteral(fullName(sequence))})`;
-  const changed = { ...owned, identity, defaultSql };
-  builder.replaceColumn(changed);
-  return changed;
 }
 
 interface ColumnFacts {
@@ -385,7 +341,6 @@ function refuseUnsupported(statement: CreateTable): void {
   );
   refuse((statement.partitionBy ?? statement.partitionOf) !== undefined, 'partitioning');
   refuse(statement.inherits.length > 0, 'table inheritance');
-  refuse(statement.like.length > 0, 'CREATE TABLE ... LIKE', 'Write the columns out.');
   refuse(
     statement.onCommit !== undefined && statement.onCommit !== 'preserve rows',
     'ON COMMIT of a table that is not temporary',

@@ -18,7 +18,6 @@ import type { SchemaEditor } from './schema-change.ts';
 import { refuse } from './schema-change.ts';
 
 export function* createView(editor: SchemaEditor, statement: CreateView): Steps<void> {
-  refuse(statement.isMaterialized, 'a materialized view');
   refuse(statement.isTemporary, 'a temporary view');
   const checkOption = checkOptionOf(statement);
   const options = statement.options

@@ -27,6 +27,7 @@ export function* createTableOf(editor: SchemaEditor, made: TableOfQuery): Steps<
     'a temporary table',
     `Create "${shownName(statement.name)}" without TEMP.`,
   );
+  refuse(statement.isMaterialized === true, 'a materialized view');
   checkTableParameters(statement.storage);
   const builder = yield* beginTable(editor, statement);
   if (builder === undefined) return;

@@ -13,6 +13,7 @@ import { policiesNaming, policyAsDependent } from './policies.ts';
 import { changeOwner } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { checkColumnName } from '../catalog/table-builder.ts';
+import { cannotAlter } from './table-tuning.ts';
 
 /** ALTER VIEW, which ALTER TABLE does too. */
 export function* alterView(
@@ -40,25 +41,9 @@ export function* alterView(
       case 'set default':
       case 'set storage':
         throw notSupported('changing defaults and options of a view is not supported');
-      default: {
-        const what = nameOf(action);
-        const message = `ALTER action ${what} cannot be performed on relation "${view.name}"`;
-        throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, {
-          detail: 'This operation is not supported for views.',
-        });
-      }
+      default:
+        throw cannotAlter(action, view.name, 'views');
     }
-  }
-}
-
-function nameOf(action: AlterTableAction): string {
-  switch (action.kind) {
-    case 'unsupported action':
-      return action.what;
-    case 'row security':
-      return `${action.change} row security`.toUpperCase();
-    default:
-      return action.kind.toUpperCase();
   }
 }
 

@@ -229,6 +229,12 @@ export class StatementRunner {
       case 'analyze':
         yield* maintain(ctx, job, statement, mode);
         return 'ANALYZE';
+      case 'refresh':
+      case 'reindex':
+      case 'cluster':
+      case 'create statistics':
+      case 'alter statistics':
+        throw notSupported(`${statement.kind.toUpperCase()} is not supported`);
       case 'checkpoint':
         mustCheckpoint(ctx);
         return 'CHECKPOINT';

@@ -1,0 +1,68 @@
+/** What a column has where a row says nothing of it: a default, or numbers of a sequence of its own. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { ColumnDescriptor } from '../catalog/descriptors.ts';
+import { ownedSequenceIds, owning } from '../catalog/descriptors.ts';
+import type { TableBuilder } from '../catalog/table-builder.ts';
+import type { SequenceOption } from '../parser/ast-schema.ts';
+import type { Expr } from '../parser/ast.ts';
+import { quoteLiteral } from '../parser/print.ts';
+import { withModifier } from '../types/sql-type.ts';
+import { checkTypesIn } from './named-types.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { createOwnedSequence } from './sequence-change.ts';
+import { addUse, fullName, linkDefault } from './sequence-uses.ts';
+
+/** `expr`: undefined or NULL for none. */
+export function* setDefault(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  column: ColumnDescriptor,
+  expr: Expr | undefined,
+): Steps<ColumnDescriptor> {
+  const isNone = expr === undefined || expr.kind === 'null';
+  if (!isNone) yield* checkTypesIn(editor, expr, [column.type]);
+  const linked = isNone ? undefined : yield* linkDefault(editor, expr);
+  const { expressions } = editor.ports;
+  const defaultSql =
+    linked === undefined
+      ? undefined
+      : // Whether it fits the length is seen when it is used.
+        // The fields of an interval say how its text is read.
+        expressions.defaultSql(
+          linked.expr,
+          column.name,
+          column.type.name === 'interval' ? column.type : withModifier(column.type, -1),
+        );
+  const changed = { ...column, defaultSql };
+  builder.replaceColumn(changed);
+  const place = { tableId: builder.id, columnId: column.id };
+  for (const { id } of linked?.sequences ?? []) yield* addUse(editor, id, place);
+  return changed;
+}
+
+/** Gives a column a sequence of its own, which its default takes numbers of. */
+export function* addOwnSequence(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  column: ColumnDescriptor,
+  how: {
+    readonly schema: string;
+    readonly options: readonly SequenceOption[];
+    readonly identity: ColumnDescriptor['identity'];
+  },
+): Steps<ColumnDescriptor> {
+  const { schema, options, identity } = how;
+  const sequence = yield* createOwnedSequence(editor, {
+    schema,
+    table: builder.name,
+    tableId: builder.id,
+    column,
+    options,
+    owner: builder.owner,
+  });
+  const owned = owning(column, [sequence.id, ...ownedSequenceIds(column)]);
+  const defaultSql = `nextval(${quoteLiteral(fullName(sequence))})`;
+  const changed = { ...owned, identity, defaultSql };
+  builder.replaceColumn(changed);
+  return changed;
+}

@@ -1,0 +1,183 @@
+/**
+ * Parts of one table for another that is being made, as CREATE TABLE (LIKE ...) copies them. Columns of the two are
+ * matched by their names. The copies are the new table's own, and get their OIDs when it is written.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { chooseName } from '../catalog/constraint-names.ts';
+import type {
+  ColumnDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+  ViewColumn,
+} from '../catalog/descriptors.ts';
+import { columnsByName } from '../catalog/descriptors.ts';
+import type { TableBuilder } from '../catalog/table-builder.ts';
+import { outputName } from '../binder/output-name.ts';
+import { SqlError, undefinedTable } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { LikeClause, LikeOption, SequenceOption } from '../parser/ast-schema.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { systemRelationInPath } from '../catalog/system/system-table.ts';
+import { addOwnSequence, setDefault } from './column-defaults.ts';
+import { mustUseType } from './roles/type-usage.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { shownName } from './schema-change.ts';
+
+/** What is copied besides names, types and NOT NULL. */
+export type Copied = readonly LikeOption[];
+
+/** The columns of LIKE. Gives the table whose other parts are still to be copied, if it is one. */
+export function* copyLikeColumns(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  { source: name, options }: LikeClause,
+): Steps<TableDescriptor | undefined> {
+  const { at, searchPath } = editor.ports;
+  const system = systemRelationInPath(searchPath, name.schema, name.name);
+  const found = system === undefined ? yield* editor.find(name) : undefined;
+  const source = system ?? found?.descriptor;
+  if (source === undefined || source.kind === 'sequence' || found?.kind === 'index') {
+    const kinds = found?.kind === 'index' ? 'indexes' : 'sequences';
+    const error =
+      source === undefined
+        ? yield* editor.missing(name, undefinedTable(shownName(name)))
+        : new SqlError(
+            SQLSTATE.WRONG_OBJECT_TYPE,
+            `relation "${name.name}" is invalid in LIKE clause`,
+            {
+              detail: `This operation is not supported for ${kinds}.`,
+            },
+          );
+    return at(name.position, () => {
+      throw error;
+    });
+  }
+  const names = columnsByName(source).map((column) => column.name);
+  if (system === undefined) yield* editor.mustHave(source, 'r', names);
+  for (const column of source.columns) {
+    if (!('id' in column)) yield* addPlainColumn(editor, builder, column, options);
+    else if (!column.isHidden) yield* copyColumn(editor, builder, column, options);
+  }
+  return source.kind === 'table' && system === undefined ? source : undefined;
+}
+
+function* addPlainColumn(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  { name, type, comment }: ViewColumn,
+  copied: Copied,
+): Steps<ColumnDescriptor> {
+  if (builder.columns.some((other) => other.name === name && !other.isHidden)) {
+    throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, `column "${name}" specified more than once`);
+  }
+  yield* mustUseType(editor, type);
+  const column = { ...builder.addColumn({ name, type }), comment: commentIf(copied, comment) };
+  builder.replaceColumn(column);
+  return column;
+}
+
+export function* copyColumn(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  source: ColumnDescriptor,
+  copied: Copied,
+): Steps<void> {
+  const { isNotNull, identity, defaultSql, generatedSql, tuning } = source;
+  const column = {
+    ...(yield* addPlainColumn(editor, builder, source, copied)),
+    isNotNull,
+    generatedSql: copied.includes('generated') ? generatedSql : undefined,
+    tuning: tuning && {
+      storage: copied.includes('storage') ? tuning.storage : undefined,
+      compression: copied.includes('compression') ? tuning.compression : undefined,
+    },
+  };
+  builder.replaceColumn(column);
+  if (identity !== undefined && copied.includes('identity')) {
+    const options = yield* sequenceOptionsOf(editor, source);
+    yield* addOwnSequence(editor, builder, column, { schema: builder.schema, options, identity });
+  }
+  if (identity === undefined && defaultSql !== undefined && copied.includes('defaults')) {
+    yield* setDefault(editor, builder, column, parseExpression(defaultSql));
+  }
+}
+
+function* sequenceOptionsOf(
+  editor: SchemaEditor,
+  column: ColumnDescriptor,
+): Steps<readonly SequenceOption[]> {
+  const [sequence] = yield* editor.sequencesOf([column]);
+  const { start, increment, min: minvalue, max: maxvalue, cache, cycles } = must(sequence);
+  const numbers = Object.entries({ start, increment, minvalue, maxvalue, cache });
+  return [
+    ...numbers.map(([name, value]) => ({ name, value: String(value), position: 0 })),
+    { name: cycles ? 'cycle' : 'no cycle', value: undefined, position: 0 },
+  ];
+}
+
+/** Checks and indexes, once the table has all its columns and its own constraints. */
+export function* copyLikeParts(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  source: TableDescriptor,
+  copied: Copied,
+): Steps<void> {
+  for (const check of copied.includes('constraints') ? source.checks : []) {
+    if (builder.hasConstraint(check.name)) {
+      const message = `constraint "${check.name}" for relation "${builder.name}" already exists`;
+      throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+    }
+    builder.checks.push({ ...check, oid: undefined, comment: commentIf(copied, check.comment) });
+  }
+  if (!copied.includes('indexes')) return;
+  const indexes = source.hasPrimaryKey ? [source.primary, ...source.indexes] : source.indexes;
+  for (const index of indexes) yield* copyIndex(editor, builder, { source, index }, copied);
+}
+
+/** Under a name of the server's choice, which is still to be taken. A primary key only for a table without rows. */
+export function* copyIndex(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  { source, index }: { readonly source: TableDescriptor; readonly index: IndexDescriptor },
+  copied: Copied,
+): Steps<IndexDescriptor> {
+  const nameOf = (id: number): string => must(source.columns.find((each) => each.id === id)).name;
+  const ownId = (id: number): number => builder.mustColumn(nameOf(id)).id;
+  const names = index.columns.map(({ columnId, expression }) => {
+    const shown = expression ? outputName(parseExpression(expression.sql)) : nameOf(columnId);
+    return shown === '?column?' ? 'expr' : shown;
+  });
+  const isPrimaryKey = index === source.primary || index.isPrimaryKey === true;
+  const parts = {
+    table: builder.name,
+    columns: isPrimaryKey ? [] : [...names, ...(index.includedIds ?? []).map(nameOf)],
+    label: isPrimaryKey ? 'pkey' : index.isConstraint ? 'key' : 'idx',
+  };
+  const name = yield* editor.freeName(builder.schema, (isTaken) =>
+    chooseName(parts, (each) => builder.hasConstraint(each) || isTaken(each)),
+  );
+  const copy = {
+    ...index,
+    name,
+    columns: index.columns.map((key) =>
+      key.expression ? key : { ...key, columnId: ownId(key.columnId) },
+    ),
+    includedIds: index.includedIds?.map(ownId),
+    comment: commentIf(copied, index.comment),
+    constraintComment: commentIf(copied, index.constraintComment),
+    oid: undefined,
+    constraintOid: undefined,
+    isBuilding: undefined,
+    isClustered: undefined,
+    isReplicaIdentity: undefined,
+  };
+  if (!isPrimaryKey) return builder.addIndex(copy);
+  if (index.timing === undefined) builder.setPrimaryKey(name, copy.columns, true);
+  else builder.addDeferrablePrimaryKey(name, copy.columns, index.timing);
+  return builder.changeIndex(name, ({ id }) => ({ ...copy, id }));
+}
+
+function commentIf(copied: Copied, comment: string | undefined): string | undefined {
+  return copied.includes('comments') ? comment : undefined;
+}
