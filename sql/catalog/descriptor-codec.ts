@@ -44,6 +44,9 @@ const FORMAT_WITH_OWN_TYPES = 11;
 /** Of what has columns of ranges or of the types of modules, or exclusion constraints. */
 const FORMAT_WITH_MORE_TYPES = 12;
 
+/** Of tables with inverted indexes: who does not know them would keep them as ordered ones. */
+const FORMAT_WITH_INVERTED = 13;
+
 /** Of partitions and other tables with parents or children: who does not know them would miss rows, or misplace them. */
 const FORMAT_OF_FAMILIES = 15;
 
@@ -86,6 +89,9 @@ function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;
   if (descriptor.kind === 'sequence') return FORMAT;
   if (descriptor.kind === 'table' && descriptor.family !== undefined) return FORMAT_OF_FAMILIES;
+  if (descriptor.kind === 'table' && descriptor.indexes.some((index) => index.isInverted)) {
+    return FORMAT_WITH_INVERTED;
+  }
   if (descriptor.columns.some(({ type }) => (type.element ?? type).name === 'module')) {
     return FORMAT_WITH_MORE_TYPES;
   }

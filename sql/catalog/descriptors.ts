@@ -21,6 +21,7 @@ import type { Family } from './family.ts';
 import type { DomainDefinition } from '../types/made-types.ts';
 import { domainType, namedRowType } from '../types/made-types.ts';
 import type { ColumnGroup, ColumnTuning } from './tuning.ts';
+import type { IndexMethod } from './operator-classes.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -61,6 +62,17 @@ export interface IndexColumn {
   readonly expression?: IndexExpression | undefined;
   /** What COLLATE has said. Entries are in the order of code points all the same (ADR 0025). */
   readonly collationId?: number | undefined;
+  /** Missing: the default one of its type. */
+  readonly operatorClass?: NamedClass | undefined;
+}
+
+export interface NamedClass {
+  /** Undefined: the default one, which an extension brings. */
+  readonly name: string | undefined;
+  /** Of its extension. */
+  readonly schema: string | undefined;
+  /** As `name=value`. */
+  readonly parameters: readonly string[] | undefined;
 }
 
 export interface IndexExpression {
@@ -74,6 +86,12 @@ export interface IndexDescriptor {
   readonly name: string;
   readonly isUnique: boolean;
   readonly columns: readonly IndexColumn[];
+  /** What USING has said; missing: btree. */
+  readonly method?: Exclude<IndexMethod, 'btree'> | undefined;
+  /** A row has an entry for each key of its values (sql/exec/inverted-keys.ts). */
+  readonly isInverted?: true | undefined;
+  /** WITH (...), as `name=value`. They have no effect. */
+  readonly parameters?: readonly string[] | undefined;
   /** SQL of a condition: there are entries only of rows for which it is true. */
   readonly where?: string | undefined;
   /** INCLUDE: columns that have no part in its key. */
@@ -389,7 +407,8 @@ export function owning(column: ColumnDescriptor, sequenceIds: readonly number[])
 }
 
 /** Whether its entries are columns, and it has all rows. */
-export function isPlainIndex({ where, columns }: IndexDescriptor): boolean {
+export function isPlainIndex({ where, columns, isInverted }: IndexDescriptor): boolean {
+  if (isInverted) return false;
   return where === undefined && columns.every(({ expression }) => expression === undefined);
 }
 

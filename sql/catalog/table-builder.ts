@@ -4,9 +4,8 @@
  */
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { isComparable } from '../types/compare.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { INT8, displayName } from '../types/sql-type.ts';
+import { INT8 } from '../types/sql-type.ts';
 import { FIRST_OBJECT_ID } from './catalog-keys.ts';
 import { SYSTEM_COLUMNS } from './catalog-names.ts';
 import { mustBeCollatable } from './collations.ts';
@@ -26,6 +25,7 @@ import { usesColumn } from './index-parts.ts';
 import type { Owned } from './roles/rights.ts';
 import { columnsGivenTo, givenTo, ownerOf } from './roles/rights.ts';
 import type { TableStatistics } from './statistics.ts';
+import { mustHaveClass } from './index-classes.ts';
 
 /** The hidden column that holds the row id of a table without primary key. */
 export const ROW_ID_NAME = 'rowid';
@@ -371,22 +371,14 @@ export class TableBuilder {
     };
   }
 
-  #checkKeyTypes({ columns }: IndexDescriptor): void {
-    for (const { columnId, expression, collationId } of columns) {
+  #checkKeyTypes(index: IndexDescriptor): void {
+    for (const key of index.columns) {
+      const { columnId, expression, collationId } = key;
       const column = this.columns.find(({ id }) => id === columnId);
       const type = expression?.type ?? column?.type;
       if (type === undefined) continue;
       if (collationId !== undefined) mustBeCollatable(type);
-      if (isComparable(type)) continue;
-      throw new SqlError(
-        SQLSTATE.UNDEFINED_OBJECT,
-        `data type ${displayName(type)} has no default operator class for access method "btree"`,
-        {
-          hint:
-            'You must specify an operator class for the index ' +
-            'or define a default operator class for the data type.',
-        },
-      );
+      mustHaveClass(index, key, type);
     }
   }
 }

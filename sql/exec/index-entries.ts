@@ -22,6 +22,8 @@ export interface EntryPorts extends ExecPorts {
   readonly onProgress?: (index: IndexCodec, rowCount: number) => void;
 }
 
+const INVERTED_ROWS = 16;
+
 /** Shows them batch by batch. Stops at a key of a unique index that two rows have, and throws 23505. */
 export function* eachSortedEntries(
   reads: KvReads,
@@ -35,11 +37,16 @@ export function* eachSortedEntries(
   try {
     let rowCount = 0;
     yield* eachPart(reads.scan(span, fence), function* (part): Steps<void> {
-      showEntries(index, part, (rest, value) => sorter.add(rest, value));
+      // A row may have thousands of entries in an inverted index.
+      const step = index.index.isInverted ? INVERTED_ROWS : part.to - part.from;
+      for (let from = part.from; from < part.to; from += step) {
+        const to = Math.min(from + step, part.to);
+        showEntries(index, { rows: part.rows, from, to }, (rest, value) => sorter.add(rest, value));
+        yield* sorter.makeRoom();
+        yield* breather.after(to - from);
+      }
       rowCount += part.to - part.from;
       ports.onProgress?.(index, rowCount);
-      yield* sorter.makeRoom();
-      yield* breather.after(part.to - part.from);
     });
     const keys = new SharedKeys();
     for (let entries = yield* sorter.next(); entries; entries = yield* sorter.next()) {
@@ -65,8 +72,7 @@ export function showEntries(
   for (let i = from; i < to; i++) {
     readPacked(rows, i, row);
     const pieces = codec.piecesOfPacked(rows, i);
-    const rest = index.restOfKey(row, pieces);
-    if (rest !== undefined) visit(rest, pieces);
+    for (const rest of index.restsOfKeys(row, pieces)) visit(rest, pieces);
   }
 }
 

@@ -157,11 +157,11 @@ function* enter(
   const entries = rows.flatMap((kvRow) => {
     const row = codec.readRow(kvRow);
     const pieces = codec.piecesOfKey(kvRow.key);
-    const entry = index.entry(row, pieces);
-    if (entry === undefined || entry.key < rest) return [];
-    return [
-      { row, pieces, isExclusive: index.isExclusive(row), key: entry.key, value: entry.value },
-    ];
+    const isExclusive = index.isExclusive(row);
+    return index
+      .entries(row, pieces)
+      .filter(({ key }) => key >= rest)
+      .map(({ key, value }) => ({ row, pieces, isExclusive, key, value }));
   });
   const exclusive = entries.filter((entry) => entry.isExclusive);
   const keys = exclusive.map((entry) => entry.key);

@@ -16,10 +16,8 @@ export function* tryPutPacked(txn: KvTxn, codec: TableCodec, rows: readonly Row[
   if (part === undefined) return false;
   yield* wait(txn.putPacked(part, codec.fence));
   for (const index of codec.indexes) {
-    const entries = rows.map((row, i) => index.entry(row, pieces[i] ?? ''));
-    yield* wait(
-      eachMaybe(entries, (entry) => entry && txn.put(entry.key, entry.value, codec.fence)),
-    );
+    const entries = rows.flatMap((row, i) => index.entries(row, pieces[i] ?? ''));
+    yield* wait(eachMaybe(entries, (entry) => txn.put(entry.key, entry.value, codec.fence)));
   }
   return true;
 }

@@ -30,6 +30,7 @@ import {
 import type { RowEncoder, ValueColumn } from '../rowcodec/row-value.ts';
 import { compileRowDecoder, compileRowEncoder } from '../rowcodec/row-value.ts';
 import type { Datum, Row } from '../types/datum.ts';
+import { invertedKeysOf } from './inverted-keys.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -221,6 +222,7 @@ export class IndexCodec {
   readonly #places: readonly number[];
   readonly #keyOf: ((row: Row) => Row) | undefined;
   readonly #has: ((row: Row) => boolean) | undefined;
+  readonly #invertedKeys: ((values: Row) => ReadonlySet<string>) | undefined;
 
   constructor(table: TableDescriptor, index: IndexDescriptor) {
     this.table = table;
@@ -231,7 +233,8 @@ export class IndexCodec {
     this.#keyOf = isOverColumns ? undefined : keyMaker(table, index);
     this.#has = index.where === undefined ? undefined : conditionOfRow(table, index.where);
     this.ordinals = isPlainIndex(index) ? this.#places : usedOrdinals(table, index);
-    this.columns = keyColumnsOf(table, index);
+    this.#invertedKeys = index.isInverted && invertedKeysOf(table, index);
+    this.columns = index.isInverted ? [] : keyColumnsOf(table, index);
     this.#encode = compileKeyEncoder(this.columns, this.#places);
   }
 
@@ -241,7 +244,24 @@ export class IndexCodec {
     return this.#isKey(this.#keyOf === undefined ? row : this.#keyOf(row));
   }
 
-  /** Undefined: the index does not have the row. */
+  /** Of any index. */
+  entries(row: Row, primaryPieces: string): IndexEntry[] {
+    const value = Buffer.from(primaryPieces, 'latin1');
+    const rests = this.restsOfKeys(row, primaryPieces);
+    return rests.map((rest) => ({ key: (this.prefix + rest) as Key, value }));
+  }
+
+  /** What follows the prefix in their keys. */
+  restsOfKeys(row: Row, primaryPieces: string): string[] {
+    if (this.#invertedKeys === undefined) {
+      const rest = this.restOfKey(row, primaryPieces);
+      return rest === undefined ? [] : [rest];
+    }
+    if (this.#has?.(row) === false) return [];
+    return Array.from(this.#invertedKeys(this.values(row)), (key) => key + primaryPieces + ROW_END);
+  }
+
+  /** Of an ordered index. Undefined: it does not have the row. */
   entry(row: Row, primaryPieces: string): IndexEntry | undefined {
     const rest = this.restOfKey(row, primaryPieces);
     if (rest === undefined) return undefined;

@@ -26,7 +26,7 @@ import type { Datum, Row } from '../types/datum.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import { keyDetail, rowDetail } from './constraint-details.ts';
 import { tryPutPacked } from './packed-insert.ts';
-import type { IndexCodec, TableCodec } from './table-codec.ts';
+import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 
 export interface CompiledCheck {
@@ -72,6 +72,12 @@ export interface RowConflict {
 interface Claim {
   readonly index: IndexDescriptor;
   readonly key: Key;
+}
+
+/** The primary key of a row, before and after a change. */
+interface Move {
+  readonly oldPieces: string;
+  readonly newPieces: string;
 }
 
 interface CheckedRows {
@@ -207,7 +213,9 @@ export class TableWriter {
     }
     yield* wait(txn.put(newKey, codec.encodeValue(after), codec.fence));
     for (const index of codec.indexes) {
-      yield* this.#moveEntry(index, before, after, { oldPieces, newPieces });
+      const move = { oldPieces, newPieces };
+      if (index.index.isInverted) yield* this.#moveEntries(index, before, after, move);
+      else yield* this.#moveEntry(index, before, after, move);
     }
     this.#ports.watcher?.updated(before, after, { before: key, after: newKey });
     this.#ports.written?.add(key).add(newKey);
@@ -230,8 +238,8 @@ export class TableWriter {
     let done = txn.delete(key, fence);
     const pieces = indexes.length === 0 ? '' : this.codec.piecesOfKey(key);
     for (const index of indexes) {
-      const entry = index.entry(before, pieces);
-      if (entry !== undefined) done = thenMaybe(done, () => txn.delete(entry.key, fence));
+      const entries = index.entries(before, pieces);
+      done = thenMaybe(done, () => eachMaybe(entries, ({ key }) => txn.delete(key, fence)));
     }
     return done;
   }
@@ -280,18 +288,36 @@ export class TableWriter {
     this.#ports.written?.add(key);
     let done = txn.put(key, codec.encodeValue(row), codec.fence);
     for (const index of codec.indexes) {
-      const entry = index.entry(row, pieces);
-      if (entry === undefined) continue;
-      done = thenMaybe(done, () => txn.put(entry.key, entry.value, codec.fence));
+      const entries = index.entries(row, pieces);
+      done = thenMaybe(done, () => this.#putAll(entries));
     }
     return done;
+  }
+
+  #putAll(entries: readonly IndexEntry[]): MaybePromise<void> {
+    const { txn } = this.#ports;
+    return eachMaybe(entries, ({ key, value }) => txn.put(key, value, this.codec.fence));
+  }
+
+  /** Of an inverted index: only those that differ are written. */
+  *#moveEntries(
+    index: IndexCodec,
+    before: Row,
+    after: Row,
+    { oldPieces, newPieces }: Move,
+  ): Steps<void> {
+    if (oldPieces === newPieces && index.ordinals.every((i) => before[i] === after[i])) return;
+    const gone = new Set(index.entries(before, oldPieces).map(({ key }) => key));
+    const added = index.entries(after, newPieces).filter(({ key }) => !gone.delete(key));
+    yield* wait(eachMaybe([...gone], (key) => this.#ports.txn.delete(key, this.codec.fence)));
+    yield* wait(this.#putAll(added));
   }
 
   *#moveEntry(
     index: IndexCodec,
     before: Row,
     after: Row,
-    { oldPieces, newPieces }: { readonly oldPieces: string; readonly newPieces: string },
+    { oldPieces, newPieces }: Move,
   ): Steps<void> {
     const { txn } = this.#ports;
     const { fence } = this.codec;

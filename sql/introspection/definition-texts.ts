@@ -21,6 +21,7 @@ export function indexText(
     readonly isPretty: boolean;
     readonly tableName: string;
     readonly collationName: (oid: number) => string;
+    readonly searchPath: readonly string[];
   },
 ): string {
   const { column, isPretty, tableName } = how;
@@ -32,11 +33,27 @@ export function indexText(
   const columns = index.columns.map((key) => {
     const { collationId: id } = key;
     const collate = id === undefined ? '' : ` COLLATE ${how.collationName(id)}`;
-    return indexColumnText(table, key) + collate + orderText(key);
+    return indexColumnText(table, key) + collate + classText(key, how.searchPath) + orderText(key);
   });
   const name = quoteIdentifier(index.name);
   const where = index.where === undefined ? '' : ` WHERE ${conditionText(index.where, isPretty)}`;
-  return `CREATE ${unique}INDEX ${name} ON ${tableName} USING btree (${columns.join(', ')})${where}`;
+  return `CREATE ${unique}INDEX ${name} ON ${tableName} USING ${index.method ?? 'btree'} (${columns.join(', ')})${parametersText(' WITH', index.parameters)}${where}`;
+}
+
+function classText({ operatorClass }: IndexColumn, searchPath: readonly string[]): string {
+  if (operatorClass?.name === undefined) return '';
+  const { name, schema, parameters } = operatorClass;
+  const home =
+    schema === undefined || searchPath.includes(schema) ? '' : `${quoteIdentifier(schema)}.`;
+  return ` ${home}${name}${parametersText('', parameters)}`;
+}
+
+function parametersText(before: string, parameters: readonly string[] | undefined): string {
+  const texts = parameters?.map((each) => {
+    const [name = '', value = ''] = each.split('=');
+    return `${name}=${quoteIdentifier(value) === value ? value : `'${value}'`}`;
+  });
+  return texts === undefined ? '' : `${before} (${texts.join(', ')})`;
 }
 
 function conditionText(sql: string, isPretty: boolean): string {

@@ -35,10 +35,11 @@ import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { withIndexes } from './schema-snapshot.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { isSystemRelation, isSystemView } from '../catalog/system/system-table.ts';
-import { collationOf, operatorClassOf, typeLayout } from '../catalog/system/type-facts.ts';
+import { collationOf, typeLayout } from '../catalog/system/type-facts.ts';
+import { METHOD_OIDS } from '../catalog/operator-classes.ts';
+import { classOidOf } from './class-rows.ts';
 
 const HEAP = 2;
-const BTREE = 403;
 /** pg_index.indoption: bits. */
 const DESCENDING = 1;
 const NULLS_FIRST = 2;
@@ -97,7 +98,8 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
     case 'index':
       return {
         relkind: 'i',
-        relam: BTREE,
+        relam: METHOD_OIDS[relation.index.method ?? 'btree'],
+        reloptions: relation.index.parameters,
         relnatts: relation.index.columns.length,
         relreplident: 'n',
       };
@@ -253,7 +255,7 @@ export function* indexRows({ relation: table }: RelationFacts): Iterable<SystemR
       indexprs: expressions.length === 0 ? undefined : expressions.join(', '),
       indpred: index.where,
       indcollation: types.map((type, i) => index.columns[i]?.collationId ?? collationOf(type)),
-      indclass: types.map(operatorClassOf),
+      indclass: index.columns.map((column) => classOidOf(table, index, column)),
       indoption: index.columns.map(
         (column) =>
           (column.isDescending ? DESCENDING : 0) | (column.isNullsFirst ? NULLS_FIRST : 0),

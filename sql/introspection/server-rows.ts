@@ -6,6 +6,7 @@ import { DATABASE, OWNER } from '../catalog/system/oids.ts';
 import { ownedColumnsOf } from '../catalog/system/owned-columns.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
+import { indexMethodRows } from './class-rows.ts';
 
 const UTF8 = 6;
 const DEFAULT_TABLESPACE = 1663;
@@ -41,7 +42,7 @@ export function* tablespaceRows(): Iterable<SystemRow> {
 
 export function* accessMethodRows(): Iterable<SystemRow> {
   yield { oid: 2, amname: 'heap', amtype: 't' };
-  yield { oid: 403, amname: 'btree', amtype: 'i' };
+  yield* indexMethodRows();
 }
 
 export function* extensionRows(schema: SchemaSnapshot): Iterable<SystemRow> {

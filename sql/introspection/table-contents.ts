@@ -48,6 +48,7 @@ import {
   operatorClassRows,
   operatorFamilyRows,
 } from '../catalog/system/type-rows.ts';
+import { otherClassRows, otherFamilyRows } from './class-rows.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -103,8 +104,8 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_init_privs: [ofSchema(firstPrivilegeRows)],
   pg_language: [ofServer(languageRows)],
   pg_namespace: [ofSchema(schemaRows)],
-  pg_opclass: [ofServer(operatorClassRows)],
-  pg_opfamily: [ofServer(operatorFamilyRows)],
+  pg_opclass: [ofServer(operatorClassRows), ofSchema(otherClassRows)],
+  pg_opfamily: [ofServer(operatorFamilyRows), ofSchema(otherFamilyRows)],
   pg_policy: [ofRelations(policyRows)],
   pg_proc: [ofRoles(functionRows)],
   pg_rewrite: [ofRelations(ruleRows)],

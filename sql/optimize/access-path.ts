@@ -129,7 +129,7 @@ function leastAccess(
 ): AccessPath {
   const { table } = scan;
   const conditions = conditionsByColumn(scan, conjuncts);
-  const complete = table.indexes.filter((index) => index.isBuilding !== true);
+  const complete = table.indexes.filter((index) => index.isBuilding !== true && !index.isInverted);
   const paths = [table.primary, ...complete]
     .flatMap((index) =>
       isPlainIndex(index)

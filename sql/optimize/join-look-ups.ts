@@ -7,6 +7,7 @@ import type { AccessPath } from './access-path.ts';
 import { chooseAccess } from './access-path.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import { FEW_ROWS, isAnalyzed, tableRows } from './estimate.ts';
+import { chooseInverted } from './inverted-path.ts';
 
 /** To find a row by a key costs as much as to read so many one after the other. */
 export const LOOKUP_COST = 20;
@@ -72,8 +73,10 @@ export function lookUpCost(scan: ScanRel, path: AccessPath): LookUpCost {
 export function canLookUp(join: JoinRel, leftRows: number): boolean {
   if (join.joinKind === 'full') return false;
   const found = scanOf(join.right);
-  const path = found && pathByKey(found, conjunctsOf(join.condition));
-  return (
-    found !== undefined && path !== undefined && leftRows <= lookUpCost(found.scan, path).forRowsMax
-  );
+  if (found === undefined) return false;
+  const ties = conjunctsOf(join.condition);
+  const path = pathByKey(found, ties);
+  if (path !== undefined) return leftRows <= lookUpCost(found.scan, path).forRowsMax;
+  // Without an equality all pairs would be compared.
+  return !ties.some(isEquality) && chooseInverted(found.scan, ties) !== undefined;
 }

@@ -10,6 +10,7 @@ import type {
   TableRef,
   WithClause,
 } from './ast.ts';
+import type { StorageParameter } from './ast-schema.ts';
 
 export interface Insert {
   readonly kind: 'insert';
@@ -122,6 +123,7 @@ export interface IndexElement {
   readonly expr: Expr | undefined;
   readonly collation: QualifiedName | undefined;
   readonly operatorClass: QualifiedName | undefined;
+  readonly classParameters?: readonly StorageParameter[] | undefined;
   readonly descending: boolean;
   readonly nullsFirst: boolean | undefined;
   readonly position: number;

@@ -22,10 +22,13 @@ import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
+import type { StorageParameter } from './ast-schema.ts';
 
 type InsertSource = Pick<Insert, 'columns' | 'overriding' | 'source'>;
 
 export abstract class ChangeGrammar extends QueryGrammar {
+  protected abstract readonly storageParameters: Rule<StorageParameter[]>;
+
   protected readonly insert: Rule<Insert, [withClause: WithClause | undefined]> = this.RULE(
     'insert',
     (withClause: WithClause | undefined): Insert => {
@@ -211,6 +214,10 @@ export abstract class ChangeGrammar extends QueryGrammar {
         GATE: () => !this.isNext(K.nulls),
         DEF: () => this.SUBRULE1(this.qualifiedName),
       });
+      const classParameters = this.OPTION4({
+        GATE: () => operatorClass !== undefined,
+        DEF: () => this.SUBRULE(this.storageParameters),
+      });
       let descending = false;
       this.OPTION2(() => {
         descending = this.OR([
@@ -219,7 +226,8 @@ export abstract class ChangeGrammar extends QueryGrammar {
         ]);
       });
       const nullsFirst = this.OPTION3(() => this.SUBRULE(this.nullsOrder));
-      return { column, expr, collation, operatorClass, descending, nullsFirst, position };
+      const ofClass = { operatorClass, classParameters };
+      return { column, expr, collation, ...ofClass, descending, nullsFirst, position };
     },
   );
 

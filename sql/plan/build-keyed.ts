@@ -28,6 +28,7 @@ import { compileWay, isPlain, outerKeysIn, showWay } from './outer-keys.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import type { PlanNode } from './plan-node.ts';
 import { showScalar } from './show-scalar.ts';
+import { chooseInverted } from '../optimize/inverted-path.ts';
 
 export interface Needs {
   readonly columns: ReadonlySet<ColumnId>;
@@ -169,7 +170,10 @@ function isIndexed(scan: ScanRel, conjuncts: readonly Scalar[], needs: Needs): b
   const path = chooseAccess(scan, conjuncts, needs.order);
   if (isTied(path, own)) return true;
   const isEqual = (c: Scalar): boolean => outerKeysIn([c], own).ways.length === 1;
-  return !conjuncts.some(isEqual) && chooseBitmap(scan, conjuncts, path, Infinity) !== undefined;
+  if (conjuncts.some(isEqual)) return false;
+  return (
+    (chooseInverted(scan, conjuncts) ?? chooseBitmap(scan, conjuncts, path, Infinity)) !== undefined
+  );
 }
 
 export function isTied(

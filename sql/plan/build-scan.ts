@@ -42,6 +42,9 @@ import { predicateIn } from '../compile/row-env.ts';
 import type { ScanConditions } from './scan-conditions.ts';
 import { scanConditions } from './scan-conditions.ts';
 import { showScalar, showSortKey } from './show-scalar.ts';
+import { InvertedScan } from '../exec/operators/inverted-scan.ts';
+import { chooseInverted } from '../optimize/inverted-path.ts';
+import { buildInverted, sorterFor } from './build-inverted.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -82,10 +85,11 @@ export function buildScan(
   const path = chooseAccess(scan, conjuncts, needs.order, needs.columns);
   const all = [...conjunctsOf(scan.guard), ...conjuncts];
   const limit = needs.order === undefined || path.isOrdered ? needs.limit : Infinity;
-  const bitmap =
-    path.isIndexOnly && isBounded(path) ? undefined : chooseBitmap(scan, all, path, limit);
+  const inverted = path.isPoint ? undefined : chooseInverted(scan, all);
+  const isSettled = inverted !== undefined || (path.isIndexOnly && isBounded(path));
+  const bitmap = isSettled ? undefined : chooseBitmap(scan, all, path, limit);
   // A bitmap's rows are asked all conditions again.
-  const mayCoverNone = path.isTentative || bitmap !== undefined;
+  const mayCoverNone = path.isTentative || (bitmap ?? inverted) !== undefined;
   const rest = all.filter((c) => !path.covered.has(c));
   // NB: a tentative path may turn out to be the whole table, where nothing is covered; the rows are to be the same.
   const ordinals = wantedOrdinals(scan, needs.columns, mayCoverNone ? all : rest);
@@ -144,12 +148,21 @@ export function buildScan(
       spread?.(frame, { reduction, env, rows }) ??
       openScan(compiled, frame, path.isTentative ? whole : undefined, sieve),
   };
-  if (bitmap === undefined) return node;
+  if (bitmap === undefined && inverted === undefined) return node;
   const parts = { scan, env, watched, sourceOf: (frame: Frame) => sourceOf(compiled, frame) };
-  const keys = buildBitmap(bitmap, parts);
+  const keys =
+    inverted === undefined
+      ? buildBitmap(must(bitmap), parts)
+      : watched(buildInverted(inverted, path, parts));
+  const endsEarly =
+    inverted !== undefined &&
+    path.isOrdered &&
+    needs.order?.limit !== undefined &&
+    needs.order.keys.length > 0;
+  const sorter = endsEarly ? sorterFor(path, parts) : undefined;
   return {
     ...node,
-    isOrdered: path.isOrdered && path.isPrimary && !path.isReverse,
+    isOrdered: endsEarly || (path.isOrdered && path.isPrimary && !path.isReverse),
     children: [keys],
     rows: Math.min(node.rows, keys.rows),
     cost: bitmapCost,
@@ -163,7 +176,8 @@ export function buildScan(
         fetch: (pieces: readonly string[]) => openRows(must(whole), pieces, frame),
         instead: () => node.open(frame),
       };
-      return new BitmapScan(inputs, frame.execution);
+      if (inverted === undefined) return new BitmapScan(inputs, frame.execution);
+      return new InvertedScan({ ...inputs, sorted: sorter?.(frame) });
     },
   };
 }

@@ -2,7 +2,6 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { must } from '../../src/base/assert.ts';
 import { outputName } from '../binder/output-name.ts';
-import { notSupported } from '../errors/sql-error.ts';
 import type { CreateIndex, CreateSchema } from '../parser/ast-schema.ts';
 import { chooseName } from '../catalog/constraint-names.ts';
 import { noteBuild } from './index-build.ts';
@@ -12,20 +11,15 @@ import { newOwner } from './roles/role-names.ts';
 import { ownedBy, withObject } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { refuse } from './schema-change.ts';
-import { checkIndexParameters, checkTablespace } from './storage-parameters.ts';
+import { checkTablespace } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
+import { methodOf, methodParts } from './index-methods.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
   refuse(statement.nullsNotDistinct, 'NULLS NOT DISTINCT');
-  refuse(
-    !['btree', 'hash'].includes(statement.method),
-    `index method "${statement.method}"`,
-    'An index without USING finds equal values and ranges.',
-  );
-  checkIndexParameters(statement.storage);
   if (statement.tablespace !== undefined) checkTablespace(statement.tablespace);
   const table = yield* editor.mustTable(statement.table);
-  if (statement.method === 'hash') checkHash(statement);
+  const method = methodOf(statement);
   yield* editor.mustOwn(table);
   editor.mustBeChecked(table, 'CREATE INDEX');
   const { schema } = table;
@@ -36,7 +30,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   }
   const builder = TableBuilder.change(table);
   const { expressions } = editor.ports;
-  const columns = yield* indexColumnsOf(editor, table, statement.elements);
+  const columns = yield* indexColumnsOf(editor, table, statement.elements, method);
   const where =
     statement.where === undefined ? undefined : expressions.indexCondition(statement.where, table);
   const names = statement.elements.map((element) => {
@@ -55,6 +49,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     columns,
     where,
     isConstraint: false,
+    ...methodParts(table, columns, method, statement.storage),
     ...(isBuilding ? { isBuilding } : {}),
   });
   yield* editor.takeName(schema, name, { kind: 'index', id: table.id });
@@ -66,23 +61,6 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     yield* noteBuild(editor, build);
     buildLater({ ...build, name });
   }
-}
-
-/** What Postgres' hash indexes cannot do; here they are as all others. */
-function checkHash({ isUnique, elements }: CreateIndex): void {
-  const refuseFor = (has: boolean, what: string): void => {
-    if (has) throw notSupported(`access method "hash" does not support ${what}`);
-  };
-  refuseFor(isUnique, 'unique indexes');
-  refuseFor(elements.length > 1, 'multicolumn indexes');
-  refuseFor(
-    elements.some(({ descending }) => descending),
-    'ASC/DESC options',
-  );
-  refuseFor(
-    elements.some(({ nullsFirst }) => nullsFirst !== undefined),
-    'NULLS FIRST/LAST options',
-  );
 }
 
 export function* createSchema(editor: SchemaEditor, statement: CreateSchema): Steps<void> {

@@ -26,6 +26,8 @@ interface Extension {
 
 const CITEXT = 'citext';
 export const EXTENSIONS: ReadonlyMap<string, Extension> = new Map([
+  ['btree_gin', { version: '1.3', comment: 'support for indexing common datatypes in GIN' }],
+  ['btree_gist', { version: '1.7', comment: 'support for indexing common datatypes in GiST' }],
   [CITEXT, { version: '1.6', comment: 'data type for case-insensitive character strings' }],
   ['pgcrypto', { version: '1.3', comment: 'cryptographic functions' }],
   ['plpgsql', { version: '1.0', comment: 'PL/pgSQL procedural language' }],

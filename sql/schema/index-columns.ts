@@ -11,11 +11,14 @@ import type { IndexElement } from '../parser/ast-change.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { findCollation } from './collations.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import type { IndexMethod } from '../catalog/operator-classes.ts';
+import { operatorClassOf } from './index-methods.ts';
 
 export function* indexColumnsOf(
   editor: SchemaEditor,
   table: TableDescriptor,
   elements: readonly IndexElement[],
+  method: IndexMethod = 'btree',
 ): Steps<IndexColumn[]> {
   if (elements.length > INDEX_COLUMNS_MAX) {
     const message = `cannot use more than ${INDEX_COLUMNS_MAX} columns in an index`;
@@ -32,6 +35,7 @@ export function* indexColumnsOf(
       isDescending: descending,
       isNullsFirst: nullsFirst,
       collationId: isOfValue ? undefined : collation?.oid,
+      operatorClass: yield* operatorClassOf(editor, method, element, type),
     });
   }
   return columns;

@@ -7,6 +7,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { StorageParameter } from '../parser/ast-schema.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { IndexMethod } from '../catalog/operator-classes.ts';
 
 interface Kind {
   readonly type: 'boolean' | 'integer' | 'real' | 'cleanup';
@@ -47,10 +48,34 @@ const TABLE: ReadonlyMap<string, Kind> = new Map([
   ['parallel_workers', within(0, 1024)],
   ['user_catalog_table', BOOLEAN],
 ]);
-const INDEX: ReadonlyMap<string, Kind> = new Map([
-  ['fillfactor', within(10, 100)],
-  ['deduplicate_items', BOOLEAN],
-]);
+const FILLFACTOR = ['fillfactor', within(10, 100)] as const;
+const INDEX: Readonly<Record<IndexMethod, ReadonlyMap<string, Kind>>> = {
+  btree: new Map([FILLFACTOR, ['deduplicate_items', BOOLEAN]]),
+  hash: new Map([FILLFACTOR]),
+  spgist: new Map([FILLFACTOR]),
+  gist: new Map([FILLFACTOR, ['buffering', { type: 'cleanup' }]]),
+  gin: new Map([
+    ['fastupdate', BOOLEAN],
+    ['gin_pending_list_limit', within(64, INT_MAX)],
+  ]),
+  brin: new Map([
+    ['pages_per_range', within(1, 131_072)],
+    ['autosummarize', BOOLEAN],
+  ]),
+};
+
+/** By method and name of operator classes. */
+const OF_CLASSES: readonly (readonly [RegExp, Readonly<Record<string, Kind>>])[] = [
+  [/^gist (tsvector|gist_trgm|gist_hstore)_ops$/, { siglen: within(1, 2024) }],
+  [/_minmax_multi_ops$/, { values_per_range: within(8, 256) }],
+  [
+    /_bloom_ops$/,
+    {
+      n_distinct_per_range: { type: 'real', min: -1, max: INT_MAX },
+      false_positive_rate: { type: 'real', min: 0.0001, max: 0.25 },
+    },
+  ],
+];
 
 const TRUE_WORDS = ['on', 'true', 'yes', '1'];
 const BOOLEAN_WORDS = [...TRUE_WORDS, 'off', 'false', 'no', '0'];
@@ -99,8 +124,22 @@ export function analyzeThreshold({ parameters = {} }: TableDescriptor, rows: num
   return Number(threshold) + Number(factor) * rows;
 }
 
-export function checkIndexParameters(parameters: readonly StorageParameter[]): void {
-  check(parameters, (name) => INDEX.get(name));
+export function checkIndexParameters(
+  parameters: readonly StorageParameter[],
+  method: IndexMethod = 'btree',
+): void {
+  check(parameters, (name) => INDEX[method].get(name));
+}
+
+export function checkClassParameters(
+  parameters: readonly StorageParameter[],
+  method: IndexMethod,
+  name: string,
+): void {
+  if (parameters.length === 0) return;
+  const [, known] = OF_CLASSES.find(([names]) => names.test(`${method} ${name}`)) ?? [];
+  if (known === undefined) throw invalid(`operator class ${name} has no options`);
+  check(parameters, (each) => (Object.hasOwn(known, each) ? known[each] : undefined));
 }
 
 export function checkTablespace(name: string): void {

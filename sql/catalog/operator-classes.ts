@@ -1,0 +1,162 @@
+/**
+ * Index methods and their operator classes, by PostgreSQL's names. There are two kinds of index behind them: an ordered one,
+ * with an entry for each row, and an inverted one, with an entry for each key of a value. A class says what the keys are.
+ */
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { KeyKind } from '../functions/inverted/key-kinds.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName } from '../types/sql-type.ts';
+
+export const METHOD_OIDS = {
+  btree: 403,
+  hash: 405,
+  gist: 783,
+  gin: 2742,
+  brin: 3580,
+  spgist: 4000,
+} as const;
+
+export type IndexMethod = keyof typeof METHOD_OIDS;
+
+export interface OperatorClass {
+  readonly oid: number;
+  readonly method: IndexMethod;
+  readonly name: string;
+  /** A key of `CLASS_TYPES`. */
+  readonly type: ClassType;
+  readonly isDefault: boolean;
+  /** `value`: the value itself, in its order. `none`: there are no entries. */
+  readonly keys: KeyKind | 'value' | 'none';
+  /** That brings it. */
+  readonly extension: string | undefined;
+}
+
+/** What classes are for, with the OID of the type; 0: it has that of its extension. */
+export const CLASS_TYPES = {
+  ...{ bool: 16, bytea: 17, char: 18, name: 19, int8: 20, int2: 21, int4: 23, text: 25, oid: 26 },
+  ...{ oidvector: 30, point: 600, box: 603, poly: 604, float4: 700, float8: 701, circle: 718 },
+  ...{ macaddr8: 774, money: 790, macaddr: 829, inet: 869, bpchar: 1042, date: 1082, time: 1083 },
+  ...{ timestamp: 1114, timestamptz: 1184, interval: 1186, timetz: 1266, bit: 1560, varbit: 1562 },
+  ...{ numeric: 1700, record: 2249, array: 2277, uuid: 2950, enum: 3500, tsvector: 3614 },
+  ...{ tsquery: 3615, jsonb: 3802, range: 3831, multirange: 4537, citext: 0, hstore: 0 },
+} as const;
+
+type ClassType = keyof typeof CLASS_TYPES;
+
+const SCALARS: readonly ClassType[] = [
+  ...(['bit', 'bpchar', 'bytea', 'date', 'float4', 'float8', 'inet', 'int2', 'int4'] as const),
+  ...(['int8', 'interval', 'macaddr', 'macaddr8', 'numeric', 'oid', 'text', 'time'] as const),
+  ...(['timestamp', 'timestamptz', 'timetz', 'uuid', 'varbit'] as const),
+];
+const ORDERED: readonly ClassType[] = [
+  ...SCALARS,
+  ...(['array', 'bool', 'char', 'citext', 'enum', 'hstore', 'jsonb', 'money'] as const),
+  ...(['multirange', 'name', 'oidvector', 'range', 'record'] as const),
+];
+const OTHER_NAMES: Partial<Record<ClassType, string>> = { money: 'cash', varbit: 'vbit' };
+
+type Listed = Omit<OperatorClass, 'oid'>;
+
+function classes(
+  method: IndexMethod,
+  types: readonly ClassType[],
+  nameOf: string | ((type: ClassType) => string),
+  { isDefault = true, keys = 'value', extension }: Partial<Listed> = {},
+): Listed[] {
+  return types.map((type) => {
+    const name = typeof nameOf === 'string' ? nameOf : nameOf(type);
+    const own = CLASS_TYPES[type] === 0 ? type : undefined;
+    return { method, name, type, isDefault, keys, extension: extension ?? own };
+  });
+}
+
+const plain = (type: ClassType): string => `${type}_ops`;
+const OTHER = { isDefault: false } as const;
+const NO_KEYS = { keys: 'none' } as const;
+const BRIN_TYPES: readonly ClassType[] = [...SCALARS, 'char', 'name'];
+const FIRST_OID = 10_200;
+
+/** NB: new ones go to the end, for the OIDs. */
+export const OPERATOR_CLASS_LIST: readonly OperatorClass[] = [
+  ...(['btree', 'hash'] as const).flatMap((method) => [
+    ...classes(method, ORDERED, plain),
+    ...classes(method, ['text', 'bpchar'], (type) => `${type}_pattern_ops`, OTHER),
+    ...classes(method, ['text'], 'varchar_ops', OTHER),
+    ...classes(method, ['text'], 'varchar_pattern_ops', OTHER),
+    ...classes(method, ['inet'], 'cidr_ops', OTHER),
+  ]),
+  ...classes('btree', ['tsvector', 'tsquery'], plain),
+  ...classes('gin', ['array'], plain, { keys: 'elements' }),
+  ...classes('gin', ['jsonb'], plain, { keys: 'jsonb' }),
+  ...classes('gin', ['jsonb'], 'jsonb_path_ops', { ...OTHER, keys: 'jsonb paths' }),
+  ...classes('gin', [...BRIN_TYPES, 'bool', 'enum', 'money'], plain, { extension: 'btree_gin' }),
+  ...classes('gin', ['text'], 'varchar_ops', { ...OTHER, extension: 'btree_gin' }),
+  ...classes('gist', ['range', 'multirange', 'tsquery'], plain),
+  ...classes('gist', ['inet'], plain, OTHER),
+  ...classes('gist', ['point', 'box', 'poly', 'circle'], plain, NO_KEYS),
+  ...classes(
+    'gist',
+    [...SCALARS, 'bool', 'enum', 'money'],
+    (type) => `gist_${OTHER_NAMES[type] ?? type}_ops`,
+    { extension: 'btree_gist' },
+  ),
+  ...classes('spgist', ['text', 'range', 'inet'], plain),
+  ...classes('spgist', ['box', 'poly'], plain, NO_KEYS),
+  ...classes('spgist', ['point'], 'quad_point_ops', NO_KEYS),
+  ...classes('spgist', ['point'], 'kd_point_ops', { ...OTHER, ...NO_KEYS }),
+  ...classes('brin', ['inet', 'range'], (type) => `${type}_inclusion_ops`),
+  ...classes('brin', ['box'], 'box_inclusion_ops', NO_KEYS),
+  ...classes('brin', BRIN_TYPES, (type) => `${type}_minmax_ops`),
+  ...classes('brin', BRIN_TYPES, (type) => `${type}_minmax_multi_ops`, OTHER),
+  ...classes('brin', BRIN_TYPES, (type) => `${type}_bloom_ops`, OTHER),
+].map((each, i) => ({ ...each, oid: FIRST_OID + i }));
+
+const TYPES_BY_OID: ReadonlyMap<number, ClassType> = new Map([
+  ...Object.entries(CLASS_TYPES).map(([name, oid]) => [oid, name as ClassType] as const),
+  [650, 'inet'],
+  ...[3904, 3906, 3908, 3910, 3912, 3926].map((oid) => [oid, 'range'] as const),
+  ...[4451, 4532, 4533, 4534, 4535, 4536].map((oid) => [oid, 'multirange'] as const),
+]);
+
+function classTypeOf({ name, oid }: SqlType): string {
+  if (name === 'varchar') return 'text';
+  return name === 'reg' ? 'oid' : (TYPES_BY_OID.get(oid) ?? name);
+}
+
+/** Of a column of that type: the class of that name, or the default one. 42704 or 42804 where there is none. */
+export function operatorClassFor(
+  method: IndexMethod,
+  type: SqlType,
+  name: string | undefined,
+): OperatorClass {
+  const own = classTypeOf(type);
+  const found = OPERATOR_CLASS_LIST.find((each) => {
+    const isMeant = name === undefined ? each.isDefault && each.type === own : each.name === name;
+    return each.method === method && isMeant;
+  });
+  if (found === undefined) throw noOperatorClass(method, type, name);
+  const isAlike =
+    found.type === 'text' ? own === 'citext' : found.type === 'bpchar' && own === 'text';
+  if (found.type === own || isAlike) return found;
+  throw new SqlError(
+    SQLSTATE.DATATYPE_MISMATCH,
+    `operator class "${found.name}" does not accept data type ${displayName(type)}`,
+  );
+}
+
+export function noOperatorClass(
+  method: IndexMethod,
+  type: SqlType,
+  name: string | undefined,
+): SqlError {
+  const of = `for access method "${method}"`;
+  if (name !== undefined) {
+    return new SqlError(SQLSTATE.UNDEFINED_OBJECT, `operator class "${name}" does not exist ${of}`);
+  }
+  const hint =
+    'You must specify an operator class for the index ' +
+    'or define a default operator class for the data type.';
+  const message = `data type ${displayName(type)} has no default operator class ${of}`;
+  return new SqlError(SQLSTATE.UNDEFINED_OBJECT, message, { hint });
+}

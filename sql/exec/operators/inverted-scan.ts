@@ -1,0 +1,112 @@
+/** Rows that inverted indexes name (sql/optimize/inverted-path.ts). Where these cannot say, the table is read as without them. */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { evaluating } from '../evaluation-wait.ts';
+import type { Batch, Operator } from '../operator.ts';
+import { BATCH_ROWS } from '../operator.ts';
+import type { Postings } from '../postings.ts';
+import { PROBE_ROWS, countBelow } from '../postings.ts';
+import type { BitmapInputs } from './bitmap-scan.ts';
+
+/** A list, and the part of the table that is wanted. */
+export interface Search {
+  readonly postings: Postings | undefined;
+  readonly from: string;
+  readonly to: string | undefined;
+}
+
+const WINDOW_ROWS_MAX = 4096;
+
+/** Gives pieces of primary keys in their order, in rows of one column; or one NULL, which stands for all. */
+export class PostingsOperator implements Operator {
+  readonly #open: () => Search;
+  #search: Search | undefined;
+  /** Undefined: it has ended. */
+  #from: string | undefined;
+  #count = PROBE_ROWS * 4;
+
+  /** `open` may ask to wait. */
+  constructor(open: () => Search) {
+    this.#open = open;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#search === undefined) {
+      this.#search = yield* evaluating(this.#open);
+      this.#from = this.#search.from;
+    }
+    const { postings, from, to } = this.#search;
+    while (this.#from !== undefined) {
+      const isFirst = this.#from === from;
+      const read = postings && (yield* postings.read(this.#from, this.#count, true));
+      this.close();
+      if (read === undefined && isFirst) return [[null]];
+      const { rows, end } = must(read, 'a list that has begun');
+      if (end !== undefined && (to === undefined || end < to)) this.#from = end;
+      this.#count = Math.min(this.#count * 4, WINDOW_ROWS_MAX);
+      const wanted = rows.slice(0, countBelow(rows, to));
+      if (wanted.length > 0) return wanted.map((pieces) => [pieces]);
+    }
+    return undefined;
+  }
+
+  close(): void {
+    this.#from = undefined;
+  }
+}
+
+export interface InvertedInputs extends BitmapInputs {
+  /** Puts rows into the order of `instead`, where that is wanted and not the table's. */
+  readonly sorted: ((pieces: readonly string[]) => Steps<string[]>) | undefined;
+}
+
+/** Among more, `instead` soon finds the first ones in its order. */
+const SORTED_ROWS_MAX = 5000;
+
+export class InvertedScan implements Operator {
+  readonly #inputs: InvertedInputs;
+  /** Named, and not yet fetched. */
+  #pieces: string[] = [];
+  #hasMore = true;
+  #rows: Operator | undefined;
+
+  constructor(inputs: InvertedInputs) {
+    this.#inputs = inputs;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    for (;;) {
+      const batch = this.#rows && (yield* this.#rows.next());
+      if (batch !== undefined) return batch;
+      this.#rows?.close();
+      this.#rows = undefined;
+      if (this.#pieces.length > 0) {
+        this.#rows = this.#inputs.fetch(this.#pieces.splice(0, BATCH_ROWS));
+      } else if (this.#hasMore) yield* this.#name();
+      else return undefined;
+    }
+  }
+
+  close(): void {
+    this.#inputs.keys.close();
+    this.#rows?.close();
+    this.#pieces = [];
+    this.#hasMore = false;
+  }
+
+  *#name(): Steps<void> {
+    const { keys, sorted } = this.#inputs;
+    do {
+      const batch = yield* keys.next();
+      this.#hasMore = batch !== undefined;
+      for (const [pieces] of batch ?? []) this.#pieces.push(pieces as string);
+      const isTooMany = sorted !== undefined && this.#pieces.length > SORTED_ROWS_MAX;
+      if (isTooMany || batch?.[0]?.[0] === null) {
+        this.close();
+        this.#rows = this.#inputs.instead();
+        return;
+      }
+    } while (sorted !== undefined && this.#hasMore);
+    if (sorted !== undefined) this.#pieces = yield* sorted(this.#pieces);
+  }
+}

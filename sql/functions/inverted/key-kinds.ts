@@ -1,0 +1,12 @@
+/** All kinds of keys that inverted indexes have. */
+import { ELEMENT_KEYS } from './element-keys.ts';
+import { JSONB_KEYS, JSONB_PATH_KEYS } from './jsonb-keys.ts';
+import type { KeyRules } from './key-query.ts';
+
+export type KeyKind = keyof typeof KEY_RULES;
+
+export const KEY_RULES = {
+  elements: ELEMENT_KEYS,
+  jsonb: JSONB_KEYS,
+  'jsonb paths': JSONB_PATH_KEYS,
+} satisfies Record<string, KeyRules>;

@@ -1,0 +1,180 @@
+/**
+ * Which conditions of a scan its inverted indexes serve, and what other indexes add to these. How many rows have a key is not
+ * estimated: that is seen when the lists are read (sql/exec/postings.ts), at little cost where it does not pay.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { ScanRel } from '../algebra/rel.ts';
+import { outputIds } from '../algebra/rel.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
+import { columnsIn, isVolatile } from '../algebra/walk.ts';
+import type { IndexDescriptor } from '../catalog/descriptors.ts';
+import { classOfColumn, indexedType } from '../catalog/index-classes.ts';
+import { KEY_RULES } from '../functions/inverted/key-kinds.ts';
+import type { KeyRules, QueryMaker } from '../functions/inverted/key-query.ts';
+import { anyOf } from '../functions/inverted/key-query.ts';
+import type { ArrayValue } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import type { AccessPath } from './access-path.ts';
+import { boundedPaths, idOf } from './access-path.ts';
+import { conjunctsOf } from './conditions.ts';
+import { standInFor } from './index-terms.ts';
+
+/** Says which rows may fulfil some conditions. */
+export type SearchTerm =
+  | {
+      readonly kind: 'keys';
+      readonly index: IndexDescriptor;
+      /** Of the column in the index. */
+      readonly place: number;
+      readonly other: Scalar;
+      readonly query: QueryMaker;
+    }
+  /** `place`: of a column of plain values in an inverted index, which the path takes for an index by itself. */
+  | { readonly kind: 'path'; readonly path: AccessPath; readonly place: number | undefined }
+  | { readonly kind: 'and' | 'or'; readonly operands: readonly SearchTerm[] };
+
+export interface InvertedPath {
+  readonly term: SearchTerm;
+  /** The conditions that inverted indexes serve. */
+  readonly served: readonly Scalar[];
+}
+
+const ALTERNATIVES_MAX = 100;
+
+/** Undefined: no inverted index helps. */
+export function chooseInverted(
+  scan: ScanRel,
+  conjuncts: readonly Scalar[],
+): InvertedPath | undefined {
+  const indexes = scan.table.indexes.filter((each) => each.isInverted && !each.isBuilding);
+  if (indexes.length === 0) return undefined;
+  const columns = indexes.flatMap((index) => columnsOf(scan, index, conjuncts));
+  const served: Scalar[] = [];
+  const operands: SearchTerm[] = [];
+  for (const conjunct of conjuncts) {
+    const term = termOf(scan, columns, conjunct);
+    if (term === undefined || !indexesIn(term).some((index) => index.isInverted)) continue;
+    served.push(conjunct);
+    operands.push(term);
+  }
+  if (operands.length === 0) return undefined;
+  // Two bounds of one column are one span.
+  const spans = columns.flatMap((column) => column.termOf(served) ?? []);
+  const rest = operands.filter(({ kind }) => kind !== 'path');
+  return { term: { kind: 'and', operands: [...rest, ...spans.filter(isPath)] }, served };
+}
+
+function isPath({ kind }: SearchTerm): boolean {
+  return kind === 'path';
+}
+
+export function indexesIn(term: SearchTerm): IndexDescriptor[] {
+  if (term.kind === 'path') return [term.path.index];
+  return term.kind === 'keys' ? [term.index] : [...new Set(term.operands.flatMap(indexesIn))];
+}
+
+/** Of an inverted index that has all rows that are wanted. */
+interface SearchedColumn {
+  readonly termOf: (conjuncts: readonly Scalar[]) => SearchTerm | undefined;
+}
+
+function termOf(
+  scan: ScanRel,
+  columns: readonly SearchedColumn[],
+  condition: Scalar,
+): SearchTerm | undefined {
+  for (const column of columns) {
+    const term = column.termOf([condition]);
+    if (term !== undefined) return term;
+  }
+  if (condition.kind !== 'or' || condition.operands.length > ALTERNATIVES_MAX) return undefined;
+  const operands: SearchTerm[] = [];
+  for (const alternative of condition.operands) {
+    const parts = conjunctsOf(alternative);
+    const terms = parts.flatMap((part) => termOf(scan, columns, part) ?? []);
+    const [path] = boundedPaths(scan, parts).sort((a, b) => a.rows - b.rows);
+    if (path !== undefined) terms.push({ kind: 'path', path, place: undefined });
+    if (terms.length === 0) return undefined;
+    operands.push({ kind: 'and', operands: terms });
+  }
+  return { kind: 'or', operands };
+}
+
+function columnsOf(
+  scan: ScanRel,
+  index: IndexDescriptor,
+  conjuncts: readonly Scalar[],
+): SearchedColumn[] {
+  const standIn = standInFor(scan, index, conjuncts);
+  if (standIn === undefined) return [];
+  const own = outputIds(standIn.scan);
+  return index.columns.flatMap((column, place): SearchedColumn[] => {
+    const { keys } = classOfColumn(scan.table, index, column);
+    const standing = must(standIn.index.columns[place]);
+    if (keys === 'none') return [];
+    if (keys === 'value') {
+      const alone = { id: index.id, name: index.name, isUnique: false, isConstraint: false };
+      const indexes = [{ ...alone, columns: [{ ...standing, expression: undefined }] }];
+      const single = { ...standIn.scan, table: { ...standIn.scan.table, indexes } };
+      const pathTerm: SearchedColumn['termOf'] = (conditions) => {
+        const path = boundedPaths(single, conditions.map(standIn.replace)).find(
+          (p) => !p.isPrimary,
+        );
+        const of = { ...index, columns: [column] };
+        return path && { kind: 'path', path: { ...path, index: of }, place };
+      };
+      return [{ termOf: pathTerm }];
+    }
+    const type = indexedType(scan.table, column);
+    const keyed = { id: idOf(standIn.scan, standing), type, own, rules: KEY_RULES[keys] };
+    const keysTerm: SearchedColumn['termOf'] = ([condition]) => {
+      const found = condition && keysFor(standIn.replace(condition), keyed);
+      return found && { kind: 'keys', index, place, ...found };
+    };
+    return [{ termOf: keysTerm }];
+  });
+}
+
+interface KeyedColumn {
+  readonly id: ColumnId;
+  readonly type: SqlType;
+  readonly rules: KeyRules;
+  /** All columns of the table. */
+  readonly own: ReadonlySet<ColumnId>;
+}
+
+/** By operator, the one that says the same of its operands the other way round. */
+const TURNED: Readonly<Record<string, string>> = {
+  ...{ '=': '=', '&&': '&&', '@@': '@@', '@@@': '@@@', '%': '%', '@>': '<@', '<@': '@>' },
+  ...{ '<%': '%>', '%>': '<%', '<<%': '%>>', '%>>': '<<%' },
+};
+
+function keysFor(
+  condition: Scalar,
+  { id, type, rules, own }: KeyedColumn,
+): { readonly other: Scalar; readonly query: QueryMaker } | undefined {
+  const isAny = condition.kind === 'quantified' && condition.quantifier === 'any';
+  if (condition.kind !== 'binary' && !isAny) return undefined;
+  const { left, right, operator } = condition;
+  const isColumn = (side: Scalar): boolean =>
+    side.kind === 'cast'
+      ? side.cast.isRelabel && isColumn(side.operand)
+      : side.kind === 'column' && side.id === id;
+  const isLeft = isColumn(left);
+  if (!isLeft && (isAny || !isColumn(right))) return undefined;
+  const other = isLeft ? right : left;
+  const isOwn = [...columnsIn(other)].some((each) => own.has(each));
+  if (isOwn || isVolatile(other)) return undefined;
+  const symbol = isLeft ? operator.symbol : TURNED[operator.symbol];
+  const otherType = isLeft ? operator.rightType : operator.leftType;
+  const query = symbol === undefined ? undefined : rules.queryFor(symbol, type, otherType);
+  if (query === undefined) return undefined;
+  return { other, query: isAny ? ofAnyElement(query) : query };
+}
+
+function ofAnyElement(query: QueryMaker): QueryMaker {
+  return (array, ctx) =>
+    anyOf(
+      (array as ArrayValue).elements.flatMap((each) => (each === null ? [] : query(each, ctx))),
+    );
+}

@@ -1,0 +1,71 @@
+/** USING of CREATE INDEX: what a method cannot do in PostgreSQL, its operator classes, and the kind of index that stands for it. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { classOfColumn } from '../catalog/index-classes.ts';
+import type { IndexMethod } from '../catalog/operator-classes.ts';
+import { METHOD_OIDS, noOperatorClass, operatorClassFor } from '../catalog/operator-classes.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { IndexElement } from '../parser/ast-change.ts';
+import type { CreateIndex, StorageParameter } from '../parser/ast-schema.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { checkClassParameters, checkIndexParameters } from './storage-parameters.ts';
+
+export function methodOf(statement: CreateIndex): IndexMethod {
+  const { isUnique, elements, include } = statement;
+  if (!Object.hasOwn(METHOD_OIDS, statement.method)) {
+    const message = `access method "${statement.method}" does not exist`;
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+  }
+  const method = statement.method as IndexMethod;
+  const lacks = {
+    'unique indexes': isUnique,
+    'included columns': include.length > 0 && method !== 'gist' && method !== 'spgist',
+    'multicolumn indexes': elements.length > 1 && (method === 'hash' || method === 'spgist'),
+    'ASC/DESC options': elements.some(({ descending }) => descending),
+    'NULLS FIRST/LAST options': elements.some(({ nullsFirst }) => nullsFirst !== undefined),
+  };
+  for (const [what, isAsked] of method === 'btree' ? [] : Object.entries(lacks)) {
+    if (isAsked) throw notSupported(`access method "${method}" does not support ${what}`);
+  }
+  checkIndexParameters(statement.storage, method);
+  return method;
+}
+
+/** What the column keeps of its class: nothing of the default one. */
+export function* operatorClassOf(
+  editor: SchemaEditor,
+  method: IndexMethod,
+  { operatorClass: written, classParameters = [] }: IndexElement,
+  type: SqlType,
+): Steps<IndexColumn['operatorClass']> {
+  if (method === 'btree' && written === undefined) return undefined;
+  const { name, isDefault, extension } = operatorClassFor(method, type, written?.name);
+  const extensions = extension === undefined ? [] : yield* editor.ports.catalog.extensions();
+  const schema = extensions.find((each) => each.name === extension)?.schema;
+  if (extension !== undefined && schema === undefined) {
+    throw noOperatorClass(method, type, written?.name);
+  }
+  checkClassParameters(classParameters, method, name);
+  const parameters = written === undefined ? undefined : textsOf(classParameters);
+  if (!isDefault || parameters !== undefined) return { name, schema, parameters };
+  return schema === undefined ? undefined : { name: undefined, schema, parameters };
+}
+
+function textsOf(parameters: readonly StorageParameter[]): string[] | undefined {
+  const texts = parameters.map(({ name, value = 'true' }) => `${name}=${value}`);
+  return texts.length === 0 ? undefined : texts;
+}
+
+export function methodParts(
+  table: TableDescriptor,
+  columns: readonly IndexColumn[],
+  method: IndexMethod,
+  parameters: readonly StorageParameter[],
+): Pick<IndexDescriptor, 'method' | 'isInverted' | 'parameters'> {
+  if (method === 'btree') return { parameters: textsOf(parameters) };
+  const hasKeys = columns.some((each) => classOfColumn(table, { method }, each).keys !== 'value');
+  const isInverted = method === 'gin' || hasKeys ? true : undefined;
+  return { method, isInverted, parameters: textsOf(parameters) };
+}
