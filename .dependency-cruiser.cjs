@@ -105,8 +105,18 @@ module.exports = {
       from: { pathNot: '^storage/engine/level-engine\\.ts' },
       to: { path: 'node_modules/classic-level' },
     },
-    only('sql', '^sql/', '^(src/(base|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types))'),
+    only(
+      'sql',
+      '^sql/',
+      '^(src/(base|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers)|module$)',
+    ),
     ...sqlLayers,
+    {
+      name: 'only-stemmers-are-loaded-late',
+      severity: 'error',
+      from: { path: '^sql/', pathNot: '^sql/functions/search/stemmers\\.ts' },
+      to: { path: '^module$|node_modules/snowball-stemmers' },
+    },
     {
       name: 'one-home-of-chevrotain',
       severity: 'error',
