@@ -16,7 +16,7 @@ import type {
 } from './descriptors.ts';
 import { hasDeferrableKeys, isPlainIndex } from './descriptors.ts';
 import { withDerivedOids } from './part-oids.ts';
-import { madeTypesIn } from '../types/made-types.ts';
+import { madeTypesIn, partsOf } from '../types/made-types.ts';
 
 const FORMAT = 1;
 /** Of tables with foreign keys, or that others refer to: whoever does not know what these ask of writers is not to write. */
@@ -92,7 +92,7 @@ function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'table' && descriptor.indexes.some((index) => index.isInverted)) {
     return FORMAT_WITH_INVERTED;
   }
-  if (descriptor.columns.some(({ type }) => (type.element ?? type).name === 'module')) {
+  if (descriptor.columns.some(({ type }) => isOfMoreTypes(type))) {
     return FORMAT_WITH_MORE_TYPES;
   }
   if (hasOwnTypes(descriptor)) return FORMAT_WITH_OWN_TYPES;
@@ -107,6 +107,10 @@ function formatOf(descriptor: Descriptor): number {
   if (hasDeferrableKeys(descriptor)) return FORMAT_WITH_DEFERRABLE_KEYS;
   const hasReferences = descriptor.foreignKeys.length > 0 || descriptor.referencedBy !== undefined;
   return hasReferences ? FORMAT_WITH_REFERENCES : FORMAT;
+}
+
+function isOfMoreTypes(type: SqlType): boolean {
+  return type.name === 'module' || type.subtype !== undefined || partsOf(type).some(isOfMoreTypes);
 }
 
 function hasOwnTypes(relation: TableDescriptor | ViewDescriptor): boolean {

@@ -76,7 +76,7 @@ interface AggregateEntry {
   readonly ofSorted?: ResolvedAggregate['ofSorted'];
 }
 
-const KEEPS_ROWS = /^(string|array|jsonb?|jsonb?_object)_agg$/;
+const KEEPS_ROWS = /^(string|array|range|jsonb?|jsonb?_object)_agg$/;
 const ENTRIES = new Map<string, AggregateEntry[]>();
 
 function define<S>(
@@ -517,6 +517,9 @@ define('jsonb_agg', ['anyelement'], JSONB, arrayAggregateb, false);
 define('json_object_agg', ['any', 'any'], JSON_TYPE, objectAggregate, false);
 define('jsonb_object_agg', ['any', 'any'], JSONB, objectAggregateb, false);
 defineVariances();
+for (const { name, types, stepsFor } of FAMILIES.flatMap(({ aggregates = [] }) => aggregates)) {
+  define(name, [types[0]], types[1], ([given = TEXT]) => stepsFor(given));
+}
 for (const { name, argTypes, resultType, result } of ORDERED_SETS) {
   const stepsFor = (): AggregateSteps<unknown> => UNSTEPPED;
   const ofSorted = { isHypothetical: false, result };

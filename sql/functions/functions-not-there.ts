@@ -5,12 +5,11 @@
 const FAMILIES = [
   /^(xml|ts|lo|txid|enum|inet|pg|brin|gin)_/,
   /^jsonb?_to_tsvector$/,
-  /^(to_ascii|mxid_age|isempty|get_current_ts_config)$/,
+  /^(to_ascii|mxid_age|get_current_ts_config)$/,
   /^(to|row_to|array_to|tsvector_to)_(jsonb?|tsvector|tsquery|array|reg[a-z]+)$/,
   /_to_(xml|xmlschema|xml_and_xmlschema|tsvector|tsquery)$/,
   /^(has_[a-z_]+_privilege|row_security_active|(obj|shobj|col)_description)$/,
   /^(xmlagg|xmlcomment|xpath|xpath_exists|setweight|numnode|querytree|strip|tsquery_phrase)$/,
-  /^(int4|int8|num|date|ts|tstz)(multi)?range$|^range_(agg|merge|intersect_agg)$|^(lower|upper)_in[cf]$|^multirange$/,
   /^(point|line|lseg|box|path|polygon|circle|area|center|diameter|radius|npoints|slope|isopen|isclosed)$/,
 ];
 

@@ -1,7 +1,7 @@
 /**
  * Types that an overload leaves open, as Postgres' polymorphic functions do (chapter 38.2.5), and what they are in a
  * call. 'any' takes an argument as it is. Of the others, `anyelement` and `anyarray` stand for exactly one type T and T[],
- * `anyenum` for one enum type,
+ * `anyenum` for one enum type, `anyrange` and `anymultirange` for a range of T and its multirange,
  * `anycompatible` and `anycompatiblearray` for a type that all these arguments can become.
  */
 import { SqlError } from '../errors/sql-error.ts';
@@ -16,6 +16,8 @@ import {
   elementOf,
   isArrayType,
   isUnknown,
+  multirangeTypeOf,
+  subtypeOf,
   withModifier,
   withoutDomain,
 } from '../types/sql-type.ts';
@@ -26,16 +28,21 @@ type OpenType =
   | 'anyarray'
   | 'anynonarray'
   | 'anyenum'
+  | 'anyrange'
+  | 'anymultirange'
   | 'anycompatible'
   | 'anycompatiblearray';
 
 export type DeclaredType = SqlType | OpenType;
+
+const OF_ONE_TYPE = new Set(['anyarray', 'anyelement', 'anyenum', 'anyrange', 'anymultirange']);
 
 /** What the open types are in a call; undefined where no argument says it. */
 interface Meaning {
   /** Of anyarray; not always `arrayOf(element)`: int2vector is an array, too. */
   readonly array: SqlType | undefined;
   readonly element: SqlType | undefined;
+  readonly range: SqlType | undefined;
   readonly compatible: SqlType;
 }
 
@@ -68,7 +75,7 @@ export function closeResult(
   argTypes: readonly SqlType[],
 ): SqlType {
   const isOpen = declared.some((type, i) => {
-    const isOne = type === 'anyarray' || type === 'anyelement' || type === 'anyenum';
+    const isOne = typeof type === 'string' && OF_ONE_TYPE.has(type);
     return isOne && argTypes[i]?.name === 'unknown';
   });
   const meaning = typeof result === 'string' ? meaningOf(declared, argTypes) : undefined;
@@ -96,7 +103,7 @@ export function noArrayType(element: SqlType): SqlError {
 
 function closed(
   type: DeclaredType,
-  { array, element, compatible }: Meaning,
+  { array, element, range, compatible }: Meaning,
   given: SqlType | undefined,
 ): SqlType | undefined {
   switch (type) {
@@ -108,6 +115,10 @@ function closed(
       return element ?? given;
     case 'anyarray':
       return array ?? (element === undefined ? given : arrayOf(element));
+    case 'anyrange':
+      return range;
+    case 'anymultirange':
+      return range && multirangeTypeOf(range);
     case 'anycompatible':
       return compatible;
     case 'anycompatiblearray':
@@ -134,7 +145,12 @@ function meaningOf(
   const isWithout = enums.length === 0 && declared.includes('anyenum');
   if (isWithout || !enums.every(({ name, domain }) => name === 'enum' && domain === undefined))
     return undefined;
-  const elements = [...of('anyelement'), ...single, ...enums, ...arrays.map(elementOf)];
+  const multiranges = of('anymultirange');
+  if (multiranges.some(({ name }) => name !== 'multirange')) return undefined;
+  const ranges = [...of('anyrange').map(withoutDomain), ...multiranges.map(subtypeOf)];
+  if (ranges.some(({ name }) => name !== 'range') || !isOneType(ranges)) return undefined;
+  const parts = [...arrays.map(elementOf), ...ranges.map(subtypeOf)];
+  const elements = [...of('anyelement'), ...single, ...enums, ...parts];
   if (!isOneType(arrays) || !isOneType(elements)) return undefined;
   // In the order of the arguments: of equals the first type stays.
   const compatible = sharedType(
@@ -145,7 +161,7 @@ function meaningOf(
     }),
   );
   if (compatible === undefined || arrayOf(compatible) === undefined) return undefined;
-  return { array: arrays[0], element: elements[0], compatible };
+  return { array: arrays[0], element: elements[0], range: ranges[0], compatible };
 }
 
 function isOneType(types: readonly SqlType[]): boolean {

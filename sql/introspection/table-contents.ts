@@ -49,6 +49,7 @@ import {
   operatorFamilyRows,
 } from '../catalog/system/type-rows.ts';
 import { otherClassRows, otherFamilyRows } from './class-rows.ts';
+import { builtInRangeRows } from '../catalog/system/range-rows.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -100,6 +101,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_description: [ofSchema(descriptionRows)],
   pg_enum: [ofSchema(enumRows)],
   pg_extension: [ofSchema(extensionRows)],
+  pg_range: [ofServer(builtInRangeRows)],
   pg_index: [ofRelations(indexRows)],
   pg_init_privs: [ofSchema(firstPrivilegeRows)],
   pg_language: [ofServer(languageRows)],

@@ -10,6 +10,7 @@
  *   uuid      0x80, sixteen bytes
  *   jsonb     key-json.ts
  *   rows      key-rows.ts
+ *   ranges    as the rows that they are kept as
  *   modules   as the type they are kept as, or their sort key as bytea
  *   arrays    0x80, the elements as columns (NULLs last), 0x01, 0x80 plus the number of dimensions, then as integers
  *             their lengths, if there are several, and their lower bounds
@@ -139,6 +140,8 @@ export function keyKeepsValue(type: SqlType): boolean {
     case 'jsonb':
     case 'citext':
     case 'record':
+    case 'range':
+    case 'multirange':
       return false;
     case 'module':
       return moduleOf(type).order === 'kept';
@@ -213,6 +216,9 @@ function valueEncoderFor(type: SqlType): PieceEncoder {
       return arrayEncoder(pieceEncoderFor(partColumn(elementOf(type))));
     case 'module':
       return moduleEncoder(type);
+    case 'range':
+    case 'multirange':
+      return valueEncoderFor(keptAs(type));
     case 'void':
       return () => '\x80';
   }
@@ -278,6 +284,9 @@ function pieceReaderFor(type: SqlType): PieceReader {
       return arrayReader(pieceReaderFor(elementOf(type)));
     case 'module':
       return keyKeepsValue(type) ? pieceReaderFor(keptAs(type)) : decodeKeyBytes;
+    case 'range':
+    case 'multirange':
+      return pieceReaderFor(keptAs(type));
     case 'void':
       return () => '';
   }

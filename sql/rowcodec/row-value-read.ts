@@ -94,6 +94,8 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
     case 'jsonb':
       return (bytes, start, kind, end) => bytes.subarray(contentStart(start, kind), end);
     case 'module':
+    case 'range':
+    case 'multirange':
       return payloadReaderFor(keptAs(type));
     case 'uuid':
       return (bytes, start, kind, end) => {

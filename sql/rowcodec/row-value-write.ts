@@ -236,6 +236,8 @@ export function payloadWriterFor(type: SqlType): PayloadWriter {
     case 'jsonb':
       return (out, delta, datum) => out.bytes(delta, datum as Uint8Array);
     case 'module':
+    case 'range':
+    case 'multirange':
       return payloadWriterFor(keptAs(type));
     case 'uuid':
       return (out, delta, datum) => out.uuid(delta, datum as string);

@@ -33,7 +33,7 @@ import { parseJson } from './json/json-document.ts';
 import { normalJsonPath } from './json/json-path-parser.ts';
 import { parseJsonb } from './json/jsonb-writer.ts';
 import { roundMicros } from './rounding.ts';
-import { INT8, XID8, elementOf, fieldsOf } from './sql-type.ts';
+import { INT8, XID8, boundTypeOf, elementOf, fieldsOf } from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
 import { packTimetz, unpackTimetz } from './time-tz.ts';
 import { dateOutOfRange } from './temporal-errors.ts';
@@ -42,6 +42,7 @@ import { decodeLabel, encodeText, fitCharacters, truncateName } from './text-for
 import { xid8Of } from './xid8.ts';
 import { BinaryInput } from './binary-input.ts';
 import { fitModule, moduleOf } from './modules/all-modules.ts';
+import { decodeBinaryRange, encodeBinaryRange } from './ranges/range-binary.ts';
 
 const DATE_INFINITY = 2147483647;
 const DATE_MINUS_INFINITY = -2147483648;
@@ -154,6 +155,11 @@ export function decodeBinary(type: SqlType, value: Uint8Array, encoding = UTF8):
       input.end();
       return fitModule(type, datum, false);
     }
+    case 'range':
+    case 'multirange':
+      return decodeBinaryRange(type, bytes, (part) =>
+        decodeBinary(boundTypeOf(type), part, encoding),
+      );
     case 'void':
       return '';
     case 'record':
@@ -272,6 +278,12 @@ export function encodeBinary(
       return;
     case 'module':
       moduleOf(type).send(datum, writer, (text) => encoding.encode(text));
+      return;
+    case 'range':
+    case 'multirange':
+      encodeBinaryRange(type, datum, writer, (bound) => {
+        encodeBinary(boundTypeOf(type), bound, writer, encoding);
+      });
       return;
     case 'void':
       return;

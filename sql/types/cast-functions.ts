@@ -54,6 +54,7 @@ import { must } from '../../src/base/assert.ts';
 import { fitModule, moduleCast, moduleOf } from './modules/all-modules.ts';
 import type { ModuleCast } from './modules/type-module.ts';
 import { isSameLayout, valueAsNow } from './made-types.ts';
+import { multirangeOf, spansOf } from './ranges/range.ts';
 
 export type CastFunction = (value: Datum, ctx: ReadContext) => Datum;
 
@@ -75,6 +76,7 @@ export function castFunction(from: SqlType, to: SqlType, isExplicit: boolean): C
   if (categoryOf(from) === 'S') {
     return to.name === 'interval' ? readIntervalText(to) : readText(to, isExplicit);
   }
+  if (to.name === 'multirange') return (value) => multirangeOf(spansOf(from, value));
   if (from.name === 'jsonb' || to.name === 'jsonb') return jsonCast(from, to);
   if (to.name === 'char') return (value) => singleByteOfInteger(value as number);
   if (categoryOf(to) === 'N') return toNumber(from, to);

@@ -232,6 +232,7 @@ function neededRank(from: SqlType, to: SqlType): number {
   if (to.oid === REGCLASS.oid && (from.name === 'text' || from.name === 'varchar')) return 0;
   const listed = moduleCast(from, to);
   if (listed !== undefined) return RANK[listed.context];
+  if (to.name === 'multirange' && to.subtype?.oid === from.oid) return 2;
   const row = CASTS[from.name];
   if (row !== undefined) {
     if (row.implicit.includes(to.name)) return 0;
@@ -270,7 +271,7 @@ function isImmutableCast(from: SqlType, to: SqlType): boolean {
   if (from.oid === to.oid) return true;
   // Names of objects depend on what there is, and on the search path.
   if (from.name === 'reg' || to.name === 'reg') return from.name === 'oid' || to.name === 'oid';
-  if (isArrayType(from) || isArrayType(to)) {
+  if (innermost(from) !== from || innermost(to) !== to) {
     return isImmutableCast(innermost(from), innermost(to));
   }
   const readsText = categoryOf(from) === 'S' || from.name === UNKNOWN.name;
@@ -311,5 +312,6 @@ export function rowMisfit(from: SqlType, to: SqlType, context: CastContext): str
 }
 
 function innermost(type: SqlType): SqlType {
-  return isArrayType(type) ? innermost(elementOf(type)) : type;
+  const part = isArrayType(type) ? elementOf(type) : type.subtype;
+  return part === undefined ? type : innermost(part);
 }

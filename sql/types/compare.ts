@@ -55,6 +55,9 @@ export function comparatorFor(type: SqlType): Comparator {
       };
     case 'module':
       return compareModule(type);
+    case 'range':
+    case 'multirange':
+      return comparatorFor(keptAs(type));
     case 'jsonb':
       return (a, b) => compareJsonb(JsonbNode.of(a), JsonbNode.of(b));
     case 'interval':
@@ -136,6 +139,9 @@ export function groupKey(type: SqlType, datum: Datum): string | number | bigint 
         ? groupKey(keptAs(type), datum)
         : groupKey(BYTEA, order.sortKey(datum));
     }
+    case 'range':
+    case 'multirange':
+      return groupKey(keptAs(type), datum);
     case 'jsonb':
       return jsonbKey(JsonbNode.of(datum));
     case 'record': {

@@ -24,6 +24,7 @@
  * | arrays, int2vector, oidvector | `ArrayValue`                                                 |
  * | aclitem, pg_node_tree, ...  | string                                                         |
  * | types of modules            | string, Uint8Array or bigint: modules/type-module.ts           |
+ * | ranges, multiranges         | `ArrayValue`, see ranges/range.ts                              |
  * | any                         | null is SQL NULL                                               |
  */
 import type { Decimal } from './decimal.ts';

@@ -50,6 +50,8 @@ export type TypeName =
   | 'reg'
   | 'opaque'
   | 'module'
+  | 'range'
+  | 'multirange'
   | 'record'
   | 'unknown'
   | 'void';
@@ -65,6 +67,8 @@ export interface SqlType {
   readonly modifier: number;
   /** Of arrays, and of the two vectors: see `elementOf`. */
   readonly element?: SqlType;
+  /** Of a range: the type of its bounds. Of a multirange: that of its ranges. */
+  readonly subtype?: SqlType;
   /** Of rows. */
   readonly fields?: readonly RecordField[];
   /** Of a composite type, and of rows of a table or view: its name, and where that is. */
@@ -141,6 +145,29 @@ const PG_LSN: SqlType = { name: 'opaque', oid: 3220, modifier: -1 };
 const PG_NDISTINCT: SqlType = { name: 'opaque', oid: 3361, modifier: -1 };
 const PG_DEPENDENCIES: SqlType = { name: 'opaque', oid: 3402, modifier: -1 };
 const PG_MCV_LIST: SqlType = { name: 'opaque', oid: 5017, modifier: -1 };
+
+const RANGES = (
+  [
+    ['int4', INT4, { range: 3904, multirange: 4451, multiranges: 6150 }],
+    ['num', NUMERIC, { range: 3906, multirange: 4532, multiranges: 6151 }],
+    ['ts', TIMESTAMP, { range: 3908, multirange: 4533, multiranges: 6152 }],
+    ['tstz', TIMESTAMPTZ, { range: 3910, multirange: 4534, multiranges: 6153 }],
+    ['date', DATE, { range: 3912, multirange: 4535, multiranges: 6155 }],
+    ['int8', INT8, { range: 3926, multirange: 4536, multiranges: 6157 }],
+  ] as const
+).flatMap(([prefix, subtype, oids]): [SqlType, TypeFacts][] => {
+  const range: SqlType = { name: 'range', oid: oids.range, modifier: -1, subtype };
+  return [
+    [range, opaqueFacts('R', -1, `${prefix}range`, oids.range + 1)],
+    [
+      { name: 'multirange', oid: oids.multirange, modifier: -1, subtype: range },
+      opaqueFacts('R', -1, `${prefix}multirange`, oids.multiranges),
+    ],
+  ];
+});
+
+/** The built-in ones. */
+export const MULTIRANGES = RANGES.map(([type]) => type).filter(({ name }) => name === 'multirange');
 
 /** Pseudo-types, which functions have for arguments and results of several types, or of none that SQL knows. */
 const PSEUDO_TYPES: readonly (readonly [
@@ -251,6 +278,7 @@ const CATALOG_FACTS: ReadonlyMap<SqlType, TypeFacts> = new Map([
   [PG_DEPENDENCIES, opaqueFacts('Z', -1, 'pg_dependencies')],
   [PG_MCV_LIST, opaqueFacts('Z', -1, 'pg_mcv_list')],
   ...MODULES.map((module): [SqlType, TypeFacts] => [typeOfModule(module), moduleFacts(module)]),
+  ...RANGES,
   ...PSEUDO_TYPES.map(([oid, name, length, array]): [SqlType, TypeFacts] => [
     { name: 'opaque', oid, modifier: -1 },
     opaqueFacts('P', length, name, array),
@@ -270,7 +298,7 @@ function factsOf(type: SqlType): TypeFacts {
     const display = quoteIdentifier(type.relation);
     return { category: 'C', isPreferred: false, length: -1, display, array: ENUM_ARRAYS + oid };
   }
-  if (name !== 'reg' && name !== 'opaque' && name !== 'module') return FACTS[name];
+  if (name in FACTS) return FACTS[name as keyof typeof FACTS];
   const facts = CATALOG_FACTS_BY_OID.get(oid);
   assert(facts !== undefined, `no type ${oid}`);
   return facts;
@@ -333,6 +361,8 @@ export function catalogNameOf(type: SqlType): string {
       return enumerationOf(type).name;
     case 'reg':
     case 'opaque':
+    case 'range':
+    case 'multirange':
       return factsOf(type).display;
     case 'module':
       return moduleOf(type).name;
@@ -434,9 +464,32 @@ export function fieldsOf({ fields }: SqlType): readonly RecordField[] {
 
 const KEPT = { text: TEXT, bytea: BYTEA, int8: INT8 };
 
-/** Of the type of a module: the type whose datums it has. */
+const KEPT_RANGES = new WeakMap<SqlType, SqlType>();
+
+/** Of the type of a module, a range or a multirange (ranges/range.ts): the type whose datums it has. */
 export function keptAs(type: SqlType): SqlType {
-  return KEPT[moduleOf(type).keptAs];
+  if (type.name === 'module') return KEPT[moduleOf(type).keptAs];
+  const part = subtypeOf(type);
+  let kept = KEPT_RANGES.get(part);
+  if (kept === undefined) {
+    const fields = [INT2, part, BOOL, part, BOOL].map((each) => ({ name: '', type: each }));
+    kept = type.name === 'range' ? recordOf(fields) : must(arrayOf(keptAs(part)));
+    KEPT_RANGES.set(part, kept);
+  }
+  return kept;
+}
+
+export function subtypeOf({ subtype }: SqlType): SqlType {
+  return must(subtype, 'neither a range nor a multirange');
+}
+
+/** Of a range or a multirange. */
+export function boundTypeOf(type: SqlType): SqlType {
+  return subtypeOf(type.name === 'range' ? type : subtypeOf(type));
+}
+
+export function multirangeTypeOf(range: SqlType): SqlType | undefined {
+  return MULTIRANGES.find(({ subtype }) => subtype?.oid === range.oid);
 }
 
 export function isArrayType(type: SqlType): boolean {

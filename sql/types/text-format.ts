@@ -31,6 +31,7 @@ import { decodeSingleByte, encodeSingleByte } from './single-byte.ts';
 import {
   ACLITEM,
   XID8,
+  boundTypeOf,
   characterLimit,
   displayName,
   elementOf,
@@ -54,6 +55,7 @@ import { listArray } from './array.ts';
 import { decodeAclItem } from './acl-item.ts';
 import { decodeXid8 } from './xid8.ts';
 import { fitModule, moduleOf } from './modules/all-modules.ts';
+import { decodeRange, encodeRange } from './ranges/range-text.ts';
 
 const INT8_MAX = 9223372036854775807n;
 const INT8_MIN = -9223372036854775808n;
@@ -141,6 +143,9 @@ export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum
       return type.oid === XID8.oid ? decodeXid8(text) : text;
     case 'module':
       return fitModule(type, moduleOf(type).read(text, ctx), false);
+    case 'range':
+    case 'multirange':
+      return decodeRange(type, text, (bound) => decodeText(boundTypeOf(type), bound, ctx));
     case 'void':
       return '';
     case 'record':
@@ -185,6 +190,9 @@ export function encodeText(type: SqlType, datum: Datum, ctx: FormatContext): str
       return type.oid === XID8.oid ? BigInt(datum as string).toString() : (datum as string);
     case 'module':
       return moduleOf(type).print(datum, ctx);
+    case 'range':
+    case 'multirange':
+      return encodeRange(type, datum, (bound) => encodeText(boundTypeOf(type), bound, ctx));
     case 'enum':
       return labelOfRank(enumerationOf(type), datum as string);
     case 'jsonb':

@@ -18,8 +18,8 @@ export function typeLayout(type: SqlType): TypeLayout {
 }
 
 function alignOf(type: SqlType, length: number): TypeLayout['align'] {
-  if (type.name === 'array')
-    return alignOf(elementOf(type), typeLength(elementOf(type))) === 'd' ? 'd' : 'i';
+  const part = type.name === 'array' ? elementOf(type) : type.subtype;
+  if (part !== undefined) return alignOf(part, typeLength(part)) === 'd' ? 'd' : 'i';
   if (length === 1 || type.name === 'name' || type.name === 'uuid' || length === -2) return 'c';
   if (length === 2) return 's';
   if (length === -1 && categoryOf(type) === 'P') return 'd';

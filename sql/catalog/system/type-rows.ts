@@ -1,5 +1,5 @@
 /** pg_type and what goes with it: the types that Quorate has, under PostgreSQL's OIDs. */
-import type { SqlType } from '../../types/sql-type.ts';
+import type { SqlType, TypeName } from '../../types/sql-type.ts';
 import {
   allTypes,
   arrayOf,
@@ -52,6 +52,8 @@ export function* enumRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   }
 }
 
+const TYPE_KINDS: Partial<Record<TypeName, string>> = { enum: 'e', range: 'r', multirange: 'm' };
+
 function typeRow(type: SqlType, typnamespace: number): SystemRow {
   const { length, isByValue, align, storage } = typeLayout(type);
   const category = categoryOf(type);
@@ -61,7 +63,7 @@ function typeRow(type: SqlType, typnamespace: number): SystemRow {
     typnamespace,
     typlen: length,
     typbyval: isByValue,
-    typtype: category === 'P' ? 'p' : category === 'E' ? 'e' : 'b',
+    typtype: TYPE_KINDS[type.name] ?? (category === 'P' ? 'p' : 'b'),
     typcategory: category,
     typispreferred: isPreferredType(type),
     typisdefined: true,
@@ -78,7 +80,7 @@ function typeRow(type: SqlType, typnamespace: number): SystemRow {
 
 /** What reads and writes values of a type: `int4in`, `date_in`. */
 export function typeFunctions(type: SqlType): readonly string[] {
-  const isOwn = type.name === 'array' || type.name === 'enum';
+  const isOwn = type.name === 'array' || type.name in TYPE_KINDS;
   const name = isOwn ? type.name : catalogNameOf(type);
   const isPseudo = categoryOf(type) === 'P';
   const infix =
@@ -102,6 +104,8 @@ const SENT_PSEUDO_TYPES = new Set([
 const WITH_UNDERSCORE = new Set([
   'array',
   'enum',
+  'range',
+  'multirange',
   'date',
   'time',
   'timetz',

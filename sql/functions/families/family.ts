@@ -4,6 +4,8 @@ import type { FunctionEntry } from '../function-entry.ts';
 import type { BinaryImpl, UnaryImpl, Volatility } from '../function-types.ts';
 import type { DeclaredType } from '../open-types.ts';
 import type { SetEntry } from '../set-functions.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { AggregateSteps } from '../aggregate-steps.ts';
 
 export interface InfixOperator {
   readonly symbol: string;
@@ -21,11 +23,19 @@ interface PrefixOperator {
   readonly impl: UnaryImpl;
 }
 
+interface Aggregate {
+  readonly name: string;
+  /** Argument, result. */
+  readonly types: readonly [DeclaredType, DeclaredType];
+  readonly stepsFor: (type: SqlType) => AggregateSteps<unknown>;
+}
+
 export interface Family {
   readonly operators?: readonly InfixOperator[];
   readonly prefixOperators?: readonly PrefixOperator[];
   readonly functions?: readonly FunctionEntry[];
   readonly sets?: readonly SetEntry[];
+  readonly aggregates?: readonly Aggregate[];
   /** The types that `min` and `max` take. */
   readonly extremes?: readonly SqlType[];
 }
@@ -37,4 +47,19 @@ export function infix(
   volatility: Volatility = 'immutable',
 ): InfixOperator {
   return { symbol, types, implFor: () => impl, volatility };
+}
+
+/** An aggregate that makes one value of two, again and again. */
+export function folding(combine: (a: Datum, b: Datum) => Datum): AggregateSteps<unknown> {
+  const step = (state: { value: Datum }, value: Datum): { value: Datum } => {
+    if (value !== null) state.value = state.value === null ? value : combine(state.value, value);
+    return state;
+  };
+  const steps: AggregateSteps<{ value: Datum }> = {
+    init: () => ({ value: null }),
+    step,
+    merge: (state, other) => step(state, other.value),
+    final: (state) => state.value,
+  };
+  return steps as AggregateSteps<unknown>;
 }

@@ -1,0 +1,20 @@
+/** pg_range. */
+import { MULTIRANGES, boundTypeOf, subtypeOf } from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import type { SystemRow } from './system-row.ts';
+import { collationOf, operatorClassOf } from './type-facts.ts';
+
+export function builtInRangeRows(): Iterable<SystemRow> {
+  return MULTIRANGES.map(rangeRow);
+}
+
+function rangeRow(multirange: SqlType): SystemRow {
+  const bound = boundTypeOf(multirange);
+  return {
+    rngtypid: subtypeOf(multirange).oid,
+    rngsubtype: bound.oid,
+    rngmultitypid: multirange.oid,
+    rngcollation: collationOf(bound),
+    rngsubopc: operatorClassOf(bound),
+  };
+}

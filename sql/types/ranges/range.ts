@@ -1,0 +1,165 @@
+/**
+ * Ranges and multiranges as values. Either is seen as a list of spans, which are in order, not empty, and neither overlap
+ * nor touch: a range has one or none.
+ *
+ * The datum of a range is that of a row, with fields that sort as ranges do (`keptAs` in sql-type.ts); a multirange is an
+ * array of them.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { SqlError, outOfRange } from '../../errors/sql-error.ts';
+import { listArray } from '../array.ts';
+import { comparatorFor } from '../compare.ts';
+import type { Comparator } from '../compare.ts';
+import type { ArrayValue, Datum } from '../datum.ts';
+import { boundTypeOf, displayName } from '../sql-type.ts';
+import type { SqlType } from '../sql-type.ts';
+import { addDays } from '../temporal.ts';
+
+export interface Bound {
+  /** Null: there is none. */
+  readonly value: Datum;
+  readonly isInclusive: boolean;
+  readonly isLower: boolean;
+}
+
+export interface Span {
+  readonly lower: Bound;
+  readonly upper: Bound;
+}
+
+/** The first field. */
+const KIND = { empty: 0, unbounded: 1, bounded: 2 } as const;
+const EMPTY = listArray([KIND.empty, null, false, null, false]);
+
+export function lowerBound(value: Datum, isInclusive: boolean): Bound {
+  return { value, isInclusive: isInclusive && value !== null, isLower: true };
+}
+
+export function upperBound(value: Datum, isInclusive: boolean): Bound {
+  return { value, isInclusive: isInclusive && value !== null, isLower: false };
+}
+
+/** Of the datum of a range; undefined: it is empty. */
+export function spanOf(datum: Datum): Span | undefined {
+  const [kind, lower = null, isExclusive, upper = null, isInclusive] = (datum as ArrayValue)
+    .elements;
+  if (kind === KIND.empty) return undefined;
+  return {
+    lower: lowerBound(lower, isExclusive === false),
+    upper: upperBound(upper, isInclusive === true),
+  };
+}
+
+/** The datum of a range. */
+export function rangeOf(span: Span | undefined): Datum {
+  if (span === undefined) return EMPTY;
+  const { lower, upper } = span;
+  const kind = lower.value === null ? KIND.unbounded : KIND.bounded;
+  return listArray([kind, lower.value, !lower.isInclusive, upper.value, upper.isInclusive]);
+}
+
+/** Of a range or a multirange. */
+export function spansOf(type: SqlType, datum: Datum): readonly Span[] {
+  if (type.name === 'multirange') {
+    return (datum as ArrayValue).elements.map((range) => must(spanOf(range)));
+  }
+  const span = spanOf(datum);
+  return span === undefined ? [] : [span];
+}
+
+export function multirangeOf(spans: readonly Span[]): Datum {
+  return listArray(spans.map(rangeOf));
+}
+
+/** From the first to the last, with what is between. */
+export function hullOf(spans: readonly Span[]): Span | undefined {
+  const [first, last] = [spans[0], spans.at(-1)];
+  if (first === undefined || last === undefined) return undefined;
+  return { lower: first.lower, upper: last.upper };
+}
+
+/** The value behind one, of the built-in ranges whose values can be counted. */
+function successor(type: SqlType, value: Datum): Datum {
+  if (type.name === 'date') return addDays(value as number, 1);
+  if (value === (type.name === 'int4' ? 2 ** 31 - 1 : 2n ** 63n - 1n)) {
+    throw outOfRange(displayName(type));
+  }
+  return typeof value === 'bigint' ? value + 1n : (value as number) + 1;
+}
+
+/** The order of the bounds of a range type, or of a multirange type. */
+export class BoundOrder {
+  readonly #type: SqlType;
+  readonly #compare: Comparator;
+  readonly #isDiscrete: boolean;
+
+  constructor(type: SqlType) {
+    this.#type = boundTypeOf(type);
+    this.#compare = comparatorFor(this.#type);
+    const isBuiltIn = type.enumeration === undefined;
+    this.#isDiscrete = isBuiltIn && ['int4', 'int8', 'date'].includes(this.#type.name);
+  }
+
+  /** By where they lie, be they lower or upper ones. */
+  compare(a: Bound, b: Bound): number {
+    if (a.value === null || b.value === null) return farSide(a) - farSide(b);
+    return this.#compare(a.value, b.value) || nearSide(a) - nearSide(b);
+  }
+
+  /** Whether `lower` begins just where `upper` ends. */
+  touches(upper: Bound, lower: Bound): boolean {
+    if (upper.value === null || lower.value === null) return false;
+    return upper.isInclusive !== lower.isInclusive && this.#compare(upper.value, lower.value) === 0;
+  }
+
+  /** In its canonical form; undefined: it is empty. 22000 for bounds in the wrong order. */
+  span(lower: Bound, upper: Bound): Span | undefined {
+    if (
+      lower.value !== null &&
+      upper.value !== null &&
+      this.#compare(lower.value, upper.value) > 0
+    ) {
+      const message = 'range lower bound must be less than or equal to range upper bound';
+      throw new SqlError('22000', message);
+    }
+    if (this.compare(lower, upper) > 0) return undefined;
+    if (!this.#isDiscrete) return { lower, upper };
+    const span = { lower: this.#canonical(lower), upper: this.#canonical(upper) };
+    return this.compare(span.lower, span.upper) > 0 ? undefined : span;
+  }
+
+  /** Any spans as those of a multirange. */
+  merged(spans: readonly Span[]): Span[] {
+    const merged: Span[] = [];
+    for (const span of spans.toSorted((a, b) => this.compare(a.lower, b.lower))) {
+      const last = merged.at(-1);
+      if (last === undefined || this.#hasGap(last.upper, span.lower)) merged.push(span);
+      else if (this.compare(span.upper, last.upper) >= 0) {
+        merged[merged.length - 1] = { lower: last.lower, upper: span.upper };
+      }
+    }
+    return merged;
+  }
+
+  #hasGap(upper: Bound, lower: Bound): boolean {
+    return this.compare(upper, lower) < 0 && !this.touches(upper, lower);
+  }
+
+  /** Lower bounds are inclusive, upper ones not; infinite dates stay as they are. */
+  #canonical(bound: Bound): Bound {
+    const { value, isInclusive, isLower } = bound;
+    const isFinite = value !== null && value !== Infinity && value !== -Infinity;
+    if (!isFinite || isInclusive === isLower) return bound;
+    return { value: successor(this.#type, value), isInclusive: isLower, isLower };
+  }
+}
+
+/** Below all values, above all, or among them. */
+function farSide({ value, isLower }: Bound): number {
+  return value !== null ? 0 : isLower ? -1 : 1;
+}
+
+/** Just below its value, just above, or on it. */
+function nearSide({ isInclusive, isLower }: Bound): number {
+  return isInclusive ? 0 : isLower ? 1 : -1;
+}
