@@ -6,7 +6,6 @@ import type {
 } from '../catalog/descriptors.ts';
 import { hasOption } from '../catalog/descriptors.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
-import { DATABASES } from '../functions/databases.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
 import { functionOf } from '../catalog/system/function-rows.ts';
@@ -358,9 +357,9 @@ export class BindContext {
     throw undefinedTable(shown).at(this.text, name.position);
   }
 
-  /** Of a name with three parts or more, the first: only the one database can be meant. */
+  /** Of a name with three parts or more, the first: only the session's database can be meant. */
   checkDatabase(database: string | undefined, shown: string, position: number): void {
-    if (database === undefined || DATABASES.includes(database)) return;
+    if (database === undefined || this.#catalog.isOwnDatabase?.(database) !== false) return;
     throw this.refused(`cross-database references are not implemented: ${shown}`, position);
   }
 }

@@ -72,6 +72,17 @@ export class DatabaseKeys {
     return key.slice(this.#root.length + 1);
   }
 
+  /** Of a use or a comment, both. */
+  idsOf(key: Key): readonly number[] {
+    const bytes = Buffer.from(this.restOf(key), 'latin1');
+    const ids: number[] = [];
+    for (let at = 0; at < bytes.length; at += 1 + bytes.readUInt8(at)) {
+      const digits = bytes.subarray(at + 1, at + 1 + bytes.readUInt8(at));
+      ids.push(digits.reduce((id, digit) => id * 256 + digit, 0));
+    }
+    return ids;
+  }
+
   descriptor(id: number): Key {
     return this.key('descriptors', encodeId(id));
   }

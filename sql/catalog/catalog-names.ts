@@ -14,6 +14,8 @@ export interface CatalogNames {
   byId(id: number): Descriptor | undefined;
   /** What is planned holds only as long as this is the newest. */
   dependOn?(found: Descriptor): void;
+  /** Whether the session's database is called so. Missing: that was asked when the text was written. */
+  isOwnDatabase?(name: string): boolean;
   /** The same at another time, by the index of a clause AS OF SYSTEM TIME; missing: there is none. */
   at?(asOf: number): CatalogNames;
   /** Within a view: the columns that a relation had when the view was made. Undefined: those that it has. */

@@ -4,4 +4,3 @@
 export const FIRST_DATABASE = 5;
 /** The catalogs show the first of them. */
 export const FIRST_DATABASE_NAMES = ['postgres', 'quorate'] as const;
-export const DATABASES: readonly string[] = FIRST_DATABASE_NAMES;

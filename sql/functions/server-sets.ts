@@ -13,7 +13,7 @@ function progressColumns(): string {
   return Array.from({ length: 20 }, (_, i) => `param${i + 1}:int8`).join(' ');
 }
 
-/** With the columns of their rows, as in PostgreSQL 15; `usename` besides, which no role has yet. The upkeep of tables is our own. */
+/** With the columns of their rows, as in PostgreSQL 15; `usename` besides, which no role has yet. The upkeep of tables and the sizes of databases are our own. */
 const SETS = `
 pg_available_extension_versions
   name:name version:text superuser:bool trusted:bool relocatable:bool schema:name requires:name[] comment:text
@@ -44,6 +44,8 @@ pg_stat_get_activity
   backend_xmin:xid backend_type:text ssl:bool sslversion:text sslcipher:text sslbits:int4
   ssl_client_dn:text ssl_client_serial:numeric ssl_issuer_dn:text gss_auth:bool gss_princ:text
   gss_enc:bool leader_pid:int4 query_id:int8 usename:name
+pg_stat_get_database_sizes
+  datid:oid datname:name bytes:int8
 pg_stat_get_progress_info
   pid:int4 datid:oid relid:oid ${progressColumns()}
 pg_stat_get_table_upkeep

@@ -1,10 +1,9 @@
 /**
- * What relations, the database and its tablespace take on disk and in memory tables, at the node that is asked. A table's
+ * What relations, databases and their tablespace take on disk and in memory tables, at the node that is asked. A table's
  * rows are those of its primary key, whose index takes nothing besides; views, sequences and the catalogs take nothing.
  */
 import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { Span } from '../../src/base/span.ts';
-import { DATABASES } from './databases.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Datum } from '../types/datum.ts';
@@ -13,11 +12,11 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { EvalContext, StoredSpans } from './eval-context.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
+import { FIRST_DATABASE_NAMES } from './databases.ts';
 
 const OPTIONS = { volatility: 'stable', asksForNames: true } as const;
 const FORKS = ['main', 'fsm', 'vm', 'init'];
 const EVERYTHING: readonly Span[] = [{ start: KEY_MIN, end: KEY_MAX }];
-const DATABASE = 5;
 /** Where all tables are; `pg_global` has nothing in it. */
 const DEFAULT_TABLESPACE = 1663;
 const TABLESPACES = new Map([
@@ -60,6 +59,22 @@ function ofWhole(
   return entry(name, [type], INT8, size, { volatility: 'stable' });
 }
 
+function ofDatabase(type: SqlType): FunctionEntry {
+  const size = ([given]: readonly Datum[], ctx: EvalContext): Datum => {
+    const rows = ctx.serverRows('pg_stat_get_database_sizes').map(({ elements }) => elements);
+    const [, name, bytes = null] = rows.find((row) => row[type === OID ? 0 : 1] === given) ?? [];
+    if (bytes !== null || (name === undefined && type === OID)) return bytes;
+    if (name !== undefined) {
+      const message = `permission denied for database ${name as string}`;
+      throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
+    }
+    if (FIRST_DATABASE_NAMES[1] === given) return size([FIRST_DATABASE_NAMES[0]], ctx);
+    const message = `database "${given as string}" does not exist`;
+    throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, message);
+  };
+  return entry('pg_database_size', [type], INT8, size, { volatility: 'stable' });
+}
+
 function tablespace(oid: number): readonly Span[] | undefined {
   if (![...TABLESPACES.values()].includes(oid)) return undefined;
   return oid === DEFAULT_TABLESPACE ? EVERYTHING : [];
@@ -71,12 +86,8 @@ export const STORED_SIZE_FUNCTIONS: readonly FunctionEntry[] = [
   ofRelation('pg_table_size', ({ own }) => own),
   ofRelation('pg_indexes_size', ({ indexes }) => indexes),
   ofRelation('pg_total_relation_size', ({ own, indexes }) => [...own, ...indexes]),
-  ofWhole('pg_database_size', OID, (oid) => (oid === DATABASE ? EVERYTHING : undefined)),
-  ofWhole('pg_database_size', NAME, (name) => {
-    if (DATABASES.includes(name as string)) return EVERYTHING;
-    const message = `database "${name as string}" does not exist`;
-    throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, message);
-  }),
+  ofDatabase(OID),
+  ofDatabase(NAME),
   ofWhole('pg_tablespace_size', OID, (oid) => tablespace(oid as number)),
   ofWhole('pg_tablespace_size', NAME, (name) => {
     const oid = TABLESPACES.get(name as string);

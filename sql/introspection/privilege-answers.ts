@@ -3,7 +3,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { PrivilegeHooks } from '../functions/eval-context.ts';
 import { REGCLASS, REGNAMESPACE, REGPROCEDURE, REGTYPE } from '../types/sql-type.ts';
-import { DATABASES } from '../functions/databases.ts';
+import { databaseWithOid, mustDatabase } from '../catalog/roles/databases.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import type { Acl, AclKind } from '../catalog/roles/acl.ts';
 import {
@@ -19,7 +19,6 @@ import { noRole } from '../schema/roles/role-names.ts';
 import type { Owned } from '../catalog/roles/rights.ts';
 import { ownedObject, rightsOf, roleNamed, roleWithOid } from '../catalog/roles/rights.ts';
 import { isHeldByPolicies } from '../catalog/held-by-policies.ts';
-import { DATABASE } from '../catalog/system/oids.ts';
 import { systemPrivileges } from '../catalog/system/system-privileges.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
@@ -218,10 +217,9 @@ export class PrivilegeAnswers implements PrivilegeHooks {
       typeof name === 'number' ? name : this.#oidOf(type.oid, name);
     switch (kind) {
       case 'd': {
-        const row = ownedObject(roles, 'd', DATABASE);
-        if (typeof name === 'number') return name === row.of ? row : undefined;
-        if (DATABASES.includes(name)) return row;
-        throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, `database "${name}" does not exist`);
+        const found =
+          typeof name === 'number' ? databaseWithOid(roles, name) : mustDatabase(roles, name);
+        return found && ownedObject(roles, 'd', found.oid);
       }
       case 'n': {
         const schema = schemas.find(({ oid }) => oid === named(REGNAMESPACE));

@@ -2,10 +2,11 @@
 import { roleUses } from '../schema/roles/role-uses.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_ROLES, LIMITED_FUNCTIONS, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
-import { CLASS, DATABASE } from '../catalog/system/oids.ts';
+import { CLASS } from '../catalog/system/oids.ts';
 import { aclTexts } from '../catalog/system/owned-columns.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
+import { databasesOf, ownDatabase } from '../catalog/roles/databases.ts';
 
 export function roleRows({ roles }: RolesDescriptor): Iterable<SystemRow> {
   return roles.map((role) => ({
@@ -33,12 +34,12 @@ export function memberRows({ members }: RolesDescriptor): Iterable<SystemRow> {
   }));
 }
 
-export function roleSettingRows({ settings = [] }: RolesDescriptor): Iterable<SystemRow> {
-  return settings.map(({ role, isOfDatabase, values }) => ({
-    setdatabase: isOfDatabase ? DATABASE : 0,
-    setrole: role,
-    setconfig: values,
-  }));
+export function* roleSettingRows(roles: RolesDescriptor): Iterable<SystemRow> {
+  for (const { oid, parts } of databasesOf(roles)) {
+    for (const { role, isOfDatabase, values } of (parts ?? roles).settings ?? []) {
+      yield { setdatabase: isOfDatabase ? oid : 0, setrole: role, setconfig: values };
+    }
+  }
 }
 
 export function defaultPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
@@ -70,7 +71,7 @@ export function* roleDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow>
   for (const use of roleUses({ roles, descriptors, schemas, extensions, shown })) {
     const isShared = use.catalog === CLASS.database;
     yield {
-      dbid: isShared ? 0 : DATABASE,
+      dbid: isShared ? 0 : ownDatabase(roles),
       classid: use.catalog,
       objid: use.object,
       objsubid: use.column,

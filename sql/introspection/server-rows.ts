@@ -1,12 +1,13 @@
-/** What pg_catalog says of the server: its database, schemas, extensions and access methods. */
+/** What pg_catalog says of the server: its databases, schemas, extensions and access methods. */
 import { EXTENSIONS } from '../schema/extensions.ts';
 import { ownedObject, ownerOf } from '../catalog/roles/rights.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
-import { DATABASE, OWNER } from '../catalog/system/oids.ts';
+import { OWNER } from '../catalog/system/oids.ts';
 import { ownedColumnsOf } from '../catalog/system/owned-columns.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { indexMethodRows } from './class-rows.ts';
+import { databasesOf } from '../catalog/roles/databases.ts';
 
 const UTF8 = 6;
 const DEFAULT_TABLESPACE = 1663;
@@ -14,18 +15,21 @@ const DEFAULT_TABLESPACE = 1663;
 const LOCALE = 'C.UTF-8';
 
 export function* databaseRows(roles: RolesDescriptor): Iterable<SystemRow> {
-  yield {
-    oid: DATABASE,
-    datname: 'postgres',
-    encoding: UTF8,
-    datlocprovider: 'c',
-    ...ownedColumnsOf(roles, { owner: 'datdba', acl: 'datacl' }, 'd', DATABASE),
-    datallowconn: true,
-    datconnlimit: -1,
-    dattablespace: DEFAULT_TABLESPACE,
-    datcollate: LOCALE,
-    datctype: LOCALE,
-  };
+  for (const { oid, name, isTemplate, allowsConnections, connectionLimit } of databasesOf(roles)) {
+    yield {
+      oid,
+      datname: name,
+      encoding: UTF8,
+      datlocprovider: 'c',
+      ...ownedColumnsOf(roles, { owner: 'datdba', acl: 'datacl' }, 'd', oid),
+      datistemplate: isTemplate,
+      datallowconn: allowsConnections,
+      datconnlimit: connectionLimit,
+      dattablespace: DEFAULT_TABLESPACE,
+      datcollate: LOCALE,
+      datctype: LOCALE,
+    };
+  }
 }
 
 export function schemaRows(schema: SchemaSnapshot): Iterable<SystemRow> {

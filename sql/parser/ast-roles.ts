@@ -101,13 +101,6 @@ export interface AlterDefaultPrivileges extends GrantChange {
   readonly target: string;
   readonly position: number;
 }
-/** What it begins with is said of all roles in it, as by ALTER ROLE ALL IN DATABASE. */
-export interface AlterDatabase {
-  readonly kind: 'alter database';
-  readonly name: string;
-  readonly change: RoleSpec | SetVariable | ResetVariable;
-  readonly position: number;
-}
 /** `to` undefined: DROP OWNED. */
 export interface OwnedObjects {
   readonly kind: 'reassign owned' | 'drop owned';
@@ -118,11 +111,4 @@ export interface OwnedObjects {
 }
 
 export type RoleStatement =
-  | CreateRole
-  | AlterRole
-  | DropRole
-  | GrantRole
-  | Grant
-  | AlterDefaultPrivileges
-  | AlterDatabase
-  | OwnedObjects;
+  CreateRole | AlterRole | DropRole | GrantRole | Grant | AlterDefaultPrivileges | OwnedObjects;

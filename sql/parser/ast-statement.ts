@@ -33,6 +33,7 @@ import type {
   StorageParameter,
 } from './ast-schema.ts';
 import type { UpkeepStatement } from './ast-upkeep.ts';
+import type { DatabaseStatement } from './ast-databases.ts';
 
 export type Statement =
   | Query
@@ -90,6 +91,7 @@ export type Statement =
   | Checkpoint
   | UpkeepStatement
   | RoleStatement
+  | DatabaseStatement
   | Unsupported;
 
 /** One statement of a Query message and where it stands in it: `text.slice(start, end)`, without the semicolon. */

@@ -526,7 +526,6 @@ export abstract class CreateGrammar extends TuningGrammar {
       { ALT: () => valueOf(this.CONSUME(K.aggregate)) },
       { ALT: () => valueOf(this.CONSUME(K.cast)) },
       { ALT: () => valueOf(this.CONSUME(K.conversion)) },
-      { ALT: () => valueOf(this.CONSUME(K.database)) },
       { ALT: () => valueOf(this.CONSUME(K.domain)) },
       { ALT: () => valueOf(this.CONSUME(K.function)) },
       { ALT: () => valueOf(this.CONSUME(K.language)) },

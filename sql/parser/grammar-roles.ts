@@ -12,7 +12,7 @@ import type {
 import type { ResetVariable, SetVariable, Statement } from './ast-statement.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
-import { UpkeepGrammar } from './grammar-upkeep.ts';
+import { DatabaseGrammar } from './grammar-databases.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 
@@ -21,7 +21,7 @@ const isAll = ({ name }: Privilege): boolean => name === 'all';
 /** Options that are no keywords; each but `inherit` can have `no` in front. */
 const FLAGS = /^(no)?(superuser|createrole|replication|createdb|login|bypassrls|inherit)$/;
 
-export abstract class RoleGrammar extends UpkeepGrammar {
+export abstract class RoleGrammar extends DatabaseGrammar {
   /** Behind CREATE, ALTER and DROP. USER MAPPING is something else. */
   protected isRoleSecond(): boolean {
     const second = this.LA(2).tokenType;
@@ -209,42 +209,6 @@ export abstract class RoleGrammar extends UpkeepGrammar {
       return { kind: 'setting', database, setting };
     },
   );
-
-  protected readonly alterDatabase: Rule<Statement> = this.RULE('alterDatabase', (): Statement => {
-    const position = this.CONSUME(K.alter).startOffset;
-    this.CONSUME(K.database);
-    const { name } = this.SUBRULE(this.identifier);
-    return this.OR<Statement>([
-      {
-        GATE: () => this.isNext(K.owner),
-        ALT: () => {
-          this.CONSUME(K.owner);
-          this.CONSUME(K.to);
-          return { kind: 'alter database', name, change: this.SUBRULE(this.roleName), position };
-        },
-      },
-      {
-        GATE: () => !this.isSecond(K.tablespace),
-        ALT: () => {
-          const change = this.SUBRULE(this.set) as SetVariable;
-          return { kind: 'alter database', name, change, position };
-        },
-      },
-      {
-        GATE: () => this.isNext(K.reset),
-        ALT: () => {
-          const change = this.SUBRULE(this.resetVariable) as ResetVariable;
-          return { kind: 'alter database', name, change, position };
-        },
-      },
-      {
-        ALT: () => {
-          this.SUBRULE(this.skipRest);
-          return { kind: 'unsupported', phrase: 'ALTER DATABASE', position };
-        },
-      },
-    ]);
-  });
 
   protected readonly dropRole: Rule<Statement> = this.RULE('dropRole', (): Statement => {
     const position = this.CONSUME(K.drop).startOffset;

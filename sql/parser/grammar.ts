@@ -102,7 +102,7 @@ export class Grammar extends RoleGrammar {
       { GATE: () => this.isRoleSecond(), ALT: () => this.SUBRULE(this.createRole) },
       { GATE: () => this.isRoleSecond(), ALT: () => this.SUBRULE(this.alterRole) },
       { GATE: () => this.isRoleSecond(), ALT: () => this.SUBRULE(this.dropRole) },
-      { GATE: () => this.isSecond(K.database), ALT: () => this.SUBRULE(this.alterDatabase) },
+      { GATE: () => this.isSecond(K.database), ALT: () => this.SUBRULE(this.databaseStatement) },
       { GATE: () => this.isSecond(K.owned), ALT: () => this.SUBRULE(this.ownedObjects) },
       { GATE: () => this.isSecond(K.default), ALT: () => this.SUBRULE(this.alterDefaults) },
       { ALT: () => this.SUBRULE(this.grant) },

@@ -8,7 +8,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { QualifiedName } from '../parser/ast.ts';
 import type { Comment } from '../parser/ast-statement.ts';
 import type { ViewDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { DATABASES } from '../functions/databases.ts';
+import { databaseNamed } from '../catalog/roles/databases.ts';
 import { commentOnCollation } from './collations.ts';
 import { commentOnType } from './enum-types.ts';
 import { findFunction } from './function-lookup.ts';
@@ -19,7 +19,7 @@ import { ownedObject } from '../catalog/roles/rights.ts';
 import { mustRule } from './roles/role-changes.ts';
 import { mustRole } from './roles/role-names.ts';
 import type { Found, SchemaEditor } from './schema-change.ts';
-import { CLASS, DATABASE } from '../catalog/system/oids.ts';
+import { CLASS } from '../catalog/system/oids.ts';
 import { namedObject } from '../introspection/named-objects.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
@@ -73,11 +73,12 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
       yield* editor.mustOwnSchema(named.name);
       yield* editor.ports.catalog.commentOnSchema(named.name, text);
       return;
-    case 'database':
-      if (DATABASES.includes(named.name)) {
-        yield* keep(CLASS.database, DATABASE, ownedObject(roles, 'd', DATABASE));
-      } else editor.ports.warn('3D000', `database "${named.name}" does not exist`);
+    case 'database': {
+      const oid = databaseNamed(roles, named.name)?.oid;
+      if (oid === undefined) editor.ports.warn('3D000', `database "${named.name}" does not exist`);
+      else yield* keep(CLASS.database, oid, ownedObject(roles, 'd', oid));
       return;
+    }
     case 'extension': {
       const extensions = yield* editor.ports.catalog.extensions();
       const found = extensions.find((extension) => extension.name === named.name);

@@ -11,6 +11,8 @@ import { typeKeyName } from '../catalog/descriptors.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { databaseNamed } from '../catalog/roles/databases.ts';
+import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 
 /** Beyond these, a name that is found is missing again the next time. */
 const LOOKUPS_MAX = 10_000;
@@ -19,7 +21,7 @@ export function* withNamesInTxn<T>(
   editor: SchemaEditor,
   bind: (names: CatalogNames) => T,
 ): Steps<T> {
-  const names = new NamesInTxn(editor);
+  const names = new NamesInTxn(editor, yield* editor.ports.catalog.roles());
   for (let lookups = 0; ; lookups++) {
     try {
       return bind(names);
@@ -33,9 +35,15 @@ export function* withNamesInTxn<T>(
 class NamesInTxn implements CatalogNames {
   readonly #editor: SchemaEditor;
   readonly #found = new Map<string, Descriptor | undefined>();
+  readonly #roles: RolesDescriptor;
 
-  constructor(editor: SchemaEditor) {
+  constructor(editor: SchemaEditor, roles: RolesDescriptor) {
     this.#editor = editor;
+    this.#roles = roles;
+  }
+
+  isOwnDatabase(name: string): boolean {
+    return databaseNamed(this.#roles, name)?.oid === this.#editor.ports.catalog.database;
   }
 
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined {

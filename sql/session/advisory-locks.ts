@@ -14,6 +14,8 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
 import type { AdvisoryHooks, AdvisoryLock } from '../functions/eval-context.ts';
 import type { SessionContext } from './session-context.ts';
+import { FIRST_DATABASE } from '../functions/databases.ts';
+import { LONG_NAMES } from '../../src/kv/kv-hold.ts';
 
 type Scope = 'session' | 'transaction';
 
@@ -188,7 +190,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
 
   #add(name: string): Held {
     const { options, shared } = this.#ctx;
-    const hold = shared.kv.hold(name, {
+    const hold = shared.kv.hold(nameIn(shared.catalogCache.database, name), {
       group: this.group,
       processId: options.processId,
       onLost: () => options.onFatal(cutOff()),
@@ -242,4 +244,13 @@ function cutOff(): SqlError {
     'terminating connection because its node is cut off, and cannot answer for its advisory locks',
     { severity: 'FATAL' },
   );
+}
+
+/** What the cluster knows a lock by: in another database than the first, with its OID behind it. */
+function nameIn(database: number, name: string): string {
+  if (database === FIRST_DATABASE) return name;
+  const bytes = Buffer.concat([Buffer.from(name, 'latin1'), Buffer.alloc(4)]);
+  bytes.writeUInt8(LONG_NAMES + name.charCodeAt(0), 0);
+  bytes.writeUInt32BE(database, name.length);
+  return bytes.toString('latin1');
 }

@@ -58,7 +58,7 @@ export function terminated(): SqlError {
   );
 }
 
-function notAllowed(signal: BackendSignal): SqlError {
+export function notAllowed(signal: BackendSignal): SqlError {
   const what = signal === 'cancel' ? 'query is being canceled' : 'process is being terminated';
   return new SqlError(
     SQLSTATE.INSUFFICIENT_PRIVILEGE,

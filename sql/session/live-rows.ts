@@ -11,7 +11,8 @@ import { columnOfText } from '../types/column-text.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import type { TimeZone } from '../types/time-zone.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
-import { DATABASE } from '../catalog/system/oids.ts';
+import { FIRST_DATABASE } from '../functions/databases.ts';
+import { databaseSizeRows } from './database-sizes.ts';
 import { rightsOf } from '../catalog/roles/rights.ts';
 import { READ_ALL_STATS } from '../catalog/roles/roles-descriptor.ts';
 import {
@@ -97,7 +98,7 @@ async function activityRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
     .map((session) => {
       const wait_event = locks.waitsFor(session.pid);
       const { pid, user, role, remote, state, query, applicationName } = session;
-      const id = { datid: DATABASE, pid, usesysid: role, usename: user };
+      const id = { datid: session.database ?? FIRST_DATABASE, pid, usesysid: role, usename: user };
       if (!isSeen(role)) return { ...id, query: '<insufficient privilege>' };
       const { startedMs, queryMs, transactionMs } = session;
       const client = socketAddress(remote);
@@ -128,23 +129,25 @@ async function progressRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
   const nodes = await allNodes(ctx.shared);
   return nodes
     .flatMap((node) => node.sessions)
-    .flatMap(({ pid, role, indexBuild }): readonly SystemRow[] => {
-      if (indexBuild === undefined) return [];
-      if (!isSeen(role)) return [{ pid, datid: DATABASE }];
-      const { tableId, indexOid, rowCount } = indexBuild;
-      const [command, phase] = [1n, 2n];
-      return [
-        {
-          pid,
-          datid: DATABASE,
-          relid: tableId,
-          param1: command,
-          param7: BigInt(indexOid),
-          param10: phase,
-          param13: BigInt(rowCount),
-        },
-      ];
-    });
+    .flatMap(
+      ({ pid, role, indexBuild, database: datid = FIRST_DATABASE }): readonly SystemRow[] => {
+        if (indexBuild === undefined) return [];
+        if (!isSeen(role)) return [{ pid, datid }];
+        const { tableId, indexOid, rowCount } = indexBuild;
+        const [command, phase] = [1n, 2n];
+        return [
+          {
+            pid,
+            datid,
+            relid: tableId,
+            param1: command,
+            param7: BigInt(indexOid),
+            param10: phase,
+            param13: BigInt(rowCount),
+          },
+        ];
+      },
+    );
 }
 
 /** Changes that other nodes have committed are among them once these have told them. */
@@ -262,6 +265,7 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_prepared_statement: preparedRows,
   pg_show_all_settings: settingRows,
   pg_stat_get_activity: activityRows,
+  pg_stat_get_database_sizes: databaseSizeRows,
   pg_stat_get_progress_info: progressRows,
   pg_stat_get_table_upkeep: upkeepRows,
   pg_timezone_abbrevs: abbreviationRows,

@@ -11,9 +11,10 @@ import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import { excludes } from '../../src/kv/lock-strength.ts';
 import { HOLDS_SPAN, tableIdOf } from '../../src/kv/keyspace.ts';
 import { spanContains } from '../../src/base/span.ts';
-import { DATABASE } from '../catalog/system/oids.ts';
+import { FIRST_DATABASE } from '../functions/databases.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { NodeView, SeenSession } from './peer-sessions.ts';
+import { LONG_NAMES } from '../../src/kv/kv-hold.ts';
 
 const TABLE_MODES: Readonly<Record<LockStrength, string>> = {
   'key share': 'RowShareLock',
@@ -28,15 +29,15 @@ const USE_MODES = {
   'schema changed': 'AccessExclusiveLock',
 } as const;
 
-/** What an advisory lock is known by: classid, objid, objsubid. */
+/** What an advisory lock is known by: classid, objid, objsubid, and its database if that is not the first. */
 export function advisoryObject(name: string): SystemRow {
   const bytes = Buffer.from(name, 'latin1');
   return {
     locktype: 'advisory',
-    database: DATABASE,
+    database: name.length > 9 ? bytes.readUInt32BE(9) : FIRST_DATABASE,
     classid: bytes.readUInt32BE(1),
     objid: bytes.readUInt32BE(5),
-    objsubid: bytes[0] ?? 0,
+    objsubid: (bytes[0] ?? 0) % LONG_NAMES,
   };
 }
 
@@ -101,9 +102,10 @@ export class LockView {
       const virtualxid = virtualOf(session);
       yield granted(session, { locktype: 'virtualxid', virtualxid }, 'ExclusiveLock');
       for (const { tableId, how } of uses) {
-        yield granted(session, relation(tableId), USE_MODES[how]);
+        yield granted(session, relation(session, tableId), USE_MODES[how]);
       }
-      for (const { tableId, mode } of tableLocks) yield granted(session, relation(tableId), mode);
+      for (const { tableId, mode } of tableLocks)
+        yield granted(session, relation(session, tableId), mode);
       if (!hasChanges && !uses.some(({ how }) => how !== 'read')) continue;
       held.add(id);
       yield granted(session, transactionOf(id), 'ExclusiveLock');
@@ -130,7 +132,7 @@ export class LockView {
         const mode = self.strength === 'share' ? 'ShareLock' : 'ExclusiveLock';
         yield waitingFor(session, advisoryObject(queue.key.slice(1)), mode);
       } else {
-        const table = relation(must(tableIdOf(queue.key)));
+        const table = relation(session, must(tableIdOf(queue.key)));
         yield waitingFor(session, table, TABLE_MODES[self.strength]);
       }
     }
@@ -145,7 +147,12 @@ function* rowWait(
 ): Iterable<SystemRow> {
   const tableId = tableIdOf(key);
   if (tableId !== undefined) {
-    const tuple = { ...relation(tableId), locktype: 'tuple', page: placeOf(key), tuple: 1 };
+    const tuple = {
+      ...relation(session, tableId),
+      locktype: 'tuple',
+      page: placeOf(key),
+      tuple: 1,
+    };
     const make = isFirst ? granted : waitingFor;
     yield make(session, tuple, 'ExclusiveLock');
   }
@@ -162,8 +169,8 @@ function kindOf({ key, isOfTable }: LockQueue): 'transactionid' | 'relation' | '
   return isOfTable && tableIdOf(key) !== undefined ? 'relation' : 'transactionid';
 }
 
-function relation(oid: number): SystemRow {
-  return { locktype: 'relation', database: DATABASE, relation: oid };
+function relation({ database = FIRST_DATABASE }: SeenSession, oid: number): SystemRow {
+  return { locktype: 'relation', database, relation: oid };
 }
 
 function transactionOf(id: string): SystemRow {

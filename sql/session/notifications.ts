@@ -12,6 +12,7 @@ import type { NotificationHooks } from '../functions/eval-context.ts';
 import type { Listener } from './notification-queue.ts';
 import type { Notification } from './session-api.ts';
 import type { SessionContext } from './session-context.ts';
+import { FIRST_DATABASE } from '../functions/databases.ts';
 
 /** Names of 64 bytes and more are too long, as PostgreSQL has it. */
 const CHANNEL_BYTES = 64;
@@ -26,6 +27,8 @@ type Action =
 
 export class Notifications implements Listener, NotificationHooks {
   readonly #ctx: SessionContext;
+  /** What the names of its database's channels begin with in the queue; no name has that in it. */
+  readonly #prefix: string;
   readonly #channels = new Set<string>();
   /** Of the running transaction, in order. */
   readonly #actions: Action[] = [];
@@ -37,6 +40,8 @@ export class Notifications implements Listener, NotificationHooks {
 
   constructor(ctx: SessionContext) {
     this.#ctx = ctx;
+    const { database } = ctx.shared.catalogCache;
+    this.#prefix = database === FIRST_DATABASE ? '' : `\0${database}\0`;
   }
 
   get channels(): Iterable<string> {
@@ -59,7 +64,8 @@ export class Notifications implements Listener, NotificationHooks {
     if (channel === '') throw badParameter('channel name cannot be empty');
     if (Buffer.byteLength(channel) >= CHANNEL_BYTES) throw badParameter('channel name too long');
     if (Buffer.byteLength(payload) >= PAYLOAD_BYTES) throw badParameter('payload string too long');
-    const notification = { processId: this.#ctx.options.processId, channel, payload };
+    const { processId } = this.#ctx.options;
+    const notification = { processId, channel: this.#prefix + channel, payload };
     this.#act({ kind: 'notify', notification });
   }
 
@@ -142,11 +148,12 @@ export class Notifications implements Listener, NotificationHooks {
 
   // -- what arrives -------------------------------------------------------------------------------------------
 
-  onNotification(notification: Notification): void {
-    const { channel, payload } = notification;
+  onNotification({ processId, channel: named, payload }: Notification): void {
+    if (!named.startsWith(this.#prefix)) return;
+    const channel = named.slice(this.#prefix.length);
     const isAwaited = this.#actions.some((a) => a.kind === 'listen' && a.channel === channel);
     if (!this.#channels.has(channel) && !isAwaited) return;
-    this.#waiting.push(notification);
+    this.#waiting.push({ processId, channel, payload });
     this.#waitingBytes += channel.length + payload.length + 100;
     if (this.#waitingBytes > WAITING_BYTES_MAX) this.#ctx.options.onFatal(tooMany());
     else this.#ctx.options.onNotified?.();

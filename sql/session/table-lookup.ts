@@ -34,6 +34,7 @@ import type { SessionContext } from './session-context.ts';
 import type { SequenceNames } from './sequence-state.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
+import { databaseNamed } from '../catalog/roles/databases.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 
@@ -191,6 +192,11 @@ export class StatementNames implements CatalogNames, RightsPort {
   get user(): Rights | undefined {
     const { user } = this.#ctx.settings.config;
     return user.isSuperuser ? undefined : this.rightsOf(user.oid);
+  }
+
+  isOwnDatabase(name: string): boolean {
+    const { roles, shared } = this.#ctx;
+    return databaseNamed(roles, name)?.oid === shared.catalogCache.database;
   }
 
   get isRowSecurityOn(): boolean {

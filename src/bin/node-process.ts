@@ -41,7 +41,7 @@ import { RESERVED_CONNECTIONS } from '../pgwire/server.ts';
 import { logInToMonitor } from '../pgwire/login/password-login.ts';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
 import { Planner } from '../../sql/plan/planner.ts';
-import { DATABASES } from '../../sql/functions/databases.ts';
+import { FIRST_DATABASE_NAMES } from '../../sql/functions/databases.ts';
 import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { readRules, writtenRules } from './client-rules.ts';
@@ -191,7 +191,7 @@ async function openNode(
     makeSessions: (kv, isReady) =>
       (opened.sessions = new SqlSessionFactory(kv, env, {
         planner: new Planner(),
-        databases: DATABASES,
+        databases: FIRST_DATABASE_NAMES,
         isReady,
         scratch,
         memory: new NodeMemory(config.settings.statementsBytes, collectNurseryEarly),

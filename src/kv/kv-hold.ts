@@ -6,8 +6,13 @@
  */
 import type { LockWait } from './kv-client.ts';
 
-/** Names are all of this length, in characters up to 0xff. */
-export const HOLD_NAME_LENGTH = 9;
+/** Names have characters up to 0xff. Those that begin with this one or a later one are longer than the others. */
+export const LONG_NAMES = 0x80;
+
+/** Of a name that begins with this character: none is the beginning of another. */
+export function holdNameLength(first: number): number {
+  return first < LONG_NAMES ? 9 : 13;
+}
 
 /** `update` excludes everyone, `share` those who want the name alone. */
 export type HoldStrength = 'share' | 'update';

@@ -48,11 +48,11 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
     planner: new Planner(),
   });
   let processId = 100;
-  const open: ScriptHost['open'] = () =>
+  const open: ScriptHost['open'] = (database = 'quorate') =>
     world.settle(
       factory.open({
         user: 'quorate',
-        database: 'quorate',
+        database,
         parameters: new Map(),
         processId: ++processId,
         onFatal: () => undefined,

@@ -5,7 +5,8 @@ import { makeHarness } from './sql-harness.ts';
 import { settle } from './turn-scheduler.ts';
 
 export interface ScriptHost {
-  open(): Promise<Session>;
+  /** `database`: another than the first. */
+  open(database?: string): Promise<Session>;
   /** Moves the clock, firing timers. */
   advance(ms: number): Promise<void>;
   /** Lets everything run that can, until `pending` says 0 or all that is pending waits for a lock. */
@@ -21,7 +22,7 @@ export function localHost(options: LocalKvOptions): ScriptHost {
   const harness = makeHarness(options);
   const { kv, time } = harness;
   return {
-    open: () => harness.open(),
+    open: (database) => harness.open(undefined, database),
     advance: (ms) => {
       time.advance(ms);
       return Promise.resolve();

@@ -4,6 +4,7 @@
  *
  *   > SQL                 run as a Query message; lines that begin with two blanks continue it
  *   c1:> SQL              the same in session c1; it may block: then `c1: blocked` is printed, and its output later
+ *   c1@shop:> SQL         the same in a session of database shop; `c1@shop:leave` ends it
  *   !> SQL                must fail; without `!` it must not (what does otherwise is marked `!!` in the output)
  *   | data                CopyData for the COPY above it (a line each)
  *   [types]> SQL          prints the columns and their types
@@ -38,14 +39,14 @@ interface Actor {
 }
 
 const COMMAND =
-  /^(?:(\w+):)?(!)?(?:\[(types)\])?((?:prepare|execute|advance|more|terminate)\b[^>]*)?(>)?\s?(.*)$/;
+  /^(?:([\w@]+):)?(!)?(?:\[(types)\])?((?:prepare|execute|advance|more|leave)\b[^>]*)?(>)?\s?(.*)$/;
 
 /** Runs a script and compares; returns the text that the script should be. */
 export async function runGolden(file: string, host: ScriptHost): Promise<void> {
   const source = readFileSync(file, 'utf8');
   const actual = await replay(source, host);
   if (actual === source) return;
-  if (process.env['GOLDEN_UPDATE'] === '1' && !/^(\w+: )?!!/m.test(actual)) {
+  if (process.env['GOLDEN_UPDATE'] === '1' && !/^([\w@]+: )?!!/m.test(actual)) {
     writeFileSync(file, actual);
     return;
   }
@@ -112,6 +113,11 @@ class Runner {
     }
     const actor = await this.#actor(command.actor);
     if (actor.running !== undefined) throw new Error(`${command.actor} is still blocked`);
+    if (command.verb === 'leave') {
+      actor.session.close();
+      this.#actors.delete(command.actor);
+      return this.#drain();
+    }
     const prefix = command.actor === '' ? '' : `${command.actor}: `;
     actor.running = this.#execute(command, actor)
       .catch((error: unknown) => {
@@ -227,7 +233,11 @@ class Runner {
   async #actor(name: string): Promise<Actor> {
     let actor = this.#actors.get(name);
     if (actor === undefined) {
-      actor = { session: await this.#host.open(), running: undefined, output: [] };
+      actor = {
+        session: await this.#host.open(name.split('@')[1]),
+        running: undefined,
+        output: [],
+      };
       this.#actors.set(name, actor);
     }
     return actor;

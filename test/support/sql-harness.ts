@@ -69,7 +69,7 @@ export interface Harness {
   readonly time: VirtualTime;
   readonly factory: SqlSessionFactory;
   readonly counters: Counters;
-  open(parameters?: ReadonlyMap<string, string>): Promise<Session>;
+  open(parameters?: ReadonlyMap<string, string>, database?: string): Promise<Session>;
   readonly fatal: SqlError[];
 }
 
@@ -96,10 +96,10 @@ export function harnessOver(kv: LocalKv, time: VirtualTime, memory = new NodeMem
     factory,
     counters,
     fatal,
-    open: (parameters = new Map()) =>
+    open: (parameters = new Map(), database = 'quorate') =>
       factory.open({
         user: 'quorate',
-        database: 'quorate',
+        database,
         parameters,
         processId: ++processId,
         onFatal: (error: SqlError) => fatal.push(error),

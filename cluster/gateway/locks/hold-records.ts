@@ -11,7 +11,7 @@ import { ATTEMPT_ID_LENGTH } from '../../../src/base/ids.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { prefixSpan } from '../../../src/base/span.ts';
 import type { HeldName, HoldStrength } from '../../../src/kv/kv-hold.ts';
-import { HOLD_NAME_LENGTH } from '../../../src/kv/kv-hold.ts';
+import { holdNameLength } from '../../../src/kv/kv-hold.ts';
 import type { KvRow, KvTxn } from '../../../src/kv/kv-client.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import { HOLDS_SPAN } from '../../../src/kv/keyspace.ts';
@@ -77,8 +77,8 @@ export class HoldRecords {
     return this.#change(async (txn) => {
       const rows = await rowsOf(txn, HOLDS_SPAN);
       return rows.map(({ key, value }) => ({
-        name: key.slice(1, 1 + HOLD_NAME_LENGTH),
-        strength: key.length > 2 + HOLD_NAME_LENGTH ? 'share' : 'update',
+        name: key.slice(1, 1 + holdNameLength(key.charCodeAt(1))),
+        strength: key.length > 2 + holdNameLength(key.charCodeAt(1)) ? 'share' : 'update',
         processId: Number(Buffer.from(value).toString('latin1', ATTEMPT_ID_LENGTH)),
       }));
     });

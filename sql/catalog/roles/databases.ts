@@ -6,7 +6,7 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../../functions/databases.ts';
-import type { Database, DatabaseParts, RolesDescriptor } from './roles-descriptor.ts';
+import type { Database, DatabaseParts, RoleSettings, RolesDescriptor } from './roles-descriptor.ts';
 import { FIRST_ROLES, TEMPLATE0, TEMPLATE1 } from './roles-descriptor.ts';
 
 const OPEN = { isTemplate: false, allowsConnections: true, connectionLimit: -1 };
@@ -80,4 +80,14 @@ export function rolesIn(roles: RolesDescriptor, oid: number): RolesDescriptor {
       return each.oid === oid ? { ...each, parts: undefined } : each;
     }),
   };
+}
+
+/** In all databases. */
+export function withoutSettingsOf(roles: RolesDescriptor, role: number): RolesDescriptor {
+  const isKept = (settings: RoleSettings): boolean => settings.role !== role;
+  const databases = roles.databases?.map((each) => {
+    const { parts } = each;
+    return { ...each, parts: parts && { ...parts, settings: parts.settings.filter(isKept) } };
+  });
+  return { ...roles, settings: roles.settings?.filter(isKept), databases };
 }

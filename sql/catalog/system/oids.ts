@@ -35,4 +35,3 @@ export const SHARED_CLASSES: ReadonlySet<number> = new Set([
 
 /** The role that owns what is always there, but for the schema `public`. */
 export const OWNER = 10;
-export const DATABASE = 5;

@@ -4,7 +4,7 @@ import { SqlError, notSupported, undefinedTable } from '../../errors/sql-error.t
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Grant, GrantChange, Privilege } from '../../parser/ast-roles.ts';
 import type { Identifier, QualifiedName } from '../../parser/ast.ts';
-import { DATABASES } from '../../functions/databases.ts';
+import { mustDatabase } from '../../catalog/roles/databases.ts';
 import type {
   RelationDescriptor,
   TableDescriptor,
@@ -14,7 +14,6 @@ import { asRelation, columnsByName, typeKeyName } from '../../catalog/descriptor
 import { findFunction } from '../function-lookup.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { shownName } from '../schema-change.ts';
-import { DATABASE } from '../../catalog/system/oids.ts';
 import { systemRelationInPath } from '../../catalog/system/system-table.ts';
 import { NO_TYPES, resolveTypeName } from '../../catalog/type-names.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
@@ -84,14 +83,12 @@ export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<
     case 'domain':
       yield* grantOnTypes(editor, target.names, complete);
       return;
-    case 'database':
-      for (const { name } of target.names) {
-        if (DATABASES.includes(name)) continue;
-        const message = `database "${name}" does not exist`;
-        throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, message);
-      }
-      yield* grantOnObjects(editor, 'd', [[DATABASE, 'postgres']], complete());
+    case 'database': {
+      const roles = yield* editor.rolesInTxn();
+      const named = target.names.map(({ name }) => [mustDatabase(roles, name).oid, name] as const);
+      yield* grantOnObjects(editor, 'd', named, complete());
       return;
+    }
     case 'schema': {
       for (const { name } of target.names) yield* editor.mustSchema(name);
       const schemas = target.names.map(({ name }) => [name, name] as const);

@@ -115,6 +115,8 @@ function* revokeAll(editor: SchemaEditor, role: number): Steps<void> {
   }
   let roles = yield* editor.rolesInTxn();
   for (const object of roles.objects) {
+    // Databases are neither dropped nor given to another.
+    if (ownerOf(object) === role && object.kind === 'd') continue;
     if (ownerOf(object) === role) roles = withObjectOwner(roles, object.kind, object.of, BOOTSTRAP);
     else if (mentions(object.acl, role) && mayRevoke(editor, rights, object, String(object.of)))
       roles = withObject(roles, { ...object, acl: left(object.acl) });

@@ -5,25 +5,15 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { AlterDatabase, RoleSpec } from '../../parser/ast-roles.ts';
-import { DATABASES } from '../../functions/databases.ts';
+import type { RoleSpec } from '../../parser/ast-roles.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Ownable, SchemaEditor } from '../schema-change.ts';
 import { TableBuilder } from '../../catalog/table-builder.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
 import { changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
-import { DATABASE } from '../../catalog/system/oids.ts';
-import { denied, notOwner } from '../../catalog/roles/denials.ts';
-import { changedSettings } from './role-settings.ts';
 import { newOwner } from './role-names.ts';
 import type { Owned } from '../../catalog/roles/rights.ts';
-import {
-  columnsGivenTo,
-  givenTo,
-  ownedObject,
-  ownerOf,
-  roleWithOid,
-} from '../../catalog/roles/rights.ts';
+import { columnsGivenTo, givenTo, ownedObject, ownerOf } from '../../catalog/roles/rights.ts';
 import type {
   DefaultPrivileges,
   ObjectKind,
@@ -120,27 +110,6 @@ export function* ownerAfter(
     yield* editor.mustLetCreate(object.schema, role.oid);
   }
   return role.oid;
-}
-
-/** ALTER DATABASE ... OWNER TO, SET and RESET. There is one, of several names. */
-export function* alterDatabase(editor: SchemaEditor, { name, change }: AlterDatabase): Steps<void> {
-  if (!DATABASES.includes(name)) {
-    const message = `database "${name}" does not exist`;
-    throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, message);
-  }
-  const roles = yield* editor.rolesInTxn();
-  const rights = yield* editor.rights();
-  if (!rights.owns(ownedObject(roles, 'd', DATABASE))) throw notOwner('database', name);
-  if ('kind' in change) {
-    const place = { role: 0, isOfDatabase: true };
-    yield* editor.writeRoles(changedSettings(editor, roles, place, change));
-    return;
-  }
-  const role = yield* newOwner(editor, change);
-  if (!rights.isSuperuser && roleWithOid(roles, rights.oid)?.createsDatabases !== true) {
-    throw denied('permission denied to change owner of database');
-  }
-  yield* editor.writeRoles(withObjectOwner(roles, 'd', DATABASE, role.oid));
 }
 
 /** ALTER SCHEMA ... OWNER TO */

@@ -10,12 +10,12 @@ import type {
   RoleOption,
   RoleSpec,
 } from '../../parser/ast-roles.ts';
-import { DATABASES } from '../../functions/databases.ts';
+import { mustDatabase, rolesIn, withoutSettingsOf } from '../../catalog/roles/databases.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import { passwordToKeep } from './passwords.ts';
 import { mustRole, newRoleName, noRole } from './role-names.ts';
-import { usesOfRole } from './role-uses.ts';
+import { usesElsewhere, usesOfRole } from './role-uses.ts';
 import type { Rights } from '../../catalog/roles/rights.ts';
 import { rightsOf, roleNamed } from '../../catalog/roles/rights.ts';
 import type { Membership, Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
@@ -262,9 +262,7 @@ function* alterSetting(
 ): Steps<void> {
   const rights = yield* editor.rights();
   const role = spec === undefined ? undefined : mustRole(editor, roles, spec);
-  if (database !== undefined && !DATABASES.includes(database)) {
-    throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, `database "${database}" does not exist`);
-  }
+  const about = database === undefined ? roles : rolesIn(roles, mustDatabase(roles, database).oid);
   if (role === undefined) {
     if (!rights.isSuperuser) throw denied('must be superuser to alter settings globally');
   } else if (role.isSuperuser) {
@@ -273,7 +271,7 @@ function* alterSetting(
     throw denied('permission denied');
   }
   const place = { role: role?.oid ?? 0, isOfDatabase: database !== undefined };
-  yield* editor.writeRoles(changedSettings(editor, roles, place, setting));
+  yield* editor.writeRoles(changedSettings(editor, about, place, setting));
 }
 
 // -- DROP ----------------------------------------------------------------------------------------------------------
@@ -313,10 +311,9 @@ export function* dropRole(editor: SchemaEditor, statement: DropRole): Steps<void
     yield* refuseUsed(editor, roles, role);
     yield* ports.catalog.writeComment({ catalog: CLASS.role, object: oid, text: undefined });
     roles = {
-      ...roles,
+      ...withoutSettingsOf(roles, oid),
       roles: roles.roles.filter((each) => each !== role),
       members: roles.members.filter((each) => each.role !== oid && each.member !== oid),
-      settings: roles.settings?.filter((each) => each.role !== oid),
     };
   }
   yield* editor.writeRoles(roles);
@@ -324,7 +321,8 @@ export function* dropRole(editor: SchemaEditor, statement: DropRole): Steps<void
 
 function* refuseUsed(editor: SchemaEditor, roles: RolesDescriptor, role: Role): Steps<void> {
   const uses = yield* usesOfRole(editor, roles, role.oid);
-  if (uses.length === 0) return;
+  const elsewhere = yield* usesElsewhere(editor, roles, role.oid);
+  if (uses.length === 0 && elsewhere.length === 0) return;
   const lines = uses.slice(0, USES_SHOWN_MAX).map(({ kind, what }) => `${USES[kind]} ${what}`);
   const others = uses.length - lines.length;
   if (others > 0) {
@@ -333,7 +331,7 @@ function* refuseUsed(editor: SchemaEditor, roles: RolesDescriptor, role: Role): 
   throw new SqlError(
     SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
     `role "${role.name}" cannot be dropped because some objects depend on it`,
-    { detail: lines.join('\n') },
+    { detail: [...lines, ...elsewhere].join('\n') },
   );
 }
 

@@ -6,7 +6,7 @@ import { columnsByName } from '../../catalog/descriptors.ts';
 import { derivedSchemaOid } from '../../catalog/part-oids.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { allFunctions, signatureOf } from '../../catalog/system/function-rows.ts';
-import { CLASS, DATABASE, classOf } from '../../catalog/system/oids.ts';
+import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import type { ExtensionEntry, SchemaEntry } from '../../catalog/txn-catalog.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { PUBLIC } from '../../catalog/roles/acl.ts';
@@ -14,6 +14,7 @@ import type { Owned } from '../../catalog/roles/rights.ts';
 import { ownerOf } from '../../catalog/roles/rights.ts';
 import type { OwnedObject, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
+import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
 
 export interface RoleUse {
   readonly catalog: number;
@@ -40,14 +41,31 @@ export function* usesOfRole(
   editor: SchemaEditor,
   roles: RolesDescriptor,
   role: number,
+  catalog = editor.ports.catalog,
 ): Steps<readonly RoleUse[]> {
-  const { catalog } = editor.ports;
   const descriptors = yield* catalog.all();
   const schemas = yield* catalog.schemas();
   const extensions = yield* catalog.extensions();
   const shown = (object: { schema: string; name: string }): string => editor.shown(object);
   const all = [...roleUses({ roles, descriptors, schemas, extensions, shown })];
   return all.filter((use) => use.role === role).sort((a, b) => a.object - b.object);
+}
+
+/** `2 objects in database shop`, for each of the other databases that has some. */
+export function* usesElsewhere(
+  editor: SchemaEditor,
+  roles: RolesDescriptor,
+  role: number,
+): Steps<readonly string[]> {
+  const { catalog } = editor.ports;
+  const lines: string[] = [];
+  for (const { oid, name } of databasesOf(roles)) {
+    if (oid === catalog.database) continue;
+    const uses = yield* usesOfRole(editor, rolesIn(roles, oid), role, catalog.ofDatabase(oid));
+    const count = uses.filter((use) => use.catalog !== CLASS.database).length;
+    if (count > 0) lines.push(`${count} ${count === 1 ? 'object' : 'objects'} in database ${name}`);
+  }
+  return lines;
 }
 
 /** Roles that are always there need nothing to say that they are needed. */
@@ -109,14 +127,17 @@ function* grantsAt(place: Place, acl: Acl, owner: number): Iterable<RoleUse> {
   }
 }
 
-function placeOf({ schemas, extensions }: UseSources, object: OwnedObject): Place | undefined {
+function placeOf(
+  { roles, schemas, extensions }: UseSources,
+  object: OwnedObject,
+): Place | undefined {
   const { kind, of } = object;
   const at = (catalog: number, oid: number, what: string): Place => {
     return { catalog, object: oid, column: 0, what };
   };
   switch (kind) {
     case 'd':
-      return at(CLASS.database, DATABASE, 'database postgres');
+      return at(CLASS.database, Number(of), `database ${databaseWithOid(roles, Number(of))?.name}`);
     case 'n': {
       const oid = schemas.find(({ name }) => name === of)?.oid ?? derivedSchemaOid(String(of));
       return at(CLASS.schema, oid, `schema ${of}`);

@@ -12,7 +12,7 @@ import { createTableOf } from '../../schema/table-of-query.ts';
 import { alterDefaultPrivileges } from '../../schema/roles/default-privileges.ts';
 import { grantPrivileges } from '../../schema/roles/grants.ts';
 import { changeOwned } from '../../schema/roles/owned-objects.ts';
-import { alterDatabase, changeSchemaOwner } from '../../schema/roles/owners.ts';
+import { changeSchemaOwner } from '../../schema/roles/owners.ts';
 import { alterRole, createRole, dropRole, grantRole } from '../../schema/roles/role-changes.ts';
 import { createView } from '../../schema/create-view.ts';
 import { alterCollation, createCollation } from '../../schema/collations.ts';
@@ -46,9 +46,12 @@ import { restarting } from '../run/statement-restart.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 import { findTable, sequenceNames } from '../table-lookup.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
+import type { DatabaseStatement } from '../../parser/ast-databases.ts';
+import { runDatabaseStatement } from './database-statements.ts';
 
 export type SchemaStatement =
   | RoleStatement
+  | DatabaseStatement
   | PolicyStatement
   | AnalyzeRelations
   | TableOfQuery
@@ -112,7 +115,9 @@ export function* runSchemaStatement(
       note: (notice) => notices.push(notice),
       buildLater: isAlone ? (build) => builds.push(build) : undefined,
     });
-    yield* apply(editor, statement);
+    yield* isAboutDatabase(statement)
+      ? runDatabaseStatement(ctx, { editor, block }, statement, isAlone)
+      : apply(editor, statement);
     for (const notice of notices) ctx.notice(sink, notice);
     return tagOf(statement);
   };
@@ -206,7 +211,14 @@ function makeEditor(
   });
 }
 
-function apply(editor: SchemaEditor, statement: SchemaStatement): Steps<void> {
+function isAboutDatabase(statement: SchemaStatement): statement is DatabaseStatement {
+  return statement.kind.endsWith(' database');
+}
+
+function apply(
+  editor: SchemaEditor,
+  statement: Exclude<SchemaStatement, DatabaseStatement>,
+): Steps<void> {
   switch (statement.kind) {
     case 'analyze':
       return analyzeRelations(editor, statement);
@@ -271,8 +283,6 @@ function applyToRoles(editor: SchemaEditor, statement: RoleStatement): Steps<voi
       return grantPrivileges(editor, statement);
     case 'alter default privileges':
       return alterDefaultPrivileges(editor, statement);
-    case 'alter database':
-      return alterDatabase(editor, statement);
     case 'reassign owned':
     case 'drop owned':
       return changeOwned(editor, statement);

@@ -295,7 +295,9 @@ export class StatementRunner {
       case 'grant role':
       case 'grant':
       case 'alter default privileges':
+      case 'create database':
       case 'alter database':
+      case 'drop database':
       case 'reassign owned':
       case 'drop owned':
         return yield* runSchemaStatement(this.#ctx, job, statement, mode);

@@ -1,0 +1,162 @@
+/**
+ * All that is in a database: copied into a new one, or given up, within the statement's transaction. A copy has the same
+ * rows of the catalog and of all indexes, under other ids (renumbering.ts); what a dropped one's indexes hold is swept away
+ * later (garbage-sweeper.ts).
+ */
+import type { Key } from '../../../src/base/span.ts';
+import { prefixSpan } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { indexPrefix } from '../../../src/kv/keyspace.ts';
+import type { CatalogPart } from '../../catalog/catalog-keys.ts';
+import { DatabaseKeys, FIRST_OBJECT_ID, PARTS } from '../../catalog/catalog-keys.ts';
+import { buildKey, databaseKey, homeKey } from '../../catalog/catalog-keys.ts';
+import { decodeDescriptor, decodeName } from '../../catalog/descriptor-codec.ts';
+import { encodeGarbage, encodeName } from '../../catalog/descriptor-codec.ts';
+import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { SHARED_CLASSES } from '../../catalog/system/oids.ts';
+import { rowsIn, writeHome } from '../../catalog/txn-catalog.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import { REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE } from '../../types/sql-type.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import type { Renumbering } from './renumbering.ts';
+import { renumbered, renumberedDescriptor } from './renumbering.ts';
+
+/** Others have a turn after so many descriptors, or rows. */
+const DESCRIPTORS_AT_ONCE = 32;
+const ROWS_AT_ONCE = 1000;
+/** Values of these types are ids that a copy does not have. */
+const NAMES_OF_OBJECTS = new Set(
+  [REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE].map(({ oid }) => oid),
+);
+
+interface Stored {
+  readonly descriptor: Descriptor;
+  readonly value: Uint8Array;
+}
+
+interface Copy {
+  readonly editor: SchemaEditor;
+  readonly ids: Renumbering;
+  readonly from: DatabaseKeys;
+  readonly to: DatabaseKeys;
+}
+
+/** Both by their OIDs. */
+export function* copyContents(
+  editor: SchemaEditor,
+  template: number,
+  database: number,
+): Steps<Renumbering> {
+  const { txn, lock, pause } = editor.ports;
+  const [from, to] = [new DatabaseKeys(template), new DatabaseKeys(database)];
+  const all = yield* storedIn(editor, from);
+  const ids = new Map<number, number>();
+  for (const { descriptor } of all) ids.set(descriptor.id, yield* editor.newObjectId());
+  const copy = { editor, ids, from, to };
+  yield* wait(txn.put(databaseKey(database), Buffer.from('made'), undefined));
+  for (const [i, { descriptor, value }] of all.entries()) {
+    if ((i + 1) % DESCRIPTORS_AT_ONCE === 0) yield* wait(pause());
+    const tableId = renumbered(ids, descriptor.id);
+    yield* wait(txn.bumpFence({ tableId, version: descriptor.version, keepsReads: false }, lock));
+    yield* wait(txn.put(to.descriptor(tableId), renumberedDescriptor(ids, value), undefined));
+    yield* writeHome(txn, tableId, database);
+    if (descriptor.kind !== 'table') continue;
+    for (const index of indexesOf(descriptor)) yield* copyIndex(copy, descriptor, index);
+  }
+  yield* copyCatalog(copy);
+  return ids;
+}
+
+export function* dropContents(editor: SchemaEditor, database: number): Steps<void> {
+  const { txn, lock, pause } = editor.ports;
+  const keys = new DatabaseKeys(database);
+  for (const [i, { descriptor }] of (yield* storedIn(editor, keys)).entries()) {
+    if ((i + 1) % DESCRIPTORS_AT_ONCE === 0) yield* wait(pause());
+    yield* wait(txn.bumpFence({ tableId: descriptor.id, version: 0, keepsReads: false }, lock));
+    yield* wait(txn.delete(homeKey(descriptor.id), undefined));
+    if (descriptor.kind === 'table') yield* editor.discard(descriptor, indexesOf(descriptor));
+  }
+  for (const part of Object.keys(PARTS) as CatalogPart[]) {
+    const rows = yield* rowsIn(txn, keys.span(part));
+    for (const { key } of rows) yield* wait(txn.delete(key, undefined));
+  }
+  const key = databaseKey(database);
+  if (database < FIRST_OBJECT_ID) yield* wait(txn.put(key, Buffer.from('dropped'), undefined));
+  else yield* wait(txn.delete(key, undefined));
+}
+
+function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescriptor[] {
+  return [primary, ...indexes];
+}
+
+/** But the roles, which are of all databases. */
+function* storedIn({ ports }: SchemaEditor, keys: DatabaseKeys): Steps<readonly Stored[]> {
+  const rows = yield* rowsIn(ports.txn, keys.span('descriptors'));
+  const all = rows.map(({ value }) => ({ value, descriptor: decodeDescriptor(value) }));
+  return all.filter(({ descriptor }) => descriptor.kind !== 'roles');
+}
+
+function* copyIndex(
+  { editor, ids }: Copy,
+  table: TableDescriptor,
+  index: IndexDescriptor,
+): Steps<void> {
+  const { txn, pause } = editor.ports;
+  const { id, version } = table;
+  const fence = { tableId: renumbered(ids, id), version };
+  if (index.isBuilding === true) {
+    // Nobody fills it here: it is dropped as what was left behind.
+    const build = encodeGarbage({ tableId: fence.tableId, indexId: index.id });
+    yield* wait(txn.put(buildKey(fence.tableId, index.id), build, undefined));
+  }
+  const [before, after] = [indexPrefix(id, index.id), indexPrefix(fence.tableId, index.id)];
+  const cursor = txn.scan(prefixSpan(before), { tableId: id, version });
+  try {
+    let count = 0;
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      if (count === 0) refuseNamesOfObjects(table);
+      for (const { key, value } of rows) {
+        yield* wait(txn.put((after + key.slice(before.length)) as Key, value, fence));
+        if (++count % ROWS_AT_ONCE === 0) yield* wait(pause());
+      }
+    }
+  } finally {
+    cursor.close();
+  }
+}
+
+function refuseNamesOfObjects({ schema, name, columns }: TableDescriptor): void {
+  const column = columns.find(({ type }) => NAMES_OF_OBJECTS.has((type.element ?? type).oid));
+  if (column === undefined) return;
+  throw notSupported(
+    `rows of table "${schema}.${name}" cannot be copied: column "${column.name}" holds OIDs`,
+    'Objects of the new database have other OIDs. Keep their names as text, or empty the table.',
+  );
+}
+
+/** All of it but descriptors. */
+function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
+  const { txn } = editor.ports;
+  for (const part of ['schemas', 'extensions', 'sequences'] as const) {
+    for (const { key, value } of yield* rowsIn(txn, from.span(part))) {
+      yield* wait(txn.put(to.key(part, from.restOf(key)), value, undefined));
+    }
+  }
+  for (const { key, value } of yield* rowsIn(txn, from.span('names'))) {
+    const { kind, id } = decodeName(value);
+    const entry = encodeName({ kind, id: renumbered(ids, id) });
+    yield* wait(txn.put(to.key('names', from.restOf(key)), entry, undefined));
+  }
+  for (const { key } of yield* rowsIn(txn, from.span('uses'))) {
+    const [used = 0, reader = 0] = from.idsOf(key).map((id) => renumbered(ids, id));
+    yield* wait(txn.put(to.use(used, reader), Buffer.from(String(reader), 'latin1'), undefined));
+  }
+  for (const { key, value } of yield* rowsIn(txn, from.span('comments'))) {
+    const [catalog = 0, before = 0] = from.idsOf(key);
+    if (SHARED_CLASSES.has(catalog)) continue;
+    const object = renumbered(ids, before);
+    const text = Buffer.from(value).toString('utf8').replace(` ${before} `, ` ${object} `);
+    yield* wait(txn.put(to.comment(catalog, object), Buffer.from(text, 'utf8'), undefined));
+  }
+}

@@ -1,0 +1,271 @@
+/**
+ * CREATE, ALTER and DROP DATABASE. Each is one transaction. What may be done is asked first by the roles as the node knows
+ * them, and again once they are locked: that comes last, so that those who copy or drop do not wait for each other long.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import {
+  databaseNamed,
+  databasesOf,
+  mustDatabase,
+  ownParts,
+  rolesIn,
+} from '../../catalog/roles/databases.ts';
+import { denied, notOwner } from '../../catalog/roles/denials.ts';
+import { ownedObject, rightsOf, roleWithOid } from '../../catalog/roles/rights.ts';
+import type {
+  Database,
+  DatabaseParts,
+  RolesDescriptor,
+} from '../../catalog/roles/roles-descriptor.ts';
+import { CLASS } from '../../catalog/system/oids.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { FIRST_DATABASE } from '../../functions/databases.ts';
+import type {
+  AlterDatabase,
+  CreateDatabase,
+  DatabaseStatement,
+  DropDatabase,
+} from '../../parser/ast-databases.ts';
+import { withObjectOwner, withoutObject } from '../roles/owners.ts';
+import { newOwner } from '../roles/role-names.ts';
+import { changedSettings } from '../roles/role-settings.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import { copyContents, dropContents } from './contents.ts';
+import { DatabaseOptions } from './options.ts';
+import type { Renumbering } from './renumbering.ts';
+import { renumbered } from './renumbering.ts';
+
+/** All of them are in one descriptor. */
+const DATABASES_MAX = 1000;
+
+export interface DatabasePorts {
+  /** Waits a while for other sessions to leave a database, or ends them. How many are still there. */
+  othersLeft(database: number, isForced: boolean): Steps<number>;
+  /** Nobody else changes the roles until the transaction ends, and it reads the newest. */
+  lockRoles(): Steps<void>;
+}
+
+export function changeDatabase(
+  editor: SchemaEditor,
+  ports: DatabasePorts,
+  statement: DatabaseStatement,
+): Steps<void> {
+  switch (statement.kind) {
+    case 'create database':
+      return createDatabase(editor, ports, statement);
+    case 'alter database':
+      return alterDatabase(editor, ports, statement);
+    case 'drop database':
+      return dropDatabase(editor, ports, statement);
+  }
+}
+
+function* createDatabase(
+  editor: SchemaEditor,
+  ports: DatabasePorts,
+  { name, options: given }: CreateDatabase,
+): Steps<void> {
+  const options = new DatabaseOptions(editor, given, true);
+  const plain = { oid: 0, name, isTemplate: false, allowsConnections: true, connectionLimit: -1 };
+  const made = options.appliedTo(plain);
+  const source = options.value('template') ?? 'template1';
+  const template = mayCreate(editor, yield* editor.ports.catalog.roles(), name, source);
+  yield* mustBeUnused(ports, template.oid, `source database "${source}"`);
+  const oid = yield* editor.newObjectId();
+  const ids = yield* copyContents(editor, template.oid, oid);
+  const roles = yield* lockedRoles(editor, ports);
+  mustBeSame(template, mayCreate(editor, roles, name, source));
+  const ownerName = options.value('owner');
+  const owner =
+    ownerName === undefined
+      ? editor.ports.user.oid
+      : (yield* newOwner(editor, { name: ownerName, position: 0 })).oid;
+  const parts = copiedParts(ownParts(rolesIn(roles, template.oid)), ids);
+  const databases = [...databasesOf(roles), { ...made, oid, parts }];
+  yield* editor.writeRoles(withObjectOwner({ ...roles, databases }, 'd', oid, owner));
+}
+
+/** Its template. */
+function mayCreate(
+  editor: SchemaEditor,
+  roles: RolesDescriptor,
+  name: string,
+  source: string,
+): Database {
+  if (!createsDatabases(editor, roles)) throw denied('permission denied to create database');
+  const template = databaseNamed(roles, source);
+  if (template === undefined) {
+    const message = `template database "${source}" does not exist`;
+    throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, message);
+  }
+  if (!template.isTemplate && !owns(editor, roles, template)) {
+    throw denied(`permission denied to copy database "${source}"`);
+  }
+  mustBeFree(roles, name);
+  if (databasesOf(roles).length < DATABASES_MAX) return template;
+  const message = `a cluster can have at most ${DATABASES_MAX} databases`;
+  throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
+}
+
+/** Settings are not taken over. */
+function copiedParts({ objects, defaults }: DatabaseParts, ids: Renumbering): DatabaseParts {
+  const copied = objects.map((each) => {
+    return typeof each.of === 'number' ? { ...each, of: renumbered(ids, each.of) } : each;
+  });
+  return { objects: copied, defaults, settings: [] };
+}
+
+function* dropDatabase(
+  editor: SchemaEditor,
+  ports: DatabasePorts,
+  statement: DropDatabase,
+): Steps<void> {
+  const { catalog } = editor.ports;
+  const database = mayDrop(editor, yield* catalog.roles(), statement);
+  if (database === undefined) return;
+  const { oid, name } = database;
+  yield* mustBeUnused(ports, oid, `database "${name}"`, statement.isForced);
+  yield* dropContents(editor, oid);
+  const roles = yield* lockedRoles(editor, ports);
+  const now = mayDrop(editor, roles, statement);
+  // Another has dropped it meanwhile, or given it another name.
+  mustBeSame(database, now);
+  yield* catalog.writeComment({ catalog: CLASS.database, object: oid, text: undefined });
+  const databases = databasesOf(roles).filter((each) => each.oid !== oid);
+  yield* editor.writeRoles(withoutObject({ ...roles, databases }, 'd', oid));
+}
+
+/** Undefined: there is none, and need not be. */
+function mayDrop(
+  editor: SchemaEditor,
+  roles: RolesDescriptor,
+  { name, ifExists }: DropDatabase,
+): Database | undefined {
+  if (ifExists && databaseNamed(roles, name) === undefined) {
+    editor.ports.notice('00000', `database "${name}" does not exist, skipping`);
+    return undefined;
+  }
+  const database = mustOwn(editor, roles, name);
+  if (database.isTemplate) {
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, 'cannot drop a template database');
+  }
+  if (database.oid === editor.ports.catalog.database) {
+    throw new SqlError(SQLSTATE.OBJECT_IN_USE, 'cannot drop the currently open database');
+  }
+  if (database.oid !== FIRST_DATABASE) return database;
+  throw notSupported(`database "${name}" cannot be dropped`, 'Drop the schemas that are in it.');
+}
+
+function* alterDatabase(
+  editor: SchemaEditor,
+  ports: DatabasePorts,
+  { name, change }: AlterDatabase,
+): Steps<void> {
+  if (change.kind === 'rename') {
+    yield* renameDatabase(editor, ports, name, change.to);
+    return;
+  }
+  const options = new DatabaseOptions(editor, 'options' in change ? change.options : [], false);
+  const roles = yield* editor.rolesInTxn();
+  const database = mustOwn(editor, roles, name);
+  switch (change.kind) {
+    case 'options': {
+      const changed = options.appliedTo(database);
+      if (!changed.allowsConnections && database.oid === editor.ports.catalog.database) {
+        const message = 'cannot disallow connections for current database';
+        throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+      }
+      yield* editor.writeRoles(withDatabase(roles, changed));
+      return;
+    }
+    case 'setting': {
+      const place = { role: 0, isOfDatabase: true };
+      const about = rolesIn(roles, database.oid);
+      yield* editor.writeRoles(changedSettings(editor, about, place, change.setting));
+      return;
+    }
+    case 'owner': {
+      const role = yield* newOwner(editor, change.owner);
+      if (!createsDatabases(editor, roles)) {
+        throw denied('permission denied to change owner of database');
+      }
+      yield* editor.writeRoles(withObjectOwner(roles, 'd', database.oid, role.oid));
+      return;
+    }
+    case 'refresh':
+      editor.ports.notice('00000', 'version has not changed');
+  }
+}
+
+function* renameDatabase(
+  editor: SchemaEditor,
+  ports: DatabasePorts,
+  name: string,
+  to: string,
+): Steps<void> {
+  const roles = yield* editor.rolesInTxn();
+  const database = mustOwn(editor, roles, name);
+  if (!createsDatabases(editor, roles)) throw denied('permission denied to rename database');
+  mustBeFree(roles, to);
+  if (database.oid === editor.ports.catalog.database) {
+    throw notSupported('current database cannot be renamed');
+  }
+  if (database.oid === FIRST_DATABASE) {
+    const hint = 'Copy it with CREATE DATABASE ... TEMPLATE.';
+    throw notSupported(`database "${name}" cannot be renamed`, hint);
+  }
+  yield* mustBeUnused(ports, database.oid, `database "${name}"`);
+  yield* editor.writeRoles(withDatabase(roles, { ...database, name: to }));
+}
+
+function withDatabase(roles: RolesDescriptor, changed: Database): RolesDescriptor {
+  const databases = databasesOf(roles).map((each) => (each.oid === changed.oid ? changed : each));
+  return { ...roles, databases };
+}
+
+function* lockedRoles(editor: SchemaEditor, ports: DatabasePorts): Steps<RolesDescriptor> {
+  yield* ports.lockRoles();
+  return yield* editor.rolesInTxn();
+}
+
+/** The name stands for another one than when the statement began: it is to be run again. */
+function mustBeSame(before: Database, now: Database | undefined): void {
+  if (now?.oid === before.oid) return;
+  const message = `database "${before.name}" was changed concurrently`;
+  throw new SqlError(SQLSTATE.SERIALIZATION_FAILURE, message);
+}
+
+function* mustBeUnused(
+  ports: DatabasePorts,
+  oid: number,
+  shown: string,
+  isForced = false,
+): Steps<void> {
+  const count = yield* ports.othersLeft(oid, isForced);
+  if (count === 0) return;
+  const others = count === 1 ? 'is 1 other session' : `are ${count} other sessions`;
+  throw new SqlError(SQLSTATE.OBJECT_IN_USE, `${shown} is being accessed by other users`, {
+    detail: `There ${others} using the database.`,
+  });
+}
+
+function mustBeFree(roles: RolesDescriptor, name: string): void {
+  if (databaseNamed(roles, name) === undefined) return;
+  throw new SqlError(SQLSTATE.DUPLICATE_DATABASE, `database "${name}" already exists`);
+}
+
+function createsDatabases({ ports }: SchemaEditor, roles: RolesDescriptor): boolean {
+  const role = roleWithOid(roles, ports.user.oid);
+  return role !== undefined && (role.isSuperuser || role.createsDatabases);
+}
+
+function owns({ ports }: SchemaEditor, roles: RolesDescriptor, { oid }: Database): boolean {
+  return rightsOf(roles, ports.user.oid).owns(ownedObject(roles, 'd', oid));
+}
+
+function mustOwn(editor: SchemaEditor, roles: RolesDescriptor, name: string): Database {
+  const database = mustDatabase(roles, name);
+  if (owns(editor, roles, database)) return database;
+  throw notOwner('database', name);
+}

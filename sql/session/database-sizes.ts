@@ -1,0 +1,39 @@
+/** What each database takes at this node: its catalog and its tables, for `pg_database_size`. */
+import type { Span } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { run, wait } from '../../src/base/steps.ts';
+import { tableSpan } from '../../src/kv/keyspace.ts';
+import { databasesOf } from '../catalog/roles/databases.ts';
+import { ownedObject, rightsOf } from '../catalog/roles/rights.ts';
+import { READ_ALL_STATS } from '../catalog/roles/roles-descriptor.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
+import type { TxnCatalog } from '../catalog/txn-catalog.ts';
+import type { SessionContext } from './session-context.ts';
+import { withCatalog } from './table-lookup.ts';
+
+/** Without `bytes` of those that the user may not connect to. */
+export async function databaseSizeRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+  return run(withCatalog(ctx, (catalog) => catalog.aside(sizes(ctx, catalog))));
+}
+
+function* sizes(ctx: SessionContext, own: TxnCatalog): Steps<SystemRow[]> {
+  const { roles, settings, shared } = ctx;
+  const rights = rightsOf(roles, settings.config.user.oid);
+  const rows: SystemRow[] = [];
+  for (const { oid, name } of databasesOf(roles)) {
+    const mayConnect = rights.privileges('d', ownedObject(roles, 'd', oid)).includes('c');
+    let bytes: bigint | null = null;
+    if (mayConnect || rights.hasRightsOf(READ_ALL_STATS)) {
+      const spans = yield* spansOf(own.ofDatabase(oid));
+      const found = yield* wait(Promise.all(spans.map((span) => shared.kv.sizeOf(span))));
+      bytes = BigInt(found.reduce((sum, each) => sum + each, 0));
+    }
+    rows.push({ datid: oid, datname: name, bytes });
+  }
+  return rows;
+}
+
+function* spansOf(catalog: TxnCatalog): Steps<readonly Span[]> {
+  const tables = (yield* catalog.all()).filter(({ kind }) => kind === 'table');
+  return [catalog.keys.span('descriptors'), ...tables.map(({ id }) => tableSpan(id))];
+}

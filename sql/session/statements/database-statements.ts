@@ -1,0 +1,75 @@
+/** CREATE, ALTER and DROP DATABASE in a session: where they may run, and the other sessions that are in their way. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { denied } from '../../catalog/roles/denials.ts';
+import { rightsOf, roleWithOid } from '../../catalog/roles/rights.ts';
+import { ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { FIRST_DATABASE } from '../../functions/databases.ts';
+import type { DatabaseStatement } from '../../parser/ast-databases.ts';
+import { changeDatabase } from '../../schema/databases/database-changes.ts';
+import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { notAllowed } from '../backend-signals.ts';
+import type { SeenSession } from '../peer-sessions.ts';
+import { allNodes, signalElsewhere, signalHere } from '../peer-sessions.ts';
+import type { SessionContext } from '../session-context.ts';
+import type { TransactionBlock } from '../transaction-block.ts';
+
+/** A client that has just said goodbye may still be there: it is looked for again, less and less often. */
+const LEAVING_MS_MAX = 5000;
+const FIRST_PAUSE_MS = 1;
+const PAUSE_MS_MAX = 100;
+
+/** `isAlone`: it is a transaction by itself. */
+export function runDatabaseStatement(
+  ctx: SessionContext,
+  { editor, block }: { readonly editor: SchemaEditor; readonly block: TransactionBlock },
+  statement: DatabaseStatement,
+  isAlone: boolean,
+): Steps<void> {
+  if (!isAlone && statement.kind !== 'alter database') {
+    const message = `${statement.kind.toUpperCase()} cannot run inside a transaction block`;
+    throw new SqlError(SQLSTATE.ACTIVE_SQL_TRANSACTION, message);
+  }
+  const ports = {
+    othersLeft: (database: number, isForced: boolean) => othersLeft(ctx, database, isForced),
+    lockRoles: () => wait(block.txn.lockTable(ROLES_ID, editor.ports.lock)),
+  };
+  return changeDatabase(editor, ports, statement);
+}
+
+function* othersLeft(ctx: SessionContext, database: number, isForced: boolean): Steps<number> {
+  const { clock, scheduler } = ctx.shared.env;
+  const untilMs = clock.monotonicMs() + LEAVING_MS_MAX;
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    const all = (yield* wait(allNodes(ctx.shared))).flatMap(({ sessions }) => sessions);
+    const others = all.filter((each) => {
+      return (each.database ?? FIRST_DATABASE) === database && each.pid !== ctx.options.processId;
+    });
+    if (others.length === 0 || clock.monotonicMs() >= untilMs) return others.length;
+    if (isForced) yield* terminate(ctx, others);
+    yield* wait(new Promise<void>((resolve) => scheduler.after(pauseMs, resolve)));
+    ctx.signal.throwIfAborted();
+  }
+}
+
+/** All of them, or none. */
+function* terminate(ctx: SessionContext, sessions: readonly SeenSession[]): Steps<void> {
+  const { oid: role, isSuperuser } = ctx.settings.config.user;
+  const rights = rightsOf(ctx.roles, role);
+  for (const other of isSuperuser ? [] : sessions) {
+    if (roleWithOid(ctx.roles, other.role)?.isSuperuser === true) {
+      throw denied('must be a superuser to terminate superuser process');
+    }
+    if (!rights.hasRightsOf(other.role) && !rights.hasRightsOf(SIGNAL_BACKEND)) {
+      throw notAllowed('terminate');
+    }
+  }
+  for (const { pid } of sessions) {
+    const request = { pid, signal: 'terminate', role, isSuperuser } as const;
+    if (signalHere(ctx.shared, request) === 'nobody') {
+      yield* wait(signalElsewhere(ctx.shared, request));
+    }
+  }
+}
