@@ -19,7 +19,7 @@
  *   0x02 'a' <table>                 how many of its rows have changed (sql/statistics)
  *   0x02 't' <table>                 statistics that a node has made of it unasked
  *
- * Ids of descriptors are unique over all databases. The roles, and comments on what all databases share, lie in the first.
+ * Ids of descriptors are unique over all databases, but see `isFixedOid`. The roles, and comments on what all databases share, lie in the first.
  * Names are UTF-8 bytes; they hold no 0x00.
  */
 import type { Key, Span } from '../../src/base/span.ts';

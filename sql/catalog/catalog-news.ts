@@ -9,7 +9,8 @@ import type { KvClient, TableFence } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from './roles/roles-descriptor.ts';
-import { newestAnywhere } from './txn-catalog.ts';
+import { newestAnywhere, newestIn } from './txn-catalog.ts';
+import { isFixedOid } from '../types/enumeration.ts';
 
 export class CatalogNews {
   readonly #kv: KvClient;
@@ -30,20 +31,33 @@ export class CatalogNews {
       await this.hear({ tableId: ROLES_ID, version: -1 });
       return;
     }
-    const { tableId, version } = table;
-    if (this.#caches().some((cache) => cache.byId(tableId)?.version === version)) return;
     try {
-      const found =
-        version === 0 ? undefined : await run(newestAnywhere(this.#kv, tableId, this.#signal));
-      for (const cache of this.#caches()) {
-        if (found === undefined) cache.forget(tableId);
-        else if (found.database === cache.database || tableId === ROLES_ID) {
-          cache.announce(found.descriptor);
-        }
-      }
+      await (isFixedOid(table.tableId) ? this.#learnInAll(table.tableId) : this.#learn(table));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       for (const cache of this.#caches()) cache.clear();
     }
+  }
+
+  async #learn({ tableId, version }: TableFence): Promise<void> {
+    if (this.#caches().some((cache) => cache.byId(tableId)?.version === version)) return;
+    const found =
+      version === 0 ? undefined : await run(newestAnywhere(this.#kv, tableId, this.#signal));
+    for (const cache of this.#caches()) {
+      if (found === undefined) cache.forget(tableId);
+      else if (found.database === cache.database || tableId === ROLES_ID) {
+        cache.announce(found.descriptor);
+      }
+    }
+  }
+
+  /** Any of the databases may be meant. */
+  async #learnInAll(id: number): Promise<void> {
+    const learning = this.#caches().map(async (cache) => {
+      const found = await run(newestIn(this.#kv, cache, id, this.#signal));
+      if (found === undefined) cache.forget(id);
+      else cache.announce(found);
+    });
+    await Promise.all(learning);
   }
 }

@@ -23,6 +23,7 @@ import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import { FIRST_ROLES, ROLES_ID } from './roles/roles-descriptor.ts';
 import { rolesIn } from './roles/databases.ts';
 import { SHARED_CLASSES } from './system/oids.ts';
+import { isFixedOid } from '../types/enumeration.ts';
 
 /** Schemas that always exist. */
 export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
@@ -236,7 +237,7 @@ export class TxnCatalog {
   *newestById(id: number): Steps<Descriptor | undefined> {
     const known = this.#cache.byId(id);
     if (known !== undefined) return known;
-    const descriptor = yield* this.#newest(id);
+    const descriptor = yield* newestIn(this.#kv, this.#cache, id, this.#caller.signal);
     if (descriptor !== undefined) this.#cache.put(descriptor);
     return descriptor;
   }
@@ -251,19 +252,10 @@ export class TxnCatalog {
   *roles(): Steps<RolesDescriptor> {
     const known = this.ownRoles ?? this.#cache.byId(ROLES_ID);
     if (known?.kind === 'roles') return known;
-    const found = yield* this.#newest(ROLES_ID);
+    const found = yield* newestIn(this.#kv, this.#cache, ROLES_ID, this.#caller.signal);
     const roles = found?.kind === 'roles' ? found : rolesIn(FIRST_ROLES, this.database);
     this.#cache.put(roles);
     return roles;
-  }
-
-  *#newest(id: number): Steps<Descriptor | undefined> {
-    const reader = this.#kv.begin({ txnMaxBytes: READ_BYTES, signal: this.#caller.signal });
-    try {
-      return yield* readDescriptor(reader, this.#cache, id);
-    } finally {
-      reader.rollback();
-    }
   }
 
   /** Within the transaction: the answer, also that there is nothing, joins its read set. */
@@ -512,6 +504,21 @@ export class TxnCatalog {
   }
 }
 
+/** In the database of the cache, whatever that knows. */
+export function* newestIn(
+  kv: KvClient,
+  cache: CatalogCache,
+  id: number,
+  signal: AbortSignal,
+): Steps<Descriptor | undefined> {
+  const reader = kv.begin({ txnMaxBytes: READ_BYTES, signal });
+  try {
+    return yield* readDescriptor(reader, cache, id);
+  } finally {
+    reader.rollback();
+  }
+}
+
 /** In whatever database it is. */
 export function* newestById(
   kv: KvClient,
@@ -548,7 +555,7 @@ export function* readAnywhere(txn: KvTxn, id: number): Steps<PlacedDescriptor | 
 
 /** Says where a descriptor is found by who has only its id. */
 export function* writeHome(txn: KvTxn, id: number, database: number): Steps<void> {
-  if (database === FIRST_DATABASE) return;
+  if (database === FIRST_DATABASE || isFixedOid(id)) return;
   yield* wait(txn.put(homeKey(id), Buffer.from(String(database), 'latin1'), undefined));
 }
 

@@ -31,6 +31,11 @@ export const ENUM_ARRAYS = 0x4000_0000;
 /** Always the same, as operators and functions are declared with it: the last that an enum type could have. */
 export const CITEXT_OID = ENUM_ARRAYS - 1;
 
+/** Types of extensions have the same OID in all databases that have them, which no other descriptors do. */
+export function isFixedOid(oid: number): boolean {
+  return oid > ENUM_ARRAYS - 256 && oid < ENUM_ARRAYS;
+}
+
 /** The enum type with this OID, or whose arrays have it. */
 export function enumOidOf(oid: number): number {
   return oid >= ENUM_ARRAYS && oid < 2 * ENUM_ARRAYS ? oid - ENUM_ARRAYS : oid;

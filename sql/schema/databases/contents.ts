@@ -21,6 +21,7 @@ import { REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE } from '../../ty
 import type { SchemaEditor } from '../schema-change.ts';
 import type { Renumbering } from './renumbering.ts';
 import { renumbered, renumberedDescriptor } from './renumbering.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
 
 /** Others have a turn after so many descriptors, or rows. */
 const DESCRIPTORS_AT_ONCE = 32;
@@ -52,14 +53,17 @@ export function* copyContents(
   const [from, to] = [new DatabaseKeys(template), new DatabaseKeys(database)];
   const all = yield* storedIn(editor, from);
   const ids = new Map<number, number>();
-  for (const { descriptor } of all) ids.set(descriptor.id, yield* editor.newObjectId());
+  for (const { id } of all.map(({ descriptor }) => descriptor)) {
+    if (!isFixedOid(id)) ids.set(id, yield* editor.newObjectId());
+  }
   const copy = { editor, ids, from, to };
   yield* wait(txn.put(databaseKey(database), Buffer.from('made'), undefined));
   for (const [i, { descriptor, value }] of all.entries()) {
     if ((i + 1) % DESCRIPTORS_AT_ONCE === 0) yield* wait(pause());
     const tableId = renumbered(ids, descriptor.id);
-    yield* wait(txn.bumpFence({ tableId, version: descriptor.version, keepsReads: false }, lock));
     yield* wait(txn.put(to.descriptor(tableId), renumberedDescriptor(ids, value), undefined));
+    if (isFixedOid(tableId)) continue;
+    yield* wait(txn.bumpFence({ tableId, version: descriptor.version, keepsReads: false }, lock));
     yield* writeHome(txn, tableId, database);
     if (descriptor.kind !== 'table') continue;
     for (const index of indexesOf(descriptor)) yield* copyIndex(copy, descriptor, index);
@@ -73,6 +77,7 @@ export function* dropContents(editor: SchemaEditor, database: number): Steps<voi
   const keys = new DatabaseKeys(database);
   for (const [i, { descriptor }] of (yield* storedIn(editor, keys)).entries()) {
     if ((i + 1) % DESCRIPTORS_AT_ONCE === 0) yield* wait(pause());
+    if (isFixedOid(descriptor.id)) continue;
     yield* wait(txn.bumpFence({ tableId: descriptor.id, version: 0, keepsReads: false }, lock));
     yield* wait(txn.delete(homeKey(descriptor.id), undefined));
     if (descriptor.kind === 'table') yield* editor.discard(descriptor, indexesOf(descriptor));
