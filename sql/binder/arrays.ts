@@ -52,7 +52,7 @@ export function bindArray(binder: ExprBinder, expr: ArrayExpr, wanted?: SqlType)
     if (element.kind !== 'array') return binder.placed(element);
     return { scalar: bindArray(binder, element, wanted), position: element.position };
   });
-  const isNested = members.some(({ scalar }) => scalar.type.name === 'array');
+  const isNested = members.some(({ scalar: { type } }) => type.name === 'array' && !type.domain);
   const common =
     wanted === undefined
       ? coerceCommon(ctx, members, 'ARRAY')
@@ -121,9 +121,15 @@ export function bindArrayQuery(
 
 /** Where one subscript is a slice, all are: `a[2:3][4]` is `a[2:3][1:4]`. */
 export function bindSubscripts(binder: ExprBinder, expr: Subscripted): Scalar {
+  return subscriptsOf(binder, binder.placed(expr.operand), expr);
+}
+
+export function subscriptsOf(
+  binder: ExprBinder,
+  { scalar: operand, position: start }: Placed,
+  { subscripts, position }: Pick<Subscripted, 'subscripts' | 'position'>,
+): Scalar {
   const { ctx } = binder;
-  const { subscripts, position } = expr;
-  const { scalar: operand, position: start } = binder.placed(expr.operand);
   const { type } = operand;
   if (type.name === 'jsonb') return bindJsonSubscripts(binder, operand, subscripts);
   if (type.name === 'name' && subscripts.length === 1 && !subscripts.some((s) => s.isSlice)) {

@@ -8,7 +8,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Delete, SetItem, TargetColumn, Update } from '../parser/ast-change.ts';
 import type { SelectItem } from '../parser/ast.ts';
-import { bindPart } from './arrays.ts';
+import { withPartWritten, withPartsChecked } from './written-parts.ts';
 import { isRead } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
@@ -187,11 +187,13 @@ export function bindSet(
     }
     const given = targetValue(ctx, target, value);
     const whole = before?.expr ?? columnScalar(must(columns[ordinal]));
-    const expr = isPart ? bindPart(binder, whole, written, given) : given;
+    const expr = isPart ? withPartWritten(binder, whole, written, given) : given;
     assignments.set(ordinal, { ordinal, expr, isPart });
   }
   asksToChange(changed, 'w', [...assignments.keys()]);
-  return [...assignments.values()];
+  return [...assignments.values()].map(({ ordinal, expr, isPart }) => {
+    return { ordinal, expr: isPart ? withPartsChecked(ctx, expr) : expr };
+  });
 }
 
 function valuesOf(

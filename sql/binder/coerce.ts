@@ -238,6 +238,7 @@ interface ValueTarget {
   readonly name: string;
   readonly type: SqlType;
   readonly partPosition?: number | undefined;
+  readonly field?: string | undefined;
 }
 
 /** As a value for a column: 42804 with the name of the column. */
@@ -249,15 +250,15 @@ export function coerceToColumn(ctx: BindContext, value: Placed, target: ValueTar
 
 export function wrongValueType(
   ctx: BindContext,
-  { name, type, partPosition }: ValueTarget,
+  { name, type, partPosition, field }: ValueTarget,
   given: { readonly type: SqlType; readonly position: number },
 ): SqlError {
   const wanted = formatType(withModifier(type, -1));
+  const whole = field === undefined ? `column "${name}"` : `subfield "${field}"`;
   return datatypeMismatch(
-    (partPosition !== undefined
+    (partPosition !== undefined && field === undefined
       ? `subscripted assignment to "${name}" requires type ${wanted}`
-      : `column "${name}" is of type ${wanted}`) +
-      ` but expression is of type ${displayName(given.type)}`,
+      : `${whole} is of type ${wanted}`) + ` but expression is of type ${displayName(given.type)}`,
     undefined,
     'You will need to rewrite or cast the expression.',
   ).at(ctx.text, partPosition ?? given.position);

@@ -11,14 +11,15 @@ import { ParameterTypes } from './parameters.ts';
 import { Scope } from './scope.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { checkedAs } from './domain-values.ts';
+import { defaultSqlOf } from '../catalog/held-types.ts';
 
 /** That of its domain, or else NULL, where there is none. Errors do not point into the statement, which does not have the text. */
 export function bindDefault(
   ctx: BindContext,
-  column: Pick<ColumnDescriptor, 'defaultSql' | 'type' | 'name'>,
+  column: Pick<ColumnDescriptor, 'defaultSql' | 'defaultTypes' | 'type' | 'name'>,
 ): Scalar {
   const { type } = column;
-  const text = column.defaultSql ?? type.domain?.defaultSql;
+  const text = defaultSqlOf(column);
   if (text === undefined) return checkedAs(ctx, constant(type, null), type);
   const own = new BindContext({
     text,
@@ -26,7 +27,7 @@ export function bindDefault(
     catalog: {
       relation: () => undefined,
       byId: () => undefined,
-      type: typesOf([column.type]),
+      type: typesOf([type, ...(column.defaultTypes ?? [])]),
       collation: SYSTEM_ONLY,
     },
     evalContext: ctx.evalContext,

@@ -17,7 +17,7 @@ import type {
   NullIf,
   UnaryOperation,
 } from '../parser/ast.ts';
-import { BOOL, UNKNOWN, isArrayType } from '../types/sql-type.ts';
+import { BOOL, UNKNOWN, isArrayType, withoutDomain } from '../types/sql-type.ts';
 import { bindArray, bindArrayQuery, bindSubscripts } from './arrays.ts';
 import type { BindContext } from './bind-context.ts';
 import { inOrder, orderedType, sharedCollation } from './collations.ts';
@@ -51,6 +51,7 @@ import { withoutSetCalls } from './set-calls.ts';
 import { bindRow, bindTypeName, bindWholeRow } from './rows.ts';
 import { startOf } from './start-of.ts';
 import { bindColumnRef, bindField } from './fields.ts';
+import { checkedAs } from './domain-values.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -113,14 +114,8 @@ export class ExpressionBinder implements ExprBinder {
       case 'and':
       case 'or':
         return this.#logical(expr);
-      case 'cast': {
-        const type = bindTypeName(ctx, expr.type);
-        ctx.notes?.type(expr.type, type);
-        if (expr.operand.kind === 'array' && isArrayType(type)) {
-          return bindArray(this, expr.operand, type);
-        }
-        return coerceExplicit(ctx, this.placed(expr.operand), type, expr.position);
-      }
+      case 'cast':
+        return this.#cast(expr);
       case 'collate':
         return this.#collate(expr);
       default:
@@ -221,6 +216,18 @@ export class ExpressionBinder implements ExprBinder {
       default:
         return unreachable(expr);
     }
+  }
+
+  #cast({ operand, type: name, position }: Extract<Expr, { kind: 'cast' }>): Scalar {
+    const { ctx } = this;
+    const type = bindTypeName(ctx, name);
+    ctx.notes?.type(name, type);
+    if (operand.kind === 'array' && isArrayType(type)) {
+      const array = bindArray(this, operand, withoutDomain(type));
+      return type.domain === undefined ? array : checkedAs(ctx, array, type);
+    }
+    const scalar = operand.kind === 'row' ? bindRow(this, operand, type) : this.bind(operand);
+    return coerceExplicit(ctx, { scalar, position: startOf(operand) }, type, position);
   }
 
   #unary(expr: UnaryOperation): Scalar {

@@ -14,7 +14,7 @@ export function bindColumnRef(binder: ExprBinder, ref: ColumnRef): Scalar {
   if (found !== undefined) return found.value ?? { ...columnScalar(found.column), position };
   const isWhole = parts.length === 1;
   const table = scope.table(ctx, isWhole ? parts : parts.slice(0, -1), position);
-  for (const { column } of table.columns) ctx.uses(column);
+  for (const { column } of table.wholeRow ?? table.columns) ctx.uses(column);
   const scalar = bindWholeRow(table, position);
   if (isWhole) return scalar;
   const name = parts.at(-1) ?? '';

@@ -196,7 +196,7 @@ function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Sc
       own.map(({ column }) => column),
     );
     const columns = namedColumns(ctx, item, table, own);
-    const tables = [{ ...names, columns, hidden }];
+    const tables = [{ ...names, columns, hidden, wholeRow: own }];
     const within = new Scope({ parent: around, hidden: tables });
     return { rel: withSample(ctx, rel, item, within), tables, columns };
   }

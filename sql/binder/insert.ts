@@ -9,7 +9,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { IndexElement, Insert, OnConflict } from '../parser/ast-change.ts';
 import type { Expr, Query, Values } from '../parser/ast.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { bindPart } from './arrays.ts';
+import { withPartWritten, withPartsChecked } from './written-parts.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
@@ -101,8 +101,12 @@ function wholeRow(
   values.forEach((value, i) => {
     const { ordinal, column, isPart, written } = must(targets[i]);
     const whole = given.get(ordinal) ?? constant(column.type, null);
-    given.set(ordinal, isPart ? bindPart(binder, whole, written, value) : value);
+    given.set(ordinal, isPart ? withPartWritten(binder, whole, written, value) : value);
   });
+  for (const [ordinal, value] of given) {
+    const isParted = targets.some((target) => target.ordinal === ordinal && target.isPart);
+    if (isParted) given.set(ordinal, withPartsChecked(binder.ctx, value));
+  }
   return changed.scan.table.columns.map((column, ordinal): Scalar | undefined => {
     const value = given.get(ordinal);
     if (value !== undefined && !isOverridden(statement, column)) return value;

@@ -5,7 +5,6 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ScalarImpl } from '../functions/function-types.ts';
 import type { Expr, FieldAccess, RowConstructor, TypeName } from '../parser/ast.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
-import { isSameLayout } from '../types/made-types.ts';
 import { resolveTypeName } from '../catalog/type-names.ts';
 import { listArray } from '../types/array.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
@@ -16,6 +15,7 @@ import {
   arrayOf,
   displayName,
   fieldsOf,
+  isUnknown,
   recordOf,
 } from '../types/sql-type.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
@@ -24,7 +24,7 @@ import { columnScalar } from './bind-context.ts';
 import { ROW, callOf, rowOfType } from './call-of.ts';
 import { columnType } from './collations.ts';
 import type { Placed } from './coerce.ts';
-import { finishUnknown } from './coerce.ts';
+import { coerceExplicit, finishUnknown } from './coerce.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import type { ScopeTable } from './scope.ts';
 import { startOf } from './start-of.ts';
@@ -37,27 +37,19 @@ export function rowOf(fields: readonly RecordField[], values: readonly Scalar[])
 
 /** What a table's name means where a column may stand. Of a function that gives plain values, it is the value. */
 export function bindWholeRow(table: ScopeTable, position: number): Scalar {
-  const values = table.columns.map(
+  const columns = table.wholeRow ?? table.columns;
+  const values = columns.map(
     ({ column, value }): Scalar => value ?? { ...columnScalar(column), position },
   );
   const [only] = values;
   if (table.isScalar === true && only !== undefined) return only;
-  const type = wholeRowType(table);
+  const type =
+    typeOfDescriptor(table.relation) ??
+    recordOf(columns.map(({ name, column }) => ({ name, type: column.type })));
   if (table.presence === undefined) return rowOfType(type, values);
   const impl: ScalarImpl = (all) => (all.at(-1) === null ? null : listArray(all.slice(0, -1)));
   const presence = { ...columnScalar(table.presence), position };
   return callOf(ROW_IF_THERE, type, [...values, presence], impl, false);
-}
-
-/** A view that was made before its table got other columns has rows of it that are no longer of its type. */
-function wholeRowType({ relation, columns }: ScopeTable): SqlType {
-  const named = typeOfDescriptor(relation);
-  const isSame = (field: RecordField, i: number): boolean => {
-    const type = columns[i]?.column.type;
-    return type?.oid === field.type.oid && isSameLayout(type, field.type);
-  };
-  if (named?.fields?.length === columns.length && named.fields.every(isSame)) return named;
-  return recordOf(columns.map(({ name, column }) => ({ name, type: column.type })));
 }
 
 /** The type of a name: also that of the rows of a table or view. */
@@ -80,7 +72,8 @@ export function expandedFields(binder: ExprBinder, expr: Expr): readonly Placed[
     return bindFields(binder, expr).map(({ value }) => ({ scalar: value, position }));
   }
   if (expr.kind !== 'star ref') return undefined;
-  const row = binder.bind(expr);
+  const table = binder.scope.table(binder.ctx, expr.qualifier, position);
+  const row = bindWholeRow({ ...table, relation: undefined, wholeRow: undefined }, position);
   if (row.type.name !== 'record') return [{ scalar: row, position }];
   return fieldsOf(row.type).map((_field, i) => ({ scalar: fieldAt(row, i), position }));
 }
@@ -89,8 +82,13 @@ export function rowFields(binder: ExprBinder, { fields }: RowConstructor): reado
   return fields.flatMap((field) => expandedFields(binder, field) ?? binder.placed(field));
 }
 
-export function bindRow(binder: ExprBinder, expr: RowConstructor): Scalar {
-  const values = rowFields(binder, expr).map((field) => finishUnknown(binder.ctx, field));
+/** `wanted`: the type that it is cast to, which says what its parameters are. */
+export function bindRow(binder: ExprBinder, expr: RowConstructor, wanted?: SqlType): Scalar {
+  const values = rowFields(binder, expr).map((field, i) => {
+    const type = isUnknown(field.scalar.type) ? wanted?.fields?.[i]?.type : undefined;
+    if (type === undefined) return finishUnknown(binder.ctx, field);
+    return coerceExplicit(binder.ctx, field, type, field.position);
+  });
   return rowOf(
     values.map((value, i) => ({ name: `f${i + 1}`, type: columnType(binder.ctx, value) })),
     values,

@@ -36,6 +36,8 @@ export interface ScopeTable {
   readonly schema: string | undefined;
   /** The table's own name, where an alias stands for it. */
   readonly relation?: RelationDescriptor | undefined;
+  /** All that the relation has now, of which a view may know only some. Missing: `columns`. */
+  readonly wholeRow?: readonly ScopeColumn[] | undefined;
   /** What it is, if there are no rows of tables in it that could be locked. */
   readonly unlocked?: 'a function' | 'a join' | 'a WITH query' | 'VALUES' | undefined;
   /** Of an outer join, on the side of which there may be no row: NULL there, and nowhere else. See presence.ts. */

@@ -1,13 +1,11 @@
-/** What INSERT and UPDATE write to: columns, and parts of arrays (`a[2]`, `a[1:3]`), and the values for them. */
+/** What INSERT and UPDATE write to: columns, and parts of them (`a[2]`, `a[1:3]`, `c.f`), and the values for them. */
 import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 import type { TargetColumn } from '../parser/ast-change.ts';
 import type { Expr } from '../parser/ast.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/sql-type.ts';
-import { partType } from './arrays.ts';
+import { isPartOfColumn, writtenField, writtenPartType } from './written-parts.ts';
 import type { BindContext } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
 import { writtenOrdinal } from './change-targets.ts';
@@ -24,6 +22,8 @@ export interface WriteTarget {
   readonly type: SqlType;
   readonly isPart: boolean;
   readonly partPosition: number | undefined;
+  /** Its name, where the part is a field. */
+  readonly field: string | undefined;
   readonly written: TargetColumn;
 }
 
@@ -32,19 +32,22 @@ export function bindWriteTarget(
   target: ChangeTarget,
   written: TargetColumn,
 ): WriteTarget {
-  const { name, subscripts, field, position } = written;
+  const { name, position } = written;
   const ordinal = writtenOrdinal(ctx, target, written);
   const column = must(target.scan.table.columns[ordinal]);
-  const isPart = subscripts.length > 0;
-  const type = isPart ? partType(ctx, column.type, written) : column.type;
-  if (field !== undefined) {
-    const message =
-      `cannot assign to field "${field}" of column "${name}" ` +
-      `because its type ${displayName(type)} is not a composite type`;
-    throw ctx.error(SQLSTATE.DATATYPE_MISMATCH, message, position);
-  }
+  const isPart = isPartOfColumn(written);
+  const type = writtenPartType(ctx, column.type, written);
   const partPosition = isPart ? position : undefined;
-  return { ordinal, column, name, type, isPart, partPosition, written };
+  return {
+    ordinal,
+    column,
+    name,
+    type,
+    isPart,
+    partPosition,
+    field: writtenField(written),
+    written,
+  };
 }
 
 /** A value for a column; undefined: DEFAULT. */
@@ -59,5 +62,6 @@ export function targetValue(
 ): Scalar {
   if (value !== undefined) return coerceToColumn(ctx, value, target);
   if (!target.isPart) return bindDefault(ctx, target.column);
-  throw ctx.refused('cannot set an array element to DEFAULT', target.written.position);
+  const part = target.field === undefined ? 'an array element' : 'a subfield';
+  throw ctx.refused(`cannot set ${part} to DEFAULT`, target.written.position);
 }

@@ -16,7 +16,8 @@ import type {
 } from './descriptors.ts';
 import { hasDeferrableKeys, isPlainIndex } from './descriptors.ts';
 import { withDerivedOids } from './part-oids.ts';
-import { madeTypesIn, partsOf } from '../types/made-types.ts';
+import { holdsType, madeTypesIn, partsOf } from '../types/made-types.ts';
+import { typesHeldBy } from './held-types.ts';
 
 const FORMAT = 1;
 /** Of tables with foreign keys, or that others refer to: whoever does not know what these ask of writers is not to write. */
@@ -114,11 +115,12 @@ function isOfMoreTypes(type: SqlType): boolean {
 }
 
 function hasOwnTypes(relation: TableDescriptor | ViewDescriptor): boolean {
-  const types = madeTypesIn(relation.columns.map(({ type }) => type));
-  if (types.some(({ domain, relation: name }) => (domain ?? name) !== undefined)) return true;
-  if (relation.kind === 'view') return false;
-  const { namedTypes, ofTypeId, columns } = relation;
-  return (namedTypes ?? ofTypeId) !== undefined || columns.some((each) => each.defaultTypes);
+  if (relation.kind === 'table' && relation.ofTypeId !== undefined) return true;
+  const isOfColumn = ({ oid }: SqlType): boolean =>
+    relation.columns.some(({ type }) => holdsType(type, oid));
+  return madeTypesIn(typesHeldBy(relation)).some((type) => {
+    return type.enumeration === undefined || type.domain !== undefined || !isOfColumn(type);
+  });
 }
 
 export function encodeName(entry: NameEntry): Uint8Array {

@@ -35,7 +35,7 @@ export interface ColumnDescriptor {
   /** Of either. */
   readonly defaultOid?: number | undefined;
   readonly tuning?: ColumnTuning | undefined;
-  /** Those of the catalog that the default names, besides that of the column. */
+  /** Those of the catalog that the default names. */
   readonly defaultTypes?: readonly SqlType[] | undefined;
   /** COMMENT ON, of all that has one. */
   readonly comment?: string | undefined;
@@ -124,6 +124,8 @@ export interface IndexDescriptor {
 }
 
 export interface CheckDescriptor {
+  /** Those of the catalog that `sql` names. */
+  readonly types?: readonly SqlType[] | undefined;
   /** It is there only because a parent has it. */
   readonly isInherited?: boolean | undefined;
   /** NO INHERIT: children do not get it. */
@@ -239,8 +241,6 @@ export interface TableDescriptor extends Owned {
   readonly referencedBy?: readonly Referrer[] | undefined;
   /** Missing: it is not partitioned, and has neither parents nor children. */
   readonly family?: Family | undefined;
-  /** Types of the catalog that checks and indexes name, besides those of the columns. */
-  readonly namedTypes?: readonly SqlType[] | undefined;
   /** Of CREATE TABLE OF: the composite type whose attributes are its columns. */
   readonly ofTypeId?: number | undefined;
   readonly nextColumnId: number;

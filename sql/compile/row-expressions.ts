@@ -27,6 +27,7 @@ import { NO_ROW } from './frame.ts';
 import { OuterColumns, RowEnv } from './row-env.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import { checkersBy } from '../functions/value-checks.ts';
+import { typesHeldBy } from '../catalog/held-types.ts';
 
 function noQuery(): never {
   throw notSupported('a query is not supported here');
@@ -68,10 +69,6 @@ export function frameOf(ctx: EvalContext): Frame {
   return { execution: undefined as never, parameters: [], ctx, outer: NO_ROW, memo: new Map() };
 }
 
-export function typesIn({ columns }: TableDescriptor): readonly SqlType[] {
-  return columns.map(({ type }) => type);
-}
-
 export interface BoundOverRow {
   readonly ctx: BindContext;
   readonly scalar: Scalar;
@@ -108,7 +105,7 @@ function bindOverRow(
   clause: string,
   bind: (binder: ExpressionBinder) => Scalar,
 ): BoundOverRow {
-  const ctx = contextOf(text, typesIn(table));
+  const ctx = contextOf(text, typesHeldBy(table));
   const target = bindTarget(ctx, table);
   const { tables, columns } = target;
   const scalar = bind(new ExpressionBinder(ctx, new Scope({ tables, columns }).in(clause)));

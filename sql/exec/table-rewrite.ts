@@ -151,14 +151,23 @@ export class TableRewrite implements SchemaRows {
     for (const { index } of writer.indexes) yield* this.fillIndex(to, index);
   }
 
-  *verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void> {
-    const codec = codecOf(table);
+  verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void> {
     const ordinal = table.columns.findIndex((other) => other.id === column.id);
-    const read = codec.readerOf([ordinal]);
-
-    yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
-      for (const row of rows) if (read(row)[ordinal] === null) throw containsNull(table, column);
+    return this.verifyColumn(table, ordinal, (value) => {
+      if (value === null) throw containsNull(table, column);
     });
+  }
+
+  *verifyColumn(
+    table: TableDescriptor,
+    ordinal: number,
+    verify: (value: Datum) => void,
+  ): Steps<void> {
+    const codec = codecOf(table);
+    const read = codec.readerOf([ordinal]);
+    yield* this.#eachBatch(table, codec.fence, (rows) =>
+      evaluatingEach(rows, (row) => verify(read(row)[ordinal] ?? null)),
+    );
   }
 
   *verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void> {

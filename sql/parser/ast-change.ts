@@ -29,7 +29,8 @@ export interface Insert {
 /** A column to write, or a part of it: `a[1]`, `a[2:3]`, `a.b`. */
 export interface TargetColumn extends Identifier {
   readonly subscripts: readonly Subscript[];
-  readonly field?: string;
+  /** Of what the subscripts lead to, with what is written behind it. */
+  readonly field?: TargetColumn;
 }
 export interface OnConflict {
   readonly target: ConflictColumns | ConflictConstraint | undefined;

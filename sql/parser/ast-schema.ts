@@ -8,6 +8,7 @@ import type { Execute, Statement } from './ast-statement.ts';
 import type { Expr, Identifier, QualifiedName, Query, TypeName } from './ast.ts';
 import type { FamilyAction, PartitionBy, PartitionOf } from './ast-partition.ts';
 import type { Tuning } from './ast-upkeep.ts';
+import type { AttributeChange, DomainChange, TypeDefinition } from './ast-types.ts';
 
 // ---------------------------------------------------------------------------------------------------------------
 // CREATE, DROP
@@ -284,11 +285,11 @@ export interface CreateView {
   readonly query: Query;
   readonly position: number;
 }
-/** `CREATE TYPE t AS ENUM (...)` */
-export interface CreateEnum {
+/** CREATE TYPE and CREATE DOMAIN. */
+export interface CreateType {
   readonly kind: 'create type';
   readonly name: QualifiedName;
-  readonly labels: readonly string[];
+  readonly definition: TypeDefinition;
   readonly position: number;
 }
 /** `options` or `from`: another one. */
@@ -309,6 +310,8 @@ export interface AlterCollation {
 export type CollationChange = { readonly kind: 'refresh version' } | ObjectMove;
 export interface AlterType {
   readonly kind: 'alter type';
+  /** Written as ALTER DOMAIN. */
+  readonly isDomain?: boolean;
   readonly name: QualifiedName;
   readonly change: TypeChange;
   readonly position: number;
@@ -321,6 +324,8 @@ export type TypeChange =
       readonly place: { readonly isBefore: boolean; readonly label: string } | undefined;
     }
   | { readonly kind: 'rename value'; readonly from: string; readonly to: string }
+  | { readonly kind: 'attributes'; readonly changes: readonly AttributeChange[] }
+  | { readonly kind: 'domain'; readonly change: DomainChange }
   | ObjectMove;
 /** Another name, schema or owner. */
 export interface ObjectMove {
@@ -337,6 +342,7 @@ export interface Drop {
     | 'sequence'
     | 'collation'
     | 'type'
+    | 'domain'
     | 'view'
     | 'materialized view'
     | 'statistics';

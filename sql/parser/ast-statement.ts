@@ -16,7 +16,7 @@ import type {
   AlterCollation,
   AlterType,
   CreateCollation,
-  CreateEnum,
+  CreateType,
   CreateIndex,
   AlterSchema,
   RenameSchema,
@@ -55,7 +55,7 @@ export type Statement =
   | AlterCollation
   | AlterType
   | CreateCollation
-  | CreateEnum
+  | CreateType
   | PolicyStatement
   | AlterIndexSplit
   | AlterRangeTransfer

@@ -31,6 +31,7 @@ export abstract class AlterGrammar extends CreateGrammar {
       { ALT: () => this.SUBRULE(this.alterRange, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.alterSequence, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.alterType, { ARGS: [position] }) },
+      { ALT: () => this.SUBRULE(this.alterDomain, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.alterPolicy, { ARGS: [position] }) },
       {
         ALT: () => {

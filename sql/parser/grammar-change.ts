@@ -113,15 +113,25 @@ export abstract class ChangeGrammar extends QueryGrammar {
     'targetColumn',
     (): TargetColumn => {
       const column = this.SUBRULE(this.identifier);
-      const subscripts: Subscript[] = [];
+      const parts = [{ ...column, subscripts: [] as Subscript[] }];
       this.MANY(() => {
-        subscripts.push(this.SUBRULE(this.subscript));
+        this.OR([
+          {
+            ALT: () => {
+              const subscript = this.SUBRULE(this.subscript);
+              parts.at(-1)?.subscripts.push(subscript);
+            },
+          },
+          {
+            ALT: () => {
+              this.CONSUME(T.Dot);
+              const token = this.CONSUME(T.ColumnLabel);
+              parts.push({ name: valueOf(token), position: token.startOffset, subscripts: [] });
+            },
+          },
+        ]);
       });
-      const field = this.OPTION(() => {
-        this.CONSUME(T.Dot);
-        return valueOf(this.CONSUME(T.ColumnLabel));
-      });
-      return { ...column, subscripts, ...(field === undefined ? {} : { field }) };
+      return (parts as TargetColumn[]).reduceRight((field, part) => ({ ...part, field }));
     },
   );
 

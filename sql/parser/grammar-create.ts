@@ -58,6 +58,7 @@ export abstract class CreateGrammar extends TuningGrammar {
       { ALT: () => this.SUBRULE(this.createStatistics, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createExtension, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createType, { ARGS: [position] }) },
+      { ALT: () => this.SUBRULE(this.createDomain, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createCollation, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createPolicy, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.refusedObject, { ARGS: ['CREATE', position] }) },
@@ -466,6 +467,7 @@ export abstract class CreateGrammar extends TuningGrammar {
         { ALT: () => (this.CONSUME(K.sequence), 'sequence') },
         { ALT: () => (this.CONSUME(K.statistics), 'statistics') },
         { ALT: () => (this.CONSUME(K.type), 'type') },
+        { ALT: () => (this.CONSUME(K.domain), 'domain') },
         { ALT: () => (this.CONSUME(K.view), 'view') },
         {
           ALT: () => {
@@ -526,7 +528,6 @@ export abstract class CreateGrammar extends TuningGrammar {
       { ALT: () => valueOf(this.CONSUME(K.aggregate)) },
       { ALT: () => valueOf(this.CONSUME(K.cast)) },
       { ALT: () => valueOf(this.CONSUME(K.conversion)) },
-      { ALT: () => valueOf(this.CONSUME(K.domain)) },
       { ALT: () => valueOf(this.CONSUME(K.function)) },
       { ALT: () => valueOf(this.CONSUME(K.language)) },
       { ALT: () => valueOf(this.CONSUME(K.operator)) },
@@ -563,7 +564,6 @@ export abstract class CreateGrammar extends TuningGrammar {
 
 /** Kinds of objects of which Quorate never has one: there is nothing to drop. */
 const NEVER_THERE: ReadonlySet<string> = new Set([
-  'domain',
   'function',
   'procedure',
   'routine',
@@ -585,7 +585,6 @@ function missingObject(
   if (name === undefined || !NEVER_THERE.has(object)) return undefined;
   const shown = name.join('.');
   if (['function', 'procedure', 'routine'].includes(object)) return `${object} ${shown}()`;
-  const kind = object === 'domain' ? 'type' : object;
   const place = table === undefined ? '' : ` for relation "${table.join('.')}"`;
-  return `${kind} "${shown}"${place}`;
+  return `${object} "${shown}"${place}`;
 }

@@ -1,9 +1,9 @@
-/** CREATE TYPE ... AS ENUM and ALTER TYPE. Other kinds of types are named and refused. */
+/** CREATE and ALTER of enum types, composite types and domains. Other kinds of types are named and refused. */
 import type { QualifiedName } from './ast.ts';
 import type { RoleSpec } from './ast-roles.ts';
 import type { ObjectMove, TypeChange } from './ast-schema.ts';
 import type { Statement } from './ast-statement.ts';
-import { PartitionGrammar } from './grammar-partition.ts';
+import { OwnTypeGrammar } from './grammar-own-types.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
@@ -11,7 +11,7 @@ import { K } from './tokens.ts';
 
 type Place = Extract<TypeChange, { kind: 'add value' }>['place'];
 
-export abstract class EnumGrammar extends PartitionGrammar {
+export abstract class EnumGrammar extends OwnTypeGrammar {
   protected readonly createType: Rule<Statement, [position: number]> = this.RULE(
     'createType',
     (position: number): Statement => {
@@ -24,16 +24,51 @@ export abstract class EnumGrammar extends PartitionGrammar {
             this.CONSUME(K.as);
             this.CONSUME(K.enum);
             const labels = this.SUBRULE(this.enumLabels);
-            return { kind: 'create type', name, labels, position };
+            return { kind: 'create type', name, definition: { kind: 'enum', labels }, position };
+          },
+        },
+        {
+          GATE: () => this.isNext(K.as) && this.isSecond(T.LeftParen),
+          ALT: () => {
+            this.CONSUME1(K.as);
+            const attributes = this.SUBRULE(this.attributeList);
+            const definition = { kind: 'composite', attributes } as const;
+            return { kind: 'create type', name, definition, position };
           },
         },
         {
           ALT: () => {
             this.SUBRULE(this.skipRest);
-            return { kind: 'unsupported', phrase: 'CREATE TYPE without AS ENUM', position };
+            return { kind: 'unsupported', phrase: 'CREATE TYPE of a range or base type', position };
           },
         },
       ]);
+    },
+  );
+
+  protected readonly createDomain: Rule<Statement, [position: number]> = this.RULE(
+    'createDomain',
+    (position: number): Statement => {
+      this.CONSUME(K.domain);
+      const name = this.SUBRULE(this.qualifiedName);
+      const definition = this.SUBRULE(this.domainDefinition);
+      return { kind: 'create type', name, definition, position };
+    },
+  );
+
+  protected readonly alterDomain: Rule<Statement, [position: number]> = this.RULE(
+    'alterDomain',
+    (position: number): Statement => {
+      this.CONSUME(K.domain);
+      const name = this.SUBRULE(this.qualifiedName);
+      const change = this.OR<TypeChange>([
+        {
+          GATE: () => this.isSecond(K.to) || this.isSecond(K.schema),
+          ALT: () => this.SUBRULE(this.objectMove),
+        },
+        { ALT: () => ({ kind: 'domain', change: this.SUBRULE(this.domainChange) }) },
+      ]);
+      return { kind: 'alter type', isDomain: true, name, change, position };
     },
   );
 
@@ -84,9 +119,16 @@ export abstract class EnumGrammar extends PartitionGrammar {
           },
         },
         {
+          GATE: () => this.isSecond(K.attribute),
+          ALT: () => {
+            const changes = this.SUBRULE(this.attributeChanges);
+            return { kind: 'alter type', name, change: { kind: 'attributes', changes }, position };
+          },
+        },
+        {
           ALT: () => {
             this.SUBRULE(this.skipRest);
-            return { kind: 'unsupported', phrase: 'ALTER TYPE of attributes', position };
+            return { kind: 'unsupported', phrase: 'ALTER TYPE of a base type', position };
           },
         },
       ]);

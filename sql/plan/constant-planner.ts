@@ -31,12 +31,12 @@ import { isImmutable } from '../compile/fold.ts';
 import {
   bindRow,
   bindValue,
+  checkerOf,
   compileIn,
   compileRow,
   contextIn,
   contextOf,
   frameOf,
-  typesIn,
 } from '../compile/row-expressions.ts';
 import type { AsOf, Expr } from '../parser/ast.ts';
 import { columnNames } from '../parser/column-names.ts';
@@ -49,7 +49,9 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { TableCheck } from './change-writing.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
-import { typeAfter, withTypeRenamed, withTypeSchemas } from './renamed-types.ts';
+import { withTypeRenamed, withTypeSchemas } from './renamed-types.ts';
+import { typesHeldBy } from '../catalog/held-types.ts';
+import { typesWith, valueAsNow, withTypeNow } from '../types/made-types.ts';
 
 export class ConstantPlanner {
   readonly #checks = new WeakMap<TableDescriptor, readonly TableCheck[]>();
@@ -85,8 +87,10 @@ export class ConstantPlanner {
     return { type: scalar.type, value };
   }
 
-  columnDefault(sql: string, type: SqlType): Computed {
-    if (hasOwnParts(type)) return this.constant(parseExpression(sql), type, sql);
+  columnDefault(sql: string, type: SqlType, named?: readonly SqlType[]): Computed {
+    if (hasOwnParts(type) || named !== undefined) {
+      return computed(boundDefault(parseExpression(sql), { name: 'value', type }, sql, named));
+    }
     const key = `${type.oid} ${type.modifier} ${sql}`;
     let known = this.#defaults.get(key);
     if (known === undefined) {
@@ -111,34 +115,38 @@ export class ConstantPlanner {
 
   schemaExpressions(text: string, evalContext: EvalContext): SchemaExpressions {
     return {
-      defaultSql: (expr, column, type, before = type) =>
-        defaultSql(expr, { name: column, type }, text, [type, before]),
+      defaultSql: (expr, column, type, named = []) =>
+        defaultSql(expr, { name: column, type }, text, [type, ...named]),
       checkSql: (expr, table) => {
         bindRow(table, expr, text, 'check constraints');
-        return printExpression(withTypeSchemas(expr, typesIn(table)));
+        return printExpression(withTypeSchemas(expr, typesHeldBy(table)));
       },
       indexExpression: (expr, table) => {
         const { scalar } = bindValue(table, expr, text, 'index expressions');
         mustBeImmutable(isImmutable(scalar), 'expression');
-        return { sql: textInIndex(withTypeSchemas(expr, typesIn(table))), type: scalar.type };
+        return { sql: textInIndex(withTypeSchemas(expr, typesHeldBy(table))), type: scalar.type };
       },
       indexCondition: (expr, table) => {
         mustBeImmutable(
           isImmutable(bindRow(table, expr, text, 'index predicates').scalar),
           'predicate',
         );
-        return textInIndex(withTypeSchemas(expr, typesIn(table)));
+        return textInIndex(withTypeSchemas(expr, typesHeldBy(table)));
       },
       withType,
       columnsOf: (expr) => columnNames(expr),
-      constantOf: (sql, type) => {
-        const scalar = boundDefault(parseExpression(sql), { name: 'value', type }, sql);
+      constantOf: (sql, type, named) => {
+        const scalar = boundDefault(parseExpression(sql), { name: 'value', type }, sql, named);
         const isFixed = !isVolatile(scalar) && !mayWait(scalar);
         return isFixed ? computed(scalar)(evalContext) : undefined;
       },
-      valueOf: (sql, type) => {
-        const value = this.columnDefault(sql, type);
+      valueOf: (sql, type, named) => {
+        const value = this.columnDefault(sql, type, named);
         return () => value(evalContext);
+      },
+      valueCheck: (type) => {
+        const check = checkerOf(type);
+        return (value) => check?.run(value, evalContext);
       },
       view: (query, catalog) => {
         const notes = new QueryNotes();
@@ -204,21 +212,24 @@ function withType(
   after: SqlType,
 ): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes'> {
   const columns = table.columns.map((column) => {
-    const type = typeAfter(column.type, before, after);
-    const { defaultSql: sql } = column;
-    if (sql === undefined || type === column.type) return { ...column, type };
-    const ctx = contextOf(sql, [column.type]);
+    const { defaultSql: sql, defaultTypes: named } = column;
+    const type = withTypeNow(column.type, after);
+    const missing = valueAsNow(column.missing, column.type, type);
+    const changed = { ...column, type, missing, defaultTypes: typesWith(named, after) };
+    if (sql === undefined || (type === column.type && named === undefined)) return changed;
+    const ctx = contextOf(sql, [column.type, ...(named ?? [])]);
     bindDefaultIn(ctx, parseExpression(sql), column);
-    return { ...column, type, defaultSql: withTypeRenamed(sql, ctx.labels, before, after) };
+    return { ...changed, defaultSql: withTypeRenamed(sql, ctx.labels, before, after) };
   });
   const checks = table.checks.map((check) => {
     const { ctx } = bindRow(table, parseExpression(check.sql), check.sql, 'check constraints');
-    return { ...check, sql: withTypeRenamed(check.sql, ctx.labels, before, after) };
+    const sql = withTypeRenamed(check.sql, ctx.labels, before, after);
+    return { ...check, sql, types: typesWith(check.types, after) };
   });
   const expressionAfter = ({ sql, type }: IndexExpression): IndexExpression => {
     const { ctx } = bindValue(table, parseExpression(sql), sql, 'index expressions');
     const now = withTypeRenamed(sql, ctx.labels, before, after);
-    return { sql: now, type: typeAfter(type, before, after) };
+    return { sql: now, type: withTypeNow(type, after) };
   };
   const conditionAfter = (sql: string): string => {
     const { ctx } = bindRow(table, parseExpression(sql), sql, 'index predicates');
@@ -246,9 +257,9 @@ function boundDefault(
   expr: Expr,
   column: NamedType,
   text: string,
-  types: readonly SqlType[] = [column.type],
+  named: readonly SqlType[] = [],
 ): Scalar {
-  return bindDefaultIn(contextOf(text, types), expr, column);
+  return bindDefaultIn(contextOf(text, [column.type, ...named]), expr, column);
 }
 
 function bindDefaultIn(ctx: BindContext, expr: Expr, column: NamedType): Scalar {

@@ -1,15 +1,17 @@
-/** Expressions that the catalog keeps, once an enum type or a label of it has another name: they mean what they did. */
+/** Expressions that the catalog keeps, once a type has another name, other labels or fields: they mean what they did. */
 import type { BindContext } from '../binder/bind-context.ts';
 import { isBuiltInType, typesOf } from '../catalog/type-names.ts';
 import type { Expr, StringLiteral, TypeName } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { arrayOf, enumerationOf } from '../types/sql-type.ts';
+import { must } from '../../src/base/assert.ts';
+import { keepsLabels } from '../types/enumeration.ts';
+import { holdsType, isSameLayout, madeName, valueAsNow, withTypeNow } from '../types/made-types.ts';
 import { decodeText, encodeText } from '../types/text-format.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 
-/** The expression as the catalog keeps it: enum types, which are some of `types`, have their schemas. */
+/** The expression as the catalog keeps it: types of the catalog, which are within `types`, have their schemas. */
 export function withTypeSchemas(expr: Expr, types: readonly SqlType[]): Expr {
   const find = typesOf(types);
   const change = (node: unknown): unknown => {
@@ -19,7 +21,7 @@ export function withTypeSchemas(expr: Expr, types: readonly SqlType[]): Expr {
       return Object.fromEntries(Object.entries(node).map(([key, part]) => [key, change(part)]));
     }
     const found = isBuiltInType(node) ? undefined : find(node.schema, node.name);
-    return { ...node, schema: found?.enumeration?.schema ?? node.schema };
+    return { ...node, schema: (found && madeName(found)?.schema) ?? node.schema };
   };
   return change(expr) as Expr;
 }
@@ -32,7 +34,8 @@ export function withTypeRenamed(
   after: SqlType,
 ): string {
   const types = new Map(labels.map(({ position, type }) => [position, type]));
-  const [old, now] = [enumerationOf(before), enumerationOf(after)];
+  const [old, now] = [must(madeName(before)), must(madeName(after))];
+  const keepsTexts = before.fields ? isSameLayout(before, after) : keepsLabels(before, after);
   const change = (node: unknown): unknown => {
     if (Array.isArray(node)) return node.map(change);
     if (typeof node !== 'object' || node === null) return node;
@@ -45,9 +48,9 @@ export function withTypeRenamed(
     if (type === undefined) {
       return Object.fromEntries(Object.entries(node).map(([key, part]) => [key, change(part)]));
     }
-    if ((type.element ?? type).oid !== before.oid) return node;
-    const to = type.element === undefined ? after : (arrayOf(after) ?? after);
-    const datum = decodeText(type, value, FOLD_CONTEXT);
+    if (keepsTexts || !holdsType(type, old.oid)) return node;
+    const to = withTypeNow(type, after);
+    const datum = valueAsNow(decodeText(type, value, FOLD_CONTEXT), type, to);
     return { ...node, value: encodeText(to, datum, FOLD_CONTEXT) };
   };
   return printExpression(change(parseExpression(sql)) as Expr);
@@ -55,10 +58,4 @@ export function withTypeRenamed(
 
 function isTypeName(node: object): node is TypeName {
   return 'arrayDimensions' in node;
-}
-
-/** The type of a column, where it is the one that has changed or an array of it. */
-export function typeAfter(type: SqlType, before: SqlType, after: SqlType): SqlType {
-  if (type.oid === before.oid) return after;
-  return type.element?.oid === before.oid ? (arrayOf(after) ?? type) : type;
 }

@@ -175,7 +175,7 @@ export interface StatementPlanner {
   /** The same for a parameter, from 1, that EXECUTE gives a value. */
   argument(expr: Expr, number: number, type: SqlType, text: string): Computed;
   /** The default that a column's descriptor keeps as text; NULL without one. */
-  columnDefault(sql: string, type: SqlType): Computed;
+  columnDefault(sql: string, type: SqlType, named?: readonly SqlType[]): Computed;
   /** NULL is yes. */
   check(table: TableDescriptor, check: CheckDescriptor, evalContext: EvalContext): Predicate;
   /** A condition over a table's row; NULL is no. */

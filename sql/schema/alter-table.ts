@@ -67,6 +67,8 @@ import { usesColumn } from '../catalog/index-parts.ts';
 import { isOnlyWidened } from './stored-form.ts';
 import { resolveTypeName, writtenType } from '../catalog/type-names.ts';
 import { alterView, readersAsDependents, viewsOf } from './view-changes.ts';
+import { defaultSqlOf } from '../catalog/held-types.ts';
+import { hasDomains } from '../types/made-types.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -335,16 +337,20 @@ function* addColumnAction(alteration: Alteration, action: Action<'add column'>):
 function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps<void> {
   const { editor, before, builder } = alteration;
   const { rows, expressions } = editor.ports;
-  const { defaultSql } = column;
-  if (defaultSql !== undefined) {
-    const constant = expressions.constantOf(defaultSql, column.type);
+  const { type, defaultTypes } = column;
+  const defaultSql = defaultSqlOf(column);
+  if (hasDomains(type) && (yield* rows.isEmpty(before))) return;
+  if (defaultSql === undefined) expressions.valueCheck(type)(null);
+  const constant =
+    defaultSql === undefined ? null : expressions.constantOf(defaultSql, type, defaultTypes);
+  if (defaultSql !== undefined && constant !== null) {
     if (constant !== undefined) {
       builder.replaceColumn({ ...column, missing: constant });
       return;
     }
     if (yield* rows.isEmpty(before)) return;
     alteration.rewrite ??= new Map();
-    alteration.rewrite.set(column.id, expressions.valueOf(defaultSql, column.type));
+    alteration.rewrite.set(column.id, expressions.valueOf(defaultSql, type, defaultTypes));
   } else if (column.isNotNull && !(yield* rows.isEmpty(before))) {
     throw new SqlError(
       SQLSTATE.NOT_NULL_VIOLATION,
@@ -596,7 +602,8 @@ function* refuseUsed(
 function checkDefaultType(editor: SchemaEditor, column: ColumnDescriptor, type: SqlType): void {
   const typed = `(${column.defaultSql ?? 'NULL'})::${writtenType(column.type)}`;
   try {
-    editor.ports.expressions.defaultSql(parseExpression(typed), column.name, type, column.type);
+    const named = [column.type, ...(column.defaultTypes ?? [])];
+    editor.ports.expressions.defaultSql(parseExpression(typed), column.name, type, named);
   } catch (error) {
     if (!(error instanceof SqlError) || error.sqlState !== SQLSTATE.DATATYPE_MISMATCH) throw error;
     throw new SqlError(

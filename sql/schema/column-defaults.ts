@@ -7,7 +7,7 @@ import type { SequenceOption } from '../parser/ast-schema.ts';
 import type { Expr } from '../parser/ast.ts';
 import { quoteLiteral } from '../parser/print.ts';
 import { withModifier } from '../types/sql-type.ts';
-import { checkTypesIn } from './named-types.ts';
+import { typesNamedIn } from './named-types.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { createOwnedSequence } from './sequence-change.ts';
 import { addUse, fullName, linkDefault } from './sequence-uses.ts';
@@ -19,8 +19,9 @@ export function* setDefault(
   column: ColumnDescriptor,
   expr: Expr | undefined,
 ): Steps<ColumnDescriptor> {
-  const isNone = expr === undefined || expr.kind === 'null';
-  if (!isNone) yield* checkTypesIn(editor, expr, [column.type]);
+  // NULL stands in front of the default of a domain.
+  const isNone = expr === undefined || (expr.kind === 'null' && column.type.domain === undefined);
+  const defaultTypes = isNone ? undefined : yield* typesNamedIn(editor, expr);
   const linked = isNone ? undefined : yield* linkDefault(editor, expr);
   const { expressions } = editor.ports;
   const defaultSql =
@@ -32,8 +33,9 @@ export function* setDefault(
           linked.expr,
           column.name,
           column.type.name === 'interval' ? column.type : withModifier(column.type, -1),
+          defaultTypes,
         );
-  const changed = { ...column, defaultSql };
+  const changed = { ...column, defaultSql, defaultTypes };
   builder.replaceColumn(changed);
   const place = { tableId: builder.id, columnId: column.id };
   for (const { id } of linked?.sequences ?? []) yield* addUse(editor, id, place);

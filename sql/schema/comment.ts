@@ -10,7 +10,7 @@ import type { Comment } from '../parser/ast-statement.ts';
 import type { ViewDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import { commentOnCollation } from './collations.ts';
-import { commentOnType } from './enum-types.ts';
+import { commentOnAttribute, commentOnType } from './own-types.ts';
 import { findFunction } from './function-lookup.ts';
 import { commentOnPolicy } from './policies.ts';
 import { notOwner } from '../catalog/roles/denials.ts';
@@ -62,11 +62,14 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
       throw missing(`${objectType} "${named.name}" for ${relation} "${on.name}"`);
     }
     case 'domain constraint':
-      yield* commentOnType(editor, nameOf(statement.on ?? [], position), text, true);
+      yield* commentOnType(editor, nameOf(statement.on ?? [], position), text, {
+        isDomain: true,
+        constraint: named.name,
+      });
       return;
     case 'type':
     case 'domain':
-      yield* commentOnType(editor, named, text, objectType === 'domain');
+      yield* commentOnType(editor, named, text, { isDomain: objectType === 'domain' });
       return;
     case 'schema':
       yield* editor.mustSchema(named.name);
@@ -181,7 +184,10 @@ function* commentOnColumn(
   if (name.length < 2) {
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'column name must be qualified');
   }
-  const { kind, descriptor } = yield* mustRelation(editor, nameOf(name.slice(0, -1), position));
+  const owner = nameOf(name.slice(0, -1), position);
+  const isRelation = (yield* editor.find(owner)) !== undefined;
+  if (!isRelation && (yield* commentOnAttribute(editor, owner, column, comment))) return;
+  const { kind, descriptor } = yield* mustRelation(editor, owner);
   yield* editor.mustOwn(descriptor, { kind: 'relation', name: descriptor.name });
   if (kind === 'table' && descriptor.kind === 'table') {
     const builder = TableBuilder.change(descriptor);

@@ -21,7 +21,7 @@ import { chooseName } from '../catalog/constraint-names.ts';
 import type { ColumnDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { collationOfDescriptor } from '../catalog/descriptors.ts';
 import { addForeignKey, tellReferenced, timingOf } from './foreign-keys.ts';
-import { checkTypesIn } from './named-types.ts';
+import { typesNamedIn } from './named-types.ts';
 import { ownedByUser } from './roles/owners.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
@@ -216,7 +216,7 @@ function columnFacts(
   if (otherIdentity !== undefined) {
     failAt(editor, otherIdentity, `multiple identity specifications ${ofTable}`);
   }
-  if (identity !== undefined && !isIntegerType(type)) throw notForIdentity();
+  if (identity !== undefined && (!isIntegerType(type) || type.domain)) throw notForIdentity();
   if (identity !== undefined && (first !== undefined || isSerial)) {
     failAt(editor, identity, `both default and identity specified ${ofTable}`);
   }
@@ -258,12 +258,7 @@ export function* addConstraint(
     case 'unique':
       return yield* addKey(editor, builder, { schema, constraint, isEmpty });
     case 'check':
-      yield* checkTypesIn(
-        editor,
-        constraint.expr,
-        builder.columns.map(({ type }) => type),
-      );
-      addCheck(editor, builder, constraint, isEmpty);
+      yield* addCheck(editor, builder, constraint, isEmpty);
       return undefined;
     case 'foreign key':
       yield* addForeignKey(editor, builder, constraint);
@@ -310,14 +305,16 @@ function* addKey(
   return builder.addIndex({ name, isUnique, columns, isConstraint: true, timing });
 }
 
-function addCheck(
+function* addCheck(
   editor: SchemaEditor,
   builder: TableBuilder,
   check: CheckConstraint,
   isEmpty: boolean,
-): void {
+): Steps<void> {
   const { expressions } = editor.ports;
-  const sql = expressions.checkSql(check.expr, builder.finish());
+  const types = yield* typesNamedIn(editor, check.expr);
+  const table = { ...builder.finish(), checks: [{ name: '', sql: '', types }] };
+  const sql = expressions.checkSql(check.expr, table);
   const columns = expressions.columnsOf(check.expr);
   if (check.name !== undefined && builder.hasConstraint(check.name)) {
     throw new SqlError(
@@ -329,7 +326,7 @@ function addCheck(
   }
   const named = columns.length === 1 ? columns : [];
   const name = check.name ?? builder.chooseConstraintName(named, 'check');
-  builder.checks = [...builder.checks, { name, sql }];
+  builder.checks = [...builder.checks, { name, sql, types }];
 }
 
 function refuseUnsupported(statement: CreateTable): void {

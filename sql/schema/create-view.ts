@@ -137,7 +137,8 @@ function columnsOf(statement: CreateView, found: readonly ViewColumn[]): readonl
       throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, message);
     }
     names.add(name);
-    if (hasFields(type)) throw invalid(`column "${name}" has pseudo-type ${formatType(type)}`);
+    if (hasFields(type) && (type.element ?? type).relation === undefined)
+      throw invalid(`column "${name}" has pseudo-type ${formatType(type)}`);
   }
   return columns;
 }

@@ -11,7 +11,8 @@ import type { SequenceDescriptor, TableDescriptor } from '../catalog/descriptors
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
 import { dependentsOfCollation, dropCollation, dropCollations } from './collations.ts';
-import { dependentsOf, dropType, dropTypes } from './enum-types.ts';
+import { dropTypes } from './own-types.ts';
+import { dependentsOf, dropType, holdersAsDependents } from './type-dependents.ts';
 import { referenceAsDependent, referencesTo, tellReferenced } from './foreign-keys.ts';
 import { removeExtension } from './extensions.ts';
 import { dropOneIndex } from './drop-index.ts';
@@ -28,7 +29,7 @@ export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void>
     for (const name of statement.names) yield* dropSchema(editor, statement, name.name);
     return;
   }
-  if (statement.objectType === 'type') {
+  if (statement.objectType === 'type' || statement.objectType === 'domain') {
     yield* dropTypes(editor, statement);
     return;
   }
@@ -115,6 +116,7 @@ function* dropOneTable(editor: SchemaEditor, table: TableDescriptor, how: HowToD
     dependents.push(referenceAsDependent(editor, reference, target, undefined));
   }
   dependents.push(...(yield* readersAsDependents(editor, table, target, how.gone)));
+  dependents.push(...(yield* holdersAsDependents(editor, table, how.gone)));
   yield* dropDependents(editor, target, dependents, how.cascade);
   yield* editor.dropTable(table);
   yield* tellReferenced(editor, table.foreignKeys, { ...table, foreignKeys: [] });

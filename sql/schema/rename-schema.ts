@@ -7,7 +7,7 @@ import type { RenameSchema } from '../parser/ast-schema.ts';
 import { alterTable } from './alter-table.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { alterCollation } from './collations.ts';
-import { alterType } from './enum-types.ts';
+import { alterType } from './own-types.ts';
 import { withSchemaName } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../catalog/txn-catalog.ts';

@@ -63,6 +63,7 @@ import { BOOTSTRAP, FIRST_ROLES, ROLES_ID } from '../catalog/roles/roles-descrip
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
+import { tellHolders } from './type-holders.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -79,6 +80,12 @@ export interface SchemaRows {
   /** Throws if a row violates the constraint: 23502, 23514. */
   verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void>;
   verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void>;
+  /** Shows each value of a column to `verify`. */
+  verifyColumn(
+    table: TableDescriptor,
+    ordinal: number,
+    verify: (value: Datum) => void,
+  ): Steps<void>;
   /** 23503 for a row that refers to none of `referenced`. */
   verifyForeignKey(
     table: TableDescriptor,
@@ -94,13 +101,13 @@ export interface SchemaRows {
 
 /** Expressions of a schema statement, checked and turned into what the catalog keeps. */
 export interface SchemaExpressions {
-  /** A default for a column: text that gives the column's type; it may name the type that the column had `before`. */
-  defaultSql(expr: Expr, column: string, type: SqlType, before?: SqlType): string;
+  /** A default for a column: text that gives the column's type; `named`: the types of the catalog in it. */
+  defaultSql(expr: Expr, column: string, type: SqlType, named?: readonly SqlType[]): string;
   checkSql(expr: Expr, table: TableDescriptor): string;
   /** 42P17 for what is not the same at all times. */
   indexExpression(expr: Expr, table: TableDescriptor): IndexExpression;
   indexCondition(expr: Expr, table: TableDescriptor): string;
-  /** The table once an enum type is another, with expressions that say the same as before. */
+  /** The table once a type within it is another, with expressions that say the same as before. */
   withType(
     table: TableDescriptor,
     before: SqlType,
@@ -109,9 +116,11 @@ export interface SchemaExpressions {
   /** The columns that a check mentions. */
   columnsOf(expr: Expr): readonly string[];
   /** The value of a default that does not depend on the moment; undefined otherwise. */
-  constantOf(sql: string, type: SqlType): Datum | undefined;
+  constantOf(sql: string, type: SqlType, named?: readonly SqlType[]): Datum | undefined;
   /** A default that is computed for each row; it may ask to wait (`EvaluationWait`). */
-  valueOf(sql: string, type: SqlType): () => Datum;
+  valueOf(sql: string, type: SqlType, named?: readonly SqlType[]): () => Datum;
+  /** Throws for a value that a domain within the type does not allow. */
+  valueCheck(type: SqlType): (value: Datum) => void;
   /** Throws `CatalogMiss` for what `names` does not know yet. */
   view(query: Query, names: CatalogNames): BoundView;
   /** Likewise. */
@@ -359,7 +368,7 @@ export class SchemaEditor {
     return new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
   }
 
-  /** The enum type of a name. `key`: as the catalog has it. */
+  /** The type that CREATE TYPE or CREATE DOMAIN has made under a name. `key`: as the catalog has it. */
   *findType(schema: string | undefined, key: string): Steps<TypeDescriptor | undefined> {
     const { catalog, searchPath } = this.ports;
     for (const each of schema === undefined ? searchPath : [schema]) {
@@ -395,7 +404,11 @@ export class SchemaEditor {
 
   /** Tables have row types in Postgres: what is called like one cannot be a type, and the other way round. */
   *mustHaveNoType(schema: string, name: string): Steps<void> {
-    if (!(yield* this.isNameTaken(schema, typeKeyName(name)))) return;
+    const type = yield* this.findType(schema, typeKeyName(name));
+    if (type === undefined) return;
+    if (type.attributes !== undefined) {
+      throw new SqlError(SQLSTATE.DUPLICATE_TABLE, `relation "${name}" already exists`);
+    }
     throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `type "${name}" already exists`, {
       hint: "A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type.",
     });
@@ -429,6 +442,7 @@ export class SchemaEditor {
     yield* wait(txn.bumpFence({ tableId: table.id, version: table.version, keepsReads }, lock));
     yield* catalog.write(table);
     yield* this.#writeUses(table.id, known && readByPolicies(known), readByPolicies(table));
+    yield* tellHolders(this, known, table);
   }
 
   *dropTable(table: TableDescriptor): Steps<void> {
@@ -440,6 +454,7 @@ export class SchemaEditor {
       yield* this.dropSequence(sequence);
     yield* catalog.remove(table.id);
     yield* this.#writeUses(table.id, readByPolicies(table), []);
+    yield* tellHolders(this, table, undefined);
     yield* this.discard(table, [table.primary, ...table.indexes]);
   }
 
@@ -533,6 +548,7 @@ export class SchemaEditor {
     yield* wait(txn.bumpFence({ tableId, version, keepsReads: false }, lock));
     yield* catalog.write(view);
     yield* this.#writeUses(tableId, before && readByView(before), readByView(view));
+    yield* tellHolders(this, before, view);
   }
 
   /** Relations and types that a view, or the policies of a table, read now and did before. */
@@ -546,8 +562,10 @@ export class SchemaEditor {
   *writeType(type: TypeDescriptor | CollationDescriptor): Steps<void> {
     const { catalog, txn, lock } = this.ports;
     const { id: tableId, version } = type;
+    const before = yield* catalog.descriptorInTxn(tableId);
     yield* wait(txn.bumpFence({ tableId, version, keepsReads: false }, lock));
     yield* catalog.write(type);
+    yield* tellHolders(this, before, type);
   }
 
   *dropView(view: ViewDescriptor): Steps<void> {
@@ -556,6 +574,7 @@ export class SchemaEditor {
     yield* catalog.removeName(view.schema, view.name);
     yield* catalog.remove(view.id);
     yield* this.#writeUses(view.id, readByView(view), []);
+    yield* tellHolders(this, view, undefined);
   }
 
   newStateId(): string {

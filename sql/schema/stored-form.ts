@@ -1,9 +1,10 @@
 /** Which changes of a column's type leave what is stored as it is. */
 import type { SqlType } from '../types/sql-type.ts';
-import { numericPrecision, numericScale, sameType } from '../types/sql-type.ts';
+import { numericPrecision, numericScale, sameType, typeOid } from '../types/sql-type.ts';
 
 /** Every value of a column is one of the other type as well, and has the same form in rows and keys. */
 export function isOnlyWidened(from: SqlType, to: SqlType): boolean {
+  if (to.domain !== undefined) return typeOid(from) === typeOid(to);
   if (sameType(from, to)) return true;
   if (isText(from) && isText(to)) {
     return !isLimited(to) || (isLimited(from) && to.modifier >= from.modifier);

@@ -43,7 +43,10 @@ export function* createTableOf(editor: SchemaEditor, made: TableOfQuery): Steps<
       throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, message);
     }
     names.add(name);
-    if (type.name === 'void' || hasFields(type)) {
+    if (
+      type.name === 'void' ||
+      (hasFields(type) && (type.element ?? type).relation === undefined)
+    ) {
       const message = `column "${name}" has pseudo-type ${formatType(type)}`;
       throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
     }

@@ -64,6 +64,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
       },
       policyCondition: (expr) => ({ sql: printExpression(expr), uses: [] }),
       conversion: () => () => null,
+      valueCheck: () => () => undefined,
     },
     objectIds: new ObjectIds(kv),
     buildLater: undefined,

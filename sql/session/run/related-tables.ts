@@ -9,6 +9,8 @@ import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext } from '../session-context.ts';
 import { withCatalog } from '../table-lookup.ts';
+import { defaultSqlOf } from '../../catalog/held-types.ts';
+import { domainChecksOf } from '../../compile/domain-checks.ts';
 
 export function relatedTables(ctx: SessionContext): RelatedTables {
   const { planner, catalogCache } = ctx.shared;
@@ -19,13 +21,18 @@ export function relatedTables(ctx: SessionContext): RelatedTables {
     },
     forget: (id) => catalogCache.forget(id),
     countChanges: (id, rows) => ctx.block?.changes.add(id, rows),
-    checksOf: (table, evalContext): CompiledCheck[] =>
-      table.checks.map((check) => ({
+    checksOf: (table, evalContext): CompiledCheck[] => [
+      ...domainChecksOf(table, evalContext),
+      ...table.checks.map((check) => ({
         name: check.name,
         holds: planner.check(table, check, evalContext),
       })),
-    defaultOf: ({ defaultSql, type }: ColumnDescriptor, evalContext: EvalContext): Datum =>
-      defaultSql === undefined ? null : planner.columnDefault(defaultSql, type)(evalContext),
+    ],
+    defaultOf(column: ColumnDescriptor, evalContext: EvalContext): Datum {
+      const sql = defaultSqlOf(column);
+      if (sql === undefined) return null;
+      return planner.columnDefault(sql, column.type, column.defaultTypes)(evalContext);
+    },
     get deferred(): DeferredConstraints {
       return must(ctx.block, 'rows are changed in a transaction').deferred;
     },

@@ -36,6 +36,8 @@ import { mustCopy, seesSome } from './rights-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 import { findRelation, findTable, sequenceNames } from '../table-lookup.ts';
+import { defaultSqlOf } from '../../catalog/held-types.ts';
+import { relatedTables } from '../run/related-tables.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -138,17 +140,15 @@ function* copyIn(
     lock: lockOptions(ctx),
     format: evalContext,
     isInBlock: block.isExplicit,
-    checks: table.checks.map((check) => ({
-      name: check.name,
-      holds: planner.check(table, check, evalContext),
-    })),
+    checks: relatedTables(ctx).checksOf(table, evalContext),
     watcher: checksNewRows(table) ? yield* references.changesOf(table) : undefined,
   });
   const defaults = table.columns.flatMap((column, ordinal) => {
     if (ordinals.includes(ordinal)) return [];
     if (column.isHidden) return [{ ordinal, evaluate: () => shared.kv.uniqueInt() }];
-    if (column.defaultSql === undefined) return [];
-    const computed = planner.columnDefault(column.defaultSql, column.type);
+    const sql = defaultSqlOf(column);
+    if (sql === undefined) return [];
+    const computed = planner.columnDefault(sql, column.type, column.defaultTypes);
     return [{ ordinal, evaluate: () => computed(evalContext) }];
   });
   const where =

@@ -16,7 +16,7 @@ import { changeSchemaOwner } from '../../schema/roles/owners.ts';
 import { alterRole, createRole, dropRole, grantRole } from '../../schema/roles/role-changes.ts';
 import { createView } from '../../schema/create-view.ts';
 import { alterCollation, createCollation } from '../../schema/collations.ts';
-import { alterType, createEnum } from '../../schema/enum-types.ts';
+import { alterType, createType } from '../../schema/own-types.ts';
 import { createIndex, createSchema } from '../../schema/create-objects.ts';
 import { dropObjects, truncate } from '../../schema/drop-objects.ts';
 import { changePolicies } from '../../schema/policies.ts';
@@ -251,7 +251,7 @@ function apply(
     case 'alter type':
       return alterType(editor, statement);
     case 'create type':
-      return createEnum(editor, statement);
+      return createType(editor, statement);
     case 'create collation':
       return createCollation(editor, statement);
     case 'alter collation':
@@ -293,6 +293,10 @@ function tagOf(statement: SchemaStatement): string {
   switch (statement.kind) {
     case 'drop':
       return `DROP ${statement.objectType.toUpperCase()}`;
+    case 'create type':
+      return statement.definition.kind === 'domain' ? 'CREATE DOMAIN' : 'CREATE TYPE';
+    case 'alter type':
+      return statement.isDomain === true ? 'ALTER DOMAIN' : 'ALTER TYPE';
     case 'truncate':
       return 'TRUNCATE TABLE';
     case 'rename schema':

@@ -1,0 +1,69 @@
+/** Parts of a column that INSERT and UPDATE write to: `a[2]`, `c.f`, `c.f[1].g`. */
+import type { Scalar } from '../algebra/scalar.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { ScalarImpl } from '../functions/function-types.ts';
+import type { TargetColumn } from '../parser/ast-change.ts';
+import { listArray } from '../types/array.ts';
+import type { ArrayValue } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName, fieldsOf } from '../types/sql-type.ts';
+import { bindPart, partType, subscriptsOf } from './arrays.ts';
+import type { BindContext } from './bind-context.ts';
+import { callOf } from './call-of.ts';
+import { checkedAs } from './domain-values.ts';
+import type { ExprBinder } from './expr-binder.ts';
+import { fieldAt } from './rows.ts';
+
+export function isPartOfColumn({ subscripts, field }: TargetColumn): boolean {
+  return subscripts.length > 0 || field !== undefined;
+}
+
+/** The name of the field, where that is what is written in the end. */
+export function writtenField({ field }: TargetColumn): string | undefined {
+  if (field === undefined) return undefined;
+  return isPartOfColumn(field) ? writtenField(field) : field.name;
+}
+
+/** Of the value that is written into the part of a value of `whole`. */
+export function writtenPartType(ctx: BindContext, whole: SqlType, written: TargetColumn): SqlType {
+  const { name, subscripts, field, position } = written;
+  const type = subscripts.length > 0 ? partType(ctx, whole, written) : whole;
+  if (field === undefined) return type;
+  const inner = type.fields?.find((each) => each.name === field.name);
+  if (inner !== undefined) return writtenPartType(ctx, inner.type, { ...field, position });
+  const cannot = `cannot assign to field "${field.name}" of column "${name}" because`;
+  if (type.fields === undefined) {
+    const message = `${cannot} its type ${displayName(type)} is not a composite type`;
+    throw ctx.error(SQLSTATE.DATATYPE_MISMATCH, message, position);
+  }
+  const message = `${cannot} there is no such column in data type ${displayName(type)}`;
+  throw ctx.error(SQLSTATE.UNDEFINED_COLUMN, message, position);
+}
+
+/** `whole` after `part` was written into it. What its own domain asks is to be checked when all parts are written. */
+export function withPartWritten(
+  binder: ExprBinder,
+  whole: Scalar,
+  written: TargetColumn,
+  part: Scalar,
+): Scalar {
+  const { subscripts, field, position } = written;
+  if (field === undefined)
+    return subscripts.length > 0 ? bindPart(binder, whole, written, part) : part;
+  const row =
+    subscripts.length > 0 ? subscriptsOf(binder, { scalar: whole, position }, written) : whole;
+  const fields = fieldsOf(row.type);
+  const at = fields.findIndex(({ name }) => name === field.name);
+  const value = withPartWritten(binder, fieldAt(row, at), field, part);
+  const impl: ScalarImpl = ([before = null, given = null]) => {
+    const elements = (before as ArrayValue | null)?.elements ?? fields.map(() => null);
+    return listArray(elements.with(at, given));
+  };
+  const after = callOf(`write field ${at}`, row.type, [row, value], impl, false);
+  return subscripts.length > 0 ? bindPart(binder, whole, written, after) : after;
+}
+
+/** A value all of whose parts have been written. */
+export function withPartsChecked(ctx: BindContext, whole: Scalar): Scalar {
+  return checkedAs(ctx, whole, whole.type);
+}

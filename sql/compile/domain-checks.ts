@@ -1,0 +1,23 @@
+/** For rows that no bound expression has made, those of COPY and of referential actions: what their domains ask. */
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import type { Row } from '../types/datum.ts';
+import { checkerOf } from './row-expressions.ts';
+
+interface RowCheck {
+  readonly name: string;
+  /** Throws where it does not. */
+  readonly holds: (row: Row) => true;
+}
+
+export function domainChecksOf({ columns }: TableDescriptor, ctx: EvalContext): RowCheck[] {
+  return columns.flatMap(({ name, type }, ordinal) => {
+    const check = checkerOf(type);
+    if (check === undefined) return [];
+    const holds = (row: Row): true => {
+      check.run(row[ordinal] ?? null, ctx);
+      return true;
+    };
+    return [{ name, holds }];
+  });
+}

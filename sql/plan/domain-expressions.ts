@@ -1,0 +1,43 @@
+/** The default and the conditions of a domain, as the catalog keeps them. */
+import { tryCoerce } from '../binder/coerce.ts';
+import { ExpressionBinder } from '../binder/expression-binder.ts';
+import { Scope } from '../binder/scope.ts';
+import { bindDomainCondition, contextOf } from '../compile/row-expressions.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import type { Expr } from '../parser/ast.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { printExpression } from '../parser/print.ts';
+import type { DomainCheck, DomainDefinition } from '../types/made-types.ts';
+import { definitionWith } from '../types/made-types.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { withTypeRenamed, withTypeSchemas } from './renamed-types.ts';
+
+/** `types`: those that it names. As in PostgreSQL, errors do not say where. */
+export function domainCheckSql(expr: Expr, base: SqlType, types: readonly SqlType[] = []): string {
+  try {
+    bindDomainCondition(base, expr, '', types);
+  } catch (error) {
+    throw error instanceof SqlError ? error.unplaced() : error;
+  }
+  return printExpression(withTypeSchemas(expr, [base, ...types]));
+}
+
+/** The domain once a type within it is another, with expressions that say the same as before. */
+export function domainWithType(
+  domain: DomainDefinition,
+  before: SqlType,
+  after: SqlType,
+): DomainDefinition {
+  const { base, defaultSql, defaultTypes = [] } = domain;
+  const checks = domain.checks.map((check): DomainCheck => {
+    const { sql, types } = check;
+    const { ctx } = bindDomainCondition(base, parseExpression(sql), sql, types);
+    return { ...check, sql: withTypeRenamed(sql, ctx.labels, before, after) };
+  });
+  if (defaultSql === undefined) return definitionWith({ ...domain, checks }, after);
+  const ctx = contextOf(defaultSql, [base, ...defaultTypes]);
+  const binder = new ExpressionBinder(ctx, new Scope().in('DEFAULT expressions'));
+  tryCoerce(ctx, binder.placed(parseExpression(defaultSql)), base, 'assignment');
+  const sql = withTypeRenamed(defaultSql, ctx.labels, before, after);
+  return definitionWith({ ...domain, checks, defaultSql: sql }, after);
+}

@@ -1,0 +1,107 @@
+/** The attributes of composite types: as CREATE TYPE gives them, and ALTER TYPE changes them. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { Attribute, TypeDescriptor } from '../catalog/descriptors.ts';
+import { resolveAnyType } from '../catalog/type-names.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { AttributeChange, AttributeDefinition } from '../parser/ast-types.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { categoryOf, displayName } from '../types/sql-type.ts';
+import { collatedType } from './create-table.ts';
+import { mustUseType } from './roles/type-usage.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+const ATTRIBUTES_MAX = 1600;
+
+interface Attributes {
+  readonly attributes: readonly Attribute[];
+  readonly nextAttributeId: number;
+}
+
+export function* defineAttributes(
+  editor: SchemaEditor,
+  definitions: readonly AttributeDefinition[],
+): Steps<Attributes> {
+  let all: Attributes = { attributes: [], nextAttributeId: 1 };
+  for (const definition of definitions) {
+    if (all.attributes.some(({ name }) => name === definition.name)) {
+      const message = `column "${definition.name}" specified more than once`;
+      throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, message);
+    }
+    all = yield* withAttribute(editor, all, definition);
+  }
+  return all;
+}
+
+function* withAttribute(
+  editor: SchemaEditor,
+  { attributes, nextAttributeId: id }: Attributes,
+  definition: AttributeDefinition,
+): Steps<Attributes> {
+  if (attributes.length >= ATTRIBUTES_MAX) {
+    const message = `tables can have at most ${ATTRIBUTES_MAX} columns`;
+    throw new SqlError(SQLSTATE.TOO_MANY_COLUMNS, message);
+  }
+  const added = { id, name: definition.name, type: yield* typeOfAttribute(editor, definition) };
+  return { attributes: [...attributes, added], nextAttributeId: id + 1 };
+}
+
+function* typeOfAttribute(
+  editor: SchemaEditor,
+  { name, type, collation }: AttributeDefinition,
+): Steps<SqlType> {
+  const named = resolveAnyType(type, yield* editor.typesFor(type));
+  if (['P', 'X'].includes(categoryOf(named.element ?? named))) {
+    const message = `column "${name}" has pseudo-type ${displayName(named)}`;
+    throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+  }
+  yield* mustUseType(editor, named);
+  return yield* collatedType(editor, named, collation);
+}
+
+export function* alterAttributes(
+  editor: SchemaEditor,
+  type: TypeDescriptor,
+  changes: readonly AttributeChange[],
+): Steps<void> {
+  const { attributes = [], nextAttributeId = 1 } = type;
+  let all: Attributes = { attributes, nextAttributeId };
+  for (const change of changes) all = yield* changed(editor, type.name, all, change);
+  yield* editor.writeType({ ...type, ...all, version: type.version + 1 });
+}
+
+function* changed(
+  editor: SchemaEditor,
+  typeName: string,
+  all: Attributes,
+  change: AttributeChange,
+): Steps<Attributes> {
+  const { attributes } = all;
+  const mustBeFree = (name: string): void => {
+    if (attributes.every((other) => other.name !== name)) return;
+    const message = `column "${name}" of relation "${typeName}" already exists`;
+    throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, message);
+  };
+  if (change.kind === 'add') {
+    mustBeFree(change.name);
+    return yield* withAttribute(editor, all, change);
+  }
+  const at = attributes.findIndex(({ name }) => name === change.name);
+  const found = attributes[at];
+  if (found === undefined) {
+    const of = change.kind === 'rename' ? '' : ` of relation "${typeName}"`;
+    const message = `column "${change.name}"${of} does not exist`;
+    if (change.kind !== 'drop' || !change.ifExists) {
+      throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, message);
+    }
+    editor.ports.notice('00000', `${message}, skipping`);
+    return all;
+  }
+  if (change.kind === 'drop') return { ...all, attributes: attributes.toSpliced(at, 1) };
+  if (change.kind === 'rename') {
+    mustBeFree(change.to);
+    return { ...all, attributes: attributes.with(at, { ...found, name: change.to }) };
+  }
+  const type = yield* typeOfAttribute(editor, change);
+  return { ...all, attributes: attributes.with(at, { ...found, type }) };
+}

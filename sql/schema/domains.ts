@@ -1,0 +1,193 @@
+/** What CREATE DOMAIN and ALTER DOMAIN say, and whether the values that are stored meet a new constraint. */
+import type { Steps } from '../../src/base/steps.ts';
+import { chooseName } from '../catalog/constraint-names.ts';
+import type { TypeDescriptor } from '../catalog/descriptors.ts';
+import { resolveAnyType } from '../catalog/type-names.ts';
+import { SqlError, datatypeMismatch, syntaxError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { CheckConstraint, ColumnConstraint } from '../parser/ast-schema.ts';
+import type { DomainChange, WrittenDomain } from '../parser/ast-types.ts';
+import type { Expr } from '../parser/ast.ts';
+import { domainCheckSql } from '../plan/domain-expressions.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { DomainCheck, DomainDefinition } from '../types/made-types.ts';
+import { domainType, holdsType } from '../types/made-types.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { categoryOf, withoutDomain } from '../types/sql-type.ts';
+import { collatedType } from './create-table.ts';
+import { typesNamedIn } from './named-types.ts';
+import { mustUseType } from './roles/type-usage.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { linkDefault } from './sequence-uses.ts';
+import { holdersOf } from './type-holders.ts';
+
+export function* defineDomain(
+  editor: SchemaEditor,
+  name: string,
+  { type, collation, constraints }: WrittenDomain,
+): Steps<DomainDefinition> {
+  const named = resolveAnyType(type, yield* editor.typesFor(type));
+  if (['P', 'X'].includes(categoryOf(named.element ?? named))) {
+    throw datatypeMismatch(`"${type.name}" is not a valid base type for a domain`);
+  }
+  const base = yield* collatedType(editor, named, collation);
+  yield* mustUseType(editor, base);
+  refuseImpossible(constraints);
+  const { defaultSql, defaultTypes } = base.domain ?? {};
+  const isNotNull = constraints.some(({ kind }) => kind === 'not null');
+  let domain: DomainDefinition = { base, isNotNull, defaultSql, defaultTypes, checks: [] };
+  for (const each of constraints) {
+    if (each.kind === 'column default')
+      domain = yield* withDefault(editor, name, domain, each.expr);
+    if (each.kind === 'check') domain = yield* withCheck(editor, name, domain, each);
+  }
+  return domain;
+}
+
+function refuseImpossible(constraints: readonly ColumnConstraint[]): void {
+  const count = (kind: string): number => constraints.filter((each) => each.kind === kind).length;
+  if (count('column default') > 1) throw syntaxError('multiple default expressions');
+  if (count('not null') > 0 && count('null constraint') > 0) {
+    throw syntaxError('conflicting NULL/NOT NULL constraints');
+  }
+  for (const each of constraints) {
+    if (['column default', 'not null', 'null constraint', 'check'].includes(each.kind)) continue;
+    const what = each.kind === 'unique' && each.isPrimaryKey ? 'primary key' : each.kind;
+    throw syntaxError(`${what} constraints not possible for domains`);
+  }
+}
+
+function* withDefault(
+  editor: SchemaEditor,
+  name: string,
+  domain: DomainDefinition,
+  expr: Expr | undefined,
+): Steps<DomainDefinition> {
+  if (expr === undefined || expr.kind === 'null') {
+    return { ...domain, defaultSql: undefined, defaultTypes: undefined };
+  }
+  const defaultTypes = yield* typesNamedIn(editor, expr);
+  const linked = yield* linkDefault(editor, expr);
+  const { expressions } = editor.ports;
+  const defaultSql = expressions.defaultSql(linked.expr, name, domain.base, defaultTypes);
+  return { ...domain, defaultSql, defaultTypes };
+}
+
+function* withCheck(
+  editor: SchemaEditor,
+  domainName: string,
+  domain: DomainDefinition,
+  { name: given, expr, noInherit, notValid }: CheckConstraint,
+): Steps<DomainDefinition> {
+  if (noInherit) {
+    const message = 'check constraints for domains cannot be marked NO INHERIT';
+    throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
+  }
+  const isTaken = (name: string): boolean => domain.checks.some((other) => other.name === name);
+  if (given !== undefined && isTaken(given)) throw duplicate(given, `"${domainName}"`);
+  const name = given ?? chooseName({ table: domainName, columns: [], label: 'check' }, isTaken);
+  const types = yield* typesNamedIn(editor, expr);
+  const sql = domainCheckSql(expr, domain.base, types);
+  const oid = yield* editor.newObjectId();
+  const check = { oid, name, sql, types, isNotValidated: notValid || undefined };
+  return { ...domain, checks: [...domain.checks, check] };
+}
+
+function duplicate(name: string, domain: string): SqlError {
+  const message = `constraint "${name}" for domain ${domain} already exists`;
+  return new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+}
+
+export function* alterDomain(
+  editor: SchemaEditor,
+  type: TypeDescriptor,
+  before: DomainDefinition,
+  change: DomainChange,
+): Steps<void> {
+  const domain = yield* changed(editor, type.name, before, change);
+  if (domain === before) return;
+  yield* editor.writeType({ ...type, domain, version: type.version + 1 });
+  const wasValid = ({ oid }: DomainCheck): boolean =>
+    before.checks.some((check) => check.oid === oid && check.isNotValidated !== true);
+  const checks = domain.checks.filter((check) => check.isNotValidated !== true && !wasValid(check));
+  const isNotNull = domain.isNotNull && !before.isNotNull;
+  if (checks.length === 0 && !isNotNull) return;
+  yield* verifyValues(editor, type, { base: withoutDomain(domain.base), isNotNull, checks });
+}
+
+/** The same object where nothing changes. */
+function* changed(
+  editor: SchemaEditor,
+  name: string,
+  domain: DomainDefinition,
+  change: DomainChange,
+): Steps<DomainDefinition> {
+  switch (change.kind) {
+    case 'set default':
+      return yield* withDefault(editor, name, domain, change.expr);
+    case 'set not null':
+      return { ...domain, isNotNull: change.notNull };
+    case 'add constraint':
+      return yield* withCheck(editor, name, domain, change.check);
+    default:
+  }
+  const { checks } = domain;
+  const found = checks.find((check) => check.name === change.name);
+  if (found === undefined) {
+    const of = change.kind === 'rename constraint' ? `for domain ${name}` : `of domain "${name}"`;
+    const message = `constraint "${change.name}" ${of} does not exist`;
+    if (change.kind !== 'drop constraint' || !change.ifExists) {
+      throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+    }
+    editor.ports.notice('00000', `${message}, skipping`);
+    return domain;
+  }
+  const others = checks.filter((check) => check !== found);
+  if (change.kind === 'drop constraint') return { ...domain, checks: others };
+  if (change.kind === 'validate constraint') {
+    return { ...domain, checks: [...others, { ...found, isNotValidated: undefined }] };
+  }
+  if (checks.some((check) => check.name === change.to)) throw duplicate(change.to, name);
+  return { ...domain, checks: [...others, { ...found, name: change.to }] };
+}
+
+/** `asked`: what the domain asks now, and did not before. Nobody else writes to the tables: they have been changed. */
+function* verifyValues(
+  editor: SchemaEditor,
+  type: TypeDescriptor,
+  asked: DomainDefinition,
+): Steps<void> {
+  const { rows, expressions } = editor.ports;
+  const { id: oid, schema, name } = type;
+  const check = expressions.valueCheck(domainType({ ...asked, oid, schema, name }));
+  const what = asked.isNotNull ? 'null values' : 'values that violate the new constraint';
+  const state = asked.isNotNull ? SQLSTATE.NOT_NULL_VIOLATION : SQLSTATE.CHECK_VIOLATION;
+  for (const table of yield* holdersOf(editor, type)) {
+    if (table.kind !== 'table') continue;
+    for (const [ordinal, column] of table.columns.entries()) {
+      if (!holdsType(column.type, oid)) continue;
+      yield* rows.verifyColumn(table, ordinal, (value) => {
+        try {
+          for (const each of valuesOfDomain(column.type, value, oid)) check(each);
+        } catch (error) {
+          if (!(error instanceof SqlError) || error.sqlState !== state) throw error;
+          const message = `column "${column.name}" of table "${table.name}" contains ${what}`;
+          const place = { schema: table.schema, table: table.name, column: column.name };
+          throw new SqlError(state, message, place);
+        }
+      });
+    }
+  }
+}
+
+/** The value itself, or its elements and fields, as far as they are of the domain. */
+function valuesOfDomain(type: SqlType, value: Datum, oid: number): readonly Datum[] {
+  const { domain, element, fields } = type;
+  if (domain?.oid === oid) return [value];
+  if (domain !== undefined) return valuesOfDomain(domain.base, value, oid);
+  if (value === null || (element ?? fields) === undefined) return [];
+  return (value as ArrayValue).elements.flatMap((each, i) => {
+    const part = element ?? fields?.[i]?.type;
+    return part === undefined ? [] : valuesOfDomain(part, each, oid);
+  });
+}

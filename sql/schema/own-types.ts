@@ -1,0 +1,285 @@
+/**
+ * CREATE, ALTER, COMMENT ON and DROP of types and domains, and the type citext, which comes with its extension: what all
+ * kinds share. Whoever has a type within it changes with it, see type-holders.ts.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import type { TypeDescriptor } from '../catalog/descriptors.ts';
+import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { notOwner } from '../catalog/roles/denials.ts';
+import { CLASS } from '../catalog/system/oids.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { AlterType, CreateType, Drop, ObjectMove } from '../parser/ast-schema.ts';
+import type { QualifiedName } from '../parser/ast.ts';
+import { CITEXT_OID } from '../types/enumeration.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName, typeByName } from '../types/sql-type.ts';
+import { alterAttributes, defineAttributes } from './composite-types.ts';
+import type { Dependent } from './dependents.ts';
+import { dropDependents } from './dependents.ts';
+import { alterDomain, defineDomain } from './domains.ts';
+import { alterLabels, defineLabels } from './enum-types.ts';
+import { changeOwner, ownedByUser } from './roles/owners.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { shownName } from './schema-change.ts';
+import { dependentsOf, dropType, shownType } from './type-dependents.ts';
+
+export function* createType(editor: SchemaEditor, statement: CreateType): Steps<void> {
+  const { name } = statement.name;
+  const schema = yield* editor.creationSchema(statement.name);
+  yield* mustBeFree(editor, schema, name);
+  const id = yield* editor.newObjectId();
+  const own = yield* defined(editor, id, statement);
+  yield* editor.takeName(schema, typeKeyName(name), { kind: 'type', id });
+  const owned = yield* ownedByUser(editor, 'T', schema);
+  yield* editor.writeType({
+    kind: 'type',
+    id,
+    schema,
+    name,
+    version: 1,
+    labels: [],
+    ...own,
+    ...owned,
+  });
+}
+
+function* defined(
+  editor: SchemaEditor,
+  id: number,
+  { name, definition }: CreateType,
+): Steps<Partial<TypeDescriptor>> {
+  switch (definition.kind) {
+    case 'enum':
+      return { labels: yield* defineLabels(editor, id, definition.labels) };
+    case 'composite':
+      return yield* defineAttributes(editor, definition.attributes);
+    case 'domain':
+      return { domain: yield* defineDomain(editor, name.name, definition) };
+  }
+}
+
+/** No other type is ever told from it by its id, so its versions go on where others end. */
+export function* createCitext(editor: SchemaEditor, schema: string): Steps<void> {
+  const name = 'citext';
+  yield* mustBeFree(editor, schema, name);
+  const version = yield* editor.newObjectId();
+  yield* editor.takeName(schema, typeKeyName(name), { kind: 'type', id: CITEXT_OID });
+  yield* editor.writeType({ kind: 'type', id: CITEXT_OID, schema, name, version, labels: [] });
+}
+
+/** Tables have types of their names. */
+function* mustBeFree(editor: SchemaEditor, schema: string, name: string): Steps<void> {
+  const relation = yield* editor.ports.catalog.nameInTxn(schema, name);
+  const isTaken =
+    relation?.kind === 'table' ||
+    relation?.kind === 'view' ||
+    (yield* editor.isNameTaken(schema, typeKeyName(name)));
+  if (isTaken) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `type "${name}" already exists`);
+}
+
+export function* alterType(editor: SchemaEditor, statement: AlterType): Steps<void> {
+  const { name, change, isDomain = false } = statement;
+  const type = yield* editor.findType(name.schema, typeKeyName(name.name));
+  if (type === undefined) throw yield* notMade(editor, statement);
+  yield* editor.mustOwn(type);
+  const wrongKind = (): SqlError => notOfKind(statement, shownType(editor, typeOf(type)));
+  const { domain, attributes } = type;
+  if (isDomain && domain === undefined) throw wrongKind();
+  switch (change.kind) {
+    case 'add value':
+    case 'rename value':
+      if ((domain ?? attributes) !== undefined || type.id === CITEXT_OID) throw wrongKind();
+      return yield* alterLabels(editor, type, change);
+    case 'attributes':
+      if (attributes === undefined) throw wrongKind();
+      return yield* alterAttributes(editor, type, change.changes);
+    case 'domain':
+      if (domain === undefined) throw wrongKind();
+      return yield* alterDomain(editor, type, domain, change.change);
+    default:
+      return yield* moveType(editor, type, change);
+  }
+}
+
+function notOfKind({ name, change, isDomain }: AlterType, shown: string): SqlError {
+  if (change.kind === 'attributes') {
+    return new SqlError(SQLSTATE.UNDEFINED_TABLE, `relation "${shownName(name)}" does not exist`);
+  }
+  const kind = isDomain === true ? 'a domain' : 'an enum';
+  return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${shown} is not ${kind}`);
+}
+
+/** Why what is always there, the rows of a table, or nothing at all cannot be changed. */
+function* notMade(editor: SchemaEditor, statement: AlterType): Steps<SqlError> {
+  const { name, change, isDomain } = statement;
+  const type = yield* otherType(editor, name);
+  if (change.kind === 'attributes' && type?.relation !== undefined) {
+    return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${name.name}" is not a composite type`);
+  }
+  if (change.kind === 'attributes') return notOfKind(statement, name.name);
+  if (type === undefined) return yield* missingType(editor, name);
+  const shown = displayName(type);
+  if (isDomain === true || !('name' in change)) return notOfKind(statement, shown);
+  if (type.relation === undefined) return notSupported(`changing type ${shown} is not supported`);
+  return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${shown} is a table's row type`, {
+    hint: 'Use ALTER TABLE instead.',
+  });
+}
+
+/** One that is always there, or that of the rows of a relation. */
+function* otherType(editor: SchemaEditor, name: QualifiedName): Steps<SqlType | undefined> {
+  const isBuiltIn = name.schema === undefined || name.schema === 'pg_catalog';
+  const written = { ...name, modifiers: [], arrayDimensions: 0, intervalFields: undefined };
+  const builtIn = isBuiltIn ? typeByName(name.name) : undefined;
+  return builtIn ?? (yield* editor.typesFor(written))(name.schema, name.name);
+}
+
+function missingType(editor: SchemaEditor, name: QualifiedName): Steps<SqlError> {
+  const message = `type "${shownName(name)}" does not exist`;
+  return editor.missing(name, new SqlError(SQLSTATE.UNDEFINED_OBJECT, message));
+}
+
+function* moveType(editor: SchemaEditor, type: TypeDescriptor, move: ObjectMove): Steps<void> {
+  if (move.kind === 'owner to') return yield* changeOwner(editor, type, move.name);
+  const isRenamed = move.kind === 'rename';
+  // Only a schema that is renamed takes the type of an extension along.
+  if (isRenamed && type.id === CITEXT_OID) {
+    throw notSupported(`renaming type ${type.name} is not supported`);
+  }
+  const name = isRenamed ? move.name.name : type.name;
+  const schema = isRenamed ? type.schema : yield* editor.schemaToMoveTo(move.name.name);
+  if (!isRenamed && schema === type.schema) return;
+  yield* mustBeFree(editor, schema, name);
+  yield* editor.ports.catalog.removeName(type.schema, typeKeyName(type.name));
+  yield* editor.takeName(schema, typeKeyName(name), { kind: 'type', id: type.id });
+  yield* editor.writeType({ ...type, schema, name, version: type.version + 1 });
+}
+
+/** Of the types that are always there, OIDs know the comments. `constraint`: of the domain, which is meant. */
+export function* commentOnType(
+  editor: SchemaEditor,
+  name: QualifiedName,
+  comment: string | undefined,
+  { isDomain, constraint }: { readonly isDomain: boolean; readonly constraint?: string },
+): Steps<void> {
+  const type = yield* editor.findType(name.schema, typeKeyName(name.name));
+  const other = type === undefined ? yield* otherType(editor, name) : undefined;
+  if (type === undefined && other === undefined) throw yield* missingType(editor, name);
+  if (isDomain && type?.domain === undefined) throw notDomain(name);
+  if (other !== undefined) {
+    if (other.relation !== undefined)
+      throw notSupported('a comment on the row type of a relation is not supported');
+    if (!(yield* editor.rights()).isSuperuser) throw notOwner('type', displayName(other));
+    yield* editor.ports.catalog.writeComment({
+      catalog: CLASS.type,
+      object: other.oid,
+      text: comment,
+    });
+  }
+  if (type === undefined) return;
+  yield* editor.mustOwn(type);
+  const { domain } = type;
+  const version = type.version + 1;
+  if (constraint === undefined || domain === undefined) {
+    return yield* editor.writeType({ ...type, comment, version });
+  }
+  if (domain.checks.every((check) => check.name !== constraint)) {
+    const message = `constraint "${constraint}" for domain ${type.name} does not exist`;
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+  }
+  const checks = domain.checks.map((each) =>
+    each.name === constraint ? { ...each, comment } : each,
+  );
+  yield* editor.writeType({ ...type, domain: { ...domain, checks }, version });
+}
+
+/** False: the name is not that of a composite type. */
+export function* commentOnAttribute(
+  editor: SchemaEditor,
+  name: QualifiedName,
+  attribute: string,
+  comment: string | undefined,
+): Steps<boolean> {
+  const type = yield* editor.findType(name.schema, typeKeyName(name.name));
+  if (type?.attributes === undefined) return false;
+  yield* editor.mustOwn(type, { kind: 'relation', name: type.name });
+  if (type.attributes.every((each) => each.name !== attribute)) {
+    const message = `column "${attribute}" of relation "${type.name}" does not exist`;
+    throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, message);
+  }
+  const attributes = type.attributes.map((each) =>
+    each.name === attribute ? { ...each, comment } : each,
+  );
+  yield* editor.writeType({ ...type, attributes, version: type.version + 1 });
+  return true;
+}
+
+function notDomain(name: QualifiedName): SqlError {
+  return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${shownName(name)}" is not a domain`);
+}
+
+export function* dropTypes(editor: SchemaEditor, statement: Drop): Steps<void> {
+  const found: TypeDescriptor[] = [];
+  for (const name of statement.names) {
+    const type = yield* findToDrop(editor, name, statement.ifExists);
+    if (type === undefined || found.includes(type)) continue;
+    if (statement.objectType === 'domain' && type.domain === undefined) throw notDomain(name);
+    yield* editor.mustLetDrop(type);
+    if (type.id === CITEXT_OID) throw belongsToExtension(type);
+    found.push(type);
+  }
+  const [only] = found;
+  if (only === undefined) return;
+  const target = found.length === 1 ? `type ${shownType(editor, typeOf(only))}` : undefined;
+  const dependents: Dependent[] = [];
+  const gone = new Set(found.map(({ id }) => id));
+  for (const type of found) dependents.push(...(yield* dependentsOf(editor, type, gone)));
+  yield* dropDependents(editor, target, dependents, statement.cascade);
+  for (const type of found) yield* dropType(editor, type);
+}
+
+function belongsToExtension({ name }: TypeDescriptor): SqlError {
+  const extension = `extension ${name}`;
+  return new SqlError(
+    SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
+    `cannot drop type ${name} because ${extension} requires it`,
+    { hint: `You can drop ${extension} instead.` },
+  );
+}
+
+function* findToDrop(
+  editor: SchemaEditor,
+  name: QualifiedName,
+  ifExists: boolean,
+): Steps<TypeDescriptor | undefined> {
+  const found = yield* editor.findType(name.schema, typeKeyName(name.name));
+  if (found !== undefined) return found;
+  const { schema } = name;
+  const hasSchema = schema === undefined || (yield* editor.ports.catalog.hasSchema(schema));
+  const builtIn =
+    schema === undefined || schema === 'pg_catalog' ? typeByName(name.name) : undefined;
+  if (builtIn !== undefined) {
+    throw new SqlError(
+      SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
+      `cannot drop type ${displayName(builtIn)} because it is required by the database system`,
+    );
+  }
+  const relation = yield* editor.find(name);
+  if (relation?.kind === 'table' || relation?.kind === 'view') {
+    const table = `${relation.kind} ${editor.shown(relation.descriptor)}`;
+    throw new SqlError(
+      SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
+      `cannot drop type ${editor.shown(relation.descriptor)} because ${table} requires it`,
+      { hint: `You can drop ${table} instead.` },
+    );
+  }
+  const what = hasSchema ? `type "${shownName(name)}"` : `schema "${schema}"`;
+  const message = `${what} does not exist`;
+  if (!ifExists) {
+    const code = hasSchema ? SQLSTATE.UNDEFINED_OBJECT : SQLSTATE.INVALID_SCHEMA_NAME;
+    throw new SqlError(code, message);
+  }
+  editor.ports.notice('00000', `${message}, skipping`);
+  return undefined;
+}

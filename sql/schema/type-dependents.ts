@@ -1,0 +1,147 @@
+/** What goes with a type that is dropped, or with a table whose rows are a type: columns, attributes, domains, expressions. */
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { Descriptor, TableDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
+import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
+import { writtenType } from '../catalog/type-names.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { madeName, namedPart } from '../types/made-types.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName } from '../types/sql-type.ts';
+import { dropColumn } from './columns-gone.ts';
+import type { Dependent } from './dependents.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { holdersOf, tellHolders } from './type-holders.ts';
+import { readersAsDependents } from './view-changes.ts';
+
+/** `gone`: what is dropped itself. */
+export function* dependentsOf(
+  editor: SchemaEditor,
+  type: TypeDescriptor,
+  gone: ReadonlySet<number> = new Set(),
+): Steps<readonly Dependent[]> {
+  const on = `type ${shownType(editor, typeOf(type))}`;
+  // NB: views that read the columns, too, are gone by the time these are dropped.
+  const views = yield* readersAsDependents(editor, type, on, gone);
+  return [...views, ...(yield* holdersAsDependents(editor, type, gone))];
+}
+
+export function* holdersAsDependents(
+  editor: SchemaEditor,
+  held: Descriptor,
+  gone: ReadonlySet<number>,
+): Steps<readonly Dependent[]> {
+  const found: Dependent[] = [];
+  const meant: Meant = (types = []) => {
+    const type = types.find((each) => madeName(namedPart(each))?.oid === held.id);
+    return type && `type ${shownType(editor, type)}`;
+  };
+  for (const holder of yield* holdersOf(editor, held)) {
+    if (gone.has(holder.id) || holder.id === held.id) continue;
+    if (holder.kind === 'table') found.push(...partsOfTable(editor, holder, meant));
+    if (holder.kind !== 'type') continue;
+    const { base, defaultTypes = [] } = holder.domain ?? {};
+    const on = base && meant([base, ...defaultTypes]);
+    if (on === undefined) {
+      found.push(...partsOfType(editor, holder, meant));
+      continue;
+    }
+    const what = `type ${shownType(editor, typeOf(holder))}`;
+    found.push({ what, on, drop: () => dropType(editor, holder) });
+    found.push(...(yield* dependentsOf(editor, holder, gone)));
+  }
+  return found;
+}
+
+/** `type t`, where that or an array of it is among the types. */
+type Meant = (types: readonly SqlType[] | undefined) => string | undefined;
+
+function partsOfTable(editor: SchemaEditor, table: TableDescriptor, meant: Meant): Dependent[] {
+  const found: Dependent[] = [];
+  const of = `table ${editor.shown(table)}`;
+  const changing = (change: (builder: TableBuilder) => void): Dependent['drop'] => {
+    return () => changeTable(editor, table.id, change);
+  };
+  const staying = table.columns.filter(({ type }) => meant([type]) === undefined);
+  for (const { id, name, type, defaultTypes } of table.columns.toReversed()) {
+    const what = `column ${name} of ${of}`;
+    const [on, onByDefault] = [meant([type]), meant(defaultTypes)];
+    if (on !== undefined) found.push({ what, on, drop: () => dropColumn(editor, table, name) });
+    if (on !== undefined || onByDefault === undefined) continue;
+    const drop = changing((builder) => {
+      const column = builder.columns.find((other) => other.id === id);
+      if (column === undefined) return;
+      builder.replaceColumn({ ...column, defaultSql: undefined, defaultTypes: undefined });
+    });
+    found.push({ what: `default value for ${what}`, on: onByDefault, drop });
+  }
+  for (const { name, types, sql } of table.checks) {
+    const on = meant(types);
+    const columns = editor.ports.expressions.columnsOf(parseExpression(sql));
+    const stays = columns.every((column) => staying.some((each) => each.name === column));
+    if (on === undefined || !stays) continue;
+    const drop = changing((builder) => {
+      builder.checks = builder.checks.filter((check) => check.name !== name);
+    });
+    found.push({ what: `constraint ${name} on ${of}`, on, drop });
+  }
+  return found;
+}
+
+function* changeTable(
+  editor: SchemaEditor,
+  id: number,
+  change: (builder: TableBuilder) => void,
+): Steps<void> {
+  const table = yield* editor.ports.catalog.descriptorInTxn(id);
+  if (table?.kind !== 'table') return;
+  const builder = TableBuilder.change(table);
+  change(builder);
+  yield* editor.writeTable(builder.finish());
+}
+
+function partsOfType(editor: SchemaEditor, type: TypeDescriptor, meant: Meant): Dependent[] {
+  const { attributes = [], domain } = type;
+  const parts = [
+    ...attributes.toReversed().map(({ id, name, type: own }) => {
+      const what = `column ${name} of composite type ${editor.shown(type)}`;
+      return { id, what, on: meant([own]) };
+    }),
+    ...(domain?.checks ?? []).map(({ oid, name, types }) => {
+      return { id: oid, what: `constraint ${name}`, on: meant(types) };
+    }),
+  ];
+  return parts.flatMap(({ id, what, on }) => {
+    return on === undefined ? [] : [{ what, on, drop: () => dropPart(editor, type.id, id) }];
+  });
+}
+
+/** `part`: the id of an attribute, or the OID of a domain's constraint. */
+function* dropPart(editor: SchemaEditor, typeId: number, part: number): Steps<void> {
+  const type = yield* editor.ports.catalog.descriptorInTxn(typeId);
+  if (type?.kind !== 'type') return;
+  const { domain, attributes, version } = type;
+  yield* editor.writeType({
+    ...type,
+    domain: domain && { ...domain, checks: domain.checks.filter(({ oid }) => oid !== part) },
+    attributes: attributes?.filter(({ id }) => id !== part),
+    version: version + 1,
+  });
+}
+
+/** With its schema where the path does not lead to it. */
+export function shownType(editor: SchemaEditor, type: SqlType): string {
+  const { schema = '' } = madeName(namedPart(type)) ?? {};
+  return editor.ports.searchPath.includes(schema) ? displayName(type) : writtenType(type);
+}
+
+export function* dropType(editor: SchemaEditor, { id }: TypeDescriptor): Steps<void> {
+  const { catalog, txn, lock } = editor.ports;
+  const type = yield* catalog.descriptorInTxn(id);
+  if (type?.kind !== 'type') return;
+  yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
+  yield* catalog.removeName(type.schema, typeKeyName(type.name));
+  yield* catalog.remove(id);
+  yield* tellHolders(editor, type, undefined);
+}

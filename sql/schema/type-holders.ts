@@ -1,0 +1,221 @@
+/**
+ * A descriptor has the types that it needs within it (types/made-types.ts). So the change of a type, or of the columns
+ * of a table whose rows are a type, is one of all that hold it: their fences tell whoever goes by the old one. No row is
+ * written: labels have ranks, and fields have ids.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import { NamesThen, queryOf } from '../binder/views.ts';
+import type { Descriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
+import { typeKeyName } from '../catalog/descriptors.ts';
+import { conditionsIn } from '../catalog/held-by-policies.ts';
+import { rowTypesHeldBy, typesHeldBy } from '../catalog/held-types.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { domainWithType } from '../plan/domain-expressions.ts';
+import { ENUM_ARRAYS, keepsLabels } from '../types/enumeration.ts';
+import { fieldsWith, holdsType, madeName, partsOf } from '../types/made-types.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { displayName, typeOid } from '../types/sql-type.ts';
+import { withNamesInTxn } from './names-in-txn.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+/** Of types within types, and of all that one has within it: each is written out wherever it is held. */
+const DEPTH_MAX = 32;
+const PARTS_MAX = 20_000;
+
+/** Editors that write holders at the moment: these are renewed all at once, and not by each other. */
+const renewing = new WeakSet<SchemaEditor>();
+
+/** After a table, view or type has been written, made (`before` undefined) or dropped (`after` undefined). */
+export function* tellHolders(
+  editor: SchemaEditor,
+  before: Descriptor | undefined,
+  after: Descriptor | undefined,
+): Steps<void> {
+  const [old, now] = [typeOfDescriptor(before), typeOfDescriptor(after)];
+  if (now !== undefined) mustBeBounded(now);
+  yield* listAsHolder(editor, before, after);
+  if (after === undefined || old === undefined || now === undefined) return;
+  if (renewing.has(editor) || JSON.stringify(old) === JSON.stringify(now)) return;
+  const holders = yield* holdersOf(editor, after);
+  refuseForStoredValues(holders, old, after);
+  renewing.add(editor);
+  try {
+    for (const holder of holders) yield* renew(editor, holder, old, now);
+  } finally {
+    renewing.delete(editor);
+  }
+  if (!keepsLabels(old, now)) yield* bindReadersAgain(editor, after, holders);
+}
+
+/** Holders of rows are listed like readers, under the OID of the arrays of these rows. */
+function* listAsHolder(
+  { ports: { catalog } }: SchemaEditor,
+  before: Descriptor | undefined,
+  after: Descriptor | undefined,
+): Steps<void> {
+  const holder = (after ?? before)?.id ?? 0;
+  const [had, has] = [rowTypesHeldBy(before), rowTypesHeldBy(after)];
+  for (const id of had) if (!has.has(id)) yield* catalog.removeUse(ENUM_ARRAYS + id, holder);
+  for (const id of has) if (!had.has(id)) yield* catalog.writeUse(ENUM_ARRAYS + id, holder);
+}
+
+/** All that have the type of a descriptor within them, however deep; in the order in which they were made. */
+export function* holdersOf(editor: SchemaEditor, held: Descriptor): Steps<readonly Descriptor[]> {
+  const { catalog } = editor.ports;
+  const found: Descriptor[] = held.kind === 'type' ? yield* catalog.all() : [];
+  for (const id of held.kind === 'type' ? [] : yield* catalog.readersOf(ENUM_ARRAYS + held.id)) {
+    const holder = yield* catalog.descriptorInTxn(id);
+    if (holder !== undefined) found.push(holder);
+  }
+  return found.filter((each) => typesHeldBy(each).some((type) => holdsType(type, held.id)));
+}
+
+function mustBeBounded(type: SqlType): void {
+  let count = 0;
+  const visit = (part: SqlType, depth: number): void => {
+    if (depth > 0 && madeName(part)?.oid === typeOid(type)) {
+      const message = `composite type ${displayName(type)} cannot be made a member of itself`;
+      throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+    }
+    if (depth > DEPTH_MAX || ++count > PARTS_MAX) {
+      const message = `type ${displayName(type)} has too many types within it`;
+      throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message, {
+        detail: `They may be ${DEPTH_MAX} deep, and ${PARTS_MAX} in all.`,
+      });
+    }
+    for (const inner of partsOf(part)) visit(inner, depth + 1);
+  };
+  visit(type, 0);
+}
+
+/** Stored values have fields of the old types, and none that are new; keys have all that there were. */
+function refuseForStoredValues(
+  holders: readonly Descriptor[],
+  old: SqlType,
+  held: Descriptor,
+): void {
+  if (old.domain !== undefined || old.fields === undefined) return;
+  const had = old.fields;
+  const has = typeOfDescriptor(held)?.fields ?? [];
+  const isFilled = (id: number | undefined): boolean =>
+    held.kind === 'table' &&
+    held.columns.some((each) => each.id === id && each.defaultSql !== undefined);
+  const isConverted = has.some(({ id, name, type }) => {
+    const was = had.find((field) => field.id === id) ?? had.find((field) => field.name === name);
+    return was === undefined ? isFilled(id) : was.id !== id || !isSameType(was.type, type);
+  });
+  const isGone = ({ id }: RecordField): boolean => has.every((field) => field.id !== id);
+  const hasCollation = has.some(({ type }) => type.collation?.locale !== undefined);
+  for (const table of holders) {
+    if (table.kind !== 'table') continue;
+    const column = table.columns.find(({ type }) => holdsType(type, held.id));
+    if (column !== undefined && isConverted) {
+      const uses = held.kind === 'type' ? 'it' : 'its row type';
+      const place = `column "${table.name}.${column.name}" uses ${uses}`;
+      throw notSupported(`cannot alter ${held.kind} "${held.name}" because ${place}`);
+    }
+    const index = had.some(isGone) || hasCollation ? indexOver(table, held.id) : undefined;
+    if (index === undefined) continue;
+    const message = `cannot alter ${held.kind} "${held.name}" because index "${index}" uses it`;
+    throw notSupported(message, 'Drop the index, and make it again afterwards.');
+  }
+}
+
+function isSameType(a: SqlType, b: SqlType): boolean {
+  return typeOid(a) === typeOid(b) && a.modifier === b.modifier;
+}
+
+function indexOver({ primary, indexes, columns }: TableDescriptor, id: number): string | undefined {
+  return [primary, ...indexes].find((index) =>
+    index.columns.some(({ columnId, expression }) => {
+      const type = expression?.type ?? columns.find((column) => column.id === columnId)?.type;
+      return type !== undefined && holdsType(type, id);
+    }),
+  )?.name;
+}
+
+function* renew(editor: SchemaEditor, holder: Descriptor, old: SqlType, now: SqlType): Steps<void> {
+  const version = holder.version + 1;
+  const { expressions } = editor.ports;
+  if (holder.kind === 'table') {
+    const table = TableBuilder.change(holder).finish();
+    const changed = { ...table, ...expressions.withType(holder, old, now) };
+    stillMeant(editor, holder, old, () => expressions.withType(changed, now, now));
+    yield* editor.writeTable(changed);
+  } else if (holder.kind === 'view') {
+    const columns = fieldsWith(holder.columns, now);
+    yield* editor.writeView({ ...holder, columns, version }, holder);
+  } else if (holder.kind === 'type') {
+    const domain = holder.domain && domainWithType(holder.domain, old, now);
+    stillMeant(editor, holder, old, () => domain && domainWithType(domain, now, now));
+    const attributes = holder.attributes && fieldsWith(holder.attributes, now);
+    yield* editor.writeType({ ...holder, domain, attributes, version });
+  }
+}
+
+/** Expressions are kept as texts, which name fields and labels. */
+function stillMeant(editor: SchemaEditor, user: Descriptor, type: SqlType, bind: () => void): void {
+  try {
+    bind();
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    const what = `an expression of ${user.kind} ${editor.shown(user)}`;
+    throw notSupported(
+      `cannot alter type ${displayName(type)} in this way because ${what} uses it`,
+      'Drop what has the expression, and make it again afterwards.',
+    ).with({ detail: `It would fail with: ${error.message}` });
+  }
+}
+
+/** Views and policies that name the type, or read what has it. */
+function* bindReadersAgain(
+  editor: SchemaEditor,
+  held: Descriptor,
+  holders: readonly Descriptor[],
+): Steps<void> {
+  const { catalog } = editor.ports;
+  const type = typeOfDescriptor(held);
+  const ids = new Set<number>();
+  for (const { id } of [held, ...holders]) {
+    for (const reader of yield* catalog.readersOf(id)) ids.add(reader);
+  }
+  for (const id of holders.filter(({ kind }) => kind === 'table').map((each) => each.id))
+    ids.add(id);
+  for (const id of ids) {
+    const reader = yield* catalog.descriptorInTxn(id);
+    if (type === undefined || (reader?.kind !== 'view' && reader?.kind !== 'table')) continue;
+    if (holders.length === 0 && !namesTypes(reader)) continue;
+    yield* bindAgain(editor, reader, type);
+  }
+}
+
+function namesTypes(reader: TableDescriptor | ViewDescriptor): boolean {
+  const uses =
+    reader.kind === 'view'
+      ? (reader.uses ?? [])
+      : (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn).flatMap((each) => each.uses);
+  return uses.some(({ name }) => name.startsWith(typeKeyName('')));
+}
+
+function* bindAgain(
+  editor: SchemaEditor,
+  reader: TableDescriptor | ViewDescriptor,
+  type: SqlType,
+): Steps<void> {
+  const { expressions } = editor.ports;
+  yield* withNamesInTxn(editor, (names) => {
+    stillMeant(editor, reader, type, () => {
+      if (reader.kind === 'view') {
+        expressions.view(queryOf(reader), new NamesThen(names, reader.uses ?? []));
+        return;
+      }
+      for (const { sql, uses } of (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn)) {
+        expressions.policyCondition(parseExpression(sql), reader, new NamesThen(names, uses));
+      }
+    });
+  });
+}
