@@ -28,6 +28,8 @@ import { Scope, valueOf } from './scope.ts';
 import { bindWith, withQueries } from './with-queries.ts';
 import { bindRowSubquery } from './predicates.ts';
 import { bindWriteTarget, placedValue, targetValue } from './write-targets.ts';
+import { generatedDetail, generatedFrom } from '../catalog/generated.ts';
+import { bindDefault } from './defaults.ts';
 
 /** RETURNING: what it gives, and which table columns these plainly are. */
 export interface BoundReturning {
@@ -179,6 +181,10 @@ export function bindSet(
       const message = `multiple assignments to same column "${name}"`;
       throw new SqlError(SQLSTATE.SYNTAX_ERROR, message);
     }
+    if (column.generatedSql !== undefined && value !== undefined) {
+      const message = `column "${name}" can only be updated to DEFAULT`;
+      throw new SqlError(SQLSTATE.GENERATED_ALWAYS, message, generatedDetail(column));
+    }
     if (column.identity === 'always' && value !== undefined) {
       const message = `column "${name}" can only be updated to DEFAULT`;
       throw new SqlError(SQLSTATE.GENERATED_ALWAYS, message, {
@@ -191,9 +197,25 @@ export function bindSet(
     assignments.set(ordinal, { ordinal, expr, isPart });
   }
   asksToChange(changed, 'w', [...assignments.keys()]);
-  return [...assignments.values()].map(({ ordinal, expr, isPart }) => {
+  const set = [...assignments.values()].map(({ ordinal, expr, isPart }) => {
     return { ordinal, expr: isPart ? withPartsChecked(ctx, expr) : expr };
   });
+  return [...set, ...generatedWith(ctx, changed.scan.table, set)];
+}
+
+/** What is generated from the columns that are set changes with them, and so may keys and entries of indexes. */
+function generatedWith(
+  ctx: BindContext,
+  { columns }: TableDescriptor,
+  set: readonly Assignment[],
+): Assignment[] {
+  const generated = new Set(
+    set.flatMap(({ ordinal }) => generatedFrom(columns, must(columns[ordinal]))),
+  );
+  return [...generated].map((column) => ({
+    ordinal: columns.indexOf(column),
+    expr: bindDefault(ctx, column),
+  }));
 }
 
 function valuesOf(

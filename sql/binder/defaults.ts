@@ -16,9 +16,11 @@ import { defaultSqlOf } from '../catalog/held-types.ts';
 /** That of its domain, or else NULL, where there is none. Errors do not point into the statement, which does not have the text. */
 export function bindDefault(
   ctx: BindContext,
-  column: Pick<ColumnDescriptor, 'defaultSql' | 'defaultTypes' | 'type' | 'name'>,
+  column: Pick<ColumnDescriptor, 'defaultSql' | 'generatedSql' | 'defaultTypes' | 'type' | 'name'>,
 ): Scalar {
   const { type } = column;
+  // It gets its value when the row is complete.
+  if (column.generatedSql !== undefined) return constant(type, null);
   const text = defaultSqlOf(column);
   if (text === undefined) return checkedAs(ctx, constant(type, null), type);
   const own = new BindContext({

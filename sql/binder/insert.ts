@@ -33,6 +33,7 @@ import {
 } from '../catalog/index-parts.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { WriteTarget } from './write-targets.ts';
+import { generatedDetail } from '../catalog/generated.ts';
 
 /** `around`: where it stands in a WITH. */
 export function bindInsert(
@@ -247,6 +248,10 @@ function checkCount(
 }
 
 function checkIdentity({ statement }: Source, column: ColumnDescriptor): void {
+  if (column.generatedSql !== undefined) {
+    const message = `cannot insert a non-DEFAULT value into column "${column.name}"`;
+    throw new SqlError(SQLSTATE.GENERATED_ALWAYS, message, generatedDetail(column));
+  }
   if (column.identity !== 'always' || statement.overriding !== undefined) return;
   throw new SqlError(
     SQLSTATE.GENERATED_ALWAYS,

@@ -48,6 +48,9 @@ const FORMAT_WITH_MORE_TYPES = 12;
 /** Of tables with inverted indexes: who does not know them would keep them as ordered ones. */
 const FORMAT_WITH_INVERTED = 13;
 
+/** Of generated columns, unique NULLs, materialized views, defaults of views: others would write what they must not. */
+const FORMAT_WITH_DERIVED = 14;
+
 /** Of partitions and other tables with parents or children: who does not know them would miss rows, or misplace them. */
 const FORMAT_OF_FAMILIES = 15;
 
@@ -90,6 +93,7 @@ function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;
   if (descriptor.kind === 'sequence') return FORMAT;
   if (descriptor.kind === 'table' && descriptor.family !== undefined) return FORMAT_OF_FAMILIES;
+  if (hasDerivedParts(descriptor)) return FORMAT_WITH_DERIVED;
   if (descriptor.kind === 'table' && descriptor.indexes.some((index) => index.isInverted)) {
     return FORMAT_WITH_INVERTED;
   }
@@ -108,6 +112,19 @@ function formatOf(descriptor: Descriptor): number {
   if (hasDeferrableKeys(descriptor)) return FORMAT_WITH_DEFERRABLE_KEYS;
   const hasReferences = descriptor.foreignKeys.length > 0 || descriptor.referencedBy !== undefined;
   return hasReferences ? FORMAT_WITH_REFERENCES : FORMAT;
+}
+
+function hasDerivedParts(relation: TableDescriptor | ViewDescriptor): boolean {
+  if (relation.kind === 'view')
+    return relation.columns.some((column) => column.defaultSql !== undefined);
+  return (
+    relation.traits?.materialized !== undefined ||
+    relation.columns.some((column) => column.generatedSql !== undefined) ||
+    relation.indexes.some(
+      (index) => index.areNullsEqual === true || index.includedIds !== undefined,
+    ) ||
+    relation.primary.includedIds !== undefined
+  );
 }
 
 function isOfMoreTypes(type: SqlType): boolean {

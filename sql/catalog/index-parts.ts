@@ -18,7 +18,8 @@ import type {
 const names = new Map<string, readonly string[]>();
 const NAMES_MAX = 10_000;
 
-function namesIn(sql: string): readonly string[] {
+/** Of the columns that an expression mentions. */
+export function namesIn(sql: string): readonly string[] {
   let found = names.get(sql);
   if (found === undefined) {
     found = columnNames(parseExpression(sql));
@@ -38,6 +39,11 @@ export function usesColumn(index: IndexDescriptor, column: ColumnDescriptor): bo
       return expression === undefined ? columnId === column.id : isNamed(expression.sql);
     })
   );
+}
+
+/** Whether the index goes with the column. */
+export function needsColumn(index: IndexDescriptor, column: ColumnDescriptor): boolean {
+  return usesColumn(index, column) || index.includedIds?.includes(column.id) === true;
 }
 
 /** Of the columns that entries depend on. */

@@ -59,7 +59,8 @@ function fillOids(table: TableDescriptor, next: () => number): TableDescriptor {
   return {
     ...table,
     columns: table.columns.map((column) => {
-      const isWithout = column.defaultSql === undefined || column.defaultOid !== undefined;
+      const isWithout =
+        (column.defaultSql ?? column.generatedSql) === undefined || column.defaultOid !== undefined;
       return isWithout ? column : { ...column, defaultOid: next() };
     }),
     primary: index(table.primary),

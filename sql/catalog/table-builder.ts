@@ -309,7 +309,9 @@ export class TableBuilder {
 
   /** A column in place of another, in indexes that are then to be made anew. */
   replaceInIndexes(from: ColumnDescriptor, to: number): void {
-    const replaced = (index: IndexDescriptor): IndexDescriptor => {
+    const replaced = (before: IndexDescriptor): IndexDescriptor => {
+      const includedIds = before.includedIds?.map((id) => (id === from.id ? to : id));
+      const index = { ...before, includedIds };
       if (!usesColumn(index, from)) return index;
       const columns = index.columns.map((key) =>
         key.columnId === from.id ? { ...key, columnId: to } : key,
@@ -318,6 +320,16 @@ export class TableBuilder {
     };
     this.primary = replaced(this.primary);
     this.indexes = this.indexes.map(replaced);
+  }
+
+  /** Likewise in statistics of several columns, which go where it goes without another. */
+  replaceInGroups(from: number, to: number | undefined): void {
+    const columnGroups = this.traits?.columnGroups?.flatMap((group) => {
+      if (!group.columnIds.includes(from)) return [group];
+      if (to === undefined) return [];
+      return [{ ...group, columnIds: group.columnIds.map((id) => (id === from ? to : id)) }];
+    });
+    if (columnGroups !== undefined) this.setTraits({ columnGroups });
   }
 
   /** The same indexes over, under new ids: as if they had been made anew, and are empty. */

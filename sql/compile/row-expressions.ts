@@ -98,7 +98,7 @@ export function bindValue(
   );
 }
 
-function bindOverRow(
+export function bindOverRow(
   table: TableDescriptor,
   expr: Expr,
   text: string,
@@ -110,7 +110,10 @@ function bindOverRow(
   const { tables, columns } = target;
   const scalar = bind(new ExpressionBinder(ctx, new Scope({ tables, columns }).in(clause)));
   if (hasSubquery(scalar)) {
-    throw ctx.refused(`cannot use subquery in ${clause}`, expr.position);
+    throw ctx.refused(
+      `cannot use subquery in ${clause.replace('generation expressions', 'generation expression')}`,
+      expr.position,
+    );
   }
   return { ctx, scalar, target };
 }

@@ -6,7 +6,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import type { Datum } from '../types/datum.ts';
+import type { Datum, Row } from '../types/datum.ts';
 import type { ReadContext } from '../types/format-context.ts';
 import { BinaryCopyInput } from './copy-binary.ts';
 import type { CopyInput, CopyRow } from './copy-input.ts';
@@ -118,19 +118,21 @@ class Inserter {
   }
 
   /** Takes the rows read so far, with their defaults, less those that WHERE leaves out. */
-  *#completed(): Steps<{ readonly rows: Datum[][]; readonly lines: number[] }> {
-    const { defaults, where } = this.#target;
+  *#completed(): Steps<{ readonly rows: Row[]; readonly lines: number[] }> {
+    const { defaults, where, writer } = this.#target;
     const read = this.#rows;
     const lines = this.#lines;
     this.#rows = [];
     this.#lines = [];
-    if (defaults.length === 0 && where === undefined) return { rows: read, lines };
-    const kept = { rows: [] as Datum[][], lines: [] as number[] };
+    if (defaults.length === 0 && where === undefined) {
+      return { rows: read.map((row) => writer.completed(row)), lines };
+    }
+    const kept = { rows: [] as Row[], lines: [] as number[] };
     let at = 0;
     yield* evaluatingEach(read, (row) => {
       for (const { ordinal, evaluate } of defaults) row[ordinal] = evaluate();
       if (where === undefined || where(row)) {
-        kept.rows.push(row);
+        kept.rows.push(writer.completed(row));
         kept.lines.push(lines[at] ?? 0);
       }
       at++;

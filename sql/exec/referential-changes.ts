@@ -154,7 +154,7 @@ export class ReferentialChanges implements RowWatcher {
   }
 
   #claims(index: IndexCodec, row: Row): void {
-    if (index.ordinals.some((ordinal) => (row[ordinal] ?? null) === null)) return;
+    if (index.mayRepeat(row)) return;
     const { key } = must(index.entry(row, ''), 'an entry of a constraint');
     this.#claimed.set(key, { index, row, order: this.#order });
   }

@@ -368,7 +368,7 @@ export class ReferentialWork {
                 action,
                 isDelete: successor === undefined,
               });
-        yield* writer.update(key, row, after);
+        yield* writer.update(key, row, writer.completed(after));
       }
       yield* breather.after(1);
     }

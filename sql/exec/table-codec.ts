@@ -31,6 +31,7 @@ import type { RowEncoder, ValueColumn } from '../rowcodec/row-value.ts';
 import { compileRowDecoder, compileRowEncoder } from '../rowcodec/row-value.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { invertedKeysOf } from './inverted-keys.ts';
+import { generatorOf } from '../compile/generated-values.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -75,6 +76,7 @@ export class TableCodec {
   readonly #valueOrdinals: readonly number[];
   readonly #readers = new Map<string, RowReader>();
   readonly #readAll: RowReader;
+  #generator: { readonly generate: ((row: Row) => Row) | undefined } | undefined;
 
   constructor(table: TableDescriptor) {
     this.table = table;
@@ -94,6 +96,12 @@ export class TableCodec {
       table.columns.map((_, ordinal) => ordinal),
       table.columns.length,
     );
+  }
+
+  /** The row with its generated columns; the same one where there are none. */
+  withGenerated(row: Row): Row {
+    const { generate } = (this.#generator ??= { generate: generatorOf(this.table) });
+    return generate === undefined ? row : generate(row);
   }
 
   /** The primary key's pieces of a row, without prefix and end. */
@@ -283,7 +291,13 @@ export class IndexCodec {
     return this.#places.map((place) => key[place] ?? null);
   }
 
+  /** Of NULLs there may be any number, unless they are NOT DISTINCT. */
+  mayRepeat(row: Row): boolean {
+    return !this.#isKey(this.#keyOf === undefined ? row : this.#keyOf(row));
+  }
+
   #isKey(key: Row): boolean {
+    if (this.index.areNullsEqual === true) return true;
     for (const place of this.#places) if ((key[place] ?? null) === null) return false;
     return true;
   }

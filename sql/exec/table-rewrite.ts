@@ -230,8 +230,7 @@ export class TableRewrite implements SchemaRows {
         const rowKey = codec.keyOfPieces(pieces);
         const value = yield* wait(txn.get(rowKey, codec.fence));
         const row = value === undefined ? [] : codec.readRow({ key: rowKey, value });
-        // Of NULLs there may be any number.
-        if (index.ordinals.some((ordinal) => (row[ordinal] ?? null) === null)) continue;
+        if (index.mayRepeat(row)) continue;
         throw couldNotCreate(table, index.index, keyDetail(table, index.index, row, format));
       }
       yield* breather.after(entries.length);

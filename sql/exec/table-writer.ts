@@ -102,6 +102,11 @@ export class TableWriter {
     this.#ports = ports;
   }
 
+  /** The last step in the making of a row, before policies, constraints and RETURNING see it: generated columns. */
+  completed(row: Row): Row {
+    return this.codec.withGenerated(row);
+  }
+
   /** NOT NULL and CHECK. */
   checkRow(row: Row): void {
     const { columns } = this.table;

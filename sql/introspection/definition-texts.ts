@@ -7,9 +7,10 @@ import type {
   ConstraintTiming,
   ForeignKeyDescriptor,
   IndexColumn,
+  IndexDescriptor,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
-import { isPrimary } from './table-parts.ts';
+import { allColumnsOf, isPrimary } from './table-parts.ts';
 import { shownColumn } from '../catalog/index-parts.ts';
 import type { SchemaSnapshot, TableConstraint, TableIndex } from './schema-snapshot.ts';
 
@@ -26,7 +27,7 @@ export function indexText(
 ): string {
   const { column, isPretty, tableName } = how;
   if (column > 0) {
-    const key = index.columns[column - 1];
+    const key = allColumnsOf(index)[column - 1];
     return key === undefined ? '' : indexColumnText(table, key);
   }
   const unique = index.isUnique || index.timing !== undefined ? 'UNIQUE ' : '';
@@ -37,7 +38,17 @@ export function indexText(
   });
   const name = quoteIdentifier(index.name);
   const where = index.where === undefined ? '' : ` WHERE ${conditionText(index.where, isPretty)}`;
-  return `CREATE ${unique}INDEX ${name} ON ${tableName} USING ${index.method ?? 'btree'} (${columns.join(', ')})${parametersText(' WITH', index.parameters)}${where}`;
+  const options = includeText(table, index) + nullsText(index);
+  return `CREATE ${unique}INDEX ${name} ON ${tableName} USING ${index.method ?? 'btree'} (${columns.join(', ')})${options}${parametersText(' WITH', index.parameters)}${where}`;
+}
+
+function includeText(table: TableDescriptor, { includedIds }: IndexDescriptor): string {
+  const names = includedIds?.map((id) => columnName(table, id));
+  return names === undefined ? '' : ` INCLUDE (${names.join(', ')})`;
+}
+
+function nullsText({ areNullsEqual }: IndexDescriptor): string {
+  return areNullsEqual === true ? ' NULLS NOT DISTINCT' : '';
 }
 
 function classText({ operatorClass }: IndexColumn, searchPath: readonly string[]): string {
@@ -105,7 +116,7 @@ export function constraintText(
   if (key !== undefined) {
     const columns = key.columns.map(({ columnId }) => columnId);
     const what = isPrimary(table, key) ? 'PRIMARY KEY' : 'UNIQUE';
-    return `${what} ${list(table, columns)}${shownTiming(key.timing)}`;
+    return `${what}${nullsText(key)} ${list(table, columns)}${includeText(table, key)}${shownTiming(key.timing)}`;
   }
   const { columnIds, referencedTableId, referencedColumnIds } = must(foreignKey);
   const referenced = schema.relation(referencedTableId);

@@ -21,7 +21,7 @@ import { encodeArray } from '../types/array-text.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { CITEXT_OID, enumOidOf } from '../types/enumeration.ts';
 import { BOOL, INT8 } from '../types/sql-type.ts';
-import { collationIdsOf, usesColumn } from '../catalog/index-parts.ts';
+import { collationIdsOf, needsColumn } from '../catalog/index-parts.ts';
 import type { Acl } from '../catalog/roles/acl.ts';
 import { conditionsIn } from '../catalog/held-by-policies.ts';
 import { FIRST_ROLES } from '../catalog/roles/roles-descriptor.ts';
@@ -29,7 +29,7 @@ import { CLASS, classOf } from '../catalog/system/oids.ts';
 import { aclTexts, ownedColumns } from '../catalog/system/owned-columns.ts';
 import { policiesOf } from './policy-rows.ts';
 import { columnsOfSql, shownDefault } from './shown-sql.ts';
-import { columnNumbers, indexesOf, isPrimary } from './table-parts.ts';
+import { allColumnsOf, columnNumbers, indexesOf, isPrimary } from './table-parts.ts';
 import type { RelationFacts } from './relation-facts.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { withIndexes } from './schema-snapshot.ts';
@@ -38,6 +38,7 @@ import { isSystemRelation, isSystemView } from '../catalog/system/system-table.t
 import { collationOf, typeLayout } from '../catalog/system/type-facts.ts';
 import { METHOD_OIDS } from '../catalog/operator-classes.ts';
 import { classOidOf } from './class-rows.ts';
+import { materializedOf, persistenceOf } from '../catalog/table-kinds.ts';
 
 const HEAP = 2;
 /** pg_index.indoption: bits. */
@@ -54,8 +55,8 @@ export function* classRows(facts: RelationFacts): Iterable<SystemRow> {
       relnamespace: namespace,
       ...ownedColumns(roles, { owner: 'relowner', acl: 'relacl' }, owned),
       relfilenode: each.id,
-      relpersistence: 'p',
-      relispopulated: true,
+      relpersistence: persistenceOf(relation).charAt(0),
+      relispopulated: each.kind === 'index' || materializedOf(each)?.isPopulated !== false,
       ...classFacts(each, facts),
     };
   }
@@ -93,14 +94,16 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         relhastriggers: relation.foreignKeys.length > 0 || isReferenced,
         relrowsecurity: relation.rowSecurity?.isEnabled === true,
         relforcerowsecurity: relation.rowSecurity?.isForced === true,
-        relreplident: isSystemRelation(relation) ? 'n' : 'd',
+        relreplident: isSystemRelation(relation)
+          ? 'n'
+          : (relation.traits?.replicaIdentity ?? 'default').charAt(0),
       };
     case 'index':
       return {
         relkind: 'i',
         relam: METHOD_OIDS[relation.index.method ?? 'btree'],
         reloptions: relation.index.parameters,
-        relnatts: relation.index.columns.length,
+        relnatts: allColumnsOf(relation.index).length,
         relreplident: 'n',
       };
     case 'sequence':
@@ -163,10 +166,12 @@ function columnsOf(relation: Relation, roles = FIRST_ROLES): readonly SystemRow[
           attnotnull: column.isNotNull,
           atthasdef: hasDefault(column),
           attidentity: identityOf(column),
+          attgenerated: column.generatedSql === undefined ? '' : 's',
+          ...tuningColumns(column),
           ...aclOf(column),
         }));
     case 'index':
-      return relation.index.columns.map(({ columnId, expression }, i) => {
+      return allColumnsOf(relation.index).map(({ columnId, expression }, i) => {
         const column = relation.table.columns.find(({ id }) => id === columnId);
         const { name, type } = must(column ?? (expression && { ...expression, name: 'expr' }));
         return attribute(relation.id, { name, type, number: i + 1 });
@@ -208,14 +213,20 @@ function attribute(
   };
 }
 
+function tuningColumns({ tuning = {} }: ColumnDescriptor): SystemRow {
+  const { statisticsTarget = -1, storage, compression = '', options } = tuning;
+  const row = { attstattarget: statisticsTarget, attcompression: compression, attoptions: options };
+  return storage === undefined ? row : { ...row, attstorage: storage };
+}
+
 function identityOf({ identity }: ColumnDescriptor): string {
   if (identity === undefined) return '';
   return identity === 'always' ? 'a' : 'd';
 }
 
 /** The numbers of an identity column are no default to the user. */
-function hasDefault({ defaultSql, identity }: ColumnDescriptor): boolean {
-  return defaultSql !== undefined && identity === undefined;
+function hasDefault({ defaultSql, generatedSql, identity }: ColumnDescriptor): boolean {
+  return (defaultSql ?? generatedSql) !== undefined && identity === undefined;
 }
 
 export function* defaultRows({ relation: table }: RelationFacts): Iterable<SystemRow> {
@@ -243,7 +254,7 @@ export function* indexRows({ relation: table }: RelationFacts): Iterable<SystemR
     yield {
       indexrelid: must(index.oid),
       indrelid: table.id,
-      indnatts: index.columns.length,
+      indnatts: allColumnsOf(index).length,
       indnkeyatts: index.columns.length,
       indisunique: index.isUnique || index.timing !== undefined,
       indisprimary: isPrimary(table, index),
@@ -251,7 +262,10 @@ export function* indexRows({ relation: table }: RelationFacts): Iterable<SystemR
       indisvalid: index.isBuilding !== true,
       indisready: true,
       indislive: true,
-      indkey: index.columns.map(({ columnId }) => numbers.get(columnId) ?? 0),
+      indnullsnotdistinct: index.areNullsEqual === true,
+      indisclustered: index.isClustered === true,
+      indisreplident: index.isReplicaIdentity === true,
+      indkey: allColumnsOf(index).map(({ columnId }) => numbers.get(columnId) ?? 0),
       indexprs: expressions.length === 0 ? undefined : expressions.join(', '),
       indpred: index.where,
       indcollation: types.map((type, i) => index.columns[i]?.collationId ?? collationOf(type)),
@@ -421,7 +435,7 @@ function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Ite
   const place = (columnId: number): Place => [CLASS.relation, table.id, numbers.get(columnId) ?? 0];
   for (const index of indexesOf(table)) {
     const own: Place = [CLASS.relation, must(index.oid)];
-    const used = table.columns.filter((column) => usesColumn(index, column));
+    const used = table.columns.filter((column) => needsColumn(index, column));
     const columns = used.map(({ id }) => place(id));
     if (index.isConstraint) {
       const constraint: Place = [CLASS.constraint, must(index.constraintOid)];
@@ -446,7 +460,11 @@ function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Ite
     if (others.has(oid)) yield depends(place(column.id), [CLASS.collation, oid], 'n');
     if (!hasDefault(column)) continue;
     const own: Place = [CLASS.default, must(column.defaultOid)];
-    yield depends(own, place(column.id), 'a');
+    yield depends(own, place(column.id), column.generatedSql === undefined ? 'a' : 'i');
+    const named = columnsOfSql(column.generatedSql ?? 'NULL');
+    for (const { id, name, isHidden } of table.columns) {
+      if (named.has(name) && !isHidden) yield depends(own, place(id), 'n');
+    }
     if (isMadeType) yield depends(own, type, 'n');
     for (const id of ownedSequenceIds(column)) {
       if (others.has(id)) yield depends(own, [CLASS.relation, id], 'n');

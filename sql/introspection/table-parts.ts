@@ -1,9 +1,18 @@
 /** A table as its users know it. */
-import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { ascending } from '../catalog/table-builder.ts';
 
 /** Those that are indexes to the user: not the order of the rows of a table without primary key. */
 export function indexesOf(table: TableDescriptor): readonly IndexDescriptor[] {
   return table.hasPrimaryKey ? [table.primary, ...table.indexes] : table.indexes;
+}
+
+/** Those of its key, and then those of INCLUDE. */
+export function allColumnsOf({
+  columns,
+  includedIds = [],
+}: IndexDescriptor): readonly IndexColumn[] {
+  return [...columns, ...includedIds.map(ascending)];
 }
 
 export function isPrimary(table: TableDescriptor, index: IndexDescriptor): boolean {

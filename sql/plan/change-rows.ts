@@ -156,7 +156,7 @@ class Inserter {
   /** `left`: of the rows at hand, with this one. */
   *rowOf(given: Row, left: number): Steps<Row> {
     const evaluate = (): Row => rowOfValues(this.#work.values, given, this.#frame);
-    const row = yield* evaluating(evaluate, left);
+    const row = this.#writer.completed(yield* evaluating(evaluate, left));
     yield* this.#mustPass(row);
     return row;
   }
@@ -242,7 +242,8 @@ class Inserter {
     // NB: before anything else is asked of a row that the user may not see.
     yield* mustPass(update.ofOld, before, frame);
     if (where !== undefined && !(yield* evaluating(() => where(both, frame) === true))) return;
-    const after = yield* evaluating(() => assigned(before, update.set, both, frame));
+    const given = yield* evaluating(() => assigned(before, update.set, both, frame));
+    const after = this.#writer.completed(given);
     yield* mustPass(update.ofNew, after, frame);
     yield* this.#writer.update(key, before, after);
     this.#touched.add(codec.primaryKey(after));
@@ -306,7 +307,8 @@ export function* updateRows(
   for (let i = 0; i < rows.count; i++) {
     const row = yield* rows.get(i);
     const before = target.columns.map((slot) => row[slot] ?? null);
-    const after = yield* evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
+    const given = yield* evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
+    const after = writer.completed(given);
     // NB: the expressions may have read, and so run, another change.
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;

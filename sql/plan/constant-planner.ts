@@ -52,6 +52,7 @@ import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeRenamed, withTypeSchemas } from './renamed-types.ts';
 import { typesHeldBy } from '../catalog/held-types.ts';
 import { typesWith, valueAsNow, withTypeNow } from '../types/made-types.ts';
+import { bindGenerated } from '../compile/generated-values.ts';
 
 export class ConstantPlanner {
   readonly #checks = new WeakMap<TableDescriptor, readonly TableCheck[]>();
@@ -120,6 +121,15 @@ export class ConstantPlanner {
       checkSql: (expr, table) => {
         bindRow(table, expr, text, 'check constraints');
         return printExpression(withTypeSchemas(expr, typesHeldBy(table)));
+      },
+      generatedSql: (expr, table, column) => {
+        if (!isImmutable(bindGenerated(table, column, expr, text).scalar)) {
+          throw new SqlError(
+            SQLSTATE.INVALID_OBJECT_DEFINITION,
+            'generation expression is not immutable',
+          );
+        }
+        return textInIndex(withTypeSchemas(expr, typesHeldBy(table)));
       },
       indexExpression: (expr, table) => {
         const { scalar } = bindValue(table, expr, text, 'index expressions');
@@ -212,10 +222,14 @@ function withType(
   after: SqlType,
 ): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes'> {
   const columns = table.columns.map((column) => {
-    const { defaultSql: sql, defaultTypes: named } = column;
+    const { defaultSql: sql, defaultTypes: named, generatedSql } = column;
     const type = withTypeNow(column.type, after);
     const missing = valueAsNow(column.missing, column.type, type);
     const changed = { ...column, type, missing, defaultTypes: typesWith(named, after) };
+    if (generatedSql !== undefined) {
+      const { ctx } = bindGenerated(table, column, parseExpression(generatedSql), generatedSql);
+      return { ...changed, generatedSql: withTypeRenamed(generatedSql, ctx.labels, before, after) };
+    }
     if (sql === undefined || (type === column.type && named === undefined)) return changed;
     const ctx = contextOf(sql, [column.type, ...(named ?? [])]);
     bindDefaultIn(ctx, parseExpression(sql), column);

@@ -138,7 +138,8 @@ class Merger {
     const { step, ofTarget, ofNew } = rule;
     const frame = this.#frame;
     if (step.kind === 'insert') {
-      const made = yield* evaluating(() => rowOfValues(step.values, row, frame));
+      const given = yield* evaluating(() => rowOfValues(step.values, row, frame));
+      const made = this.#writer.completed(given);
       yield* mustPass(ofNew, made, frame);
       this.#inserted.push(made);
       if (this.#inserted.length >= BATCH_ROWS) yield* this.flush();
@@ -150,7 +151,8 @@ class Merger {
     const before = this.#work.target.columns.map((slot) => row[slot] ?? null);
     yield* mustPass(ofTarget, before, frame);
     if (step.kind === 'update') {
-      const after = yield* evaluating(() => assigned(before, step.set, row, frame));
+      const given = yield* evaluating(() => assigned(before, step.set, row, frame));
+      const after = this.#writer.completed(given);
       yield* mustPass(ofNew, after, frame);
       if (step.isMoving) yield* this.flush();
       yield* this.#writer.update(key, before, after);

@@ -111,8 +111,9 @@ export function pointUpdate(
   return (frame) =>
     thenMaybe(source(frame), (row) => {
       if (row === undefined) return 0;
-      const after = assigned(tableRow(row, target), set, row, frame);
-      return thenMaybe(writerOf(frame).replace(row[target.key] as Key, after), one);
+      const writer = writerOf(frame);
+      const after = writer.completed(assigned(tableRow(row, target), set, row, frame));
+      return thenMaybe(writer.replace(row[target.key] as Key, after), one);
     });
 }
 
@@ -137,7 +138,8 @@ export function pointInsert(
   return (frame) =>
     thenMaybe(source(frame), (given) => {
       if (given === undefined) return 0;
-      return thenMaybe(writerOf(frame).insertOne(valuesOf(values, given, frame)), one);
+      const writer = writerOf(frame);
+      return thenMaybe(writer.insertOne(writer.completed(valuesOf(values, given, frame))), one);
     });
 }
 
@@ -151,8 +153,8 @@ export function pointUpsert(
   return (frame) =>
     thenMaybe(source(frame), (given) => {
       if (given === undefined) return 0;
-      const row = valuesOf(values, given, frame);
       const writer = writerOf(frame);
+      const row = writer.completed(valuesOf(values, given, frame));
       return thenMaybe(writer.insertUnless(row), (there) => {
         if (there === undefined) return 1;
         if (update === undefined) return 0;
@@ -160,7 +162,7 @@ export function pointUpsert(
         const both = [...before, ...row];
         const { where } = update;
         if (where !== undefined && where(both, frame) !== true) return 0;
-        const after = assigned(before, update.set, both, frame);
+        const after = writer.completed(assigned(before, update.set, both, frame));
         return thenMaybe(writer.replace(there.key, after), one);
       });
     });

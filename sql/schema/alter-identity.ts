@@ -37,7 +37,7 @@ export function* addIdentity(
       ? 'is already an identity column'
       : !column.isNotNull
         ? 'must be declared NOT NULL before identity can be added'
-        : column.defaultSql !== undefined
+        : (column.defaultSql ?? column.generatedSql) !== undefined
           ? 'already has a default value'
           : undefined;
   if (isWrong !== undefined) throw wrongState(`${shownColumn(before, name)} ${isWrong}`);
@@ -96,12 +96,14 @@ export function* setIdentityType(
 
 export function refuseDefault(
   table: TableDescriptor,
-  { name, identity }: ColumnDescriptor,
+  { name, identity, generatedSql }: ColumnDescriptor,
   isDrop: boolean,
 ): void {
-  if (identity === undefined) return;
-  const message = `${shownColumn(table, name)} is an identity column`;
-  const hint = 'Use ALTER TABLE ... ALTER COLUMN ... DROP IDENTITY instead.';
+  if ((identity ?? generatedSql) === undefined) return;
+  const [what, part] =
+    identity === undefined ? ['a generated', 'EXPRESSION'] : ['an identity', 'IDENTITY'];
+  const message = `${shownColumn(table, name)} is ${what} column`;
+  const hint = `Use ALTER TABLE ... ALTER COLUMN ... DROP ${part} instead.`;
   throw new SqlError(SQLSTATE.SYNTAX_ERROR, message, isDrop ? { hint } : {});
 }
 

@@ -13,6 +13,7 @@ import { relationNames } from './schema-change.ts';
 import { renameSequence } from './sequence-change.ts';
 import { renamedDefault } from './sequence-uses.ts';
 import { TableBuilder, checkColumnName } from '../catalog/table-builder.ts';
+import { generatedFrom } from '../catalog/generated.ts';
 
 interface Alteration {
   readonly editor: SchemaEditor;
@@ -99,6 +100,12 @@ export function renameColumn(alteration: Alteration, from: string, to: string): 
     });
     return { ...index, columns, where: index.where && renamed(index.where) };
   });
+  for (const user of generatedFrom(builder.columns, column)) {
+    builder.replaceColumn({
+      ...user,
+      generatedSql: user.generatedSql && renamed(user.generatedSql),
+    });
+  }
   builder.replaceColumn({ ...column, name: to });
 }
 

@@ -11,6 +11,7 @@ function passOf(action: AlterTableAction): number {
     case 'drop column':
     case 'drop constraint':
     case 'drop identity':
+    case 'drop expression':
       return 0;
     case 'set not null':
       return action.notNull ? 3 : 0;

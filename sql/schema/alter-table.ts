@@ -63,12 +63,16 @@ import { moveSequence } from './sequence-change.ts';
 import { defaultOf, usersOf } from './sequence-uses.ts';
 import { checkTableParameters, parametersAfter } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
-import { usesColumn } from '../catalog/index-parts.ts';
+import { needsColumn } from '../catalog/index-parts.ts';
 import { isOnlyWidened } from './stored-form.ts';
 import { resolveTypeName, writtenType } from '../catalog/type-names.ts';
 import { alterView, readersAsDependents, viewsOf } from './view-changes.ts';
 import { defaultSqlOf } from '../catalog/held-types.ts';
 import { hasDomains } from '../types/made-types.ts';
+import { generatedFrom } from '../catalog/generated.ts';
+import { codecOf } from '../exec/table-codec.ts';
+import { checkGenerated, dropExpression, mustLetConvert } from './generated-columns.ts';
+import { takeOverIndex } from './index-options.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -217,7 +221,7 @@ function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<b
       yield* tune(alteration.editor, builder, action.tuning);
       return true;
     case 'drop expression':
-      throw notSupported('ALTER TABLE ... DROP EXPRESSION is not supported');
+      return dropExpression(alteration.editor, builder, action);
     case 'split at':
       throw notSupported('SPLIT AT stands alone in ALTER TABLE');
     case 'unsupported action':
@@ -310,7 +314,10 @@ function rowConversion(
     if (column.isHidden) return () => editor.ports.uniqueInt();
     return () => column.missing;
   });
-  return (row) => sources.map((source) => source(row));
+  const converted = (row: readonly Datum[]): Datum[] => sources.map((source) => source(row));
+  if (conversions.size === 0) return converted;
+  const codec = codecOf(after);
+  return (row) => [...codec.withGenerated(converted(row))];
 }
 
 function* addColumnAction(alteration: Alteration, action: Action<'add column'>): Steps<boolean> {
@@ -328,6 +335,7 @@ function* addColumnAction(alteration: Alteration, action: Action<'add column'>):
     definition: action.column,
     constraints,
   });
+  yield* checkGenerated(editor, builder, action.column);
   yield* fillNewColumn(alteration, column);
   for (const constraint of constraints) yield* addConstraintAction(alteration, constraint);
   return true;
@@ -337,6 +345,11 @@ function* addColumnAction(alteration: Alteration, action: Action<'add column'>):
 function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps<void> {
   const { editor, before, builder } = alteration;
   const { rows, expressions } = editor.ports;
+  if (column.generatedSql !== undefined) {
+    // It gets its value when the row is complete.
+    (alteration.rewrite ??= new Map()).set(column.id, () => null);
+    return;
+  }
   const { type, defaultTypes } = column;
   const defaultSql = defaultSqlOf(column);
   if (hasDomains(type) && (yield* rows.isEmpty(before))) return;
@@ -374,12 +387,12 @@ function* dropColumn(alteration: Alteration, action: Action<'drop column'>): Ste
   const sequences = yield* editor.sequencesOf([dropped]);
   yield* dropUsers(alteration, dropped, sequences, action.cascade);
   builder.foreignKeys = builder.foreignKeys.filter((key) => !key.columnIds.includes(id));
-  if (builder.primary.columns.some((key) => key.columnId === id)) {
+  if (needsColumn(builder.primary, dropped)) {
     builder.dropPrimaryKey();
     yield* editor.ports.catalog.removeName(before.schema, before.primary.name);
   }
   for (const index of builder.indexes) {
-    if (!usesColumn(index, dropped)) continue;
+    if (!needsColumn(index, dropped)) continue;
     builder.indexes = builder.indexes.filter((other) => other !== index);
     yield* editor.ports.catalog.removeName(before.schema, index.name);
   }
@@ -388,19 +401,28 @@ function* dropColumn(alteration: Alteration, action: Action<'drop column'>): Ste
     (check) => !expressions.columnsOf(parseExpression(check.sql)).includes(name),
   );
   builder.columns = builder.columns.filter((other) => other.id !== id);
+  builder.replaceInGroups(id, undefined);
   for (const sequence of sequences) yield* editor.dropSequence(sequence);
   return true;
 }
 
 /** Defaults of other columns that take numbers of the sequences of a column that goes. */
 function* dropUsers(
-  { editor, before, builder }: Alteration,
+  alteration: Alteration,
   column: ColumnDescriptor,
   sequences: readonly SequenceDescriptor[],
   cascade: boolean,
 ): Steps<void> {
+  const { editor, before, builder } = alteration;
   const target = `column ${column.name} of table ${editor.shown(before)}`;
   const dependents = yield* readersAsDependents(editor, before, target, new Set(), column.id);
+  for (const { name } of generatedFrom(builder.columns, column)) {
+    const drop = function* (): Steps<void> {
+      const named = { column: { name, position: 0 }, position: 0 };
+      yield* dropColumn(alteration, { kind: 'drop column', ...named, ifExists: true, cascade });
+    };
+    dependents.push({ what: `column ${name} of table ${editor.shown(before)}`, on: target, drop });
+  }
   for (const place of ownPoliciesNaming(before, column.id)) {
     // This table is written at the end.
     const drop = function* (): Steps<void> {
@@ -432,6 +454,11 @@ function* dropUsers(
 
 function* addConstraintAction(alteration: Alteration, constraint: TableConstraint): Steps<void> {
   const { editor, before, builder } = alteration;
+  if (constraint.kind === 'unique' && constraint.usingIndex !== undefined) {
+    const instead = yield* takeOverIndex(editor, builder, constraint, constraint.usingIndex);
+    if (instead !== undefined) yield* addConstraintAction(alteration, instead);
+    return;
+  }
   const { rows } = editor.ports;
   const checkCount = builder.checks.length;
   const keyCount = builder.foreignKeys.length;
@@ -554,6 +581,7 @@ function* setType(alteration: Alteration, action: Action<'set type'>): Steps<voi
   const type = yield* collatedType(editor, named, action.collation);
   yield* mustUseType(editor, type);
   yield* refuseUsed(editor, before, column);
+  mustLetConvert(builder, column, action.using !== undefined);
   const convert = editor.ports.expressions.conversion(before, column, type, action.using);
   if (column.identity !== undefined) yield* setIdentityType(editor, column, type);
   else if (column.defaultSql !== undefined) checkDefaultType(editor, column, type);
@@ -567,6 +595,7 @@ function* setType(alteration: Alteration, action: Action<'set type'>): Steps<voi
     .filter((other) => other.id !== id)
     .map((other) => (other.id === column.id ? changed : other));
   builder.replaceInIndexes(column, id);
+  builder.replaceInGroups(column.id, id);
   const references = yield* replaceInForeignKeys(editor, builder, column.id, id);
   for (const reference of references) verifyLater(alteration, reference);
   for (const sequence of yield* editor.sequencesOf([column])) {

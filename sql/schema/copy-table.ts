@@ -83,11 +83,12 @@ export function* copyColumn(
   source: ColumnDescriptor,
   copied: Copied,
 ): Steps<void> {
-  const { isNotNull, identity, defaultSql, generatedSql, tuning } = source;
+  const { isNotNull, identity, defaultSql, generatedSql, defaultTypes, tuning } = source;
   const column = {
     ...(yield* addPlainColumn(editor, builder, source, copied)),
     isNotNull,
-    generatedSql: copied.includes('generated') ? generatedSql : undefined,
+    ...(generatedSql !== undefined &&
+      copied.includes('generated') && { generatedSql, defaultTypes }),
     tuning: tuning && {
       storage: copied.includes('storage') ? tuning.storage : undefined,
       compression: copied.includes('compression') ? tuning.compression : undefined,

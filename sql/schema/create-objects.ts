@@ -14,9 +14,9 @@ import { refuse } from './schema-change.ts';
 import { checkTablespace } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { methodOf, methodParts } from './index-methods.ts';
+import { indexOptionsOf } from './index-options.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
-  refuse(statement.nullsNotDistinct, 'NULLS NOT DISTINCT');
   if (statement.tablespace !== undefined) checkTablespace(statement.tablespace);
   const table = yield* editor.mustTable(statement.table);
   const method = methodOf(statement);
@@ -37,7 +37,8 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     const shown = element.column ?? outputName(must(element.expr));
     return shown === '?column?' ? 'expr' : shown;
   });
-  const parts = { table: table.name, columns: names, label: 'idx' };
+  const included = statement.include.map((column) => column.name);
+  const parts = { table: table.name, columns: [...names, ...included], label: 'idx' };
   const name =
     statement.name ?? (yield* editor.freeName(schema, (isTaken) => chooseName(parts, isTaken)));
   const { isUnique } = statement;
@@ -49,6 +50,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     columns,
     where,
     isConstraint: false,
+    ...indexOptionsOf(table, statement),
     ...methodParts(table, columns, method, statement.storage),
     ...(isBuilding ? { isBuilding } : {}),
   });

@@ -32,6 +32,9 @@ import { tuneColumn } from './table-tuning.ts';
 import { checkTableParameters, checkTablespace, parametersAfter } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { resolveTypeName, serialType } from '../catalog/type-names.ts';
+import { printExpression } from '../parser/print.ts';
+import { checkGenerated } from './generated-columns.ts';
+import { indexOptionsOf } from './index-options.ts';
 
 export function* createTable(editor: SchemaEditor, statement: CreateTable): Steps<void> {
   refuseUnsupported(statement);
@@ -54,6 +57,7 @@ export function* createTable(editor: SchemaEditor, statement: CreateTable): Step
     }
     yield* addColumn(editor, builder, { schema, definition: column, constraints });
   }
+  for (const column of statement.columns) yield* checkGenerated(editor, builder, column);
   constraints.push(...statement.constraints);
   for (const constraint of constraints.filter(({ kind }) => kind !== 'foreign key')) {
     yield* addConstraint(editor, builder, { schema, constraint, isEmpty: true });
@@ -154,6 +158,11 @@ export function* addColumn(
     added = tuneColumn(editor, builder, added, change);
   }
   constraints.push(...facts.constraints);
+  if (facts.generated !== undefined) {
+    // It is looked at when all columns are there: see `checkGenerated`.
+    added = { ...added, generatedSql: printExpression(facts.generated) };
+    builder.replaceColumn(added);
+  }
   if (serial === undefined && identity === undefined) {
     if (facts.default === undefined) return added;
     return yield* setDefault(editor, builder, added, facts.default);
@@ -183,6 +192,7 @@ export function* collatedType(
 interface ColumnFacts {
   readonly isNotNull: boolean;
   readonly default: Expr | undefined;
+  readonly generated: Expr | undefined;
   readonly identity: IdentityConstraint | undefined;
   readonly constraints: readonly TableConstraint[];
 }
@@ -206,8 +216,13 @@ function columnFacts(
   if (isNull !== undefined && (isNotNull || isSerial || identity !== undefined)) {
     failAt(editor, isNull, `conflicting NULL/NOT NULL declarations ${ofTable}`);
   }
-  if (of('generated').length > 0) {
-    throw notSupported('generated columns are not supported', 'Use a default, or compute on read.');
+  const [generated, otherGenerated] = of('generated');
+  if (otherGenerated !== undefined) {
+    failAt(editor, otherGenerated, `multiple generation clauses specified ${ofTable}`);
+  }
+  if (generated !== undefined && ((first ?? identity) !== undefined || isSerial)) {
+    const other = identity === undefined ? 'default' : 'identity';
+    failAt(editor, generated, `both ${other} and generation expression specified ${ofTable}`);
   }
   const extraDefault = isSerial ? first : second;
   if (extraDefault !== undefined) {
@@ -223,6 +238,7 @@ function columnFacts(
   return {
     isNotNull,
     default: first?.expr,
+    generated: generated?.expr,
     identity,
     constraints: [...of('unique'), ...of('check'), ...of('foreign key')],
   };
@@ -273,15 +289,20 @@ function* addKey(
   builder: TableBuilder,
   { schema, constraint, isEmpty }: ConstraintToAdd & { readonly constraint: UniqueConstraint },
 ): Steps<IndexDescriptor | undefined> {
-  refuse(constraint.usingIndex !== undefined, 'a constraint USING INDEX', 'Name its columns.');
-  refuse(constraint.nullsNotDistinct, 'NULLS NOT DISTINCT');
+  if (constraint.usingIndex !== undefined) {
+    editor.ports.at(constraint.position, () => {
+      throw notSupported('cannot use an existing index in CREATE TABLE');
+    });
+  }
   const names = constraint.columns.map((column) => column.name);
   const what = constraint.isPrimaryKey ? 'primary key' : 'unique';
   const { at } = editor.ports;
   const columns = at(constraint.position, () => builder.keyColumns(names, what));
+  const options = at(constraint.position, () => indexOptionsOf(builder, constraint));
+  const included = constraint.include.map((column) => column.name);
   const parts = constraint.isPrimaryKey
     ? { table: builder.name, columns: [], label: 'pkey' }
-    : { table: builder.name, columns: names, label: 'key' };
+    : { table: builder.name, columns: [...names, ...included], label: 'key' };
   const name =
     constraint.name ??
     (yield* editor.freeName(schema, (isTaken) =>
@@ -293,16 +314,18 @@ function* addKey(
   }
   const timing = timingOf(constraint);
   if (constraint.isPrimaryKey && timing !== undefined) {
-    return at(constraint.position, () => builder.addDeferrablePrimaryKey(name, columns, timing));
+    at(constraint.position, () => builder.addDeferrablePrimaryKey(name, columns, timing));
+    return builder.changeIndex(name, (index) => ({ ...index, ...options }));
   }
   if (constraint.isPrimaryKey) {
     at(constraint.position, () => {
       builder.setPrimaryKey(name, columns, isEmpty);
+      builder.changeIndex(name, (index) => ({ ...index, ...options }));
     });
     return undefined;
   }
   const isUnique = timing === undefined;
-  return builder.addIndex({ name, isUnique, columns, isConstraint: true, timing });
+  return builder.addIndex({ name, isUnique, columns, isConstraint: true, timing, ...options });
 }
 
 function* addCheck(

@@ -21,6 +21,8 @@ import { referencedIndex } from '../catalog/descriptors.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-change.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
+import { persistenceOf } from '../catalog/table-kinds.ts';
+import { mustLetRefer } from './generated-columns.ts';
 
 const KEY_COLUMNS_MAX = 32;
 
@@ -31,6 +33,7 @@ export function* addForeignKey(
   constraint: ForeignKeyConstraint,
 ): Steps<ForeignKeyDescriptor> {
   const referenced = yield* referencedTable(editor, builder, constraint.table);
+  mustLastAsLong(builder.finish(), referenced);
   const columnIds = columnsOf(builder.finish(), constraint.columns);
   const referencedColumnIds = referencedColumns(referenced, constraint.referenced);
   if (referenced.id !== builder.id) {
@@ -62,8 +65,18 @@ export function* addForeignKey(
     timing: timingOf(constraint),
   };
   checkTypes(builder.finish(), key, referenced);
+  mustLetRefer(builder, key);
   builder.foreignKeys = [...builder.foreignKeys, key];
   return key;
+}
+
+/** Rows that are referred to do not go by themselves, nor belong to other sessions. */
+function mustLastAsLong(from: TableDescriptor, to: TableDescriptor): void {
+  const [own, other] = [persistenceOf(from), persistenceOf(to)];
+  if (own === other || (own === 'unlogged' && other === 'permanent')) return;
+  const allowed = own === 'unlogged' ? 'permanent or unlogged' : own;
+  const message = `constraints on ${own} tables may reference only ${allowed} tables`;
+  throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
 }
 
 export function timingOf(constraint: {

@@ -204,6 +204,7 @@ function editorOf(kv: KvClient, txn: KvTxn, signal: AbortSignal, database: numbe
     expressions: {
       defaultSql: none,
       checkSql: none,
+      generatedSql: none,
       withType: none,
       columnsOf: none,
       constantOf: none,

@@ -104,6 +104,7 @@ export interface SchemaExpressions {
   /** A default for a column: text that gives the column's type; `named`: the types of the catalog in it. */
   defaultSql(expr: Expr, column: string, type: SqlType, named?: readonly SqlType[]): string;
   checkSql(expr: Expr, table: TableDescriptor): string;
+  generatedSql(expr: Expr, table: TableDescriptor, column: ColumnDescriptor): string;
   /** 42P17 for what is not the same at all times. */
   indexExpression(expr: Expr, table: TableDescriptor): IndexExpression;
   indexCondition(expr: Expr, table: TableDescriptor): string;

@@ -5,7 +5,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { typeLayout } from '../catalog/system/type-facts.ts';
-import type { TableBuilder } from '../catalog/table-builder.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
 import type { ColumnTuning } from '../catalog/tuning.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -182,14 +182,20 @@ function tuningOf(
       return { compression };
     }
     default: {
-      const isChanged = (option: string): boolean =>
-        change.parameters.some(({ name }) => option.startsWith(`${name}=`));
-      const kept = (tuning?.options ?? []).filter((option) => !isChanged(option));
-      const options =
-        change.kind === 'set' ? [...kept, ...change.parameters.map(columnOption)] : kept;
-      return { options: options.length === 0 ? undefined : options };
+      const added = change.kind === 'set' ? change.parameters.map(columnOption) : [];
+      return { options: optionsAfter(tuning?.options, change.parameters, added) };
     }
   }
+}
+
+/** As `name=value`: without those that are named, and with others. */
+function optionsAfter(
+  before: readonly string[] = [],
+  named: readonly StorageParameter[],
+  added: readonly string[],
+): readonly string[] | undefined {
+  const kept = before.filter((option) => !named.some(({ name }) => option.startsWith(`${name}=`)));
+  return kept.length + added.length === 0 ? undefined : [...kept, ...added];
 }
 
 function columnOption({ name, value = 'true' }: StorageParameter): string {
@@ -211,7 +217,7 @@ export function statisticsTarget({ ports }: SchemaEditor, target: number): numbe
   return STATISTICS_TARGET_MAX;
 }
 
-/** ALTER INDEX, but for RENAME: there is nothing to keep of it. */
+/** ALTER INDEX, but for RENAME. */
 export function* tuneIndex(
   editor: SchemaEditor,
   { table, name }: { readonly table: TableDescriptor; readonly name: string },
@@ -220,7 +226,13 @@ export function* tuneIndex(
   yield* editor.mustOwn(table, { kind: 'index', name });
   const tuning = action.kind === 'tuning' ? action.tuning : undefined;
   if (action.kind === 'set storage') {
-    if (!action.reset) checkIndexParameters(action.parameters);
+    const index = indexNamed(table, name);
+    if (!action.reset) checkIndexParameters(action.parameters, index.method);
+    const given = action.parameters.map((each) => `${each.name}=${each.value ?? 'true'}`);
+    const parameters = optionsAfter(index.parameters, action.parameters, action.reset ? [] : given);
+    const builder = TableBuilder.change(table);
+    builder.changeIndex(name, () => ({ ...index, parameters }));
+    yield* editor.writeTable(builder.finish());
   } else if (action.kind === 'owner to') {
     const hint = "Change the ownership of the index's table, instead.";
     editor.ports.warn(SQLSTATE.WRONG_OBJECT_TYPE, `cannot change owner of index "${name}"`, hint);

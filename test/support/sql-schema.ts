@@ -53,6 +53,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     expressions: {
       defaultSql: (expr) => printExpression(expr),
       checkSql: (expr) => printExpression(expr),
+      generatedSql: (expr) => printExpression(expr),
       indexExpression: (expr) => ({ sql: printExpression(expr), type: TEXT }),
       indexCondition: (expr) => printExpression(expr),
       withType: (table) => table,

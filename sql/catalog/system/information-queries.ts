@@ -92,7 +92,8 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
   tables: {
     columns: {
       ...TABLE_NAME,
-      table_type: `CASE c.relkind WHEN 'v' THEN 'VIEW' ELSE 'BASE TABLE' END`,
+      table_type: `CASE WHEN c.relpersistence = 't' THEN 'LOCAL TEMPORARY' WHEN c.relkind = 'v' THEN 'VIEW'
+        ELSE 'BASE TABLE' END`,
       is_insertable_into: yesNo(`c.relkind = 'r' OR ${CAN_INSERT}`),
       is_typed: `'NO'`,
     },
@@ -118,7 +119,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       ...TABLE_NAME,
       column_name: 'a.attname',
       ordinal_position: 'a.attnum',
-      column_default: 'pg_get_expr(d.adbin, d.adrelid)',
+      column_default: `CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END`,
       is_nullable: yesNo('NOT a.attnotnull'),
       ...typeColumns('a.atttypmod'),
       collation_catalog: `CASE WHEN o.oid IS NOT NULL THEN ${DATABASE} END`,
@@ -133,7 +134,8 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       identity_maximum: 's.seqmax',
       identity_minimum: 's.seqmin',
       identity_cycle: yesNo('s.seqcycle'),
-      is_generated: `'NEVER'`,
+      is_generated: `CASE a.attgenerated WHEN '' THEN 'NEVER' ELSE 'ALWAYS' END`,
+      generation_expression: `CASE a.attgenerated WHEN 's' THEN pg_get_expr(d.adbin, d.adrelid) END`,
       is_updatable: yesNo(
         `c.relkind = 'r' OR (c.relkind = 'v' AND pg_column_is_updatable(c.oid, a.attnum, false))`,
       ),

@@ -328,10 +328,21 @@ function* shownRows(
 /** The columns of COPY by ordinal: those named, or all that can be seen. */
 function copyOrdinals(table: TableDescriptor, statement: Copy): number[] {
   if (statement.columns.length === 0) {
-    return table.columns.flatMap((column, ordinal) => (column.isHidden ? [] : [ordinal]));
+    return table.columns.flatMap(({ isHidden, generatedSql }, ordinal) =>
+      isHidden || generatedSql !== undefined ? [] : [ordinal],
+    );
   }
   const ordinals = statement.columns.map(({ name }) => {
     const ordinal = table.columns.findIndex((column) => column.name === name && !column.isHidden);
+    if (table.columns[ordinal]?.generatedSql !== undefined) {
+      throw new SqlError(
+        SQLSTATE.INVALID_COLUMN_REFERENCE,
+        `column "${name}" is a generated column`,
+        {
+          detail: 'Generated columns cannot be used in COPY.',
+        },
+      );
+    }
     if (ordinal >= 0) return ordinal;
     throw new SqlError(
       SQLSTATE.UNDEFINED_COLUMN,

@@ -1,0 +1,99 @@
+/** What CREATE INDEX and key constraints say beside the columns of the key, and constraints that take over an index. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type { TableBuilder } from '../catalog/table-builder.ts';
+import { INDEX_COLUMNS_MAX } from '../catalog/table-builder.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { CreateIndex, UniqueConstraint } from '../parser/ast-schema.ts';
+import { timingOf } from './foreign-keys.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+/** INCLUDE and NULLS NOT DISTINCT. */
+export function indexOptionsOf(
+  { columns }: Pick<TableDescriptor, 'columns'>,
+  given: CreateIndex | UniqueConstraint,
+): Pick<IndexDescriptor, 'includedIds' | 'areNullsEqual'> {
+  const isConstraint = given.kind === 'unique';
+  if (
+    (isConstraint ? given.columns : given.elements).length + given.include.length >
+    INDEX_COLUMNS_MAX
+  ) {
+    const message = `cannot use more than ${INDEX_COLUMNS_MAX} columns in an index`;
+    throw new SqlError(SQLSTATE.TOO_MANY_COLUMNS, message);
+  }
+  const ids = given.include.map(({ name }) => {
+    const column = columns.find((each) => each.name === name && !each.isHidden);
+    if (column !== undefined) return column.id;
+    const what = isConstraint ? `column "${name}" named in key` : `column "${name}"`;
+    throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `${what} does not exist`);
+  });
+  return {
+    includedIds: ids.length === 0 ? undefined : ids,
+    areNullsEqual: given.nullsNotDistinct ? true : undefined,
+  };
+}
+
+/**
+ * ADD ... USING INDEX. A unique constraint takes the index as it is, and gives undefined. Other keys are kept in another
+ * way: then the index goes, and the constraint that is given is to be added in its place.
+ */
+export function* takeOverIndex(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  constraint: UniqueConstraint,
+  indexName: string,
+): Steps<UniqueConstraint | undefined> {
+  const { at, catalog } = editor.ports;
+  const { schema } = builder;
+  const isThere = yield* editor.isNameTaken(schema, indexName);
+  const index = at(constraint.position, () => fitIndex(builder, indexName, isThere));
+  const { name = indexName, position } = constraint;
+  if (name !== indexName) {
+    yield* editor.mustBeFree(schema, name);
+    const message = `ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index "${indexName}" to "${name}"`;
+    editor.ports.notice('00000', message);
+  }
+  yield* catalog.removeName(schema, indexName);
+  if (!constraint.isPrimaryKey && timingOf(constraint) === undefined) {
+    yield* editor.takeName(schema, name, { kind: 'index', id: builder.id });
+    builder.changeIndex(indexName, (before) => ({ ...before, name, isConstraint: true }));
+    return undefined;
+  }
+  builder.indexes = builder.indexes.filter((other) => other !== index);
+  const named = (ids: readonly number[]): UniqueConstraint['columns'] =>
+    ids
+      .flatMap((id) => builder.columns.filter((column) => column.id === id))
+      .map((column) => ({ name: column.name, position }));
+  return {
+    ...constraint,
+    name,
+    usingIndex: undefined,
+    columns: named(index.columns.map(({ columnId }) => columnId)),
+    include: named(index.includedIds ?? []),
+    nullsNotDistinct: index.areNullsEqual === true && !constraint.isPrimaryKey,
+  };
+}
+
+function fitIndex(builder: TableBuilder, name: string, isThere: boolean): IndexDescriptor {
+  const index = [builder.primary, ...builder.indexes].find((each) => each.name === name);
+  const wrongState = (what: string): SqlError =>
+    new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, `index "${name}" ${what}`);
+  const unfit = (message: string): SqlError =>
+    new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, {
+      detail: 'Cannot create a primary key or unique constraint using such an index.',
+    });
+  if (!isThere) throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `index "${name}" does not exist`);
+  if (index === undefined) throw wrongState(`does not belong to table "${builder.name}"`);
+  if (index.isConstraint) throw wrongState('is already associated with a constraint');
+  if (index.isBuilding === true) throw wrongState('is not valid');
+  if (!index.isUnique) throw unfit(`"${name}" is not a unique index`);
+  if (index.columns.some((key) => key.expression))
+    throw unfit(`index "${name}" contains expressions`);
+  if (index.where !== undefined) throw unfit(`"${name}" is a partial index`);
+  const odd = index.columns.findIndex(
+    (key) => key.isDescending || key.isNullsFirst || key.collationId !== undefined,
+  );
+  if (odd < 0) return index;
+  throw unfit(`index "${name}" column number ${odd + 1} does not have default sorting behavior`);
+}
