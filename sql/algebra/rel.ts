@@ -13,6 +13,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { Change } from './change.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
 import type { TableStatistics } from '../catalog/statistics.ts';
+import type { Member } from '../catalog/family-tree.ts';
 
 export interface RelColumn {
   readonly id: ColumnId;
@@ -58,6 +59,10 @@ export interface ScanRel {
   readonly guard?: Scalar | undefined;
   /** The newest that are known of the table; the optimizer puts them here. */
   readonly statistics?: TableStatistics | undefined;
+  /** The rows of all these tables are its rows. The keys of `table` say nothing of those that only inherit from it. */
+  readonly tree?: Member | undefined;
+  /** With `tree`, in place of `statistics`. */
+  readonly statisticsBelow?: (table: TableDescriptor) => TableStatistics | undefined;
 }
 /** Rows of expressions; without columns, one empty row is what SELECT without FROM reads. */
 export interface ValuesRel {
@@ -210,6 +215,8 @@ export interface LockRel {
 }
 export interface LockTarget {
   readonly table: TableDescriptor;
+  /** As in `ScanRel`. */
+  readonly tree?: Member | undefined;
   readonly keyColumn: RelColumn;
   readonly strength: LockStrength;
   /** For those who are not skipped. */

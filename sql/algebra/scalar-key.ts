@@ -95,7 +95,7 @@ function relKey(rel: Rel, places: Places): string {
 function detailOf(rel: Rel, places: Places): string {
   switch (rel.kind) {
     case 'scan':
-      return `${rel.table.id}`;
+      return `${rel.table.id}${rel.tree === undefined ? '' : '*'}`;
     case 'function':
       return `${rel.calls.map(setCallDetail).join()} ${rel.ordinality !== undefined}`;
     case 'values':

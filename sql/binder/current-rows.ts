@@ -11,6 +11,7 @@ import { resolveBinary } from '../functions/operators.ts';
 import { BOOL, INT4, TEXT } from '../types/sql-type.ts';
 import { columnScalar } from './bind-context.ts';
 import { constant } from './coerce.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 /** A row of a table behind each row of a query; `columns` are its key. */
 export interface RowBehind {
@@ -34,7 +35,8 @@ function passKeys(rel: Rel, locked: ReadonlySet<number> | undefined): WithKeys |
   switch (rel.kind) {
     case 'scan': {
       const isMeant = locked === undefined || locked.has(rel.keyColumn.id);
-      if (!isMeant || rel.asOf !== undefined || isSystemRelation(rel.table)) return undefined;
+      const isPlain = rel.asOf === undefined && rel.tree === undefined;
+      if (!isMeant || !isPlain || isSystemRelation(rel.table)) return undefined;
       const behind = { tableId: rel.table.id, columns: keyOf(rel), isLocked: locked !== undefined };
       return { rel, behind: [behind] };
     }
@@ -86,6 +88,10 @@ function keyOf({ table, columns }: ScanRel): readonly RelColumn[] {
 /** Whether a row of the scan is the one that the cursor is on. */
 export function isCurrentRow(scan: ScanRel, cursor: string): Scalar {
   const { id, name } = scan.table;
+  if (scan.tree !== undefined) {
+    const message = 'WHERE CURRENT OF on a table with partitions or children is not supported';
+    throw notSupported(message, 'Find the row by its key.');
+  }
   const operands = keyOf(scan).map((column, i): Scalar => {
     const { type } = column;
     const value: Scalar = {

@@ -27,7 +27,7 @@ import { BYTEA, OID } from '../types/sql-type.ts';
 import type { ReadAccess } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
-import { constant, coerceTo, commonTypeOf } from './coerce.ts';
+import { coerceTo, commonTypeOf } from './coerce.ts';
 import { bindOperator } from './expr-binder.ts';
 import { ExpressionBinder } from './expression-binder.ts';
 import { bindFunctions } from './from-functions.ts';
@@ -41,6 +41,7 @@ import { bindView } from './views.ts';
 import { readCte } from './with-queries.ts';
 import { Mentions, withPresence } from './presence.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import { tableOidOf, withTree } from './families.ts';
 
 /** A relation and what it is called. */
 export interface BoundFrom {
@@ -66,10 +67,15 @@ export function bindFrom(
   return bound ?? { rel: { kind: 'values', columns: [], rows: [[]] }, tables: [], columns: [] };
 }
 
-/** A table that rows are changed in, under its alias. */
-export function bindTarget(ctx: BindContext, table: TableDescriptor, alias?: string): Target {
+/** A table that rows are changed in, under its alias. `only`: without the tables below it. */
+export function bindTarget(
+  ctx: BindContext,
+  table: TableDescriptor,
+  alias?: string,
+  only = true,
+): Target {
   const shown = alias ?? table.name;
-  const all = scanOf(ctx, table, shown);
+  const all = scanOf(ctx, table, shown, only);
   const policies = policiesOn(ctx, all);
   const scan = policies === undefined ? all : { ...all, guard: NOTHING };
   const columns = tableColumns(scan);
@@ -185,7 +191,12 @@ function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Sc
     const schema = alias === undefined ? table.schema : undefined;
     const names = { alias: shown, schema, relation: table };
     const access = ctx.reads(table);
-    const { rel, hidden, columns: own, keyColumn } = bindRelation(ctx, table, shown, access);
+    const {
+      rel,
+      hidden,
+      columns: own,
+      keyColumn,
+    } = bindRelation(ctx, table, { alias: shown, only: item.only }, access);
     if (access !== undefined) {
       access.columns = own;
       access.keyColumn = keyColumn;
@@ -218,7 +229,7 @@ function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Sc
 function bindRelation(
   ctx: BindContext,
   relation: RelationDescriptor,
-  alias: string,
+  { alias, only }: { readonly alias: string; readonly only: boolean },
   access: ReadAccess | undefined,
 ): {
   readonly rel: Rel;
@@ -244,7 +255,7 @@ function bindRelation(
       };
     }
     case 'table': {
-      const all = scanOf(ctx, relation, alias);
+      const all = scanOf(ctx, relation, alias, only);
       const policies = policiesOn(ctx, all);
       const scan = policies === undefined ? all : { ...all, guard: policies.visibleTo(['select']) };
       const keyColumn = scan.keyColumn.id;
@@ -281,7 +292,7 @@ function withTableId(
   if (!/tableoid/i.test(ctx.text)) return { rel: scan, hidden: [] };
   const column = ctx.newColumn('tableoid', OID);
   const items = outputColumns(scan).map((each) => ({ column: each, expr: columnScalar(each) }));
-  const id = { column, expr: constant(OID, scan.table.id) };
+  const id = { column, expr: tableOidOf(scan) };
   return {
     rel: { kind: 'project', input: scan, items: [...items, id] },
     hidden: [plainColumn(column)],
@@ -311,8 +322,8 @@ function sequenceState(ctx: BindContext, sequence: SequenceDescriptor): Rel {
 }
 
 /** All rows, whoever asks. */
-function scanOf(ctx: BindContext, table: TableDescriptor, alias: string): ScanRel {
-  return {
+function scanOf(ctx: BindContext, table: TableDescriptor, alias: string, only: boolean): ScanRel {
+  const scan: ScanRel = {
     kind: 'scan',
     table,
     alias,
@@ -320,6 +331,7 @@ function scanOf(ctx: BindContext, table: TableDescriptor, alias: string): ScanRe
     columns: table.columns.map((column) => ctx.newColumn(column.name, column.type)),
     keyColumn: ctx.newColumn('(key)', BYTEA),
   };
+  return only ? scan : withTree(ctx, scan);
 }
 
 /** The columns that a table's name brings: hidden ones are not among them. */

@@ -48,8 +48,8 @@ export function lockTargets(
       const strength = isKnownStronger && known !== undefined ? known.strength : clause.strength;
       const isSkipping = clause.wait === 'skip locked';
       const wait = clause.wait === 'skip locked' ? 'block' : clause.wait;
-      const { table, keyColumn } = scan;
-      targets.set(keyColumn.id, { table, keyColumn, strength, wait, isSkipping });
+      const { table, tree, keyColumn } = scan;
+      targets.set(keyColumn.id, { table, tree, keyColumn, strength, wait, isSkipping });
     }
   }
   return [...targets.values()];

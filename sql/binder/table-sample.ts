@@ -22,6 +22,7 @@ import { tryCoerce } from './coerce.ts';
 import { ExpressionBinder } from './expression-binder.ts';
 import { and } from './predicates.ts';
 import type { Scope } from './scope.ts';
+import { tablesOf } from '../catalog/family-tree.ts';
 
 const METHODS = new Set(['bernoulli', 'system']);
 const HASHES = 2 ** 32;
@@ -38,6 +39,11 @@ export function withSample(ctx: BindContext, rel: Rel, item: TableRef, scope: Sc
   // With a column for the table's id there is a projection above it.
   if (rel.kind === 'project') return { ...rel, input: withSample(ctx, rel.input, item, scope) };
   if (rel.kind !== 'scan') throw noSample(ctx, item);
+  if (!rel.table.hasPrimaryKey && tablesOf(rel).some(({ hasPrimaryKey }) => hasPrimaryKey)) {
+    const message =
+      'TABLESAMPLE of a table that lacks the primary keys of those below it is not supported';
+    throw ctx.refused(message, item.position, 'Use WHERE random() < share.');
+  }
   const conditions = conditionsOf(ctx, rel, sample, scope);
   return { ...rel, guard: and([...conditions, ...(rel.guard === undefined ? [] : [rel.guard])]) };
 }

@@ -15,7 +15,10 @@ const BLOCK_BYTES = 12;
 
 /** With seed 0 the low half is also the hash of 32 bits. */
 export function hashText(text: string, seed = 0n): TextHash {
-  const bytes = Buffer.from(text, 'utf8');
+  return hashBytes(Buffer.from(text, 'utf8'), seed);
+}
+
+export function hashBytes(bytes: Buffer, seed: bigint): TextHash {
   const words = new Uint32Array(3).fill(START + bytes.length);
   if (seed !== 0n) {
     add(words, [Number(BigInt.asUintN(32, seed >> 32n)), Number(BigInt.asUintN(32, seed)), 0]);

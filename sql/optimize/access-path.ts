@@ -182,6 +182,17 @@ export function boundedPaths(scan: ScanRel, conjuncts: readonly Scalar[]): Acces
     .filter(isBounded);
 }
 
+/** By this index, whatever it costs; undefined: it may lack what is wanted. */
+export function pathByIndex(
+  scan: ScanRel,
+  index: IndexDescriptor,
+  conjuncts: readonly Scalar[],
+): AccessPath | undefined {
+  return isPlainIndex(index)
+    ? pathOf(scan, index, conditionsByColumn(scan, conjuncts), undefined)
+    : pathByParts(scan, index, conjuncts, undefined);
+}
+
 export function isBounded({ equal, low, high }: AccessPath): boolean {
   return equal.length > 0 || (low ?? high) !== undefined;
 }

@@ -1,5 +1,5 @@
 /** The optimizer: passes over the algebra, by name, in order. Each gives a relation with the same rows. */
-import type { Rel } from '../algebra/rel.ts';
+import type { Rel, ScanRel } from '../algebra/rel.ts';
 import { mapInputs, mapScalars, rewriteScalar } from '../algebra/walk.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { foldConstants } from '../compile/fold.ts';
@@ -37,11 +37,12 @@ export function optimize(rel: Rel, ctx: EvalContext, statisticsOf?: StatisticsOf
 }
 
 function withStatistics(rel: Rel, statisticsOf: StatisticsOf): Rel {
+  const analyzed = (scan: ScanRel): ScanRel =>
+    scan.tree === undefined
+      ? { ...scan, statistics: statisticsOf(scan.table) }
+      : { ...scan, statisticsBelow: statisticsOf };
   const change = (each: Rel): Rel => {
-    const known =
-      each.kind === 'scan'
-        ? { ...each, statistics: statisticsOf(each.table) }
-        : mapInputs(each, change);
+    const known = each.kind === 'scan' ? analyzed(each) : mapInputs(each, change);
     return mapScalars(known, (scalar) => rewriteScalar(scalar, () => undefined, change));
   };
   return change(rel);

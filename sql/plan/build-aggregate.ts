@@ -146,7 +146,7 @@ function besideKeys({ groupBy, input, sets }: AggregateRel): ReadonlySet<Project
   if (groupBy.length < 2 || sets !== undefined) return beside;
   const ids = new Set(groupBy.flatMap(({ expr }) => (expr.kind === 'column' ? [expr.id] : [])));
   for (const scan of relsIn(input)) {
-    if (scan.kind !== 'scan' || !scan.table.hasPrimaryKey) continue;
+    if (scan.kind !== 'scan' || !scan.table.hasPrimaryKey || scan.tree !== undefined) continue;
     const keys = new Set(scan.table.primary.columns.map((column) => column.columnId));
     const [isKey, others] = [new Set<ColumnId>(), new Set<ColumnId>()];
     scan.columns.forEach(({ id }, ordinal) => {

@@ -12,7 +12,8 @@ import { and } from '../binder/predicates.ts';
 import { LockOperator } from '../exec/operators/scan-operators.ts';
 import type { FreeSlot } from '../exec/operators/skip-locked-operator.ts';
 import { SkipLockedOperator } from '../exec/operators/skip-locked-operator.ts';
-import { codecOf } from '../exec/table-codec.ts';
+import { codecsOf, rowInFamily } from '../exec/partition-routes.ts';
+import { isParent, tablesOf } from '../catalog/family-tree.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
 import type { Row } from '../types/datum.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
@@ -61,7 +62,7 @@ function openWaiting(
 ): PlanNode['open'] {
   const slots = targets.map((target) => ({
     target,
-    codec: codecOf(target.table),
+    codecAt: codecsOf(target),
     slot: must(env.slotOf(target.keyColumn.id)),
   }));
   return (frame) =>
@@ -89,12 +90,12 @@ function openSkipping(
   const slots = rel.targets.map((target) => skipSlot(rel, target, env));
   const proposed = tablesProposed(rel);
   return (frame) => {
-    const targets = slots.map(({ target, slot, columns, codec }): FreeSlot => ({
+    const targets = slots.map(({ target, slot, columns, codecAt }): FreeSlot => ({
       slot,
-      codec,
+      codecAt,
       strength: target.strength,
       lock: target.isSkipping ? undefined : lockOptionsOf(target, frame),
-      refresh: canLookAgain ? refreshIn({ columns, codec, slot }, condition, frame) : undefined,
+      refresh: canLookAgain ? refreshIn({ target, columns, slot }, condition, frame) : undefined,
     }));
     // Those that are waited for come last: they are locked for rows that will be given.
     targets.sort((a, b) => Number(a.lock !== undefined) - Number(b.lock !== undefined));
@@ -106,7 +107,7 @@ function openSkipping(
   };
 }
 
-interface SkipSlot extends Pick<FreeSlot, 'slot' | 'codec'> {
+interface SkipSlot extends Pick<FreeSlot, 'slot' | 'codecAt'> {
   readonly target: LockTarget;
   /** Where the table's columns stand in the rows: [ordinal, slot]. */
   readonly columns: readonly (readonly [number, number])[];
@@ -121,19 +122,19 @@ function skipSlot(rel: LockRel, target: LockTarget, env: RowEnv): SkipSlot {
   return {
     target,
     columns,
-    codec: codecOf(target.table),
+    codecAt: codecsOf(target),
     slot: must(env.slotOf(target.keyColumn.id)),
   };
 }
 
 function refreshIn(
-  { columns, codec, slot }: Omit<SkipSlot, 'target'>,
+  { target, columns, slot }: Omit<SkipSlot, 'codecAt'>,
   condition: Compiled | undefined,
   frame: Frame,
 ): (row: Row, value: Uint8Array) => Row | undefined {
   const predicate = condition === undefined ? undefined : predicateIn(condition, frame);
   return (row, value) => {
-    const stored = codec.readRow({ key: row[slot] as Key, value });
+    const stored = rowInFamily(target, { key: row[slot] as Key, value });
     const fresh = [...row];
     for (const [ordinal, at] of columns) fresh[at] = stored[ordinal] ?? null;
     return predicate === undefined || predicate(fresh) ? fresh : undefined;
@@ -150,8 +151,11 @@ function tablesProposed(rel: LockRel): number[] {
   for (const { isSkipping: skips, keyColumn } of rel.targets) if (skips) locked.add(keyColumn.id);
   const others = new Set<number>();
   const proposed = new Set<number>();
-  for (const { table, keyColumn } of scansOf(rel)) {
-    (locked.has(keyColumn.id) ? proposed : others).add(table.id);
+  for (const scan of scansOf(rel)) {
+    for (const table of tablesOf(scan)) {
+      // What is read of a parent says who its children are.
+      (locked.has(scan.keyColumn.id) && !isParent(table) ? proposed : others).add(table.id);
+    }
   }
   return [...proposed].filter((id) => !others.has(id));
 }

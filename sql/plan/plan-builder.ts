@@ -60,7 +60,7 @@ import { buildWindow, comesInOrder } from './build-window.ts';
 import { buildScan } from './build-scan.ts';
 import type { Subplan } from './build-subquery.ts';
 import { compileSubquery, planSubquery } from './build-subquery.ts';
-import type { Frame } from '../compile/frame.ts';
+import type { Compiled, Frame } from '../compile/frame.ts';
 import { limitCost, sortCost, widthOf } from './explain-costs.ts';
 import type { ExplainedSubplan } from './explained.ts';
 import type { Pushed } from './fragments/spread.ts';
@@ -80,6 +80,8 @@ import {
 import { setAsJoin } from './repeated-joins.ts';
 import { showScalar, showSortKey } from './show-scalar.ts';
 import { compileSortKeys } from './sort-keys.ts';
+import type { FamilyBuilder } from './build-family.ts';
+import { buildFamily } from './build-family.ts';
 
 /** What is wanted of a relation. */
 interface Needs {
@@ -161,12 +163,16 @@ export class PlanBuilder {
     return this.#build(rel, { columns, order, limit });
   }
 
-  env(columns: readonly ColumnId[]): RowEnv {
+  /** `planned`: subqueries that look at none of the columns, and are planned once for all who have this. */
+  env(columns: readonly ColumnId[], planned?: Map<Scalar, Compiled>): RowEnv {
     return new RowEnv(columns, this.#outer, (scalar, env) => {
+      const known = planned?.get(scalar);
+      if (known !== undefined) return known;
       const { subplan, hashed } = planSubquery(this, scalar);
       const compiled = compileSubquery(scalar, { subplan, hashed }, env);
       const isRepeated = subplan.outer.columns.length > 0;
       this.subqueries.push({ plan: subplan.node, isRepeated, hashed: hashed?.node });
+      planned?.set(scalar, compiled);
       return compiled;
     });
   }
@@ -254,11 +260,20 @@ export class PlanBuilder {
       return oneTimeFilter(input, and(oneTime), this.env([]));
     }
     const { columns, limit, order } = needs;
-    const makeEnv = (ids: readonly ColumnId[]): RowEnv => this.env(ids);
+    const planned = rel.tree && new Map<Scalar, Compiled>();
+    const makeEnv = (ids: readonly ColumnId[]): RowEnv => this.env(ids, planned);
     const first = this.subqueries.length;
     const watched = (part: PlanNode): PlanNode => this.#explainable(rel, part, Infinity);
-    const node = buildScan(rel, conjuncts, { columns, limit, order, lock }, { makeEnv, watched });
-    this.found.scans.push(node);
+    const scanOne: FamilyBuilder['scanOne'] = (scan, conditions, wanted) => {
+      const node = buildScan(scan, conditions, wanted, { makeEnv, watched });
+      this.found.scans.push(node);
+      return node;
+    };
+    const wanted = { columns, limit, order, lock };
+    const node =
+      rel.tree === undefined
+        ? scanOne(rel, conjuncts, wanted)
+        : buildFamily(rel, conjuncts, wanted, { makeEnv, watched, scanOne, newId: this.#newId });
     return this.#explainable(rel, node, first);
   }
 
@@ -576,13 +591,14 @@ export class PlanBuilder {
     const conjuncts = input.kind === 'filter' ? conjunctsOf(input.condition) : [];
     const kept = this.found.scans.length;
     const node = this.#scan(scan, conjuncts, needs, target);
-    const { path } = must(this.found.scans.at(-1));
-    // Of several rows no more are locked than the statement takes.
-    const isOne = path.equal.every(isSingle);
-    // Nobody is to wait for who locks rows that are not there for him.
-    const isThere = conjunctsOf(scan.guard).every((c) => isOneTime(c) || path.covered.has(c));
-    const isKnown = path.isPoint && path.isPrimary && isThere;
-    if (isKnown && (isOne || needs.limitOf === undefined)) return node;
+    const isKnown = ({ path }: ScanNode): boolean => {
+      // Of several rows no more are locked than the statement takes.
+      const isOne = path.equal.every(isSingle);
+      // Nobody is to wait for who locks rows that are not there for him.
+      const isThere = conjunctsOf(scan.guard).every((c) => isOneTime(c) || path.covered.has(c));
+      return path.isPoint && path.isPrimary && isThere && (isOne || needs.limitOf === undefined);
+    };
+    if (this.found.scans.slice(scan.tree === undefined ? -1 : kept).every(isKnown)) return node;
     this.found.scans.length = kept;
     return undefined;
   }

@@ -61,6 +61,7 @@ import type {
 } from './statement-planner.ts';
 import { withNamedReturning } from '../binder/named-oids.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
+import { tablesOf } from '../catalog/family-tree.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
@@ -152,7 +153,13 @@ function* planQuery(
     isReadOnly: !changes && !locks && !someInRel(rel, writesState),
     hasChangesWithin: changes,
     command: changes ? 'SELECT' : locks ? 'SELECT FOR UPDATE' : 'nextval()',
-    isLatestRead: isSingle && subplans === 0 && !locks && !isWaiting && isPlain,
+    isLatestRead:
+      isSingle &&
+      read.every(({ tree }) => tree === undefined) &&
+      subplans === 0 &&
+      !locks &&
+      !isWaiting &&
+      isPlain,
     isReversible: isReversible(rel),
     cursorKeys: cursorKeys(behind, query.columns.length),
     asksForNames: needsNames,
@@ -381,9 +388,10 @@ function* planChange(
 function pastOf({ pastViews }: BindContext, scans: readonly ScanRel[]): Plan['past'] {
   return [
     ...pastViews.map(({ asOf, view }) => ({ asOf, ...noRowOf(view) })),
-    ...scans.flatMap(({ asOf, table }) =>
-      asOf === undefined ? [] : [{ asOf, ...noRowOf(table) }],
-    ),
+    ...scans.flatMap((scan) => {
+      const { asOf } = scan;
+      return asOf === undefined ? [] : tablesOf(scan).map((table) => ({ asOf, ...noRowOf(table) }));
+    }),
   ];
 }
 
@@ -421,5 +429,5 @@ function tablesIn(rel: Rel): TableDescriptor[] {
   const changed = relsIn(rel).flatMap((part) => {
     return part.kind === 'change' ? [tableOf(part.change)] : [];
   });
-  return [...new Set([...changed, ...scansIn(rel).map((scan) => scan.table)])];
+  return [...new Set([...changed, ...scansIn(rel).flatMap(tablesOf)])];
 }

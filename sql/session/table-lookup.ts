@@ -35,6 +35,7 @@ import type { SequenceNames } from './sequence-state.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
+import { tablesBelow } from '../catalog/family-tree.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 
@@ -313,11 +314,26 @@ export class StatementNames implements CatalogNames, RightsPort {
     if (typeof relation === 'number') {
       const known = yield* this.#with((catalog) => catalog.byId(relation));
       this.#found.set(String(relation), yield* this.#asMayBeRead(known));
+      if (known?.kind === 'table') yield* this.#lookUpSiblings(known);
       return;
     }
     const schemas = schema === undefined ? this.#ctx.settings.config.searchPath : [schema];
     const found = yield* this.#with((catalog) => catalog.inPath(schemas, relation));
     this.#found.set(`${schema ?? ''}\0${relation}`, yield* this.#asMayBeRead(found));
+  }
+
+  /** Who asks for one child of a table is about to ask for all. */
+  *#lookUpSiblings({ family }: TableDescriptor): Steps<void> {
+    const byId = (id: number): Steps<Descriptor | undefined> =>
+      this.#with((catalog) => catalog.byId(id));
+    for (const parentId of family?.parentIds ?? []) {
+      const parent = yield* byId(parentId);
+      if (parent?.kind !== 'table') continue;
+      for (const [id, table] of yield* tablesBelow(parent, byId)) {
+        if (!this.#found.has(String(id)))
+          this.#found.set(String(id), yield* this.#asMayBeRead(table));
+      }
+    }
   }
 
   /** Who may read it is what counts now, whatever schema it had; what is gone, only its owner may. */

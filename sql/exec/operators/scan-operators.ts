@@ -20,6 +20,7 @@ import { IndexCodec } from '../table-codec.ts';
 import type { ScanColumns } from '../vectors/scan-columns.ts';
 import type { Narrow } from '../vectors/selection.ts';
 import { SELECTION_ROWS, Selection } from '../vectors/selection.ts';
+import { must } from '../../../src/base/assert.ts';
 
 /** What of a transaction reading needs; also what stands for it in a latest read. */
 export type RowSource = Pick<KvTxn, 'get' | 'getMany' | 'scan'>;
@@ -336,7 +337,7 @@ export interface LockPorts {
 /** The rows to lock of one table: where their keys stand in the rows. */
 export interface LockSlot {
   readonly slot: number;
-  readonly codec: TableCodec;
+  readonly codecAt: CodecAt;
   readonly lock: LockOptions;
 }
 
@@ -378,9 +379,9 @@ export class LockOperator implements Operator {
       }
       const rows = this.#unwritten(this.#batch.splice(0, this.#chunk));
       if (rows.length === 0) continue;
-      for (const { slot, codec, lock } of this.#targets) {
+      for (const { slot, codecAt, lock } of this.#targets) {
         const keys = [...new Set(rows.map((row) => row[slot] as Key))].sort();
-        yield* lockRows(this.#txn, keys, codec, lock);
+        yield* lockRowsAt(this.#txn, keys, codecAt, lock);
       }
       return rows;
     }
@@ -410,6 +411,31 @@ export function* lockRows(
     return yield* wait(txn.lock(keys, fence, lock));
   } catch (error) {
     throw lockFailure(error, table);
+  }
+}
+
+/** Of the table that has the row with a key. */
+export type CodecAt = (key: Key) => TableCodec;
+
+/** Where the keys end that are of the same table as the one at `from`. */
+export function endOfTable(keys: readonly Key[], codecAt: CodecAt, from: number): number {
+  const codec = codecAt(must(keys[from]));
+  let to = from + 1;
+  while (to < keys.length && codecAt(must(keys[to])) === codec) to++;
+  return to;
+}
+
+/** Rows of one table or several; `keys` are in order. */
+export function* lockRowsAt(
+  txn: KvTxn,
+  keys: readonly Key[],
+  codecAt: CodecAt,
+  lock: LockOptions,
+): Steps<void> {
+  for (let from = 0; from < keys.length;) {
+    const to = endOfTable(keys, codecAt, from);
+    yield* lockRows(txn, keys.slice(from, to), codecAt(must(keys[from])), lock);
+    from = to;
   }
 }
 

@@ -14,14 +14,15 @@ import type { FreeRowOptions, KvTxn, LockOptions } from '../../../src/kv/kv-clie
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';
-import type { TableCodec } from '../table-codec.ts';
-import { lockRows } from './scan-operators.ts';
+import type { CodecAt } from './scan-operators.ts';
+import { endOfTable, lockRowsAt } from './scan-operators.ts';
+import { must } from '../../../src/base/assert.ts';
 
 /** A table whose rows are locked. */
 export interface FreeSlot {
   /** Where the rows have its keys. */
   readonly slot: number;
-  readonly codec: TableCodec;
+  readonly codecAt: CodecAt;
   /** Undefined: its rows are not to be skipped. */
   readonly lock: LockOptions | undefined;
   readonly strength: LockOptions['strength'];
@@ -105,13 +106,13 @@ export class SkipLockedOperator implements Operator {
 
   *#lock(
     rows: readonly Row[],
-    { slot, codec, lock, strength, refresh }: FreeSlot,
+    { slot, codecAt, lock, strength, refresh }: FreeSlot,
     limit: number,
   ): Steps<{ readonly rows: Batch; readonly tried: number }> {
     const { txn } = this.#options;
     const keys = rows.map((row) => row[slot] as Key);
     if (lock !== undefined) {
-      yield* lockRows(txn, [...new Set(keys)].sort(), codec, lock);
+      yield* lockRowsAt(txn, [...new Set(keys)].sort(), codecAt, lock);
       return { rows: [...rows], tried: rows.length };
     }
     const newest = [...rows];
@@ -121,12 +122,21 @@ export class SkipLockedOperator implements Operator {
       if (fresh !== undefined) newest[i] = fresh;
       return fresh !== undefined;
     };
-    const options: FreeRowOptions = {
-      strength,
-      limit,
-      accepts: refresh === undefined ? undefined : accepts,
-    };
-    const { taken, tried } = yield* wait(txn.lockFree(keys, codec.fence, options));
-    return { rows: taken.flatMap((i) => (newest[i] === undefined ? [] : [newest[i]])), tried };
+    const locked: Batch = [];
+    let tried = 0;
+    while (tried < keys.length && locked.length < limit) {
+      const from = tried;
+      const asked = keys.slice(from, endOfTable(keys, codecAt, from));
+      const options: FreeRowOptions = {
+        strength,
+        limit: limit - locked.length,
+        accepts: refresh && ((i, value) => accepts(from + i, value)),
+      };
+      const free = yield* wait(txn.lockFree(asked, codecAt(must(asked[0])).fence, options));
+      for (const i of free.taken) locked.push(must(newest[from + i]));
+      tried += free.tried;
+      if (free.tried < asked.length) break;
+    }
+    return { rows: locked, tried };
   }
 }

@@ -1,0 +1,89 @@
+/** The number by which a row is put into a hash partition. For the common types it is PostgreSQL's, so that dumps load. */
+import { hashBytes } from '../functions/text-hash.ts';
+import { encodeKeyPiece } from '../rowcodec/row-key.ts';
+import { trimBlanks } from '../types/compare.ts';
+import type { Datum } from '../types/datum.ts';
+import type { Decimal } from '../types/decimal.ts';
+import type { SqlType } from '../types/sql-type.ts';
+
+const SEED = 0x7a5b22367996dcfdn;
+const MIXED_IN = 0x49a0f4dd15e5a8e3n;
+
+/** NULL counts for nothing. */
+export function hashOfKey(types: readonly SqlType[], values: readonly Datum[]): bigint {
+  let all = 0n;
+  for (const [i, type] of types.entries()) {
+    const value = values[i] ?? null;
+    if (value === null) continue;
+    all = BigInt.asUintN(64, all ^ (hashOf(type, value) + MIXED_IN + (all << 54n) + (all >> 7n)));
+  }
+  return all;
+}
+
+function hashOf(type: SqlType, value: Datum): bigint {
+  switch (type.name) {
+    case 'bool':
+    case 'int2':
+    case 'int4':
+    case 'oid':
+      return ofWord(Number(value));
+    case 'date':
+      return ofWord(Math.max(-(2 ** 31), Math.min(2 ** 31 - 1, value as number)));
+    case 'int8':
+    case 'time':
+    case 'timestamp':
+    case 'timestamptz':
+      return ofLong(value as bigint);
+    case 'text':
+    case 'varchar':
+    case 'name':
+      return ofBytes(Buffer.from(value as string, 'utf8'));
+    case 'bpchar':
+      return ofBytes(Buffer.from(trimBlanks(value as string), 'utf8'));
+    case 'bytea':
+      return ofBytes(Buffer.from(value as Uint8Array));
+    case 'uuid':
+      return ofBytes(Buffer.from((value as string).replaceAll('-', ''), 'hex'));
+    case 'numeric':
+      return ofDecimal(value as Decimal);
+    default: {
+      // Equal values have equal keys.
+      const piece = encodeKeyPiece({ type, isDescending: false, isNullsFirst: false }, value);
+      return ofBytes(Buffer.from(piece, 'latin1'));
+    }
+  }
+}
+
+function ofBytes(bytes: Buffer): bigint {
+  const { high, low } = hashBytes(bytes, SEED);
+  return (BigInt(high) << 32n) | BigInt(low);
+}
+
+function ofWord(word: number): bigint {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(word >>> 0);
+  return ofBytes(bytes);
+}
+
+/** What fits into a word has the hash of that. */
+function ofLong(value: bigint): bigint {
+  const high = value >> 32n;
+  return ofWord(Number(BigInt.asUintN(32, value ^ (value < 0n ? ~high : high))));
+}
+
+const DIGITS_OF_GROUP = 4;
+
+/** By its groups of four digits, without zeros at either end, and the place of the first. The sign counts for nothing. */
+function ofDecimal({ kind, unscaled, scale }: Decimal): bigint {
+  if (kind !== 'finite') return SEED;
+  if (unscaled === 0n) return SEED - 1n;
+  const behindPoint = Math.ceil(scale / DIGITS_OF_GROUP);
+  const padding = '0'.repeat(behindPoint * DIGITS_OF_GROUP - scale);
+  const digits = (unscaled < 0n ? -unscaled : unscaled).toString() + padding;
+  const count = Math.ceil(digits.length / DIGITS_OF_GROUP);
+  const groups = (digits.padStart(count * DIGITS_OF_GROUP, '0').match(/.{4}/g) ?? []).map(Number);
+  while (groups.at(-1) === 0) groups.pop();
+  const bytes = Buffer.alloc(groups.length * 2);
+  for (const [i, group] of groups.entries()) bytes.writeInt16LE(group, i * 2);
+  return BigInt.asUintN(64, ofBytes(bytes) ^ BigInt(count - behindPoint - 1));
+}

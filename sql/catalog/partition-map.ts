@@ -1,0 +1,190 @@
+/**
+ * Which partition has which keys. Bounds are spans of the keys that an index over the partition key would have, so that
+ * what finds rows by an index finds partitions too. Partitions are known by their place in the list of bounds.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import { prefixSpan } from '../../src/base/span.ts';
+import { indexPrefix } from '../../src/kv/keyspace.ts';
+import type { KeyColumn, KeyDecoder, KeyEncoder } from '../rowcodec/row-key.ts';
+import { compileKeyDecoder, compileKeyEncoder, encodeKeyPiece } from '../rowcodec/row-key.ts';
+import { compileRowDecoder, compileRowEncoder } from '../rowcodec/row-value.ts';
+import type { Datum } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import type { IndexDescriptor, TableDescriptor } from './descriptors.ts';
+import type { Bound, PartitionKey, RangeEnd } from './family.ts';
+import { hashOfKey } from './partition-hash.ts';
+
+/** No index has it. */
+const KEY_INDEX_ID = 0;
+
+/** The key as an index that is not there. */
+export function indexOfKey({ columns }: PartitionKey): IndexDescriptor {
+  return { id: KEY_INDEX_ID, name: '', isUnique: true, isConstraint: false, columns };
+}
+
+export function typesOfKey(table: TableDescriptor, { columns }: PartitionKey): SqlType[] {
+  return columns.map(({ columnId, expression }) => {
+    return expression?.type ?? must(table.columns.find(({ id }) => id === columnId)).type;
+  });
+}
+
+/** A value as bounds keep it. */
+export function keptValue(type: SqlType, value: Datum): string {
+  return compileRowEncoder([{ id: 1, type }], [0])([value]).toString('base64');
+}
+
+export function valueKept(type: SqlType, kept: string): Datum {
+  const out: Datum[] = [null];
+  compileRowDecoder([{ id: 1, type }], [0])(Buffer.from(kept, 'base64'), out);
+  return out[0] ?? null;
+}
+
+interface Interval extends Span {
+  readonly partition: number;
+}
+
+export class PartitionMap {
+  readonly #strategy: PartitionKey['strategy'];
+  readonly #bounds: readonly Bound[];
+  readonly #types: readonly SqlType[];
+  readonly #columns: readonly KeyColumn[];
+  readonly #prefix: Key;
+  readonly #encode: KeyEncoder;
+  readonly #decode: KeyDecoder;
+  /** In order; they do not overlap. */
+  readonly #intervals: readonly Interval[];
+  /** By modulus, then by remainder. */
+  readonly #hashed = new Map<number, Map<number, number>>();
+  readonly #default: number | undefined;
+
+  constructor(table: TableDescriptor, key: PartitionKey, bounds: readonly Bound[]) {
+    this.#strategy = key.strategy;
+    this.#bounds = bounds;
+    this.#types = typesOfKey(table, key);
+    this.#columns = this.#types.map((type) => ({ type, isDescending: false, isNullsFirst: false }));
+    this.#prefix = indexPrefix(table.id, KEY_INDEX_ID);
+    const slots = this.#types.map((_, i) => i);
+    this.#encode = compileKeyEncoder(this.#columns, slots);
+    this.#decode = compileKeyDecoder(this.#columns, slots);
+    this.#intervals = bounds
+      .flatMap((bound, partition) => this.spansOf(bound).map((span) => ({ ...span, partition })))
+      .sort((a, b) => (a.start < b.start ? -1 : 1));
+    for (const [partition, bound] of bounds.entries()) {
+      if (bound.kind !== 'hash') continue;
+      const remainders = this.#hashed.get(bound.modulus) ?? new Map<number, number>();
+      this.#hashed.set(bound.modulus, remainders.set(bound.remainder, partition));
+    }
+    const last = bounds.findIndex(({ kind }) => kind === 'default');
+    this.#default = last < 0 ? undefined : last;
+  }
+
+  /** Of a list or a range. */
+  spansOf(bound: Bound): readonly Span[] {
+    if (bound.kind === 'range') return [{ start: this.#at(bound.from), end: this.#at(bound.to) }];
+    if (bound.kind !== 'list') return [];
+    return bound.values.map((value) => prefixSpan(this.#at([{ value }])));
+  }
+
+  #at(ends: readonly RangeEnd[]): Key {
+    let key: string = this.#prefix;
+    for (const [i, end] of ends.entries()) {
+      if (end === 'minvalue') break;
+      const column = must(this.#columns[i]);
+      // NULL is behind all values, and in no range.
+      if (end === 'maxvalue') return (key + encodeKeyPiece(column, null)) as Key;
+      key += encodeKeyPiece(column, valueKept(column.type, end.value));
+    }
+    return key as Key;
+  }
+
+  /** The partition of a row with these values of the key; undefined: there is none. */
+  find(values: readonly Datum[]): number | undefined {
+    if (this.#strategy === 'hash') return this.#byHash(values);
+    if (this.#strategy === 'range' && values.includes(null)) return this.#default;
+    return this.#byKey((this.#prefix + this.#encode(values)) as Key);
+  }
+
+  /** The same for the key of an entry, in which nothing is NULL. */
+  findEntry(key: Key): number | undefined {
+    if (this.#strategy !== 'hash') return this.#byKey(key);
+    const values: Datum[] = this.#types.map(() => null);
+    this.#decode(key, this.#prefix.length, values);
+    return this.#byHash(values);
+  }
+
+  /** Those that may have rows with entries in the span. */
+  findSpan(span: Span): readonly number[] {
+    if (this.#strategy === 'hash') return [...this.#bounds.keys()];
+    const found: number[] = [];
+    // A NULL in a later column may lie within any range.
+    let hasGap = this.#types.length > 1;
+    let reached = span.start;
+    for (const { start, end, partition } of this.#overlapping(span)) {
+      found.push(partition);
+      hasGap ||= start > reached;
+      reached = end;
+    }
+    if (this.#default !== undefined && (hasGap || reached < span.end)) found.push(this.#default);
+    return found;
+  }
+
+  /** The first partition that has a key which one with this bound would have. */
+  overlapOf(bound: Bound): number | undefined {
+    if (bound.kind === 'default') return this.#default;
+    if (bound.kind !== 'hash') {
+      return this.spansOf(bound).flatMap((span) => this.#overlapping(span))[0]?.partition;
+    }
+    const found = this.#bounds.findIndex((other) => {
+      if (other.kind !== 'hash') return false;
+      const modulus = Math.min(other.modulus, bound.modulus);
+      return other.remainder % modulus === bound.remainder % modulus;
+    });
+    return found < 0 ? undefined : found;
+  }
+
+  #overlapping({ start, end }: Span): readonly Interval[] {
+    const first = this.#firstBehind(start);
+    let last = first;
+    while ((this.#intervals[last]?.start ?? end) < end) last++;
+    return this.#intervals.slice(first, last);
+  }
+
+  /** The first interval that ends behind the key. */
+  #firstBehind(key: Key): number {
+    let [low, high] = [0, this.#intervals.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (must(this.#intervals[middle]).end > key) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  #byKey(key: Key): number | undefined {
+    const interval = this.#intervals[this.#firstBehind(key)];
+    return interval !== undefined && interval.start <= key ? interval.partition : this.#default;
+  }
+
+  #byHash(values: readonly Datum[]): number | undefined {
+    const hash = hashOfKey(this.#types, values);
+    for (const [modulus, remainders] of this.#hashed) {
+      const partition = remainders.get(Number(hash % BigInt(modulus)));
+      if (partition !== undefined) return partition;
+    }
+    return undefined;
+  }
+}
+
+const maps = new WeakMap<TableDescriptor, PartitionMap>();
+
+/** Of a partitioned table; its partitions are those of `Family.children`. */
+export function partitionMapOf(table: TableDescriptor): PartitionMap {
+  let map = maps.get(table);
+  if (map === undefined) {
+    const { key, children } = must(table.family);
+    const bounds = children.map(({ bound }) => must(bound));
+    maps.set(table, (map = new PartitionMap(table, must(key), bounds)));
+  }
+  return map;
+}

@@ -1,0 +1,164 @@
+/** Partition keys and bounds as SQL says them. */
+import { must } from '../../src/base/assert.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
+import type { FormatContext } from '../types/format-context.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName } from '../types/sql-type.ts';
+import { encodeText } from '../types/text-format.ts';
+import type { IndexColumn, TableDescriptor } from './descriptors.ts';
+import type { Bound, PartitionKey, Place, RangeEnd } from './family.ts';
+import { shownColumn } from './index-parts.ts';
+import { typesOfKey, valueKept } from './partition-map.ts';
+
+/** `RANGE (a, lower(b))`. `collationName`: of one that COLLATE has said. */
+export function shownKey(
+  table: TableDescriptor,
+  { strategy, columns }: PartitionKey,
+  collationName: (oid: number) => string,
+): string {
+  const parts = columns.map((column) => {
+    const { collationId: id, expression } = column;
+    const isCall =
+      expression === undefined || parseExpression(expression.sql).kind === 'function call';
+    const shown = isCall ? shownPart(table, column) : `(${shownPart(table, column)})`;
+    return id === undefined ? shown : `${shown} COLLATE ${collationName(id)}`;
+  });
+  return `${strategy.toUpperCase()} (${parts.join(', ')})`;
+}
+
+function shownPart(table: TableDescriptor, column: IndexColumn): string {
+  const shown = shownColumn(table, column);
+  return column.expression === undefined ? quoteIdentifier(shown) : shown;
+}
+
+/** `FOR VALUES IN (1, 2)`, of a partition with this place. */
+export function shownBound(
+  table: TableDescriptor,
+  { key, bound }: Place,
+  format: FormatContext,
+): string {
+  const types = typesOfKey(table, key);
+  switch (bound.kind) {
+    case 'default':
+      return 'DEFAULT';
+    case 'list': {
+      const values = bound.values.map((value) => shownValue(must(types[0]), value, format));
+      return `FOR VALUES IN (${values.join(', ')})`;
+    }
+    case 'range': {
+      const [from, to] = [bound.from, bound.to].map((ends) => shownRangeEnds(types, ends, format));
+      return `FOR VALUES FROM ${from} TO ${to}`;
+    }
+    case 'hash':
+      return `FOR VALUES WITH (modulus ${bound.modulus}, remainder ${bound.remainder})`;
+  }
+}
+
+export function shownRangeEnds(
+  types: readonly SqlType[],
+  ends: readonly RangeEnd[],
+  format: FormatContext,
+): string {
+  const shown = ends.map((end, i) => {
+    return typeof end === 'string'
+      ? end.toUpperCase()
+      : shownValue(must(types[i]), end.value, format);
+  });
+  return `(${shown.join(', ')})`;
+}
+
+/** Without quotes what is read as its type without them. */
+function shownValue(type: SqlType, kept: string, format: FormatContext): string {
+  const value = valueKept(type, kept);
+  if (value === null) return 'NULL';
+  if (type.name === 'bool') return value === true ? 'true' : 'false';
+  const text = encodeText(type, value, format);
+  const isBare =
+    (type.name === 'int4' && /^\d+$/.test(text)) ||
+    (type.name === 'numeric' && /^\d+\./.test(text));
+  return isBare ? text : quoteLiteral(text);
+}
+
+/** What the rows of a partition fulfil; undefined: nothing. */
+export function shownConstraint(table: TableDescriptor, format: FormatContext): string | undefined {
+  const places = table.family?.places ?? [];
+  const conditions = places.toReversed().flatMap((place) => conditionsOf(table, place, format));
+  return conditions.length === 0 ? undefined : joined(conditions, 'AND');
+}
+
+function joined(conditions: readonly string[], word: 'AND' | 'OR'): string {
+  return conditions.length === 1 ? must(conditions[0]) : `(${conditions.join(` ${word} `)})`;
+}
+
+/** A column of the key. */
+interface Part {
+  readonly name: string;
+  readonly literal: (kept: string) => string;
+}
+
+function conditionsOf(table: TableDescriptor, place: Place, format: FormatContext): string[] {
+  const { key, bound, beside = [], parentId } = place;
+  const types = typesOfKey(table, key);
+  const parts = key.columns.map((column, i): Part => {
+    const type = must(types[i]);
+    const literal = (kept: string): string => {
+      const shown = shownValue(type, kept, format);
+      return shown.startsWith("'") ? `${shown}::${displayName(type)}` : shown;
+    };
+    return { name: shownPart(table, column), literal };
+  });
+  const names = parts.map(({ name }) => name);
+  if (bound.kind === 'hash') {
+    const args = [`'${parentId}'::oid`, bound.modulus, bound.remainder, ...names];
+    return [`satisfies_hash_partition(${args.join(', ')})`];
+  }
+  const bounds = bound.kind === 'default' ? beside : [bound];
+  if (bounds.length === 0) return [];
+  const arePresent = names.map((name) => `(${name} IS NOT NULL)`);
+  const ranges = bounds.map((each) => rangeConditions(parts, each));
+  const inAny = joined(
+    ranges.map((each) => joined(each.length === 0 ? ['true'] : each, 'AND')),
+    'OR',
+  );
+  const conditions =
+    key.strategy === 'list'
+      ? listConditions(must(parts[0]), bounds)
+      : [...arePresent, ...(bound.kind === 'default' ? [inAny] : must(ranges[0]))];
+  return bound.kind === 'default' ? [`(NOT ${joined(conditions, 'AND')})`] : conditions;
+}
+
+function listConditions({ name, literal }: Part, bounds: readonly Bound[]): string[] {
+  const all = bounds.flatMap((bound) => (bound.kind === 'list' ? bound.values.map(literal) : []));
+  const values = all.filter((value) => value !== 'NULL');
+  const one = values.length === 1 ? must(values[0]) : `ANY (ARRAY[${values.join(', ')}])`;
+  const among = values.length === 0 ? [] : [`(${name} = ${one})`];
+  if (values.length === all.length) return [`(${name} IS NOT NULL)`, ...among];
+  return [joined([`(${name} IS NULL)`, ...among], 'OR')];
+}
+
+function rangeConditions(parts: readonly Part[], bound: Bound): string[] {
+  if (bound.kind !== 'range') return [];
+  return [...endCondition(parts, bound.from, '>'), ...endCondition(parts, bound.to, '<')];
+}
+
+/** Beyond the end in one column, and at it in those before. */
+function endCondition(
+  parts: readonly Part[],
+  ends: readonly RangeEnd[],
+  sign: '>' | '<',
+): string[] {
+  const equal: string[] = [];
+  const alternatives: string[] = [];
+  for (const [i, end] of ends.entries()) {
+    if (typeof end === 'string') break;
+    const { name, literal } = must(parts[i]);
+    const next = ends[i + 1];
+    const isIncluded =
+      sign === '>' ? next === undefined || next === 'minvalue' : next === 'maxvalue';
+    const beyond = `(${name} ${sign}${isIncluded ? '=' : ''} ${literal(end.value)})`;
+    alternatives.push(joined([...equal, beyond], 'AND'));
+    equal.push(`(${name} = ${literal(end.value)})`);
+  }
+  return alternatives.length === 0 ? [] : [joined(alternatives, 'OR')];
+}

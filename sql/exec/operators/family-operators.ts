@@ -1,0 +1,119 @@
+/** The rows of several tables as those of one: table after table, or merged in an order that each of them has. */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { Row } from '../../types/datum.ts';
+import type { SortKey } from '../key-order.ts';
+import { compareKeys } from '../key-order.ts';
+import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
+import { BATCH_ROWS, Breather, visitRows } from '../operator.ts';
+import type { Narrow } from '../vectors/selection.ts';
+
+/** Which tables are read, once that is known: each is opened when its turn comes. */
+export type Choose = () => Steps<readonly (() => Operator)[]>;
+
+export class TablesInTurn implements Operator {
+  readonly #choose: Choose;
+  readonly #breather: Breather;
+  #left: (() => Operator)[] | undefined;
+  #input: Operator | undefined;
+
+  constructor(choose: Choose, ports: ExecPorts) {
+    this.#choose = choose;
+    this.#breather = new Breather(ports);
+  }
+
+  *next(): Steps<Batch | undefined> {
+    for (let input = yield* this.#current(); input; input = yield* this.#current()) {
+      const batch = yield* input.next();
+      if (batch !== undefined) return batch;
+      this.#finish();
+    }
+    return undefined;
+  }
+
+  *visit(visit: Visit, first?: Narrow): Steps<void> {
+    for (let input = yield* this.#current(); input; input = yield* this.#current()) {
+      yield* visitRows(input, visit, this.#breather, first);
+      this.#finish();
+    }
+  }
+
+  close(): void {
+    this.#left = [];
+    this.#finish();
+  }
+
+  *#current(): Steps<Operator | undefined> {
+    this.#left ??= (yield* this.#choose()).toReversed();
+    if (this.#input === undefined) yield* this.#breather.after(1);
+    return (this.#input ??= this.#left.pop()?.());
+  }
+
+  #finish(): void {
+    this.#input?.close();
+    this.#input = undefined;
+  }
+}
+
+/** The next row of an input. */
+interface Head {
+  readonly input: Operator;
+  readonly batch: Batch;
+  readonly at: number;
+  readonly values: Row;
+}
+
+export class TablesMerged implements Operator {
+  readonly #choose: Choose;
+  readonly #keys: readonly SortKey[];
+  #inputs: readonly Operator[] | undefined;
+  /** Whose next batch is needed before another row can be given. */
+  #empty: Operator[] = [];
+  /** The first of them last. */
+  #heads: Head[] = [];
+
+  constructor(choose: Choose, keys: readonly SortKey[]) {
+    this.#choose = choose;
+    this.#keys = keys;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#inputs === undefined) {
+      this.#inputs = (yield* this.#choose()).map((open) => open());
+      this.#empty = [...this.#inputs];
+    }
+    for (const input of this.#empty.splice(0)) {
+      const batch = yield* input.next();
+      if (batch !== undefined) this.#put(input, batch, 0);
+    }
+    const rows: Batch = [];
+    while (this.#empty.length === 0 && rows.length < BATCH_ROWS) {
+      const head = this.#heads.pop();
+      if (head === undefined) break;
+      const { input, batch, at } = head;
+      rows.push(must(batch[at]));
+      if (at + 1 < batch.length) this.#put(input, batch, at + 1);
+      else this.#empty.push(input);
+    }
+    return rows.length === 0 ? undefined : rows;
+  }
+
+  close(): void {
+    for (const input of this.#inputs ?? []) input.close();
+    this.#inputs = [];
+    this.#empty = [];
+    this.#heads = [];
+  }
+
+  #put(input: Operator, batch: Batch, at: number): void {
+    const row = must(batch[at]);
+    const values = this.#keys.map((key) => key.evaluate(row));
+    let [low, high] = [0, this.#heads.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (compareKeys(this.#keys, must(this.#heads[middle]).values, values) > 0) low = middle + 1;
+      else high = middle;
+    }
+    this.#heads.splice(low, 0, { input, batch, at, values });
+  }
+}
