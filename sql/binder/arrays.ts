@@ -32,6 +32,7 @@ import type { Placed } from './coerce.ts';
 import { coerceArgument, coerceCommon, coerceExplicit, tryCoerce } from './coerce.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { bindJsonPart, bindJsonSubscripts } from './json-parts.ts';
+import { bindModulePart, ownSubscripts } from './module-parts.ts';
 
 type ArrayExpr = Extract<Expr, { kind: 'array' }>;
 type MaybeArray = ArrayValue | null;
@@ -132,6 +133,8 @@ export function subscriptsOf(
   const { ctx } = binder;
   const { type } = operand;
   if (type.name === 'jsonb') return bindJsonSubscripts(binder, operand, subscripts);
+  const own = ownSubscripts(type);
+  if (own !== undefined) return bindModulePart(binder, own, { whole: operand }, subscripts);
   if (type.name === 'name' && subscripts.length === 1 && !subscripts.some((s) => s.isSlice)) {
     // Of the one type that is a text and, to PostgreSQL, a list of bytes from 0.
     return callOf(
@@ -165,6 +168,8 @@ export function partType(
   { subscripts, position }: TargetColumn,
 ): SqlType {
   if (type.name === 'jsonb') return type;
+  const own = ownSubscripts(type);
+  if (own !== undefined) return own.part;
   checkSubscripts(ctx, type, subscripts, { operand: position, position });
   return subscripts.some(({ isSlice }) => isSlice) ? type : elementOf(type);
 }
@@ -177,6 +182,8 @@ export function bindPart(
   part: Scalar,
 ): Scalar {
   if (whole.type.name === 'jsonb') return bindJsonPart(binder, whole, subscripts, part);
+  const own = ownSubscripts(whole.type);
+  if (own !== undefined) return bindModulePart(binder, own, { whole, part }, subscripts);
   const args = [whole, part, ...bindBounds(binder, subscripts)];
   const name = `write ${subscripts.map(shapeOf).join('')}`;
   const impl: ScalarImpl = subscripts.some(({ isSlice }) => isSlice)

@@ -119,7 +119,8 @@ export function tryFunctionOf(binder: ExprBinder, name: string, arg: Placed): Sc
 
 /** A row becomes a text only where a cast is written as one: `text(t)` and `t.name` are too easily meant otherwise. */
 function isCastCall(name: string, types: readonly SqlType[]): boolean {
-  const type = isScalarFunctionName(name) ? undefined : typeByName(name);
+  const type =
+    isScalarFunctionName(name) && hasFunction(name, types) ? undefined : typeByName(name);
   return type !== undefined && types[0]?.name !== 'record' && castCall(type, types);
 }
 

@@ -52,6 +52,7 @@ import { bindRow, bindTypeName, bindWholeRow } from './rows.ts';
 import { startOf } from './start-of.ts';
 import { bindColumnRef, bindField } from './fields.ts';
 import { checkedAs } from './domain-values.ts';
+import { BIT } from '../types/modules/bit-string.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -187,8 +188,16 @@ export class ExpressionBinder implements ExprBinder {
         return bindGrouping(this, expr);
       case 'sql value function':
         return bindValueFunction(this, expr);
+      case 'bit string': {
+        const scalar = constant(UNKNOWN, expr.base + expr.digits);
+        return coerceExplicit(this.ctx, { scalar, position: expr.position }, BIT, expr.position);
+      }
+      case 'default': {
+        const message = 'DEFAULT is not allowed in this context';
+        throw this.ctx.error(SQLSTATE.SYNTAX_ERROR, message, expr.position);
+      }
       default:
-        return this.#refuse(expr);
+        return unreachable(expr);
     }
   }
 
@@ -196,26 +205,6 @@ export class ExpressionBinder implements ExprBinder {
   #refuseSubquery({ position }: Expr): void {
     const place = NO_SUBQUERIES.get(this.scope.clause);
     if (place !== undefined) throw this.ctx.refused(`cannot use subquery in ${place}`, position);
-  }
-
-  #refuse(
-    expr: Extract<
-      Expr,
-      {
-        kind: 'bit string' | 'default';
-      }
-    >,
-  ): never {
-    const { ctx } = this;
-    const { position } = expr;
-    switch (expr.kind) {
-      case 'bit string':
-        throw ctx.refused('bit strings are not supported', position);
-      case 'default':
-        throw ctx.error(SQLSTATE.SYNTAX_ERROR, 'DEFAULT is not allowed in this context', position);
-      default:
-        return unreachable(expr);
-    }
   }
 
   #cast({ operand, type: name, position }: Extract<Expr, { kind: 'cast' }>): Scalar {

@@ -28,27 +28,7 @@ const SERIALS: ReadonlyMap<string, SqlType> = new Map([
   ['serial8', INT8],
 ]);
 /** Types that Postgres has and Quorate has not: 0A000 rather than 42704. */
-const NOT_YET = new Set([
-  'xml',
-  'bit',
-  'varbit',
-  'money',
-  'point',
-  'line',
-  'lseg',
-  'box',
-  'path',
-  'polygon',
-  'circle',
-  'tsvector',
-  'tsquery',
-  'aclitem',
-  'tid',
-  'xid',
-  'pg_lsn',
-  'pg_snapshot',
-  'txid_snapshot',
-]);
+const NOT_YET = new Set(['tsvector', 'tsquery', 'aclitem', 'xid', 'pg_snapshot', 'txid_snapshot']);
 
 /** SERIAL and its kin: the integer type of the column, or undefined for any other type. */
 export function serialType(type: TypeName): SqlType | undefined {

@@ -9,8 +9,8 @@ const FAMILIES = [
   /^(to|row_to|array_to|tsvector_to)_(jsonb?|tsvector|tsquery|array|reg[a-z]+)$/,
   /_to_(xml|xmlschema|xml_and_xmlschema|tsvector|tsquery)$/,
   /^(has_[a-z_]+_privilege|row_security_active|(obj|shobj|col)_description)$/,
-  /^(xmlagg|xmlcomment|xpath|xpath_exists|setweight|numnode|querytree|strip|tsquery_phrase)$/,
-  /^(point|line|lseg|box|path|polygon|circle|area|center|diameter|radius|npoints|slope|isopen|isclosed)$/,
+  /^(xpath|xpath_exists|setweight|numnode|querytree|strip|tsquery_phrase)$/,
+  /^(cash_words|is(horizontal|vertical|parallel|perp))$/,
 ];
 
 export function isFunctionNotThere(name: string): boolean {

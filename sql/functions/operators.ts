@@ -2,7 +2,7 @@
  * Operators: which implementation an operator symbol means for two operand types, by Postgres' rules. Resolutions are
  * cached; they are pure.
  */
-import { SqlError, undefinedOperator } from '../errors/sql-error.ts';
+import { SqlError, notSupported, undefinedOperator } from '../errors/sql-error.ts';
 import { findCast } from '../types/casts.ts';
 import type { Cast } from '../types/casts.ts';
 import { hasOwnParts } from '../types/enumeration.ts';
@@ -14,6 +14,7 @@ import { BINARY, UNARY } from './operator-table.ts';
 import { compareRows } from './row-operators.ts';
 import type { BinaryEntry } from './operator-table.ts';
 import { chooseOverload } from './resolve-overload.ts';
+import { isGeometryNotThere } from './families/geometry.ts';
 
 const MAX_CACHED = 4096;
 const binaryCache = new Map<string, BinaryOperator>();
@@ -119,13 +120,15 @@ function findBinary(symbol: string, left: SqlType, right: SqlType): BinaryOperat
     const comparison = compareRows(symbol, asRow(left), asRow(right));
     if (comparison !== undefined) return comparison;
   }
-  const entries = BINARY.get(symbol);
+  const entries = BINARY.get(symbol) ?? [];
   const signature = `${displayName(left)} ${symbol} ${displayName(right)}`;
-  if (entries === undefined) throw undefinedOperator(signature);
   const entry = exactEntry(entries, left, right);
   if (entry !== undefined) return operatorOf(entry, entry.argTypes, [left, right]);
   const choice = chooseOverload(entries, [left, right]);
   if (choice.kind !== 'found') {
+    if (choice.kind === 'none' && isGeometryNotThere(symbol, [left, right])) {
+      throw notSupported(`operator ${signature} is not supported`);
+    }
     throw noOperator(signature, choice.kind);
   }
   return operatorOf(choice.overload, choice.argTypes, [left, right]);

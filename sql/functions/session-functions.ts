@@ -366,7 +366,7 @@ const OTHERS: readonly FunctionEntry[] = [
         const name = ctx.objectNames.nameOf(REGTYPE.oid, oid);
         return name === String(oid) ? '???' : name;
       }
-      return type.name === 'bpchar' && (modifier ?? null) === null ? 'character' : formatType(type);
+      return (modifier ?? null) === null ? displayName(type) : formatType(type);
     },
     { isStrict: false, volatility: 'stable', asksForNames: true },
   ),

@@ -169,6 +169,7 @@ export abstract class CallGrammar extends WindowGrammar {
       { ALT: () => this.SUBRULE(this.trimCall) },
       { ALT: () => this.SUBRULE(this.normalizeCall) },
       { ALT: () => this.SUBRULE(this.groupingCall) },
+      { ALT: () => this.SUBRULE(this.xmlConcatCall) },
       { ALT: () => this.SUBRULE(this.refusedCall) },
     ]),
   );
@@ -366,10 +367,17 @@ export abstract class CallGrammar extends WindowGrammar {
     return { kind: 'grouping', args, position };
   });
 
+  protected readonly xmlConcatCall: Rule<Expr> = this.RULE('xmlConcatCall', (): Expr => {
+    const token = this.CONSUME(K.xmlconcat);
+    this.CONSUME(T.LeftParen);
+    const args = this.SUBRULE(this.expressionList);
+    this.CONSUME(T.RightParen);
+    return plainCall('xmlconcat', args, token);
+  });
+
   protected readonly refusedCall: Rule<Expr> = this.RULE('refusedCall', (): Expr => {
     const token = this.OR([
       { ALT: () => this.CONSUME(K.treat) },
-      { ALT: () => this.CONSUME(K.xmlconcat) },
       { ALT: () => this.CONSUME(K.xmlelement) },
       { ALT: () => this.CONSUME(K.xmlexists) },
       { ALT: () => this.CONSUME(K.xmlforest) },

@@ -18,16 +18,16 @@ type ReadElement = (text: string) => Datum;
 type WriteElement = (datum: Datum) => string;
 
 /** What needs no quotes: without blanks (those of ASCII), nothing that shapes the array, and not NULL. */
-const PLAIN = /^(?!null$)[^ \t\n\r\v\f"\\{},]+$/i;
+const PLAIN = /^(?!null$)[^ \t\n\r\v\f"\\{}]+$/i;
 const BLANK = /[ \t\n\r\v\f]/;
 
-export function encodeArray(array: ArrayValue, write: WriteElement): string {
+export function encodeArray(array: ArrayValue, write: WriteElement, delimiter = ','): string {
   const { lengths, lowerBounds, elements } = array;
   if (lengths.length === 0) return '{}';
   let at = 0;
   const level = (depth: number): string => {
-    if (depth === lengths.length) return quoted(elements[at++] ?? null, write);
-    return `{${Array.from({ length: lengths[depth] ?? 0 }, () => level(depth + 1)).join()}}`;
+    if (depth === lengths.length) return quoted(elements[at++] ?? null, write, delimiter);
+    return `{${Array.from({ length: lengths[depth] ?? 0 }, () => level(depth + 1)).join(delimiter)}}`;
   };
   const content = level(0);
   if (lowerBounds.every((lower) => lower === 1)) return content;
@@ -36,14 +36,20 @@ export function encodeArray(array: ArrayValue, write: WriteElement): string {
 }
 
 /** As they stand between the braces of a list. */
-export function encodeElements(elements: readonly Datum[], write: WriteElement): string {
-  return elements.map((element) => quoted(element, write)).join();
+export function encodeElements(
+  elements: readonly Datum[],
+  write: WriteElement,
+  delimiter: string,
+): string {
+  return elements.map((element) => quoted(element, write, delimiter)).join(delimiter);
 }
 
-function quoted(element: Datum, write: WriteElement): string {
+function quoted(element: Datum, write: WriteElement, delimiter: string): string {
   if (element === null) return 'NULL';
   const text = write(element);
-  return PLAIN.test(text) ? text : `"${text.replace(/["\\]/g, '\\$&')}"`;
+  return PLAIN.test(text) && !text.includes(delimiter)
+    ? text
+    : `"${text.replace(/["\\]/g, '\\$&')}"`;
 }
 
 export function encodeVector(array: ArrayValue, write: WriteElement): string {
@@ -55,9 +61,9 @@ export function decodeVector(text: string, read: ReadElement): ArrayValue {
   return { lengths: [elements.length], lowerBounds: [0], elements: elements.map(read) };
 }
 
-export function decodeArray(text: string, read: ReadElement): ArrayValue {
+export function decodeArray(text: string, read: ReadElement, delimiter = ','): ArrayValue {
   const bounds = readBounds(text);
-  const { lengths, parts } = new ContentReader(text.slice(bounds.end)).read();
+  const { lengths, parts } = new ContentReader(text.slice(bounds.end), delimiter).read();
   if (bounds.lengths.length > 0 && bounds.lengths.join() !== lengths.join()) {
     throw malformed(text, 'Specified array dimensions do not match array contents.');
   }
@@ -133,6 +139,8 @@ type Last = 'nothing' | 'open' | 'element' | 'close' | 'delimiter' | 'delimiter 
 /** Reads braces and elements. The first element says how deep all of them lie. */
 class ContentReader {
   readonly #text: string;
+  /** A comma, or a semicolon. */
+  readonly #delimiter: string;
   #at = 0;
   #last: Last = 'nothing';
   /** Members seen so far of each array that is open, from the outside in. */
@@ -142,7 +150,8 @@ class ContentReader {
   #depth: number | undefined;
   readonly #parts: (string | undefined)[] = [];
 
-  constructor(text: string) {
+  constructor(text: string, delimiter: string) {
+    this.#delimiter = delimiter;
     this.#text = text;
   }
 
@@ -159,7 +168,7 @@ class ContentReader {
     const char = this.#char();
     if (char === '{') this.#begin();
     else if (char === '}') this.#end();
-    else if (char === ',') this.#delimit();
+    else if (char === this.#delimiter) this.#delimit();
     else if (BLANK.test(char)) this.#at++;
     else this.#element(char);
   }
@@ -186,7 +195,7 @@ class ContentReader {
   }
 
   #delimit(): void {
-    if (this.#last !== 'element' && this.#last !== 'close') throw this.#unexpected(',');
+    if (this.#last !== 'element' && this.#last !== 'close') throw this.#unexpected(this.#delimiter);
     this.#pass(this.#last === 'close' ? 'delimiter of arrays' : 'delimiter');
   }
 
@@ -212,7 +221,7 @@ class ContentReader {
 
   /** Undefined: NULL. Blanks at the end belong to it only where they are escaped. */
   #bare(): string | undefined {
-    const { text, escaped } = this.#readUntil(/["\\{},]/g);
+    const { text, escaped } = this.#readUntil(this.#delimiter === ',' ? /["\\{},]/g : /["\\{};]/g);
     if (this.#text[this.#at] === '"') throw this.#error('Unexpected array element.');
     let end = text.length;
     while (end > escaped && BLANK.test(text.charAt(end - 1))) end--;

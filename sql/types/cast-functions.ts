@@ -51,7 +51,7 @@ import { decodeText, encodeText, fitCharacters, truncateName } from './text-form
 import { packTimetz, unpackTimetz } from './time-tz.ts';
 import type { TimeZone } from './time-zone.ts';
 import { must } from '../../src/base/assert.ts';
-import { fitModule, moduleCast, moduleOf } from './modules/all-modules.ts';
+import { delimiterOf, fitModule, moduleCast, moduleOf } from './modules/all-modules.ts';
 import type { ModuleCast } from './modules/type-module.ts';
 import { isSameLayout, valueAsNow } from './made-types.ts';
 import { multirangeOf, spansOf } from './ranges/range.ts';
@@ -113,8 +113,9 @@ function castFields(from: SqlType, to: SqlType, isExplicit: boolean): CastFuncti
 
 function readText(to: SqlType, isExplicit: boolean): CastFunction {
   if (to.name === 'array') {
+    const delimiter = delimiterOf(elementOf(to));
     const read = castFunction(UNKNOWN, elementOf(to), isExplicit);
-    return (value, ctx) => decodeArray(value as string, (part) => read(part, ctx));
+    return (value, ctx) => decodeArray(value as string, (part) => read(part, ctx), delimiter);
   }
   if (isExplicit && (to.name === 'varchar' || to.name === 'bpchar')) {
     return (value) => fitCharacters(value as string, to, 'cut');

@@ -218,7 +218,9 @@ function sharedModifier(types: readonly SqlType[], chosen: SqlType): number {
 }
 
 function formatBare(type: SqlType): string {
-  return formatType(withModifier(type, -1)).replace(/^bpchar/, 'character');
+  return formatType(withModifier(type, -1))
+    .replace(/^bpchar/, 'character')
+    .replace(/^"bit"/, 'bit');
 }
 
 /** The least context in which the types convert: 0 to 2, or 3 for never. */

@@ -16,6 +16,7 @@ import { MODULES, moduleOf } from './modules/all-modules.ts';
 import { typeOfModule } from './modules/type-module.ts';
 import type { TypeModule } from './modules/type-module.ts';
 import type { Domain } from './made-types.ts';
+import { BIT } from './modules/bit-string.ts';
 
 export type TypeName =
   | 'bool'
@@ -141,7 +142,6 @@ export const ACLITEM: SqlType = { name: 'opaque', oid: 1033, modifier: -1 };
 export const PG_NODE_TREE: SqlType = { name: 'opaque', oid: 194, modifier: -1 };
 export const XID: SqlType = { name: 'opaque', oid: 28, modifier: -1 };
 export const XID8: SqlType = { name: 'opaque', oid: 5069, modifier: -1 };
-const PG_LSN: SqlType = { name: 'opaque', oid: 3220, modifier: -1 };
 const PG_NDISTINCT: SqlType = { name: 'opaque', oid: 3361, modifier: -1 };
 const PG_DEPENDENCIES: SqlType = { name: 'opaque', oid: 3402, modifier: -1 };
 const PG_MCV_LIST: SqlType = { name: 'opaque', oid: 5017, modifier: -1 };
@@ -273,7 +273,6 @@ const CATALOG_FACTS: ReadonlyMap<SqlType, TypeFacts> = new Map([
   [PG_NODE_TREE, opaqueFacts('Z', -1, 'pg_node_tree')],
   [XID, opaqueFacts('U', 4, 'xid', 1011)],
   [XID8, opaqueFacts('U', 8, 'xid8', 271)],
-  [PG_LSN, opaqueFacts('U', 8, 'pg_lsn', 3221)],
   [PG_NDISTINCT, opaqueFacts('Z', -1, 'pg_ndistinct')],
   [PG_DEPENDENCIES, opaqueFacts('Z', -1, 'pg_dependencies')],
   [PG_MCV_LIST, opaqueFacts('Z', -1, 'pg_mcv_list')],
@@ -621,6 +620,8 @@ export function formatType(type: SqlType): string {
   const { modifier } = type;
   const display = type.name === 'opaque' ? displayName(type) : factsOf(type).display;
   if (type.name === 'bpchar' && modifier < 0) return 'bpchar';
+  // Without quotes it would be bit(1).
+  if (type.oid === BIT.oid && modifier < 0) return '"bit"';
   if (modifier < 0) return display;
   switch (type.name) {
     case 'varchar':

@@ -54,7 +54,7 @@ import { decodeRecord, encodeRecord } from './record-text.ts';
 import { listArray } from './array.ts';
 import { decodeAclItem } from './acl-item.ts';
 import { decodeXid8 } from './xid8.ts';
-import { fitModule, moduleOf } from './modules/all-modules.ts';
+import { delimiterOf, fitModule, moduleOf } from './modules/all-modules.ts';
 import { decodeRange, encodeRange } from './ranges/range-text.ts';
 
 const INT8_MAX = 9223372036854775807n;
@@ -129,7 +129,7 @@ export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum
       return parseInterval(text, ctx.intervalStyle, type.modifier);
     case 'array': {
       const element = elementOf(type);
-      return decodeArray(text, (part) => decodeText(element, part, ctx));
+      return decodeArray(text, (part) => decodeText(element, part, ctx), delimiterOf(element));
     }
     case 'int2vector':
     case 'oidvector': {
@@ -227,7 +227,11 @@ export function encodeText(type: SqlType, datum: Datum, ctx: FormatContext): str
       return formatInterval(datum as Interval, ctx.intervalStyle);
     case 'array': {
       const element = elementOf(type);
-      return encodeArray(datum as ArrayValue, (part) => encodeText(element, part, ctx));
+      return encodeArray(
+        datum as ArrayValue,
+        (part) => encodeText(element, part, ctx),
+        delimiterOf(element),
+      );
     }
     case 'record': {
       const { elements } = datum as ArrayValue;

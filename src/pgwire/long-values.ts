@@ -13,6 +13,7 @@ import { jsonbTextParts } from '../../sql/types/json/jsonb-text.ts';
 import type { SqlType } from '../../sql/types/sql-type.ts';
 import { elementOf } from '../../sql/types/sql-type.ts';
 import { encodeText } from '../../sql/types/text-format.ts';
+import { delimiterOf } from '../../sql/types/modules/all-modules.ts';
 
 export interface ValueForm {
   readonly type: SqlType;
@@ -70,6 +71,7 @@ function* arrayPieces(
   encoding: TextEncoding,
 ): Work<Pieces> {
   const element = elementOf(type);
+  const delimiter = delimiterOf(element);
   const { elements } = array;
   const pieces: Uint8Array[] = [];
   const out = new ByteWriter();
@@ -79,9 +81,11 @@ function* arrayPieces(
     if (isBinary) {
       writeArrayElements(some, out, (each) => encodeBinary(element, each, out, encoding));
     } else {
-      const text = encodeElements(some, (each) => encodeText(element, each, ctx));
+      const text = encodeElements(some, (each) => encodeText(element, each, ctx), delimiter);
       out.raw(
-        encoding.encode(`${from === 0 ? '{' : ','}${text}${to === elements.length ? '}' : ''}`),
+        encoding.encode(
+          `${from === 0 ? '{' : delimiter}${text}${to === elements.length ? '}' : ''}`,
+        ),
       );
     }
     pieces.push(out.copy());

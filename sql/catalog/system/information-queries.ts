@@ -38,7 +38,8 @@ function typeColumns(modifier: string): ViewQuery['columns'] {
   return {
     data_type: `CASE WHEN t.typelem <> 0 AND t.typlen = -1 THEN 'ARRAY'
       WHEN t.typnamespace = 11 THEN format_type(t.oid, NULL) ELSE 'USER-DEFINED' END`,
-    character_maximum_length: `CASE WHEN t.typname IN ('varchar', 'bpchar') AND ${modifier} > 4
+    character_maximum_length: `CASE WHEN t.typname IN ('bit', 'varbit') AND ${modifier} > 0 THEN ${modifier}
+      WHEN t.typname IN ('varchar', 'bpchar') AND ${modifier} > 4
       THEN ${modifier} - 4 END`,
     character_octet_length: `CASE WHEN t.typname IN ('varchar', 'bpchar') AND ${modifier} > 4
       THEN 4 * (${modifier} - 4) WHEN t.typname IN ('varchar', 'bpchar', 'text') THEN 1073741824 END`,

@@ -19,6 +19,7 @@ import { ownedColumns, ownedColumnsOf } from './owned-columns.ts';
 import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
 import type { SystemRow } from './system-row.ts';
 import { DEFAULT_COLLATION, OPERATOR_CLASSES, collationOf, typeLayout } from './type-facts.ts';
+import { delimiterOf } from '../../types/modules/all-modules.ts';
 
 const CATALOG = 11;
 const BTREE = 403;
@@ -67,7 +68,7 @@ function typeRow(type: SqlType, typnamespace: number): SystemRow {
     typcategory: category,
     typispreferred: isPreferredType(type),
     typisdefined: true,
-    typdelim: ',',
+    typdelim: delimiterOf(type.element ?? type),
     typelem: type.element?.oid ?? 0,
     typarray: arrayOidOf(type),
     ...functionsOf(type),
@@ -117,7 +118,6 @@ const WITH_UNDERSCORE = new Set([
   'json',
   'jsonb',
   'jsonpath',
-  'pg_lsn',
   'pg_node_tree',
   'pg_ndistinct',
   'pg_dependencies',
@@ -128,6 +128,8 @@ const WITHOUT_UNDERSCORE = new Set(['tsvector', 'tsquery', 'tid']);
 export const WITH_MODIFIER: ReadonlySet<string> = new Set([
   'varchar',
   'bpchar',
+  'bit',
+  'varbit',
   'numeric',
   'time',
   'timetz',
@@ -139,7 +141,7 @@ export const WITH_MODIFIER: ReadonlySet<string> = new Set([
 function functionsOf(type: SqlType): SystemRow {
   const [typinput, typoutput, typreceive = 0, typsend = 0] = typeFunctions(type).map(functionOid);
   const base = type.name === 'array' ? (type.element ?? type) : type;
-  const modifying = WITH_MODIFIER.has(base.name) ? base.name : undefined;
+  const modifying = WITH_MODIFIER.has(catalogNameOf(base)) ? catalogNameOf(base) : undefined;
   return {
     typinput,
     typoutput,

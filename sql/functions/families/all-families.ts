@@ -2,9 +2,19 @@
 import type { Family } from './family.ts';
 import { NETWORK_FAMILY } from './network.ts';
 import { RANGE_FAMILY } from './ranges.ts';
+import { BIT_FAMILY } from './bit-strings.ts';
+import { GEOMETRY_FAMILY } from './geometry.ts';
+import { LSN_FAMILY } from './log-positions.ts';
+import { MONEY_FAMILY } from './money.ts';
+import { XML_FAMILY } from './xml.ts';
 
 // prettier-ignore
 export const FAMILIES: readonly Family[] = [
   NETWORK_FAMILY,
   RANGE_FAMILY,
+  BIT_FAMILY,
+  MONEY_FAMILY,
+  XML_FAMILY,
+  GEOMETRY_FAMILY,
+  LSN_FAMILY,
 ];

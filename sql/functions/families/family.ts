@@ -1,7 +1,7 @@
 /** What can be done with the values of some types: their operators and functions, which are listed in one place. */
 import type { SqlType } from '../../types/sql-type.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import type { BinaryImpl, UnaryImpl, Volatility } from '../function-types.ts';
+import type { BinaryImpl, ScalarImpl, UnaryImpl, Volatility } from '../function-types.ts';
 import type { DeclaredType } from '../open-types.ts';
 import type { SetEntry } from '../set-functions.ts';
 import type { Datum } from '../../types/datum.ts';
@@ -30,12 +30,24 @@ interface Aggregate {
   readonly stepsFor: (type: SqlType) => AggregateSteps<unknown>;
 }
 
+/** One subscript behind a value of `type`. */
+export interface Subscripts {
+  readonly type: SqlType;
+  readonly index: SqlType;
+  readonly part: SqlType;
+  /** Of the value and the index, neither of which is NULL. */
+  readonly read: ScalarImpl;
+  /** Of the value, the index and the new part, any of which may be. */
+  readonly write: ScalarImpl;
+}
+
 export interface Family {
   readonly operators?: readonly InfixOperator[];
   readonly prefixOperators?: readonly PrefixOperator[];
   readonly functions?: readonly FunctionEntry[];
   readonly sets?: readonly SetEntry[];
   readonly aggregates?: readonly Aggregate[];
+  readonly subscripts?: readonly Subscripts[];
   /** The types that `min` and `max` take. */
   readonly extremes?: readonly SqlType[];
 }

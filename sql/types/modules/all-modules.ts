@@ -5,11 +5,21 @@ import type { SqlType } from '../sql-type.ts';
 import { NETWORK_TYPES } from './inet.ts';
 import { MAC_ADDRESS_TYPES } from './mac-address.ts';
 import type { ModuleCast, TypeModule } from './type-module.ts';
+import { BIT_TYPES } from './bit-string.ts';
+import { GEOMETRIC_TYPES } from './geometry.ts';
+import { MONEY_TYPE } from './money.ts';
+import { POSITION_TYPES } from './positions.ts';
+import { XML_TYPE } from './xml.ts';
 
 // prettier-ignore
 export const MODULES: readonly TypeModule[] = [
   ...NETWORK_TYPES,
   ...MAC_ADDRESS_TYPES,
+  ...BIT_TYPES,
+  MONEY_TYPE,
+  XML_TYPE,
+  ...GEOMETRIC_TYPES,
+  ...POSITION_TYPES,
 ];
 
 const BY_OID = new Map(MODULES.map((module) => [module.oid, module]));
@@ -28,6 +38,11 @@ export function moduleCast(from: SqlType, to: SqlType): ModuleCast | undefined {
   if (from.name !== 'module' && to.name !== 'module') return undefined;
   const nameOf = (type: SqlType): string => (type.name === 'module' ? moduleOf(type) : type).name;
   return CASTS.get(`${nameOf(from)} ${nameOf(to)}`);
+}
+
+/** What stands between the elements in the text of an array of the type. */
+export function delimiterOf(element: SqlType): string {
+  return (element.name === 'module' ? moduleOf(element).delimiter : undefined) ?? ',';
 }
 
 /** With the modifier of `type` applied. */

@@ -66,6 +66,12 @@ export interface ModuleCast {
   readonly convert?: (datum: Datum, modifier: number) => Datum;
 }
 
+/** The last 64 bits. */
+export function sendInt8(value: bigint, writer: ByteWriter): void {
+  writer.u32(Number(BigInt.asUintN(32, value >> 32n)));
+  writer.u32(Number(BigInt.asUintN(32, value)));
+}
+
 export function typeOfModule({ oid }: Pick<TypeModule, 'oid'>): SqlType {
   return { name: 'module', oid, modifier: -1 };
 }

@@ -1,0 +1,43 @@
+/** Subscripts of the types of modules, `p[0]`: to be read, and written in SET and INSERT. */
+import type { Scalar } from '../algebra/scalar.ts';
+import { datatypeMismatch, notSupported } from '../errors/sql-error.ts';
+import { FAMILIES } from '../functions/families/all-families.ts';
+import type { Subscripts } from '../functions/families/family.ts';
+import type { Subscript } from '../parser/ast.ts';
+import { canCoerce } from '../types/casts.ts';
+import { displayName } from '../types/sql-type.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { callOf } from './call-of.ts';
+import { coerceArgument } from './coerce.ts';
+import type { ExprBinder } from './expr-binder.ts';
+
+const SUBSCRIPTS = new Map(
+  FAMILIES.flatMap(({ subscripts = [] }) => subscripts.map((each) => [each.type.oid, each])),
+);
+
+/** Undefined: no family gives it any. */
+export function ownSubscripts(type: SqlType): Subscripts | undefined {
+  return SUBSCRIPTS.get(type.oid);
+}
+
+/** The part of `whole` that the subscripts say; with `part`, the whole after that was written there. */
+export function bindModulePart(
+  binder: ExprBinder,
+  { type, index: indexType, part: partType, read, write }: Subscripts,
+  { whole, part }: { readonly whole: Scalar; readonly part?: Scalar },
+  [first, ...others]: readonly Subscript[],
+): Scalar {
+  const expr = first?.upper ?? first?.lower;
+  const name = displayName(type);
+  if (expr === undefined || first?.isSlice === true || others.length > 0) {
+    throw notSupported(`${name} allows only one subscript`);
+  }
+  const placed = binder.placed(expr);
+  if (!canCoerce(placed.scalar.type, indexType, 'implicit')) {
+    const error = datatypeMismatch(`${name} subscript must have type ${displayName(indexType)}`);
+    throw error.at(binder.ctx.text, placed.position);
+  }
+  const index = coerceArgument(binder.ctx, placed, indexType);
+  if (part === undefined) return callOf('subscript', partType, [whole, index], read);
+  return callOf('write part', whole.type, [whole, index, part], write, false);
+}

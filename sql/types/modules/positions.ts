@@ -1,0 +1,56 @@
+/** `pg_lsn` and `tid`: places in PostgreSQL's log and files, which programs keep in columns. Here they stand for nothing. */
+import { invalidTextRepresentation } from '../../errors/sql-error.ts';
+import { sendInt8, typeOfModule } from './type-module.ts';
+import type { TypeModule } from './type-module.ts';
+
+/** The datum of a `pg_lsn` is so much less than its number, which has no sign. */
+export const LSN_BIAS = 2n ** 63n;
+
+const LSN: TypeModule<bigint> = {
+  oid: 3220,
+  arrayOid: 3221,
+  name: 'pg_lsn',
+  category: 'U',
+  length: 8,
+  keptAs: 'int8',
+  order: 'kept',
+  read(text) {
+    const [, high, low = ''] = /^([0-9a-f]{1,8})\/([0-9a-f]{1,8})$/i.exec(text) ?? [];
+    if (high === undefined) throw invalidTextRepresentation('pg_lsn', text);
+    return BigInt(`0x${high}${low.padStart(8, '0')}`) - LSN_BIAS;
+  },
+  print(datum) {
+    const halves = [(datum + LSN_BIAS) >> 32n, BigInt.asUintN(32, datum)];
+    return halves.map((half) => half.toString(16).toUpperCase()).join('/');
+  },
+  receive: (input) => BigInt.asUintN(64, input.i64()) - LSN_BIAS,
+  send: (datum, writer) => sendInt8(datum + LSN_BIAS, writer),
+};
+
+/** Kept in its binary form: a block in four bytes, a place in two. */
+const TID: TypeModule<Uint8Array> = {
+  oid: 27,
+  arrayOid: 1010,
+  name: 'tid',
+  category: 'U',
+  length: 6,
+  keptAs: 'bytea',
+  order: 'kept',
+  read(text) {
+    const [, block = NaN, place = NaN] =
+      /^\s*\(\s*(\d+),\s*(\d+)\)\s*$/.exec(text)?.map(Number) ?? [];
+    if (!(block < 2 ** 32 && place < 2 ** 16)) throw invalidTextRepresentation('tid', text);
+    const bytes = Buffer.alloc(6);
+    bytes.writeUIntBE(block * 2 ** 16 + place, 0, 6);
+    return bytes;
+  },
+  print(datum) {
+    const bytes = Buffer.from(datum);
+    return `(${bytes.readUInt32BE(0)},${bytes.readUInt16BE(4)})`;
+  },
+  receive: (input) => Buffer.from(input.bytes(6)),
+  send: (datum, writer) => writer.raw(datum),
+};
+
+export const POSITION_TYPES = [LSN, TID];
+export const PG_LSN = typeOfModule(LSN);

@@ -1,0 +1,132 @@
+/**
+ * The values of the geometric types. A datum is the binary form: its numbers as floats, behind the count of points for
+ * a polygon, and for a path behind a byte for being closed and that count.
+ */
+import type { Datum } from '../datum.ts';
+
+export interface Point {
+  readonly x: number;
+  readonly y: number;
+}
+
+export interface Circle {
+  readonly center: Point;
+  readonly radius: number;
+}
+
+/** Bytes in front of the numbers. */
+const HEAD = { polygon: 4, path: 5 } as const;
+
+export function packNumbers(numbers: readonly number[], head = 0): Buffer {
+  const bytes = Buffer.alloc(head + numbers.length * 8);
+  numbers.forEach((number, i) => bytes.writeDoubleBE(number, head + i * 8));
+  return bytes;
+}
+
+export function numbersOf(datum: Datum): number[] {
+  const { buffer, byteOffset, length } = datum as Uint8Array;
+  const view = new DataView(buffer, byteOffset, length);
+  return Array.from({ length: length >> 3 }, (_, i) => view.getFloat64((length % 8) + i * 8));
+}
+
+export function pairsOf(numbers: readonly number[]): Point[] {
+  return Array.from({ length: numbers.length >> 1 }, (_, i) => {
+    return { x: numbers[2 * i] ?? NaN, y: numbers[2 * i + 1] ?? NaN };
+  });
+}
+
+/** Of all but a line. Of a box the upper right corner and the lower left, of a circle its center. */
+export function pointsOf(datum: Datum): Point[] {
+  return pairsOf(numbersOf(datum));
+}
+
+export function pointOf(datum: Datum, place = 0): Point {
+  return pointsOf(datum)[place] ?? { x: NaN, y: NaN };
+}
+
+export function circleOf(datum: Datum): Circle {
+  return { center: pointOf(datum), radius: numbersOf(datum)[2] ?? NaN };
+}
+
+/** A point, or a segment. */
+export function packPoints(points: readonly Point[], head = 0): Buffer {
+  return packNumbers(
+    points.flatMap(({ x, y }) => [x, y]),
+    head,
+  );
+}
+
+/** The smallest that has the points. */
+export function packBox(points: readonly Point[]): Buffer {
+  const corner = (pick: (a: number, b: number) => number): Point =>
+    points.reduce((a, b) => ({ x: pick(a.x, b.x), y: pick(a.y, b.y) }));
+  return packPoints([corner(Math.max), corner(Math.min)]);
+}
+
+export function packPolygon(points: readonly Point[]): Buffer {
+  const bytes = packPoints(points, HEAD.polygon);
+  bytes.writeInt32BE(points.length);
+  return bytes;
+}
+
+export function packPath(points: readonly Point[], isClosed: boolean): Buffer {
+  const bytes = packPoints(points, HEAD.path);
+  bytes.writeUInt8(Number(isClosed));
+  bytes.writeInt32BE(points.length, 1);
+  return bytes;
+}
+
+export function packCircle({ center, radius }: Circle): Buffer {
+  return packNumbers([center.x, center.y, radius]);
+}
+
+export function isClosedPath(datum: Datum): boolean {
+  return (datum as Uint8Array)[0] === 1;
+}
+
+/** Numbers that are no further apart count as the same. */
+export const EPSILON = 1e-6;
+
+export function isNear(a: number, b: number): boolean {
+  return a === b || Math.abs(a - b) <= EPSILON;
+}
+
+export function isSamePoint(a: Point, b: Point): boolean {
+  return isNear(a.x, b.x) && isNear(a.y, b.y);
+}
+
+/** With the digits that PostgreSQL has, which divides by the longer side first. */
+export function distance(a: Point, b: Point): number {
+  const [dx, dy] = [Math.abs(a.x - b.x), Math.abs(a.y - b.y)];
+  const [long, short] = [Math.max(dx, dy), Math.min(dx, dy)];
+  if (short === 0 || long === Infinity) return long;
+  return long * Math.sqrt(1 + (short / long) * (short / long));
+}
+
+export function centerOf(points: readonly Point[]): Point {
+  const sum = points.reduce((a, b) => ({ x: a.x + b.x, y: a.y + b.y }));
+  return { x: sum.x / points.length, y: sum.y / points.length };
+}
+
+/** Of a box, clockwise from the lower left. */
+export function cornersOf(box: Datum): Point[] {
+  const [high, low] = [pointOf(box, 0), pointOf(box, 1)];
+  return [low, { x: low.x, y: high.y }, high, { x: high.x, y: low.y }];
+}
+
+/** The line through two points that are not the same. */
+export function packLine(a: Point, b: Point): Buffer {
+  if (isNear(a.x, b.x)) return packNumbers([-1, 0, a.x]);
+  if (isNear(a.y, b.y)) return packNumbers([0, -1, a.y]);
+  const slope = (a.y - b.y) / (a.x - b.x);
+  return packNumbers([slope, -1, a.y - slope * a.x + 0]);
+}
+
+export function polygonOfCircle(circle: Datum, count: number): Buffer {
+  const { center, radius } = circleOf(circle);
+  const step = (2 * Math.PI) / count;
+  const points = Array.from({ length: count }, (_, i) => {
+    return { x: center.x - radius * Math.cos(i * step), y: center.y + radius * Math.sin(i * step) };
+  });
+  return packPolygon(points);
+}

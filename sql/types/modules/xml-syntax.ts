@@ -1,0 +1,163 @@
+/**
+ * Whether a text is well-formed XML 1.0. It is gone through once, and nothing is made of it: no entity is expanded or
+ * fetched, and of a document type only the names of its entities are looked at.
+ */
+
+const NAME_START =
+  ':A-Z_a-z\\xc0-\\xd6\\xd8-\\xf6\\xf8-\\u02ff\\u0370-\\u037d\\u037f-\\u1fff\\u2070-\\u218f' +
+  '\\u2c00-\\u2fef\\u3001-\\ud7ff\\uf900-\\ufdcf\\ufdf0-\\ufffd\\u{10000}-\\u{effff}';
+const NAME = `[${NAME_START}][\\u0300-\\u036f${NAME_START}.0-9\\xb7\\u203f\\u2040-]*`;
+const S = '[ \\t\\r\\n]';
+const EQUALS = `${S}*=${S}*`;
+
+const sticky = (source: string): RegExp => new RegExp(source, 'uy');
+const pseudoAttribute = (name: string, value: string): string =>
+  `${S}+${name}${EQUALS}(?:"(${value})"|'(${value})')`;
+
+const DECLARATION = sticky(
+  `<\\?xml${pseudoAttribute('version', '[\\w.]+')}(?:${pseudoAttribute('encoding', '[\\w.-]+')})?` +
+    `(?:${pseudoAttribute('standalone', 'yes|no')})?${S}*\\?>`,
+);
+const START_TAG = sticky(`<(${NAME})`);
+const ATTRIBUTE = sticky(`${S}+(${NAME})${EQUALS}("[^<"]*"|'[^<']*')`);
+const TAG_END = sticky(`${S}*(/?)>`);
+const END_TAG = sticky(`</(${NAME})${S}*>`);
+const INSTRUCTION = sticky(`<\\?(${NAME})(?=${S}|\\?>)`);
+const DOCUMENT_TYPE = sticky(`<!DOCTYPE${S}+${NAME}`);
+const DOCUMENT_TYPE_PART = sticky(
+  `<!--[^]*?(?:-->|$)|<!ENTITY${S}+(${NAME})|"[^"]*"|'[^']*'|[^<>"'[\\]]+|[<>[\\]]`,
+);
+const TEXT = sticky('[^<]+');
+const REFERENCES = new RegExp(`&(?:#(\\d+|x[0-9a-fA-F]+);|(${NAME});)?`, 'gu');
+const NO_CHARACTER = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
+const DEPTH_MAX = 256;
+
+export interface XmlDeclaration {
+  readonly version: string;
+  readonly standalone: string | undefined;
+  /** Of its text. */
+  readonly length: number;
+}
+
+/** What `<?xml ...?>` says, at the beginning of the text. */
+export function xmlDeclarationOf(text: string): XmlDeclaration | undefined {
+  DECLARATION.lastIndex = 0;
+  const found = DECLARATION.exec(text);
+  if (found === null) return undefined;
+  const version = found[1] ?? found[2] ?? '';
+  return { version, standalone: found[5] ?? found[6], length: found[0].length };
+}
+
+/** What is wrong with it, and where; undefined: nothing. A document has one element at its top, and no text there. */
+export function xmlProblemOf(text: string, isDocument: boolean): string | undefined {
+  return new Checker(text, isDocument).problem();
+}
+
+class Checker {
+  readonly #text: string;
+  #isDocument: boolean;
+  #at: number;
+  readonly #open: string[] = [];
+  #hasRoot = false;
+  #hasContent = false;
+  readonly #entities = new Set(['lt', 'gt', 'amp', 'apos', 'quot']);
+
+  constructor(text: string, isDocument: boolean) {
+    this.#text = text;
+    this.#isDocument = isDocument;
+    this.#at = xmlDeclarationOf(text)?.length ?? 0;
+  }
+
+  problem(): string | undefined {
+    let problem = NO_CHARACTER.test(this.#text) ? 'a character that XML does not allow' : undefined;
+    while (problem === undefined && this.#at < this.#text.length) problem = this.#next();
+    if (this.#open.length > 0) problem ??= `element ${this.#open.at(-1) ?? ''} has no end`;
+    if (this.#isDocument && !this.#hasRoot) problem ??= 'there is no element';
+    if (problem === undefined) return undefined;
+    return `line ${this.#text.slice(0, this.#at).split('\n').length}: ${problem}`;
+  }
+
+  #next(): string | undefined {
+    const text = this.#take(TEXT)?.[0];
+    if (text !== undefined) {
+      if (text.includes(']]>')) return '"]]>" stands outside of a CDATA section';
+      return /[^ \t\r\n]/.test(text) ? (this.#content() ?? this.#references(text)) : undefined;
+    }
+    const element = this.#take(START_TAG)?.[1];
+    if (element !== undefined) return this.#element(element);
+    const ended = this.#take(END_TAG)?.[1];
+    if (ended !== undefined) {
+      return ended === this.#open.pop() ? undefined : `element ${ended} is not the one to end`;
+    }
+    const target = this.#take(INSTRUCTION)?.[1];
+    if (target !== undefined) {
+      return target.toLowerCase() === 'xml' ? 'invalid XML declaration' : this.#skipTo('?>');
+    }
+    if (this.#take(/<!--/y)) return this.#skipTo('--') ?? this.#expect(/>/y, '"--" in a comment');
+    if (this.#take(/<!\[CDATA\[/y)) return this.#content() ?? this.#skipTo(']]>');
+    const mayHaveType = !this.#hasContent && !this.#hasRoot;
+    return mayHaveType && this.#take(DOCUMENT_TYPE) ? this.#documentType() : 'invalid tag';
+  }
+
+  #content(): string | undefined {
+    this.#hasContent = true;
+    return this.#isDocument && this.#open.length === 0 ? 'text outside of the element' : undefined;
+  }
+
+  #element(name: string): string | undefined {
+    if (this.#isDocument && this.#hasRoot && this.#open.length === 0) return 'a second element';
+    if (this.#open.length > DEPTH_MAX) return `elements are nested more than ${DEPTH_MAX} deep`;
+    this.#hasRoot = true;
+    const attributes = new Set<string>();
+    for (let found = this.#take(ATTRIBUTE); found; found = this.#take(ATTRIBUTE)) {
+      const [, attribute = '', value = ''] = found;
+      if (attributes.has(attribute)) return `attribute ${attribute} is there twice`;
+      attributes.add(attribute);
+      const problem = this.#references(value);
+      if (problem !== undefined) return problem;
+    }
+    const end = this.#take(TAG_END);
+    if (end?.[1] === '') this.#open.push(name);
+    return end === undefined ? `invalid start of element ${name}` : undefined;
+  }
+
+  #references(text: string): string | undefined {
+    for (const [all, number, name] of text.matchAll(REFERENCES)) {
+      if (name !== undefined && this.#entities.has(name)) continue;
+      const code = number === undefined ? 0 : Number(`0${number}`);
+      if (code <= 0x10ffff && !NO_CHARACTER.test(String.fromCodePoint(code))) continue;
+      return `"${all}" refers to nothing`;
+    }
+    return undefined;
+  }
+
+  #documentType(): string | undefined {
+    this.#isDocument = this.#hasContent = true;
+    let isInSubset = false;
+    for (let part = this.#take(DOCUMENT_TYPE_PART); part; part = this.#take(DOCUMENT_TYPE_PART)) {
+      const [text, entity] = part;
+      if (entity !== undefined) this.#entities.add(entity);
+      if (text === '[' || text === ']') isInSubset = text === '[';
+      if (text === '>' && !isInSubset) return undefined;
+    }
+    return 'the document type has no end';
+  }
+
+  #skipTo(end: string): string | undefined {
+    const at = this.#text.indexOf(end, this.#at);
+    if (at < 0) return `"${end}" is missing`;
+    this.#at = at + end.length;
+    return undefined;
+  }
+
+  #expect(pattern: RegExp, problem: string): string | undefined {
+    return this.#take(pattern) === undefined ? problem : undefined;
+  }
+
+  #take(pattern: RegExp): RegExpExecArray | undefined {
+    pattern.lastIndex = this.#at;
+    const found = pattern.exec(this.#text) ?? undefined;
+    this.#at += found?.[0].length ?? 0;
+    return found;
+  }
+}

@@ -1,0 +1,45 @@
+/** `xml`. A datum is its text as it was written, which is well-formed content. */
+import { SqlError } from '../../errors/sql-error.ts';
+import { typeOfModule } from './type-module.ts';
+import type { ModuleCast, TypeModule } from './type-module.ts';
+import { xmlDeclarationOf, xmlProblemOf } from './xml-syntax.ts';
+
+export function readXml(text: string, isDocument: boolean): string {
+  const detail = xmlProblemOf(text, isDocument);
+  if (detail === undefined) return text;
+  if (isDocument) throw new SqlError('2200M', 'invalid XML document', { detail });
+  throw new SqlError('2200N', 'invalid XML content', { detail });
+}
+
+/** Nothing where it would say no more than holds without one. */
+export function declarationText(version = '1.0', standalone?: string): string {
+  if (version === '1.0' && standalone === undefined) return '';
+  const rest = standalone === undefined ? '' : ` standalone="${standalone}"`;
+  return `<?xml version="${version}"${rest}?>`;
+}
+
+/** Without the encoding, which is the client's. */
+function print(text: string): string {
+  const { version, standalone, length = 0 } = xmlDeclarationOf(text) ?? {};
+  const declaration = declarationText(version, standalone);
+  const content = text.slice(length);
+  return declaration === '' ? content.replace(/^\n/, '') : declaration + content;
+}
+
+export const XML_TYPE: TypeModule<string> = {
+  oid: 142,
+  arrayOid: 143,
+  name: 'xml',
+  category: 'U',
+  keptAs: 'text',
+  order: 'none',
+  read: (text) => readXml(text, false),
+  print,
+  receive: (input) => readXml(input.text(), false),
+  send: (text, writer, encode) => writer.raw(encode(print(text))),
+  casts: ['text', 'varchar', 'bpchar'].map((to): ModuleCast => {
+    return { from: 'xml', to, context: 'assignment' };
+  }),
+};
+
+export const XML = typeOfModule(XML_TYPE);
