@@ -44,13 +44,13 @@ export class Setting {
     return [one, two];
   }
 
-  async connect(id: number): Promise<Client> {
-    const session = await must(this.cluster.at(id).sessions).open({
-      user: 'u',
-      database: 'quorate',
+  async connect(id: number, database = 'quorate', user = 'u'): Promise<Client> {
+    const session: Session = await must(this.cluster.at(id).sessions).open({
+      user,
+      database,
       parameters: new Map(),
       processId: id,
-      onFatal: () => undefined,
+      onFatal: () => session.close(),
     });
     const run = async (text: string): Promise<string> => {
       const sink = new CollectingSink(() => session.format());
