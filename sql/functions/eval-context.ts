@@ -160,7 +160,7 @@ export interface EvalContext extends ReadContext {
   /** Sessions that a session waits for. */
   blockingPids(pid: number): readonly number[];
   /** Of a function of server-sets.ts. */
-  serverRows(name: string): readonly ArrayValue[];
+  serverRows(name: string, args?: readonly Datum[]): readonly ArrayValue[];
   readonly currentUser: string;
   readonly sessionUser: string;
   readonly database: string;

@@ -5,7 +5,7 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { formatUuid } from '../types/characters.ts';
 import type { Datum } from '../types/datum.ts';
-import { BYTEA, INT4, TEXT, UUID } from '../types/sql-type.ts';
+import { BYTEA, INT4, INT8, OID, TEXT, UUID, VOID } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
@@ -122,14 +122,23 @@ const CRYPTO: readonly FunctionEntry[] = [
   ),
 ];
 
+const RESETS: readonly FunctionEntry[] = [0, 1, 2, 3].map((count) => {
+  const reset = (args: readonly Datum[], ctx: EvalContext): Datum => {
+    ctx.serverRows('pg_stat_statements_reset', args);
+    return '';
+  };
+  return entry('pg_stat_statements_reset', [OID, OID, INT8].slice(0, count), VOID, reset, VOLATILE);
+});
+
 export const EXTENSION_FUNCTIONS: readonly FunctionEntry[] = [
   ...UUIDS,
   ...CRYPTO,
   ...PASSWORD_FUNCTIONS,
+  ...RESETS,
 ];
 const NAMES = new Set(EXTENSION_FUNCTIONS.map(({ name }) => name));
 
 /** Such a function may be called by the schema that its extension is said to be in. */
 export function isExtensionFunction(name: string): boolean {
-  return NAMES.has(name);
+  return NAMES.has(name) || name.startsWith('pg_stat_statements');
 }

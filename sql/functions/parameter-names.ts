@@ -26,6 +26,8 @@ const PARAMETERS: ReadonlyMap<string, ParameterNames> = new Map([
   ['make_timestamp', { names: ['year', 'month', 'mday', 'hour', 'min', 'sec'] }],
   ['make_timestamptz', { names: ['year', 'month', 'mday', 'hour', 'min', 'sec', 'timezone'] }],
   ['parse_ident', { names: ['str', 'strict'] }],
+  ['pg_stat_statements', { names: ['showtext'] }],
+  ['pg_stat_statements_reset', { names: ['userid', 'dbid', 'queryid'], missing: '0' }],
   ['pg_terminate_backend', { names: ['pid', 'timeout'] }],
 ]);
 

@@ -2,16 +2,26 @@
  * Functions that tell of the server and its sessions: what they give is found by the session that asks (live-rows.ts in
  * sql/session). Most of them have a view of their own in pg_catalog.
  */
-import { must } from '../../src/base/assert.ts';
 import { columnOfText } from '../types/column-text.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { INT4, OID, TEXT, recordOf } from '../types/sql-type.ts';
+import { BOOL, INT4, OID, TEXT, recordOf } from '../types/sql-type.ts';
 import type { SetEntry } from './set-functions.ts';
 
 /** `param1` to `param20`. */
 function progressColumns(): string {
   return Array.from({ length: 20 }, (_, i) => `param${i + 1}:int8`).join(' ');
 }
+
+const OF_PLANNING = `plans:int8 total_plan_time:float8 min_plan_time:float8 max_plan_time:float8
+  mean_plan_time:float8 stddev_plan_time:float8`;
+const OF_MACHINERY = `shared_blks_hit:int8 shared_blks_read:int8 shared_blks_dirtied:int8 shared_blks_written:int8
+  local_blks_hit:int8 local_blks_read:int8 local_blks_dirtied:int8 local_blks_written:int8 temp_blks_read:int8
+  temp_blks_written:int8 blk_read_time:float8 blk_write_time:float8 temp_blk_read_time:float8
+  temp_blk_write_time:float8 wal_records:int8 wal_fpi:int8 wal_bytes:numeric jit_functions:int8
+  jit_generation_time:float8 jit_inlining_count:int8 jit_inlining_time:float8 jit_optimization_count:int8
+  jit_optimization_time:float8 jit_emission_count:int8 jit_emission_time:float8`;
+/** Columns of pg_stat_statements that are always 0. */
+export const UNCOUNTED: readonly string[] = `${OF_PLANNING} ${OF_MACHINERY}`.split(/\s+/);
 
 /** With the columns of their rows, as in PostgreSQL 15; `usename` besides, which no role has yet. The upkeep of tables and the sizes of databases are our own. */
 const SETS = `
@@ -51,6 +61,12 @@ pg_stat_get_progress_info
 pg_stat_get_table_upkeep
   relid:oid n_live_tup:int8 n_mod_since_analyze:int8 last_analyze:timestamptz last_autoanalyze:timestamptz
   analyze_count:int8 autoanalyze_count:int8
+pg_stat_statements
+  userid:oid dbid:oid toplevel:bool queryid:int8 query:text ${OF_PLANNING} calls:int8
+  total_exec_time:float8 min_exec_time:float8 max_exec_time:float8 mean_exec_time:float8
+  stddev_exec_time:float8 rows:int8 ${OF_MACHINERY}
+pg_stat_statements_info
+  dealloc:int8 stats_reset:timestamptz
 pg_timezone_abbrevs
   abbrev:text utc_offset:interval is_dst:bool
 pg_timezone_names
@@ -64,9 +80,9 @@ const COLUMNS: ReadonlyMap<string, readonly string[]> = new Map(
     .map(([name = '', ...columns]) => [name, columns]),
 );
 
-/** As `columnOfText` reads them. */
+/** As `columnOfText` reads them; none of what is called only for what it does. */
 export function serverSetColumns(name: string): readonly string[] {
-  return must(COLUMNS.get(name), name);
+  return COLUMNS.get(name) ?? [];
 }
 
 /** Those that are not called without any. */
@@ -74,6 +90,7 @@ const ARGUMENTS: ReadonlyMap<string, readonly (readonly SqlType[])[]> = new Map(
   ['pg_ls_tmpdir', [[], [OID]]],
   ['pg_stat_get_activity', [[INT4]]],
   ['pg_stat_get_progress_info', [[TEXT]]],
+  ['pg_stat_statements', [[BOOL]]],
 ]);
 
 export const SERVER_SETS: readonly SetEntry[] = [...COLUMNS].flatMap(([name, columns]) => {
@@ -93,7 +110,7 @@ function serverSet(
     volatility: 'stable',
     isStrict: false,
     rows: ([argument = null], ctx) => {
-      const rows = ctx.serverRows(name);
+      const rows = ctx.serverRows(name, name === 'pg_stat_statements' ? [argument] : []);
       // Of all commands that have such rows it is told of this one only.
       const isOther = name === 'pg_stat_get_progress_info' && argument !== 'CREATE INDEX';
       if (isOther) return [];

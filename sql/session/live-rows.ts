@@ -8,7 +8,7 @@ import { serverSetColumns } from '../functions/server-sets.ts';
 import { socketAddress } from '../functions/socket-address.ts';
 import { listArray } from '../types/array.ts';
 import { columnOfText } from '../types/column-text.ts';
-import type { ArrayValue } from '../types/datum.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { TimeZone } from '../types/time-zone.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { FIRST_DATABASE } from '../functions/databases.ts';
@@ -33,8 +33,9 @@ import { run } from '../../src/base/steps.ts';
 import { allUpkeep, upkeepOf } from '../statistics/table-upkeep.ts';
 import { withCatalog } from './table-lookup.ts';
 import { inetOfHost } from '../types/modules/inet.ts';
+import { countedInfoRows, countedRows, resetCounts } from './counted/counted-rows.ts';
 
-type ServerRows = (ctx: SessionContext) => MaybePromise<Iterable<SystemRow>>;
+type ServerRows = (ctx: SessionContext, args: readonly Datum[]) => MaybePromise<Iterable<SystemRow>>;
 
 const INTERVAL_ZERO = { months: 0, days: 0 };
 const MICROS_PER_SECOND = 1_000_000n;
@@ -268,14 +269,17 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_stat_get_database_sizes: databaseSizeRows,
   pg_stat_get_progress_info: progressRows,
   pg_stat_get_table_upkeep: upkeepRows,
+  pg_stat_statements: (ctx, args) => countedRows(ctx, args, seesSessionsOf(ctx)),
+  pg_stat_statements_info: countedInfoRows,
+  pg_stat_statements_reset: resetCounts,
   pg_timezone_abbrevs: abbreviationRows,
   pg_timezone_names: zoneRows,
 };
 
 /** By the name of the function. */
-export function serverRows(ctx: SessionContext, name: string): MaybePromise<readonly ArrayValue[]> {
+export function serverRows(ctx: SessionContext, name: string, args: readonly Datum[]): MaybePromise<readonly ArrayValue[]> {
   const make = rowMaker({ name, columns: serverSetColumns(name).map(columnOfText) });
-  return thenMaybe(must(ROWS[name], name)(ctx), (rows) => {
+  return thenMaybe(must(ROWS[name], name)(ctx, args), (rows) => {
     return [...rows].map((row) => listArray(make(row)));
   });
 }

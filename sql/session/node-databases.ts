@@ -6,7 +6,7 @@
 import { run } from '../../src/base/steps.ts';
 import { CatalogCache } from '../catalog/catalog-cache.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { databaseWithOid } from '../catalog/roles/databases.ts';
+import { databaseWithOid, databasesOf } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { AutoStatistics, TableStatistics } from '../catalog/statistics.ts';
@@ -95,6 +95,7 @@ export class NodeDatabases implements KnownDatabases {
     if (roles.version > before.version) {
       this.#roles = roles;
       this.#endChanged(before, roles);
+      this.first.statementCounts.turn(databasesOf(roles).some((each) => each.countsStatements === true));
       for (const cache of this.caches()) cache.put(roles);
     }
     for (const session of this.first.sessions.values()) {

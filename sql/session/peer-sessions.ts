@@ -8,6 +8,7 @@ import { FIRST_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-de
 import type { BackendSignal } from '../functions/eval-context.ts';
 import type { SessionEncryption } from './session-api.ts';
 import type { KnownSession, SessionActivity, SharedState } from './session-context.ts';
+import type { CountedPlace } from './counted/statement-counts.ts';
 
 /** A session as its node tells it. */
 export interface SeenSession extends SessionActivity {
@@ -36,14 +37,24 @@ interface SignalRequest {
   readonly isSuperuser: boolean;
 }
 
-type Question = { readonly kind: 'sessions' } | ({ readonly kind: 'signal' } & SignalRequest);
+type Question = { readonly kind: 'sessions' | 'statements' } | { readonly kind: 'reset statements'; readonly place: CountedPlace } | ({ readonly kind: 'signal' } & SignalRequest);
 
 export type SignalResult = 'sent' | 'refused' | 'superuser' | 'nobody';
 
 /** What this node says when another asks. */
 export function answerPeer(shared: SharedState, question: unknown): unknown {
   const asked = question as Question;
-  return asked.kind === 'sessions' ? viewHere(shared) : signalHere(shared, asked);
+  switch (asked.kind) {
+    case 'sessions':
+      return viewHere(shared);
+    case 'statements':
+      return shared.statementCounts.all();
+    case 'reset statements':
+      shared.statementCounts.reset(asked.place);
+      return true;
+    case 'signal':
+      return signalHere(shared, asked);
+  }
 }
 
 function viewHere({ sessions, kv }: SharedState): NodeView {

@@ -53,6 +53,7 @@ import type { StatementPlanner } from '../plan/statement-planner.ts';
 import { TimeSlice } from '../exec/time-slice.ts';
 import type { ChangeCounts } from '../statistics/change-counts.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
+import type { StatementCounts } from './counted/statement-counts.ts';
 
 /** See `NodeDatabases`. */
 export interface KnownDatabases {
@@ -72,6 +73,7 @@ export interface SharedState {
   /** Committed here, and not yet told to the cluster. */
   readonly changes: ChangeCounts;
   readonly statements: StatementCache;
+  readonly statementCounts: StatementCounts;
   readonly plans: PlanCache;
   readonly pointTexts: PointTexts;
   readonly leaderRuns: LeaderRuns;

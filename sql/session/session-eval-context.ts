@@ -195,9 +195,10 @@ export class SessionEvalContext implements EvalContext {
     spans.forEach(({ start }, i) => this.#sizes.set(start, sizes[i] ?? 0));
   }
 
-  serverRows(name: string): readonly ArrayValue[] {
-    const known = this.#serverRows.get(name);
-    if (known === undefined) throw new EvaluationWait(() => this.#findServerRows(name));
+  serverRows(name: string, args: readonly Datum[] = []): readonly ArrayValue[] {
+    const key = `${name} ${args.map(String).join()}`;
+    const known = this.#serverRows.get(key);
+    if (known === undefined) throw new EvaluationWait(() => this.#findServerRows(key, name, args));
     return known;
   }
 
@@ -210,8 +211,8 @@ export class SessionEvalContext implements EvalContext {
     this.#locks = new LockView(yield* wait(allNodes(this.#ctx.shared)));
   }
 
-  *#findServerRows(name: string): Steps<void> {
-    this.#serverRows.set(name, yield* wait(serverRows(this.#ctx, name)));
+  *#findServerRows(key: string, name: string, args: readonly Datum[]): Steps<void> {
+    this.#serverRows.set(key, yield* wait(serverRows(this.#ctx, name, args)));
   }
 
   inSteps(key: string, work: () => Generator<undefined, string>): string {

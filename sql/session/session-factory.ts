@@ -42,6 +42,7 @@ import { LongWork } from '../../src/base/long-work.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
 import { SystemTables } from '../introspection/system-catalog.ts';
 import { NodeDatabases } from './node-databases.ts';
+import { StatementCounts } from './counted/statement-counts.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -77,6 +78,7 @@ export class SqlSessionFactory implements SessionFactory {
       memory: options.memory ?? new NodeMemory(),
       startedMs: env.clock.wallMs(),
       statements: new StatementCache(),
+      statementCounts: new StatementCounts(env.clock),
       leaderRuns: new LeaderRuns(),
       sessions: new Map<number, KnownSession>(),
       objectIds: new ObjectIds(kv),

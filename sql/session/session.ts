@@ -60,6 +60,7 @@ import { unitAt } from './run/statement-retry.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
 import { parsedText } from './run/long-texts.ts';
 import { Breather } from '../exec/operator.ts';
+import { countJob, msSince } from './counted/counted-runs.ts';
 
 /** Statements after which a block can still be begun again unseen: they read nothing but settings. */
 const KEEPS_FRESH = new Set<Statement['kind']>([
@@ -428,6 +429,7 @@ export class QuorateSession implements Session {
     ctx.shared.env.counters.sqlStatements++;
     if (ctx.block?.isFailed === true && !ALLOWED_IN_FAILED.has(kind)) throw inFailedTransaction();
     const timer = this.#startTimer();
+    const startMs = ctx.shared.statementCounts.isOn ? msSince(ctx, 0) : undefined;
     try {
       const tag = yield* this.#runWith(ctx.sequences, job, mode);
       const block = ctx.block;
@@ -435,6 +437,9 @@ export class QuorateSession implements Session {
         if (block.isFresh && !KEEPS_FRESH.has(kind)) block.isFresh = false;
         // NB: the tag promises the commit, so the commit of the message's last statement comes first.
         if (mode.isLast && !block.isExplicit && tag !== undefined) yield* commitBlock(ctx);
+      }
+      if (startMs !== undefined) {
+        countJob(ctx, job, { tag, maxRows: mode.maxRows, ms: msSince(ctx, startMs) });
       }
       if (tag !== undefined) mode.sink.complete(tag);
     } finally {

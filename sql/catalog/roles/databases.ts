@@ -91,3 +91,9 @@ export function withoutSettingsOf(roles: RolesDescriptor, role: number): RolesDe
   });
   return { ...roles, settings: roles.settings?.filter(isKept), databases };
 }
+
+export function withDatabase(roles: RolesDescriptor, changed: Database): RolesDescriptor {
+  const databases = databasesOf(roles).map((each) => (each.oid === changed.oid ? changed : each));
+  return { ...roles, databases };
+}
+

@@ -85,6 +85,8 @@ export interface Database {
   readonly allowsConnections: boolean;
   /** -1: as many as the node takes. */
   readonly connectionLimit: number;
+  /** It has the extension pg_stat_statements. */
+  readonly countsStatements?: boolean | undefined;
   /** Missing: the roles are about this one (databases.ts). */
   readonly parts?: DatabaseParts | undefined;
 }
@@ -183,6 +185,7 @@ export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forMonitors('pg_ls_tmpdir(26)'),
   forSuperusers('pg_hba_file_rules()'),
   forSuperusers('pg_reload_conf()'),
+  ...['', '26', '26,26', '26,26,20'].map((types) => forSuperusers(`pg_stat_statements_reset(${types})`)),
 ];
 
 export const TEMPLATE1 = 1;

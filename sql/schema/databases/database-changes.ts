@@ -9,6 +9,7 @@ import {
   mustDatabase,
   ownParts,
   rolesIn,
+  withDatabase,
 } from '../../catalog/roles/databases.ts';
 import { denied, notOwner } from '../../catalog/roles/denials.ts';
 import { ownedObject, rightsOf, roleWithOid } from '../../catalog/roles/rights.ts';
@@ -81,8 +82,9 @@ function* createDatabase(
     ownerName === undefined
       ? editor.ports.user.oid
       : (yield* newOwner(editor, { name: ownerName, position: 0 })).oid;
+  const countsStatements = databaseNamed(roles, source)?.countsStatements;
   const parts = copiedParts(ownParts(rolesIn(roles, template.oid)), ids);
-  const databases = [...databasesOf(roles), { ...made, oid, parts }];
+  const databases = [...databasesOf(roles), { ...made, oid, parts, countsStatements }];
   yield* editor.writeRoles(withObjectOwner({ ...roles, databases }, 'd', oid, owner));
 }
 
@@ -217,11 +219,6 @@ function* renameDatabase(
   }
   yield* mustBeUnused(ports, database.oid, `database "${name}"`);
   yield* editor.writeRoles(withDatabase(roles, { ...database, name: to }));
-}
-
-function withDatabase(roles: RolesDescriptor, changed: Database): RolesDescriptor {
-  const databases = databasesOf(roles).map((each) => (each.oid === changed.oid ? changed : each));
-  return { ...roles, databases };
 }
 
 function* lockedRoles(editor: SchemaEditor, ports: DatabasePorts): Steps<RolesDescriptor> {

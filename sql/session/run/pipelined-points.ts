@@ -16,6 +16,7 @@ import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { RowRoute } from './statement-route.ts';
 import { ALONE, countRoute } from './statement-route.ts';
+import { countPoint, msSince } from '../counted/counted-runs.ts';
 
 /** Ways in which several can go together. */
 const KINDS: Readonly<Partial<Record<RowRoute, PipelineKind>>> = {
@@ -56,13 +57,24 @@ export class PipelinedPoints {
     const [first] = calls;
     if (first === undefined) return [];
     const isReading = KINDS[first.route] === 'read';
+    const startMs = this.#ctx.shared.statementCounts.isOn ? msSince(this.#ctx, 0) : undefined;
     const outcomes = isReading ? await this.#reads(calls) : await this.#changes(calls);
+    if (startMs !== undefined) this.#count(statements, outcomes, msSince(this.#ctx, startMs));
     const done = outcomes.filter((each) => each !== undefined && 'tag' in each).length;
     const { counters } = this.#ctx.shared.env;
     countRoute(this.#ctx, first.route, done);
     counters.sqlStatements += done;
     counters.sqlPipelined += Math.max(0, done - 1);
     return outcomes;
+  }
+
+  /** They share the time. */
+  #count(statements: readonly BoundStatement[], outcomes: readonly PipelineOutcome[], ms: number): void {
+    for (const [i, outcome] of outcomes.entries()) {
+      const text = this.#ctx.prepared.get(must(statements[i]).statement)?.text;
+      if (text === undefined || outcome === undefined || !('tag' in outcome)) continue;
+      countPoint(this.#ctx, text, outcome.tag, ms / outcomes.length);
+    }
   }
 
   async #reads(calls: readonly PointCall[]): Promise<readonly PipelineOutcome[]> {

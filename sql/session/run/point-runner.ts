@@ -30,6 +30,7 @@ import { canRestart, forgetUnseen, rewind } from './statement-restart.ts';
 import type { RowRoute, Surroundings } from './statement-route.ts';
 import { ALONE, countRoute, rowRouteOf } from './statement-route.ts';
 import { abandonBlock, endCommitted } from '../statements/transaction-statements.ts';
+import { countPoint, msSince } from '../counted/counted-runs.ts';
 
 /** A statement whose plan is at hand. */
 export interface PointCall {
@@ -46,6 +47,8 @@ export class PointRunner {
   /** One for all: a point statement ends before the next begins. */
   #evalContext: SessionEvalContext | undefined;
   #format: FormatContext | undefined;
+  /** When the running one began, if statements are counted. */
+  #startMs: number | undefined;
 
   constructor(ctx: SessionContext) {
     this.#ctx = ctx;
@@ -79,7 +82,8 @@ export class PointRunner {
 
   /** Throws and rejects as the general way does. */
   run(call: PointCall, sink: ResultSink): MaybePromise<boolean> {
-    const { block } = this.#ctx;
+    const { block, shared } = this.#ctx;
+    this.#startMs = shared.statementCounts.isOn ? msSince(this.#ctx, 0) : undefined;
     const start = block && { mark: block.txn.mark() };
     const failed = (error: unknown): MaybePromise<boolean> => {
       return this.#beginAgain(error, { block, start }, sink);
@@ -179,7 +183,9 @@ export class PointRunner {
   }
 
   #complete(route: RowRoute, tag: string, sink: ResultSink): true {
-    countRoute(this.#ctx, route);
+    const ctx = this.#ctx;
+    countRoute(ctx, route);
+    if (this.#startMs !== undefined) countPoint(ctx, ctx.query, tag, msSince(ctx, this.#startMs));
     sink.complete(tag);
     return true;
   }

@@ -1,0 +1,72 @@
+/**
+ * A statement without its constants, as pg_stat_statements shows and tells them apart. It goes by tokens alone: statements
+ * have the same shape if they differ in constants, blanks, comments and the capitals of words.
+ */
+import { scan } from './scanner.ts';
+import * as T from './tokens.ts';
+import type { SqlToken } from './tokens.ts';
+import { K } from './tokens.ts';
+
+export interface StatementShape {
+  /** As it was written, with `$n` for each constant. */
+  readonly shown: string;
+  /** The same for all of this shape. */
+  readonly words: string;
+}
+
+const LITERALS = new Set([T.IntegerLiteral, T.DecimalLiteral, T.StringLiteral, T.BitStringLiteral]);
+const WORDS = new Set([K.true, K.false, K.null]);
+/** Numbers behind them say how long or exact values are. */
+const SIZED_TYPES = /^(varchar|char|character|varying|numeric|decimal|bit|time(stamp)?(tz)?)$/;
+/** Behind them a list of ORDER BY or GROUP BY has ended. */
+const ENDS_LIST = new Set([K.limit, K.offset, K.having, K.select, K.for, T.RightParen]);
+/** A minus behind them is a sign. */
+const BEFORE_OPERAND = /^([(,[]|[-+*/<>=]+|select|where|and|or|when|then|else|between|limit)$/i;
+
+export function shapeOf(text: string): StatementShape {
+  const tokens = scan(text).filter(({ tokenType }) => tokenType !== T.Semicolon);
+  const parameters = tokens.filter(({ tokenType }) => tokenType === T.Parameter);
+  let count = parameters.reduce((last, { image }) => Math.max(last, Number(image.slice(1))), 0);
+  const words: string[] = [];
+  let shown = '';
+  let at = tokens[0]?.startOffset ?? 0;
+  const places = constantsIn(tokens);
+  for (const [i, token] of tokens.entries()) {
+    const isSign = token.image === '-' && places.has(i + 1) && isSignAt(tokens, i);
+    if (isSign) continue;
+    const isSigned = places.has(i) && tokens[i - 1]?.image === '-' && isSignAt(tokens, i - 1);
+    const { startOffset } = (isSigned ? tokens[i - 1] : undefined) ?? token;
+    const end = token.startOffset + token.image.length;
+    shown += places.has(i) ? `${text.slice(at, startOffset)}$${++count}` : text.slice(at, end);
+    words.push(places.has(i) ? '?' : wordOf(token));
+    at = end;
+  }
+  return { shown, words: words.join('\0') };
+}
+
+function wordOf({ image }: SqlToken): string {
+  return image.startsWith('"') ? image : image.toLowerCase();
+}
+
+function isSignAt(tokens: readonly SqlToken[], i: number): boolean {
+  return BEFORE_OPERAND.test(tokens[i - 1]?.image ?? '');
+}
+
+/** By their places. Numbers of result columns and sizes of types are none. */
+function constantsIn(tokens: readonly SqlToken[]): ReadonlySet<number> {
+  const places = new Set<number>();
+  let isInList = false;
+  let isInSize = false;
+  for (const [i, { tokenType }] of tokens.entries()) {
+    const before = tokens[i - 1];
+    if (tokenType === K.by) isInList = true;
+    else if (tokenType === T.LeftParen || ENDS_LIST.has(tokenType)) isInList = false;
+    if (tokenType === T.LeftParen) isInSize = SIZED_TYPES.test(before?.value ?? '');
+    else if (tokenType === T.RightParen) isInSize = false;
+    const isFirst = before?.tokenType === K.by || before?.tokenType === T.Comma;
+    if (tokenType === T.IntegerLiteral && (isInSize || (isInList && isFirst))) continue;
+    const isTest = before?.tokenType === K.is || before?.tokenType === K.not;
+    if (LITERALS.has(tokenType) || (WORDS.has(tokenType) && !isTest)) places.add(i);
+  }
+  return places;
+}

@@ -1,0 +1,83 @@
+/** The rows of pg_stat_statements: the counts of all nodes that answer soon, added up. */
+import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Datum } from '../../types/datum.ts';
+import { parseDecimal } from '../../types/decimal.ts';
+import { UNCOUNTED } from '../../functions/server-sets.ts';
+import type { SessionContext } from '../session-context.ts';
+import { microsOf } from '../session-env.ts';
+import type { CountedPlace, CountedStatement, NodeCounts } from './statement-counts.ts';
+import { addTo, keyOf } from './statement-counts.ts';
+
+const ZEROS: Readonly<Record<string, Datum>> = { int8: 0n, float8: 0, numeric: parseDecimal('0') };
+const NOTHING: SystemRow = Object.fromEntries(
+  UNCOUNTED.map((column) => column.split(':')).map(([name = '', type = '']) => [name, ZEROS[type]]),
+);
+
+async function ofAllNodes({ shared }: SessionContext): Promise<readonly NodeCounts[]> {
+  if (!shared.statementCounts.isOn) {
+    throw new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, 'statements are not counted', {
+      hint: 'Say CREATE EXTENSION pg_stat_statements, and commit.',
+    });
+  }
+  const answers = await shared.kv.askPeers({ kind: 'statements' });
+  // Nodes that do not count say something else.
+  const others = answers.filter((each) => typeof each === 'object') as NodeCounts[];
+  return [shared.statementCounts.all(), ...others];
+}
+
+/** `isSeen`: whether the session's user may see what those of a role do. */
+export async function countedRows(
+  ctx: SessionContext,
+  [showsText]: readonly Datum[],
+  isSeen: (role: number) => boolean,
+): Promise<Iterable<SystemRow>> {
+  const sums = new Map<string, CountedStatement>();
+  for (const each of (await ofAllNodes(ctx)).flatMap(({ statements }) => statements)) {
+    const sum = sums.get(keyOf(each));
+    if (sum === undefined) sums.set(keyOf(each), { ...each });
+    else addTo(sum, each);
+  }
+  return Array.from(sums.values(), (each): SystemRow => {
+    const { user, calls } = each;
+    const query = isSeen(user) ? each.text : '<insufficient privilege>';
+    return {
+      ...NOTHING,
+      userid: user,
+      dbid: each.database,
+      toplevel: true,
+      queryid: isSeen(user) ? BigInt.asIntN(64, BigInt(`0x${each.id}`)) : null,
+      query: showsText === true ? query : null,
+      calls: BigInt(calls),
+      total_exec_time: each.totalMs,
+      min_exec_time: each.minMs,
+      max_exec_time: each.maxMs,
+      mean_exec_time: each.totalMs / calls,
+      stddev_exec_time: Math.sqrt(each.spread / calls),
+      rows: BigInt(each.rows),
+    };
+  });
+}
+
+export async function countedInfoRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+  const nodes = await ofAllNodes(ctx);
+  const dealloc = BigInt(nodes.reduce((sum, { dropCount }) => sum + dropCount, 0));
+  return [{ dealloc, stats_reset: microsOf(Math.min(...nodes.map(({ resetMs }) => resetMs))) }];
+}
+
+/** By role, database and id; 0 stands for any. */
+export async function resetCounts(
+  { shared }: SessionContext,
+  [user = 0, database = 0, id = 0n]: readonly Datum[],
+): Promise<Iterable<SystemRow>> {
+  const digits = BigInt.asUintN(64, id as bigint).toString(16);
+  const place: CountedPlace = {
+    user: user === 0 ? undefined : (user as number),
+    database: database === 0 ? undefined : (database as number),
+    id: id === 0n ? undefined : digits.padStart(16, '0'),
+  };
+  shared.statementCounts.reset(place);
+  await shared.kv.askPeers({ kind: 'reset statements', place });
+  return [];
+}

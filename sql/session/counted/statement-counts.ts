@@ -1,0 +1,151 @@
+/**
+ * How often a node has run which statements, and how long they took: its share of pg_stat_statements. Nothing is counted
+ * while no database has the extension. It is in memory only, and bounded: the statements that were run least go first.
+ */
+import { md5Hex } from '../../functions/md5.ts';
+import { shapeOf } from '../../parser/statement-shape.ts';
+import { LruCache } from '../lru-cache.ts';
+import type { SessionEnv } from '../session-env.ts';
+
+const ENTRIES_MAX = 5000;
+/** Characters of one text, and of all. */
+const TEXT_MAX = 16 * 1024;
+const TEXTS_MAX = 4 << 20;
+/** Of so many short texts it is kept what they are counted as. */
+const KNOWN_MAX = 2048;
+const KNOWN_TEXT_MAX = 2048;
+/** What goes when there is no room. */
+const DROPPED_SHARE = 0.05;
+
+/** A plain value: nodes send it to each other. */
+export interface CountedStatement {
+  readonly user: number;
+  readonly database: number;
+  /** 16 hexadecimal digits. */
+  readonly id: string;
+  readonly text: string;
+  calls: number;
+  rows: number;
+  totalMs: number;
+  minMs: number;
+  maxMs: number;
+  /** The sum of the squares of all differences from the mean. */
+  spread: number;
+}
+
+export interface NodeCounts {
+  readonly statements: readonly CountedStatement[];
+  /** How often some had to go. */
+  readonly dropCount: number;
+  /** Unix milliseconds. */
+  readonly resetMs: number;
+}
+
+/** Which are meant; undefined: any. */
+export interface CountedPlace {
+  readonly user: number | undefined;
+  readonly database: number | undefined;
+  readonly id: string | undefined;
+}
+
+export interface StatementRun {
+  readonly user: number;
+  readonly database: number;
+  readonly text: string;
+  /** Its constants are part of it. */
+  readonly isVerbatim: boolean;
+  readonly ms: number;
+  readonly rows: number;
+}
+
+type Named = Pick<CountedStatement, 'id' | 'text'>;
+
+export class StatementCounts {
+  isOn = false;
+  readonly #clock: SessionEnv['clock'];
+  readonly #entries = new Map<string, CountedStatement>();
+  readonly #known = new LruCache<string, Named>(KNOWN_MAX);
+  #textLength = 0;
+  #dropCount = 0;
+  #resetMs: number;
+
+  constructor(clock: SessionEnv['clock']) {
+    this.#clock = clock;
+    this.#resetMs = clock.wallMs();
+  }
+
+  turn(isOn: boolean): void {
+    if (isOn !== this.isOn) this.reset({ user: undefined, database: undefined, id: undefined });
+    this.isOn = isOn;
+  }
+
+  add({ user, database, text, isVerbatim, ms, rows }: StatementRun): void {
+    const named = isVerbatim ? namedBy(text, text) : this.#named(text);
+    const once = { user, database, id: named.id, text: named.text, calls: 1, rows };
+    const counted = Object.assign(once, { totalMs: ms, minMs: ms, maxMs: ms, spread: 0 });
+    const known = this.#entries.get(keyOf(counted));
+    if (known !== undefined) {
+      addTo(known, counted);
+      return;
+    }
+    if (this.#entries.size >= ENTRIES_MAX || this.#textLength > TEXTS_MAX) this.#makeRoom();
+    this.#entries.set(keyOf(counted), counted);
+    this.#textLength += counted.text.length;
+  }
+
+  all(): NodeCounts {
+    const statements = [...this.#entries.values()];
+    return { statements, dropCount: this.#dropCount, resetMs: this.#resetMs };
+  }
+
+  reset({ user, database, id }: CountedPlace): void {
+    for (const each of this.#entries.values()) {
+      const isMeant = (user ?? each.user) === each.user && (id ?? each.id) === each.id;
+      if (isMeant && (database ?? each.database) === each.database) this.#remove(each);
+    }
+    if ((user ?? database ?? id ?? null) !== null) return;
+    this.#dropCount = 0;
+    this.#resetMs = this.#clock.wallMs();
+  }
+
+  #named(text: string): Named {
+    const known = this.#known.get(text);
+    if (known !== undefined) return known;
+    const { words, shown } = shapeOf(text.slice(0, TEXT_MAX));
+    const named = namedBy(words, shown);
+    if (text.length <= KNOWN_TEXT_MAX) this.#known.set(text, named);
+    return named;
+  }
+
+  #makeRoom(): void {
+    const all = [...this.#entries.values()].sort((a, b) => a.calls - b.calls);
+    for (const each of all.slice(0, Math.ceil(all.length * DROPPED_SHARE))) this.#remove(each);
+    this.#dropCount++;
+  }
+
+  #remove(counted: CountedStatement): void {
+    this.#entries.delete(keyOf(counted));
+    this.#textLength -= counted.text.length;
+  }
+}
+
+/** NB: the text is copied, or it would keep the whole message that it is a part of. */
+function namedBy(words: string, shown: string): Named {
+  const id = md5Hex(Buffer.from(words.slice(0, TEXT_MAX), 'utf8')).slice(0, 16);
+  return { id, text: Buffer.from(shown.slice(0, TEXT_MAX), 'utf8').toString('utf8') };
+}
+
+export function keyOf({ user, database, id }: CountedStatement): string {
+  return `${user} ${database} ${id}`;
+}
+
+export function addTo(sum: CountedStatement, more: CountedStatement): void {
+  const calls = sum.calls + more.calls;
+  const difference = more.totalMs / more.calls - sum.totalMs / sum.calls;
+  sum.spread += more.spread + (difference ** 2 * sum.calls * more.calls) / calls;
+  sum.calls = calls;
+  sum.rows += more.rows;
+  sum.totalMs += more.totalMs;
+  sum.minMs = Math.min(sum.minMs, more.minMs);
+  sum.maxMs = Math.max(sum.maxMs, more.maxMs);
+}
