@@ -331,6 +331,8 @@ export interface ViewDescriptor extends Owned {
   readonly options?: readonly string[] | undefined;
   /** Of its row in pg_rewrite. Missing: it is a view of the system. */
   readonly ruleOid?: number | undefined;
+  /** Of the extension that it is a part of. */
+  readonly extensionOid?: number | undefined;
   readonly comment?: string | undefined;
 }
 

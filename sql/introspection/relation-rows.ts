@@ -505,6 +505,8 @@ function* dependenciesOfView(view: ViewDescriptor, { others }: RelationFacts): I
   yield depends(rule, [CLASS.relation, view.id], 'i');
   yield depends(rule, [CLASS.relation, view.id], 'n');
   yield* dependenciesByUses(rule, view.uses, others);
+  if (view.extensionOid === undefined) return;
+  yield depends([CLASS.relation, view.id], [CLASS.extension, view.extensionOid], 'e');
 }
 
 function* dependenciesByUses(

@@ -14,7 +14,7 @@ import { dependentsOfCollation, dropCollation, dropCollations } from './collatio
 import { dropTypes } from './own-types.ts';
 import { dependentsOf, dropType, holdersAsDependents } from './type-dependents.ts';
 import { referenceAsDependent, referencesTo, tellReferenced } from './foreign-keys.ts';
-import { removeExtension } from './extensions.ts';
+import { readersOfExtension, removeExtension } from './extensions.ts';
 import { dropOneIndex } from './drop-index.ts';
 import { withoutObject } from './roles/owners.ts';
 import type { Found, SchemaEditor } from './schema-change.ts';
@@ -169,6 +169,7 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
   const dependents = objects
     .filter((object) => object.kind !== 'sequence' || object.ownedBy === undefined)
     .filter(({ id }) => id !== CITEXT_OID)
+    .filter((object) => object.kind !== 'view' || object.extensionOid === undefined)
     .map((object): Dependent => {
       const what = `${object.kind} ${editor.shown(object)}`;
       if (object.kind === 'type') {
@@ -184,6 +185,7 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
   for (const extension of extensions) {
     const drop = (): Steps<void> => removeExtension(editor, extension);
     dependents.push({ what: `extension ${extension.name}`, on, drop });
+    dependents.push(...(yield* readersOfExtension(editor, extension, gone)));
   }
   for (const object of objects) {
     if (object.kind === 'type') dependents.push(...(yield* dependentsOf(editor, object, gone)));

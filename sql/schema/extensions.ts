@@ -1,6 +1,6 @@
 /**
  * CREATE and DROP EXTENSION: what they bring is built in; the catalog keeps that it was asked for, for dumps and clients.
- * Only the type citext comes and goes with its extension.
+ * Only types and views come and go with their extension.
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { CITEXT_OID } from '../types/enumeration.ts';
@@ -18,6 +18,9 @@ import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
 import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { COUNTING, beginCounting, endCounting, viewsOfExtension } from './counting-extension.ts';
+import type { Dependent } from './dependents.ts';
+import { readersAsDependents } from './view-changes.ts';
 
 interface Extension {
   /** Of PostgreSQL's that it answers to. */
@@ -30,6 +33,7 @@ export const EXTENSIONS: ReadonlyMap<string, Extension> = new Map([
   ['btree_gin', { version: '1.3', comment: 'support for indexing common datatypes in GIN' }],
   ['btree_gist', { version: '1.7', comment: 'support for indexing common datatypes in GiST' }],
   [CITEXT, { version: '1.6', comment: 'data type for case-insensitive character strings' }],
+  [COUNTING, { version: '1.10', comment: 'how often statements run, and how long they take' }],
   ['pgcrypto', { version: '1.3', comment: 'cryptographic functions' }],
   ['plpgsql', { version: '1.0', comment: 'PL/pgSQL procedural language' }],
   ['uuid-ossp', { version: '1.1', comment: 'generate universally unique identifiers (UUIDs)' }],
@@ -70,6 +74,7 @@ export function* createExtension(
   if (name === CITEXT) yield* createCitext(editor, home);
   const oid = yield* editor.newObjectId();
   yield* catalog.writeExtension({ name, schema: home, oid });
+  if (name === COUNTING) yield* beginCounting(editor, { name, schema: home, oid });
   yield* catalog.writeComment({ catalog: CLASS.extension, object: oid, text: known.comment });
   if (user.oid === BOOTSTRAP) return;
   const roles = yield* editor.rolesInTxn();
@@ -89,7 +94,8 @@ export function* dropExtension(
       if (!(yield* editor.rights()).owns(owned)) throw notOwner('extension', name);
       const type = yield* typeOfExtension(editor, found);
       const dependents = type === undefined ? [] : yield* dependentsOf(editor, type);
-      yield* dropDependents(editor, `extension ${name}`, dependents, cascade);
+      const readers = yield* readersOfExtension(editor, found);
+      yield* dropDependents(editor, `extension ${name}`, [...dependents, ...readers], cascade);
       yield* removeExtension(editor, found);
       continue;
     }
@@ -108,11 +114,25 @@ function* typeOfExtension(
   return found?.kind === 'type' ? found : undefined;
 }
 
+/** What reads its views, and is not `gone`. */
+export function* readersOfExtension(
+  editor: SchemaEditor,
+  extension: ExtensionEntry,
+  gone: ReadonlySet<number> = new Set(),
+): Steps<readonly Dependent[]> {
+  const readers: Dependent[] = [];
+  for (const view of yield* viewsOfExtension(editor, extension)) {
+    readers.push(...(yield* readersAsDependents(editor, view, `view ${editor.shown(view)}`, gone)));
+  }
+  return readers;
+}
+
 /** Whatever depends on it is the caller's. */
 export function* removeExtension(editor: SchemaEditor, extension: ExtensionEntry): Steps<void> {
   const { catalog } = editor.ports;
   const type = yield* typeOfExtension(editor, extension);
   if (type !== undefined) yield* dropType(editor, type);
+  if (extension.name === COUNTING) yield* endCounting(editor, extension);
   yield* catalog.removeExtension(extension.name);
   yield* catalog.writeComment({
     catalog: CLASS.extension,

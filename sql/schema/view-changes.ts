@@ -85,6 +85,13 @@ export function* dropOneView(
   how: { readonly cascade: boolean; readonly gone: ReadonlySet<number> },
 ): Steps<void> {
   const target = `view ${editor.shown(view)}`;
+  if (view.extensionOid !== undefined) {
+    const all = yield* editor.ports.catalog.extensions();
+    const whole = `extension ${all.find(({ oid }) => oid === view.extensionOid)?.name}`;
+    const message = `cannot drop ${target} because ${whole} requires it`;
+    const hint = `You can drop ${whole} instead.`;
+    throw new SqlError(SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST, message, { hint });
+  }
   const dependents = yield* readersAsDependents(editor, view, target, how.gone);
   yield* dropDependents(editor, target, dependents, how.cascade);
   yield* editor.dropView(view);

@@ -34,8 +34,12 @@ import { allUpkeep, upkeepOf } from '../statistics/table-upkeep.ts';
 import { withCatalog } from './table-lookup.ts';
 import { inetOfHost } from '../types/modules/inet.ts';
 import { countedInfoRows, countedRows, resetCounts } from './counted/counted-rows.ts';
+import { COUNTING } from '../schema/counting-extension.ts';
 
-type ServerRows = (ctx: SessionContext, args: readonly Datum[]) => MaybePromise<Iterable<SystemRow>>;
+type ServerRows = (
+  ctx: SessionContext,
+  args: readonly Datum[],
+) => MaybePromise<Iterable<SystemRow>>;
 
 const INTERVAL_ZERO = { months: 0, days: 0 };
 const MICROS_PER_SECOND = 1_000_000n;
@@ -244,7 +248,14 @@ function* extensionRows(): Iterable<SystemRow> {
 
 function* extensionVersionRows(): Iterable<SystemRow> {
   for (const [name, { version, comment }] of EXTENSIONS) {
-    yield { name, version, comment, superuser: true, trusted: true, relocatable: true };
+    yield {
+      name,
+      version,
+      comment,
+      superuser: true,
+      trusted: name !== COUNTING,
+      relocatable: true,
+    };
   }
 }
 
@@ -277,7 +288,11 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
 };
 
 /** By the name of the function. */
-export function serverRows(ctx: SessionContext, name: string, args: readonly Datum[]): MaybePromise<readonly ArrayValue[]> {
+export function serverRows(
+  ctx: SessionContext,
+  name: string,
+  args: readonly Datum[],
+): MaybePromise<readonly ArrayValue[]> {
   const make = rowMaker({ name, columns: serverSetColumns(name).map(columnOfText) });
   return thenMaybe(must(ROWS[name], name)(ctx, args), (rows) => {
     return [...rows].map((row) => listArray(make(row)));

@@ -100,6 +100,22 @@ it('leaders run programs and scans, and analyze, for databases that have no sess
   expect(await at.all(user, [rows])).toEqual(['SELECT 1 100']);
 });
 
+it('the statements of all nodes and routes are counted, and forgotten', async () => {
+  const { at, admin, user } = await start();
+  await at.all(user, ['CREATE EXTENSION pg_stat_statements']);
+  const other = await at.world.settle(at.connect(at.others[1], 'shop'));
+  const changes = [1, 2, 3, 4, 5, 6].map((k) => `UPDATE t SET v = 1 WHERE k = ${k}`);
+  for (const client of [user, other]) await at.all(client, changes);
+  await at.all(admin, ['SELECT 1']);
+  const counts =
+    "SELECT query, calls, rows FROM pg_stat_statements WHERE query ~ '^UPD|1$' ORDER BY 1";
+  expect(await at.all(user, [counts, 'SELECT pg_stat_statements_reset()', counts])).toEqual([
+    'SELECT 2 SELECT $1 1 1 UPDATE t SET v = $1 WHERE k = $2 12 12',
+    'SELECT 1 ',
+    'SELECT 0',
+  ]);
+});
+
 it('notifications reach the sessions of their database', async () => {
   const { at, admin, user } = await start();
   const other = await at.world.settle(at.connect(at.others[1], 'shop'));

@@ -3,14 +3,14 @@ import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
-import { parseDecimal } from '../../types/decimal.ts';
+import { DECIMAL_ZERO } from '../../types/decimal.ts';
 import { UNCOUNTED } from '../../functions/server-sets.ts';
 import type { SessionContext } from '../session-context.ts';
 import { microsOf } from '../session-env.ts';
 import type { CountedPlace, CountedStatement, NodeCounts } from './statement-counts.ts';
 import { addTo, keyOf } from './statement-counts.ts';
 
-const ZEROS: Readonly<Record<string, Datum>> = { int8: 0n, float8: 0, numeric: parseDecimal('0') };
+const ZEROS: Readonly<Record<string, Datum>> = { int8: 0n, float8: 0, numeric: DECIMAL_ZERO };
 const NOTHING: SystemRow = Object.fromEntries(
   UNCOUNTED.map((column) => column.split(':')).map(([name = '', type = '']) => [name, ZEROS[type]]),
 );

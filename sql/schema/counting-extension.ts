@@ -1,0 +1,58 @@
+/**
+ * What the extension pg_stat_statements brings besides its functions: two views, and the word to all nodes that statements
+ * are to be counted, which is in the entry of its database.
+ */
+import { assert, must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import type { ViewDescriptor } from '../catalog/descriptors.ts';
+import { PUBLIC, defaultAcl } from '../catalog/roles/acl.ts';
+import { databaseWithOid, withDatabase } from '../catalog/roles/databases.ts';
+import { denied } from '../catalog/roles/denials.ts';
+import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
+import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
+import { parseStatements } from '../parser/parse.ts';
+import { createView } from './create-view.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+export const COUNTING = 'pg_stat_statements';
+/** With what their functions are given. */
+const VIEWS = { [COUNTING]: 'true', [`${COUNTING}_info`]: '' };
+const FOR_ALL = { grantee: PUBLIC, grantor: BOOTSTRAP, privileges: 'r', options: '' };
+
+export function* beginCounting(asked: SchemaEditor, { oid, schema }: ExtensionEntry): Steps<void> {
+  if (!(yield* asked.rights()).isSuperuser) {
+    const hint = 'Must be superuser to create this extension.';
+    throw denied(`permission denied to create extension "${COUNTING}"`).with({ hint });
+  }
+  const editor = asked.asSuperuser();
+  for (const [view, args] of Object.entries(VIEWS)) {
+    const [parsed] = parseStatements(`CREATE VIEW ${view} AS SELECT * FROM ${view}(${args})`);
+    assert(parsed?.statement.kind === 'create view', 'a view');
+    const name = { ...parsed.statement.name, schema };
+    yield* createView(editor, { ...parsed.statement, name });
+    const made = (yield* editor.find(name))?.descriptor;
+    assert(made?.kind === 'view', 'a view');
+    const acl = [...defaultAcl('r', BOOTSTRAP), FOR_ALL];
+    yield* editor.writeView({ ...made, acl, extensionOid: oid, version: made.version + 1 }, made);
+  }
+  yield* setCounting(editor, true);
+}
+
+export function* viewsOfExtension(
+  editor: SchemaEditor,
+  { name, oid }: ExtensionEntry,
+): Steps<readonly ViewDescriptor[]> {
+  const all = name === COUNTING ? yield* editor.ports.catalog.all() : [];
+  return all.filter((each) => each.kind === 'view').filter((view) => view.extensionOid === oid);
+}
+
+export function* endCounting(editor: SchemaEditor, extension: ExtensionEntry): Steps<void> {
+  for (const view of yield* viewsOfExtension(editor, extension)) yield* editor.dropView(view);
+  yield* setCounting(editor, false);
+}
+
+function* setCounting(editor: SchemaEditor, countsStatements: boolean): Steps<void> {
+  const roles = yield* editor.rolesInTxn();
+  const database = must(databaseWithOid(roles, editor.ports.catalog.database));
+  yield* editor.writeRoles(withDatabase(roles, { ...database, countsStatements }));
+}
