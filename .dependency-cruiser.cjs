@@ -108,7 +108,7 @@ module.exports = {
     only(
       'sql',
       '^sql/',
-      '^(src/(base|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@noble/ciphers|fflate)|module$)',
+      '^(src/(base|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@noble|fflate)|module$)',
     ),
     ...sqlLayers,
     {
