@@ -35,6 +35,7 @@ import { must } from '../../src/base/assert.ts';
 import { isSameLayout } from '../types/made-types.ts';
 import { ROW, callOf, rowOfType } from './call-of.ts';
 import { asBaseValue, checkedAs, isChecked } from './domain-values.ts';
+import { shippedOid } from '../types/search/shipped.ts';
 
 /** An expression with the place that errors about it point at. */
 export interface Placed {
@@ -184,6 +185,7 @@ function coerceUnknown(
  */
 function isFixedText(type: SqlType, value: Datum): boolean {
   if (typeof value !== 'string') return false;
+  if (type.name === 'reg') return shippedOid(type.oid, value) !== undefined;
   if (type.name === 'interval') return !/^\s*-/.test(value);
   return (type.name === 'date' || type.name === 'timestamp') && /^\d{4}-\d\d-\d\d/.test(value);
 }

@@ -73,6 +73,7 @@ function classes(
 
 const plain = (type: ClassType): string => `${type}_ops`;
 const OTHER = { isDefault: false } as const;
+const TRIGRAMS = { ...OTHER, keys: 'trigrams', extension: 'pg_trgm' } as const;
 const NO_KEYS = { keys: 'none' } as const;
 const BRIN_TYPES: readonly ClassType[] = [...SCALARS, 'char', 'name'];
 const FIRST_OID = 10_200;
@@ -110,13 +111,15 @@ export const OPERATOR_CLASS_LIST: readonly OperatorClass[] = [
   ...classes('brin', BRIN_TYPES, (type) => `${type}_minmax_ops`),
   ...classes('brin', BRIN_TYPES, (type) => `${type}_minmax_multi_ops`, OTHER),
   ...classes('brin', BRIN_TYPES, (type) => `${type}_bloom_ops`, OTHER),
+  ...(['gin', 'gist'] as const).flatMap((method) => [
+    ...classes(method, ['tsvector'], plain, { keys: 'lexemes' }),
+    ...classes(method, ['text'], `${method}_trgm_ops`, TRIGRAMS),
+  ]),
 ].map((each, i) => ({ ...each, oid: FIRST_OID + i }));
 
 const TYPES_BY_OID: ReadonlyMap<number, ClassType> = new Map([
   ...Object.entries(CLASS_TYPES).map(([name, oid]) => [oid, name as ClassType] as const),
   [650, 'inet'],
-  ...[3904, 3906, 3908, 3910, 3912, 3926].map((oid) => [oid, 'range'] as const),
-  ...[4451, 4532, 4533, 4534, 4535, 4536].map((oid) => [oid, 'multirange'] as const),
 ]);
 
 function classTypeOf({ name, oid }: SqlType): string {

@@ -28,7 +28,7 @@ const SERIALS: ReadonlyMap<string, SqlType> = new Map([
   ['serial8', INT8],
 ]);
 /** Types that Postgres has and Quorate has not: 0A000 rather than 42704. */
-const NOT_YET = new Set(['tsvector', 'tsquery', 'aclitem', 'xid', 'pg_snapshot', 'txid_snapshot']);
+const NOT_YET = new Set(['aclitem', 'xid', 'pg_snapshot', 'txid_snapshot']);
 
 /** SERIAL and its kin: the integer type of the column, or undefined for any other type. */
 export function serialType(type: TypeName): SqlType | undefined {

@@ -203,9 +203,10 @@ const VISIBILITY: readonly FunctionEntry[] = [
   ...['function', 'operator', 'opclass', 'opfamily', 'collation', 'conversion'].map((what) =>
     always(`pg_${what}_is_visible`, [OID], BOOL, true),
   ),
-  ...['ts_config', 'ts_dict', 'ts_parser', 'ts_template', 'statistics_obj'].map((what) =>
-    always(`pg_${what}_is_visible`, [OID], BOOL, null),
+  ...['config', 'dict', 'parser', 'template'].map((what) =>
+    always(`pg_ts_${what}_is_visible`, [OID], BOOL, true),
   ),
+  always('pg_statistics_obj_is_visible', [OID], BOOL, null),
 ];
 
 const REG_TYPES: readonly (readonly [string, SqlType])[] = [

@@ -3,13 +3,12 @@
  * that the name or the arguments are wrong.
  */
 const FAMILIES = [
-  /^(xml|ts|lo|txid|enum|inet|pg|brin|gin)_/,
-  /^jsonb?_to_tsvector$/,
-  /^(to_ascii|mxid_age|get_current_ts_config)$/,
-  /^(to|row_to|array_to|tsvector_to)_(jsonb?|tsvector|tsquery|array|reg[a-z]+)$/,
-  /_to_(xml|xmlschema|xml_and_xmlschema|tsvector|tsquery)$/,
+  /^(xml|lo|txid|enum|inet|pg|brin|gin)_/,
+  /^(to_ascii|ts_stat|mxid_age)$/,
+  /^(to|row_to|array_to)_(jsonb?|array|reg[a-z]+)$/,
+  /_to_(xml|xmlschema|xml_and_xmlschema)$/,
   /^(has_[a-z_]+_privilege|row_security_active|(obj|shobj|col)_description)$/,
-  /^(xpath|xpath_exists|setweight|numnode|querytree|strip|tsquery_phrase)$/,
+  /^(xpath|xpath_exists)$/,
   /^(cash_words|is(horizontal|vertical|parallel|perp))$/,
 ];
 

@@ -15,6 +15,8 @@ import type {
 import {
   REGCLASS,
   REGCOLLATION,
+  REGCONFIG,
+  REGDICTIONARY,
   REGNAMESPACE,
   REGPROC,
   REGPROCEDURE,
@@ -47,8 +49,9 @@ import { shownView } from './shown-view.ts';
 import { SYSTEM_COLLATIONS } from '../catalog/collations.ts';
 import { identify } from './object-identities.ts';
 import { addressOf } from './object-addresses.ts';
+import { searchNaming } from './search-names.ts';
 
-interface Naming {
+export interface Naming {
   nameOf(oid: number): string | undefined;
   oidOf(text: string): number | undefined;
   missing(text: string): SqlError;
@@ -75,6 +78,8 @@ export class CatalogObjectNames implements CatalogAnswers {
       [REGNAMESPACE.oid, this.#schemas()],
       [REGROLE.oid, this.#roles()],
       [REGCOLLATION.oid, this.#collations()],
+      [REGCONFIG.oid, searchNaming(REGCONFIG.oid, 'configuration')],
+      [REGDICTIONARY.oid, searchNaming(REGDICTIONARY.oid, 'dictionary')],
     ]);
   }
 

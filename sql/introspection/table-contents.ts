@@ -50,6 +50,13 @@ import {
 } from '../catalog/system/type-rows.ts';
 import { otherClassRows, otherFamilyRows } from './class-rows.ts';
 import { builtInRangeRows } from '../catalog/system/range-rows.ts';
+import {
+  configurationRows,
+  dictionaryRows,
+  mappingRows,
+  parserRows,
+  templateRows,
+} from './search-rows.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -116,6 +123,11 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_shdescription: [ofSchema(sharedDescriptionRows)],
   pg_statistic: [ofRelations(statisticRows)],
   pg_tablespace: [ofServer(tablespaceRows)],
+  pg_ts_config: [ofSchema(configurationRows)],
+  pg_ts_config_map: [ofSchema(mappingRows)],
+  pg_ts_dict: [ofSchema(dictionaryRows)],
+  pg_ts_parser: [ofSchema(parserRows)],
+  pg_ts_template: [ofSchema(templateRows)],
   pg_type: [ofRoles(builtInTypeRows), ofSchema(madeTypeRows)],
 };
 

@@ -56,6 +56,7 @@ import { decodeAclItem } from './acl-item.ts';
 import { decodeXid8 } from './xid8.ts';
 import { delimiterOf, fitModule, moduleOf } from './modules/all-modules.ts';
 import { decodeRange, encodeRange } from './ranges/range-text.ts';
+import { shippedOid } from './search/shipped.ts';
 
 const INT8_MAX = 9223372036854775807n;
 const INT8_MIN = -9223372036854775808n;
@@ -137,7 +138,7 @@ export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum
       return decodeVector(text, (part) => decodeText(element, part, ctx));
     }
     case 'reg':
-      return ctx.objectNames.oidOf(type.oid, text);
+      return shippedOid(type.oid, text) ?? ctx.objectNames.oidOf(type.oid, text);
     case 'opaque':
       if (type.oid === ACLITEM.oid) return decodeAclItem(text, ctx.objectNames);
       return type.oid === XID8.oid ? decodeXid8(text) : text;

@@ -7,11 +7,17 @@ import { GEOMETRY_FAMILY } from './geometry.ts';
 import { LSN_FAMILY } from './log-positions.ts';
 import { MONEY_FAMILY } from './money.ts';
 import { XML_FAMILY } from './xml.ts';
+import { TEXT_PARSING_FAMILY } from './text-parsing.ts';
+import { TEXT_SEARCH_FAMILY } from './text-search.ts';
+import { TRIGRAM_FAMILY } from './trigrams.ts';
 
 // prettier-ignore
 export const FAMILIES: readonly Family[] = [
   NETWORK_FAMILY,
   RANGE_FAMILY,
+  TEXT_PARSING_FAMILY,
+  TEXT_SEARCH_FAMILY,
+  TRIGRAM_FAMILY,
   BIT_FAMILY,
   MONEY_FAMILY,
   XML_FAMILY,

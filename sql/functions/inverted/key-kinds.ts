@@ -2,6 +2,7 @@
 import { ELEMENT_KEYS } from './element-keys.ts';
 import { JSONB_KEYS, JSONB_PATH_KEYS } from './jsonb-keys.ts';
 import type { KeyRules } from './key-query.ts';
+import { LEXEME_KEYS, TRIGRAM_KEYS } from './text-keys.ts';
 
 export type KeyKind = keyof typeof KEY_RULES;
 
@@ -9,4 +10,6 @@ export const KEY_RULES = {
   elements: ELEMENT_KEYS,
   jsonb: JSONB_KEYS,
   'jsonb paths': JSONB_PATH_KEYS,
+  lexemes: LEXEME_KEYS,
+  trigrams: TRIGRAM_KEYS,
 } satisfies Record<string, KeyRules>;

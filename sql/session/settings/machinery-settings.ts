@@ -187,7 +187,6 @@ export const MACHINERY_SETTINGS: readonly SettingDefinition[] = [
   bytes('maintenance_work_mem', '64MB', 1024),
   ...[
     ['default_tablespace', ''],
-    ['default_text_search_config', 'pg_catalog.simple'],
     ['lc_messages', 'C'],
     ['lc_monetary', 'C'],
     ['lc_numeric', 'C'],

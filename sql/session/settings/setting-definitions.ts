@@ -19,6 +19,7 @@ import {
   bool,
 } from './setting-kinds.ts';
 import { parseDateStyle, parseTimeZone } from './time-settings.ts';
+import { SEARCH_SETTINGS } from './search-settings.ts';
 
 export const SERVER_VERSION = '15.0 (Quorate 0.1)';
 export const SERVER_VERSION_NUM = '150000';
@@ -92,6 +93,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   text('role', 'none'),
   ...SERVER_SETTINGS,
   ...MACHINERY_SETTINGS,
+  ...SEARCH_SETTINGS,
 ];
 
 const BY_NAME = new Map(

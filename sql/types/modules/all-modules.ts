@@ -10,10 +10,12 @@ import { GEOMETRIC_TYPES } from './geometry.ts';
 import { MONEY_TYPE } from './money.ts';
 import { POSITION_TYPES } from './positions.ts';
 import { XML_TYPE } from './xml.ts';
+import { TEXT_SEARCH_TYPES } from './text-search.ts';
 
 // prettier-ignore
 export const MODULES: readonly TypeModule[] = [
   ...NETWORK_TYPES,
+  ...TEXT_SEARCH_TYPES,
   ...MAC_ADDRESS_TYPES,
   ...BIT_TYPES,
   MONEY_TYPE,

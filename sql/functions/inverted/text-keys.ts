@@ -1,0 +1,69 @@
+/** Keys of tsvector, which are its lexemes, and of texts, which are their trigrams. */
+import type { Query } from '../../types/search/tsquery.ts';
+import { queryOf } from '../../types/search/tsquery-parser.ts';
+import { lexemesOf } from '../../types/search/tsvector.ts';
+import type { Likeness } from '../search/trigrams.ts';
+import { thresholdOf, trigramsOf, trigramsOfPattern } from '../search/trigrams.ts';
+import type { KeyQuery, KeyRules, QueryMaker } from './key-query.ts';
+import {
+  ANY_VALUE,
+  allOf,
+  anyOf,
+  hasAllKeys,
+  hasKey,
+  hasPrefix,
+  someOf,
+  textKey,
+} from './key-query.ts';
+
+function lexemesNeeded(query: Query | undefined): KeyQuery {
+  if (query === undefined) return anyOf([]);
+  if (query.kind === 'not') return ANY_VALUE;
+  if (query.kind === 'operand')
+    return query.isPrefix ? hasPrefix(query.word) : hasKey(textKey(query.word));
+  const operands = query.operands.map(lexemesNeeded);
+  return query.kind === 'or' ? anyOf(operands) : allOf(operands);
+}
+
+export const LEXEME_KEYS: KeyRules = {
+  keysFor: () => (vector) => lexemesOf(vector).map(({ word }) => textKey(word)),
+  queryFor: (symbol) =>
+    symbol.startsWith('@@') ? (query) => lexemesNeeded(queryOf(query)) : undefined,
+};
+
+function trigramKeys(trigrams: Iterable<number>): string[] {
+  return Array.from(trigrams, (each) =>
+    String.fromCharCode(each >> 16, (each >> 8) & 0xff, each & 0xff),
+  );
+}
+
+const byPattern: QueryMaker = (pattern) =>
+  hasAllKeys(trigramKeys(trigramsOfPattern(pattern as string)));
+
+/** More than a likeness gains by being rounded. */
+const ROUNDING = 1e-6;
+
+/** No likeness is greater than the share of the other's trigrams that a text has. */
+function byLikeness(name: Likeness): QueryMaker {
+  return (text, ctx) => {
+    const keys = trigramKeys(trigramsOf(text as string));
+    const share = thresholdOf(name, ctx) - ROUNDING;
+    return share <= 0
+      ? ANY_VALUE
+      : someOf(keys.map(hasKey), Math.max(1, Math.ceil(keys.length * share)));
+  };
+}
+
+const BY_TRIGRAMS: Readonly<Record<string, QueryMaker>> = {
+  '~~': byPattern,
+  '~~*': byPattern,
+  '=': (text) => hasAllKeys(trigramKeys(trigramsOf(text as string))),
+  '%': byLikeness('similarity'),
+  '%>': byLikeness('word_similarity'),
+  '%>>': byLikeness('strict_word_similarity'),
+};
+
+export const TRIGRAM_KEYS: KeyRules = {
+  keysFor: () => (text) => trigramKeys(trigramsOf(text as string)),
+  queryFor: (symbol) => BY_TRIGRAMS[symbol],
+};

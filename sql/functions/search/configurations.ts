@@ -1,0 +1,93 @@
+/** Configurations say which dictionaries are asked about a kind of token; dictionaries make lexemes of tokens. */
+import { must } from '../../../src/base/assert.ts';
+import { lowerCase } from '../../types/characters.ts';
+import { SHIPPED_CONFIGURATIONS, SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
+import { WORD_BYTES_MAX } from '../../types/search/word-reader.ts';
+import { stemOf } from './stemmers.ts';
+import { hasStopWords, isStopWord } from './stop-words.ts';
+import type { Token, TokenKind } from './tokens.ts';
+import { KINDS_IN_ORDER, tokensOf } from './tokens.ts';
+import { withoutAccents } from './unaccent.ts';
+
+export interface Dictionary {
+  readonly oid: number;
+  readonly template: 'simple' | 'snowball' | 'unaccent';
+  /** As they were given, by their names in lower case. */
+  readonly options: Readonly<Record<string, string>>;
+}
+
+export type Configuration = Readonly<Partial<Record<TokenKind, readonly Dictionary[]>>>;
+
+function shippedDictionary(name: string, oid: number): Dictionary {
+  if (name === 'simple') return { oid, template: 'simple', options: {} };
+  if (name === 'unaccent') return { oid, template: name, options: { rules: name } };
+  const language = name.replace('_stem', '');
+  const options = { language, ...(hasStopWords(language) && { stopwords: language }) };
+  return { oid, template: 'snowball', options };
+}
+
+export const DICTIONARIES: ReadonlyMap<number, Dictionary> = new Map(
+  Array.from(SHIPPED_DICTIONARIES, ([name, oid]) => [oid, shippedDictionary(name, oid)]),
+);
+
+const UNMAPPED: readonly TokenKind[] = ['blank', 'tag', 'protocol', 'entity'];
+const OF_ASCII: readonly TokenKind[] = ['asciiword', 'asciihword', 'hword_asciipart'];
+const OF_LETTERS: readonly TokenKind[] = ['word', 'hword', 'hword_part'];
+
+function shippedConfiguration(language: string): Configuration {
+  const nameFor = (kind: TokenKind): string => {
+    if (language === 'simple' || ![...OF_ASCII, ...OF_LETTERS].includes(kind)) return 'simple';
+    const isForeign = OF_ASCII.includes(kind) && (language === 'russian' || language === 'hindi');
+    return `${isForeign ? 'english' : language}_stem`;
+  };
+  return Object.fromEntries(
+    KINDS_IN_ORDER.filter((kind) => !UNMAPPED.includes(kind)).map((kind) => {
+      return [kind, [must(DICTIONARIES.get(must(SHIPPED_DICTIONARIES.get(nameFor(kind)))))]];
+    }),
+  );
+}
+
+export const CONFIGURATIONS: ReadonlyMap<number, Configuration> = new Map(
+  Array.from(SHIPPED_CONFIGURATIONS, ([name, oid]) => [oid, shippedConfiguration(name)]),
+);
+
+/** Longer ones are no words of a language. */
+const STEMMED_BYTES_MAX = 1000;
+
+function isLonger(text: string, bytes: number): boolean {
+  return text.length * 3 > bytes && Buffer.byteLength(text) > bytes;
+}
+
+/** Empty: a stop word. Undefined: the dictionary does not know it. */
+export function lexize({ template, options }: Dictionary, token: string): string | undefined {
+  if (template === 'unaccent') {
+    const plain = withoutAccents(token);
+    return plain === token ? undefined : plain;
+  }
+  const { stopwords, language, accept } = options;
+  const word = lowerCase(token);
+  if (stopwords !== undefined && isStopWord(stopwords, word)) return '';
+  if (language === undefined) return /^(f|of|n|0)/i.test(accept ?? '') ? undefined : word;
+  return isLonger(word, STEMMED_BYTES_MAX) ? word : stemOf(language.toLowerCase(), word);
+}
+
+/** What the first dictionary that knows it says. `unaccent` only changes it for those behind. */
+export function lexemeOf(configuration: Configuration, { kind, text }: Token): string | undefined {
+  if (isLonger(text, WORD_BYTES_MAX)) return undefined;
+  let token = text;
+  for (const dictionary of configuration[kind] ?? []) {
+    const lexeme = lexize(dictionary, token);
+    if (lexeme === undefined) continue;
+    if (dictionary.template !== 'unaccent') return isLonger(lexeme, WORD_BYTES_MAX) ? '' : lexeme;
+    token = lexeme;
+  }
+  return undefined;
+}
+
+/** One for each position of the text: empty where a stop word is. */
+export function* lexemesIn(configuration: Configuration, text: string): Iterable<string> {
+  for (const token of tokensOf(text)) {
+    const lexeme = token.kind === 'blank' ? undefined : lexemeOf(configuration, token);
+    if (lexeme !== undefined) yield lexeme;
+  }
+}

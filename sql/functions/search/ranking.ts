@@ -1,0 +1,214 @@
+/** `ts_rank` and `ts_rank_cd`: how well a document fits a query. Numbers are rounded to `real` where PostgreSQL's are. */
+import { must } from '../../../src/base/assert.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { Operand, Query } from '../../types/search/tsquery.ts';
+import { operandsIn } from '../../types/search/tsquery.ts';
+import {
+  POSITION_MAX,
+  findLexemes,
+  lexemesOf,
+  positionOf,
+  weightOf,
+} from '../../types/search/tsvector.ts';
+import { SearchSteps } from './search-steps.ts';
+import { hasWeight, isMatch } from './matching.ts';
+
+const real = Math.fround;
+
+/** Of D, C, B and A. */
+type Weights = readonly number[];
+const DEFAULT_WEIGHTS: Weights = [0.1, 0.2, 0.4, 1].map(real);
+
+export function weightsOf(array: Datum | undefined): Weights {
+  if (array === undefined) return DEFAULT_WEIGHTS;
+  const { lengths, elements } = array as ArrayValue;
+  if (lengths.length !== 1) throw new SqlError('2202E', 'array of weight must be one-dimensional');
+  if (elements.length < 4) throw new SqlError('2202E', 'array of weight is too short');
+  if (elements.includes(null))
+    throw new SqlError('22004', 'array of weight must not contain nulls');
+  return DEFAULT_WEIGHTS.map((usual, i) => {
+    const given = elements[i] as number;
+    if (given > 1) throw new SqlError('22023', 'weight out of range');
+    return given >= 0 ? given : usual;
+  });
+}
+
+export interface Ranked {
+  readonly vector: Datum;
+  readonly query: Query;
+  readonly weights: Weights;
+  /** Bits that say what the rank is divided by. */
+  readonly normalization: number;
+}
+
+const BY = { logLength: 1, length: 2, distance: 4, words: 8, logWords: 16, itself: 32 } as const;
+
+/** What the size of the document divides a rank by, one after the other. */
+function divisorsOf(
+  { vector, normalization }: Ranked,
+  logOfLength: (x: number) => number,
+): number[] {
+  const lexemes = (normalization & ~(BY.distance | BY.itself)) === 0 ? [] : lexemesOf(vector);
+  if (lexemes.length === 0) return [];
+  const length = lexemes.reduce((sum, { places }) => sum + Math.max(1, places.length), 0);
+  const divisors = [
+    [BY.logLength, logOfLength(length + 1)],
+    [BY.length, length],
+    [BY.words, lexemes.length],
+    [BY.logWords, Math.log2(lexemes.length + 1)],
+  ] as const;
+  return divisors.filter(([bit]) => (normalization & bit) !== 0).map(([, divisor]) => divisor);
+}
+
+// -- by frequency -----------------------------------------------------------------------------------------------------
+
+/** Of a lexeme without places. */
+const SOMEWHERE: readonly number[] = [POSITION_MAX];
+/** The sum of all 1 / n². */
+const SQUARES = 1.64493406685;
+/** Words further apart have nothing to do with each other. */
+const NEAR = 100;
+
+/** For each word of the query, the places of each lexeme that it finds. */
+type Occurrences = readonly (readonly (readonly number[])[])[];
+
+export function rankByFrequency(ranked: Ranked): number {
+  const { vector, query, weights, normalization } = ranked;
+  if ((vector as Uint8Array).length === 0) return 0;
+  const words = new Map(operandsIn(query).map((operand) => [operand.word, operand]));
+  const found = [...words.values()]
+    .sort((a, b) => Buffer.compare(a.bytes, b.bytes))
+    .map(({ bytes, isPrefix }) =>
+      findLexemes(vector, bytes, isPrefix).map(({ places }) => {
+        return places.length === 0 ? SOMEWHERE : places;
+      }),
+    );
+  const needsAll = (query.kind === 'and' || query.kind === 'phrase') && found.length > 1;
+  const plain = needsAll ? rankOfPairs(found, weights) : rankOfEach(found, weights);
+  const rank = divisorsOf(ranked, Math.log2).reduce((value, by) => real(value / by), plain);
+  return (normalization & BY.itself) === 0 ? rank : real(rank / real(rank + 1));
+}
+
+/** A word counts the less the more often it has come; its heaviest place counts in full. */
+function rankOfEach(found: Occurrences, weights: Weights): number {
+  let rank = 0;
+  for (const places of found.flat()) {
+    const values = places.map((place) => must(weights[weightOf(place)]));
+    const shares = values.map((value, i) => real(value / (i + 1) ** 2));
+    const most = Math.max(...values);
+    const sum = shares.reduce((all, share) => real(all + share), 0);
+    rank = real(rank + real(real(most + sum) - must(shares[values.indexOf(most)])) / SQUARES);
+  }
+  return real(rank / found.length);
+}
+
+/** Each pair of places of two words adds to it, the more the nearer they are. */
+function rankOfPairs(found: Occurrences, weights: Weights): number {
+  const steps = new SearchSteps('ts_rank');
+  const earlier: (readonly number[])[] = [];
+  let rank: number | undefined;
+  const addPairs = (places: readonly number[], others: readonly number[]): void => {
+    steps.take(places.length * others.length);
+    for (const place of places) {
+      for (const other of others) {
+        const distance = Math.abs(positionOf(place) - positionOf(other));
+        if (distance === 0 && places !== SOMEWHERE && others !== SOMEWHERE) continue;
+        const weight = real(must(weights[weightOf(place)]) * must(weights[weightOf(other)]));
+        const share = real(Math.sqrt(real(weight * nearness(distance))));
+        rank = rank === undefined ? share : real(1 - (1 - rank) * (1 - share));
+      }
+    }
+  };
+  for (const lexemes of found) {
+    for (const places of lexemes) for (const others of earlier) addPairs(places, others);
+    earlier.push(...lexemes.slice(-1));
+  }
+  return rank ?? real(1e-20);
+}
+
+function nearness(distance: number): number {
+  if (distance === 0 || distance > NEAR) return real(1e-30);
+  return real(1 / (1.005 + 0.05 * Math.exp(distance / 1.5 - 2)));
+}
+
+// -- by covers --------------------------------------------------------------------------------------------------------
+
+/** A place of a lexeme that the query asks for. */
+interface Hit {
+  readonly place: number;
+  readonly at: number;
+  readonly operands: Operand[];
+}
+
+function hitsOf(vector: Datum, query: Query, steps: SearchSteps): Hit[] {
+  const hits = new Map<number, Hit>();
+  for (const operand of operandsIn(query)) {
+    for (const { at, places } of findLexemes(vector, operand.bytes, operand.isPrefix)) {
+      steps.take(places.length);
+      for (const place of places.filter((each) => hasWeight(operand, each))) {
+        const key = at * 0x10000 + place;
+        const hit = hits.get(key) ?? { place, at, operands: [] };
+        hits.set(key, hit);
+        hit.operands.push(operand);
+      }
+    }
+  }
+  return [...hits.values()].sort((a, b) => {
+    return positionOf(a.place) - positionOf(b.place) || a.place - b.place || a.at - b.at;
+  });
+}
+
+/** The shortest runs of hits of which the query is true, as their first and last. */
+function* coversOf(
+  hits: readonly Hit[],
+  query: Query,
+  steps: SearchSteps,
+): Iterable<readonly [number, number]> {
+  const size = operandsIn(query).length;
+  /** Takes hit after hit, until they are enough. */
+  const reach = (from: number, to: number, step: 1 | -1): number | undefined => {
+    const seen = new Map<Operand, number[]>();
+    for (let i = from; i !== to + step; i += step) {
+      const { place, operands } = must(hits[i]);
+      for (const operand of operands) {
+        const positions = seen.get(operand) ?? [];
+        seen.set(operand, positions);
+        positions.splice(step > 0 ? positions.length : 0, 0, positionOf(place));
+      }
+      steps.take(size + (query.kind === 'phrase' ? Math.abs(i - from) : 0));
+      if (isMatch(query, (operand) => seen.get(operand) ?? [])) return i;
+    }
+    return undefined;
+  };
+  for (let from = 0; from < hits.length; from++) {
+    const last = reach(from, hits.length - 1, 1);
+    if (last === undefined) return;
+    from = reach(last, from, -1) ?? from;
+    yield [from, last];
+  }
+}
+
+/** Each cover adds the harmonic mean of its weights, divided by the other words that are in it. */
+export function rankByCovers(ranked: Ranked): number {
+  const { vector, query, weights, normalization } = ranked;
+  const steps = new SearchSteps('ts_rank_cd');
+  const hits = hitsOf(vector, query, steps);
+  const middles: number[] = [];
+  let rank = 0;
+  for (const [first, last] of coversOf(hits, query, steps)) {
+    const places = hits.slice(first, last + 1).map(({ place }) => place);
+    const inverses = places.reduce((sum, place) => sum + 1 / must(weights[weightOf(place)]), 0);
+    const [start, end] = [positionOf(must(places[0])), positionOf(must(places.at(-1)))];
+    const others = end - start - (last - first);
+    rank += places.length / inverses / (1 + (others < 0 ? (last - first) >> 1 : others));
+    middles.push((start + end) / 2);
+  }
+  rank = divisorsOf(ranked, Math.log).reduce((value, by) => value / by, rank);
+  const closeness = middles.reduce((sum, middle, i) => {
+    const distance = middle - (middles[i - 1] ?? middle);
+    return distance > 0 ? sum + 1 / distance : sum;
+  }, 0);
+  if ((normalization & BY.distance) !== 0 && closeness > 0) rank /= middles.length / closeness;
+  return real((normalization & BY.itself) === 0 ? rank : rank / (rank + 1));
+}

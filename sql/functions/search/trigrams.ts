@@ -1,0 +1,112 @@
+/**
+ * Trigrams, as pg_trgm has them: each three characters of a word in lower case, with two blanks before it and one behind. A
+ * trigram is three bytes in a number: its characters, or of a checksum where these are not all ASCII.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { lowerCase } from '../../types/characters.ts';
+import { wordChecksum } from '../../types/search/tsquery-order.ts';
+import { SearchSteps } from './search-steps.ts';
+import type { EvalContext } from '../eval-context.ts';
+
+const WORDS = /[\p{Alphabetic}\p{Nd}]+/gu;
+
+function trigramsOfPadded(word: string): number[] {
+  const points = Array.from(lowerCase(word), (char) => char.codePointAt(0) ?? 0);
+  return points.slice(2).map((third, i) => {
+    const [first = 0, second = 0] = [points[i], points[i + 1]];
+    if ((first | second | third) < 0x80) return (first << 16) | (second << 8) | third;
+    const sum = wordChecksum(Buffer.from(String.fromCodePoint(first, second, third)));
+    return ((sum & 0xff) << 16) | (sum & 0xff00) | ((sum >> 16) & 0xff);
+  });
+}
+
+function trigramsByWord(text: string): number[][] {
+  return Array.from(text.matchAll(WORDS), ([word]) => trigramsOfPadded(`  ${word} `));
+}
+
+export function trigramsOf(text: string): Set<number> {
+  const all = new Set<number>();
+  for (const [word] of text.matchAll(WORDS)) {
+    for (const trigram of trigramsOfPadded(`  ${word} `)) all.add(trigram);
+  }
+  return all;
+}
+
+/** Those that every text has which matches a pattern of LIKE or ILIKE. */
+export function trigramsOfPattern(pattern: string): number[] {
+  const parts = pattern.replace(/\\([^])|[%_]/gu, (_, escaped?: string) => escaped ?? '\0');
+  return Array.from(parts.matchAll(WORDS)).flatMap(({ 0: word, index }) => {
+    const before = parts[index - 1] === '\0' ? '' : '  ';
+    return trigramsOfPadded(before + word + (parts[index + word.length] === '\0' ? '' : ' '));
+  });
+}
+
+/** For `show_trgm`, in the order of their bytes with signs. */
+export function shownTrigrams(text: string): string[] {
+  return [...trigramsOf(text)]
+    .sort((a, b) => (a ^ 0x808080) - (b ^ 0x808080))
+    .map((trigram) => {
+      const chars = String.fromCharCode(trigram >> 16, (trigram >> 8) & 0xff, trigram & 0xff);
+      return /^[a-z\d ]+$/i.test(chars) ? chars : `0x${trigram.toString(16).padStart(6, '0')}`;
+    });
+}
+
+function shareOf(common: number, one: number, other: number): number {
+  return common === 0 ? 0 : Math.fround(common / (one + other - common));
+}
+
+function similarity(a: string, b: string): number {
+  const [one, other] = [trigramsOf(a), trigramsOf(b)];
+  let common = 0;
+  for (const trigram of one) if (other.has(trigram)) common++;
+  return shareOf(common, one.size, other.size);
+}
+
+/**
+ * The greatest similarity of `sought` and a run of the trigrams of `text`; `isStrict`: a run of whole words. The end of the run
+ * goes through the text, and its start follows wherever that makes it better.
+ */
+function wordSimilarity(sought: string, text: string, isStrict: boolean): number {
+  const wanted = trigramsOf(sought);
+  const steps = new SearchSteps('word_similarity');
+  const all = trigramsByWord(text).flatMap((word) =>
+    word.map((trigram, i) => {
+      const isWanted = wanted.has(trigram);
+      const mayEnd = isStrict ? i === word.length - 1 : isWanted;
+      return { trigram, isWanted, mayStart: !isStrict || i === 0, mayEnd };
+    }),
+  );
+  let start = isStrict ? 0 : all.findIndex(({ isWanted }) => isWanted);
+  let best = 0;
+  for (const [end, { mayEnd }] of all.entries()) {
+    if (!mayEnd) continue;
+    steps.take(end - start + 1);
+    const seen = new Set<number>();
+    let [common, share] = [0, 0];
+    for (let from = end, first = start; from >= first; from--) {
+      const { trigram, isWanted, mayStart } = must(all[from]);
+      if (isWanted && !seen.has(trigram)) common++;
+      seen.add(trigram);
+      const here = shareOf(common, wanted.size, seen.size);
+      if (mayStart && here >= share) [start, share] = [from, here];
+    }
+    best = Math.max(best, share);
+  }
+  return best;
+}
+
+export type Likeness = keyof typeof LIKENESSES;
+
+export const LIKENESSES = {
+  similarity,
+  word_similarity: (sought: string, text: string) => wordSimilarity(sought, text, false),
+  strict_word_similarity: (sought: string, text: string) => wordSimilarity(sought, text, true),
+};
+
+export function thresholdSetting(name: Likeness): string {
+  return `pg_trgm.${name}_threshold`;
+}
+
+export function thresholdOf(name: Likeness, ctx: EvalContext): number {
+  return Number(ctx.setting(thresholdSetting(name)));
+}

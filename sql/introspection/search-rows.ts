@@ -1,0 +1,77 @@
+/** pg_ts_config, pg_ts_dict and their kin. */
+import { must } from '../../src/base/assert.ts';
+import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
+import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
+import { CONFIGURATIONS, DICTIONARIES } from '../functions/search/configurations.ts';
+import { KINDS_IN_ORDER } from '../functions/search/tokens.ts';
+import {
+  DEFAULT_PARSER_OID,
+  SHIPPED_CONFIGURATIONS,
+  SHIPPED_DICTIONARIES,
+} from '../types/search/shipped.ts';
+import type { SchemaSnapshot } from './schema-snapshot.ts';
+
+const TEMPLATE_OIDS = { simple: 3727, snowball: 13_150, unaccent: 13_299 } as const;
+
+/** Of a dictionary or template that is always there, or comes with the extension of its name; undefined: it has not. */
+function namespaceOf(schema: SchemaSnapshot, name: string): number | undefined {
+  const home =
+    name === 'unaccent'
+      ? schema.extensions.find((each) => each.name === name)?.schema
+      : 'pg_catalog';
+  return home === undefined ? undefined : schema.schemaOid(home);
+}
+
+export function* parserRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  yield {
+    oid: DEFAULT_PARSER_OID,
+    prsname: 'default',
+    prsnamespace: schema.schemaOid('pg_catalog'),
+  };
+}
+
+export function* templateRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const [tmplname, oid] of Object.entries(TEMPLATE_OIDS)) {
+    const tmplnamespace = namespaceOf(schema, tmplname);
+    if (tmplnamespace !== undefined) yield { oid, tmplname, tmplnamespace };
+  }
+}
+
+function dictionaryRow({ oid, template, options }: Dictionary): SystemRow {
+  const listed = Object.entries(options).map(([name, value]) => `${name} = '${value}'`);
+  const dictinitoption = listed.length === 0 ? undefined : listed.join(', ');
+  return { oid, dicttemplate: TEMPLATE_OIDS[template], dictinitoption };
+}
+
+export function* dictionaryRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const [dictname, oid] of SHIPPED_DICTIONARIES) {
+    const dictnamespace = namespaceOf(schema, dictname);
+    if (dictnamespace === undefined) continue;
+    yield {
+      ...dictionaryRow(must(DICTIONARIES.get(oid))),
+      dictname,
+      dictnamespace,
+      dictowner: BOOTSTRAP,
+    };
+  }
+}
+
+export function* configurationRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  const cfgnamespace = schema.schemaOid('pg_catalog');
+  for (const [cfgname, oid] of SHIPPED_CONFIGURATIONS) {
+    yield { oid, cfgname, cfgnamespace, cfgowner: BOOTSTRAP, cfgparser: DEFAULT_PARSER_OID };
+  }
+}
+
+function mappingsOf(mapcfg: number, configuration: Configuration): SystemRow[] {
+  return KINDS_IN_ORDER.flatMap((kind, i) =>
+    (configuration[kind] ?? []).map(({ oid }, place) => {
+      return { mapcfg, maptokentype: i + 1, mapseqno: place + 1, mapdict: oid };
+    }),
+  );
+}
+
+export function* mappingRows(): Iterable<SystemRow> {
+  for (const [oid, configuration] of CONFIGURATIONS) yield* mappingsOf(oid, configuration);
+}

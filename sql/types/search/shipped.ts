@@ -1,0 +1,45 @@
+/** The names and OIDs of the text search configurations and dictionaries that PostgreSQL ships. */
+
+// prettier-ignore
+const LANGUAGES = [
+  'arabic', 'armenian', 'basque', 'catalan', 'danish', 'dutch', 'english', 'finnish', 'french', 'german', 'greek',
+  'hindi', 'hungarian', 'indonesian', 'irish', 'italian', 'lithuanian', 'nepali', 'norwegian', 'portuguese',
+  'romanian', 'russian', 'serbian', 'spanish', 'swedish', 'tamil', 'turkish', 'yiddish',
+];
+const FIRST_OID = 13_151;
+export const DEFAULT_PARSER_OID = 3722;
+
+export const SHIPPED_CONFIGURATIONS: ReadonlyMap<string, number> = new Map([
+  ['simple', 3748],
+  ...LANGUAGES.map((language, i) => [language, FIRST_OID + 2 * i + 1] as const),
+]);
+
+export const SHIPPED_DICTIONARIES: ReadonlyMap<string, number> = new Map([
+  ['simple', 3765],
+  ['unaccent', 13_300],
+  ...LANGUAGES.map((language, i) => [`${language}_stem`, FIRST_OID + 2 * i] as const),
+]);
+
+/** By the OIDs of regconfig and regdictionary. */
+const BY_TYPE: ReadonlyMap<number, ReadonlyMap<string, number>> = new Map([
+  [3734, SHIPPED_CONFIGURATIONS],
+  [3769, SHIPPED_DICTIONARIES],
+]);
+
+/** `unaccent` is in the schema of its extension. */
+const NAME = /^\s*(?:"?pg_catalog"?\.|\w+\.(?=unaccent\b))?(?:(\w+)|"(\w+)")\s*$/i;
+
+/** Of a text of a reg type, if it names one of these: no catalog is needed to know. */
+export function shippedOid(type: number, text: string): number | undefined {
+  const oids = BY_TYPE.get(type);
+  const [, plain, quoted = ''] = (oids && NAME.exec(text)) ?? [];
+  return oids?.get(plain?.toLowerCase() ?? quoted);
+}
+
+export function isOfTextSearch(type: number): boolean {
+  return BY_TYPE.has(type);
+}
+
+export function shippedName(type: number, oid: number): string | undefined {
+  return [...(BY_TYPE.get(type) ?? [])].find(([, each]) => each === oid)?.[0];
+}

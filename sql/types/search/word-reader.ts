@@ -1,0 +1,67 @@
+/** Words as the texts of tsvector and tsquery have them: plain or in quotes, with backslashes. */
+import { SqlError } from '../../errors/sql-error.ts';
+
+export const WORD_BYTES_MAX = 2046;
+const SPACE = /[^\S\u00a0\u2007\u202f\ufeff]/;
+
+export function isSpace(char: string): boolean {
+  return SPACE.test(char);
+}
+
+export function quotedWord(word: string): string {
+  return `'${word.replace(/['\\]/g, '$&$&')}'`;
+}
+
+export class WordReader {
+  readonly text: string;
+  at = 0;
+  readonly #type: string;
+
+  constructor(text: string, type: 'tsvector' | 'tsquery') {
+    this.text = text;
+    this.#type = type;
+  }
+
+  /** Empty at the end. */
+  get char(): string {
+    return this.text.charAt(this.at);
+  }
+
+  /** The character behind the blanks. */
+  next(): string {
+    while (isSpace(this.char)) this.at++;
+    return this.char;
+  }
+
+  /** `pattern` is sticky. */
+  take(pattern: RegExp): RegExpExecArray | undefined {
+    pattern.lastIndex = this.at;
+    const found = pattern.exec(this.text) ?? undefined;
+    if (found !== undefined) this.at = pattern.lastIndex;
+    return found;
+  }
+
+  /** `ends`: what ends one without quotes, beside blanks. */
+  word(ends: string): string {
+    const isQuoted = this.char === "'";
+    if (isQuoted) this.at++;
+    let word = '';
+    for (; ; this.at++) {
+      const { char } = this;
+      if (char === '\\') {
+        this.at++;
+        if (this.char === '') throw this.error('there is no escaped character');
+      } else if (isQuoted) {
+        if (char === '') throw this.error();
+        if (char === "'" && this.text[++this.at] !== "'") break;
+      } else if (char === '' || isSpace(char) || (ends.includes(char) && word !== '')) break;
+      word += this.char;
+    }
+    if (word === '') throw this.error();
+    return word;
+  }
+
+  error(what = `syntax error in ${this.#type}`): SqlError {
+    return new SqlError('42601', `${what}: "${this.text}"`);
+  }
+}
