@@ -2,6 +2,7 @@
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { ProjectItem, Rel, RelColumn, ScanRel } from './rel.ts';
 import type { Scalar } from './scalar.ts';
+import type { Member } from '../catalog/family-tree.ts';
 
 export type Change = InsertChange | UpdateChange | DeleteChange | MergeChange;
 
@@ -14,6 +15,8 @@ export interface Assignment {
 export interface InsertChange {
   readonly kind: 'insert';
   readonly table: TableDescriptor;
+  /** Of a partitioned table: where the rows go. */
+  readonly tree?: Member | undefined;
   readonly source: Rel;
   /** For each column of the table, over the source's columns. Undefined: the hidden row id. */
   readonly values: readonly (Scalar | undefined)[];

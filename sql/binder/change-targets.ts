@@ -28,6 +28,7 @@ import { Scope, valueOf } from './scope.ts';
 import type { ChangeKind } from './view-writes.ts';
 import { changeableQuery } from './view-writes.ts';
 import { inView } from './views.ts';
+import { isPartitioned } from '../catalog/family-tree.ts';
 
 export interface ChangeTarget extends Target {
   /** By which the statement knows it. */
@@ -65,16 +66,21 @@ export function bindChangeTarget(
   ctx: BindContext,
   name: QualifiedName,
   kind: ChangeKind,
-  alias: string | undefined,
+  { alias, only = false }: { readonly alias: string | undefined; readonly only?: boolean },
 ): ChangeTarget {
   const relation = ctx.relation(name);
   return relation.kind === 'view' && !isSystemRelation(relation)
-    ? viewTarget(ctx, relation, { kind, alias, isCascaded: false })
-    : tableTarget(ctx, ctx.table(name), { kind, alias });
+    ? viewTarget(ctx, relation, { kind, alias, only, isCascaded: false })
+    : tableTarget(ctx, ctx.table(name), { kind, alias, only });
 }
 
-function tableTarget(ctx: BindContext, table: TableDescriptor, { kind, alias }: How): ChangeTarget {
-  const target = bindTarget(ctx, table, alias);
+function tableTarget(
+  ctx: BindContext,
+  table: TableDescriptor,
+  { kind, alias, only }: How,
+): ChangeTarget {
+  // New rows go down to partitions, and never to other children.
+  const target = bindTarget(ctx, table, alias, kind === 'insert' ? !isPartitioned(table) : only);
   const levels = [{ ctx, relation: table, columns: target.columns }];
   return { ...target, kind, name: table.name, isView: false, conditions: [], checks: [], levels };
 }
@@ -82,6 +88,7 @@ function tableTarget(ctx: BindContext, table: TableDescriptor, { kind, alias }: 
 interface How {
   readonly kind: ChangeKind;
   readonly alias: string | undefined;
+  readonly only: boolean;
 }
 
 /** `isCascaded`: a view that reads this one has it checked, too. */
@@ -97,7 +104,7 @@ function viewTarget(
   const isCascaded = how.isCascaded || view.checkOption === 'cascaded';
   const relation = own.relation(from.name);
   const shown = from.alias?.name ?? from.name.name;
-  const inner = { kind, alias: shown, isCascaded };
+  const inner = { kind, alias: shown, only: from.only, isCascaded };
   const base =
     relation.kind === 'view' && !isSystemRelation(relation)
       ? viewTarget(own, relation, inner)

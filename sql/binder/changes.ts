@@ -58,7 +58,9 @@ export function bindUpdate(
   const returning = bindReturning(ctx, scope, statement.returning);
   const set = bindSet(ctx, binder, target, statement.set);
   const visible = visibleTargets(source, target, 'update');
-  const strength = changesKey(target.scan.table, set) ? 'update' : 'no key update';
+  const { table, tree } = target.scan;
+  // Tables below have keys of their own, and a row may leave its partition.
+  const strength = tree !== undefined || changesKey(table, set) ? 'update' : 'no key update';
   const targets = visible.targets.map((each) => ({ ...each, strength }) as const);
   const change: UpdateChange = {
     kind: 'update',
@@ -76,7 +78,10 @@ function bindChanged(
   ctx: BindContext,
   { kind, table, whereCurrentOf }: Update | Delete,
 ): ChangeTarget {
-  const target = bindChangeTarget(ctx, table.name, kind, table.alias?.name);
+  const target = bindChangeTarget(ctx, table.name, kind, {
+    alias: table.alias?.name,
+    only: table.only,
+  });
   if (kind === 'delete') asksToChange(target, 'd', []);
   if (!target.isView || whereCurrentOf === undefined) return target;
   throw notSupported('WHERE CURRENT OF on a view is not implemented');
@@ -146,7 +151,7 @@ function matching(
   { where, whereCurrentOf: cursor }: Update | Delete,
 ): LockRel {
   const { from, scope, target } = parts;
-  const { table, keyColumn } = target.scan;
+  const { table, tree, keyColumn } = target.scan;
   let input = target.conditions.reduce<Rel>(
     (rel, condition) => ({ kind: 'filter', input: rel, condition }),
     from.rel,
@@ -159,7 +164,7 @@ function matching(
     input = { kind: 'filter', input, condition: isCurrentRow(target.scan, cursor) };
   }
   const lock = { strength: 'update', wait: 'block', isSkipping: false } as const;
-  return { kind: 'lock', input, targets: [{ table, keyColumn, ...lock }] };
+  return { kind: 'lock', input, targets: [{ table, tree, keyColumn, ...lock }] };
 }
 
 /** SET of UPDATE and of ON CONFLICT. */

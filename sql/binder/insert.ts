@@ -41,7 +41,7 @@ export function bindInsert(
   statement: Insert,
   around = new Scope(),
 ): Bound<InsertChange> {
-  const target = bindChangeTarget(ctx, statement.table, 'insert', statement.alias);
+  const target = bindChangeTarget(ctx, statement.table, 'insert', { alias: statement.alias });
   const { table } = target.scan;
   const outer = bindWith(ctx, statement.with, around);
   const targets = targetsOf(ctx, target, statement);
@@ -61,6 +61,7 @@ export function bindInsert(
   const change: InsertChange = {
     kind: 'insert',
     table,
+    tree: target.scan.tree,
     values,
     columns: target.scan.columns,
     onConflict,
@@ -282,7 +283,7 @@ function bindConflict(
       { hint: 'For example, ON CONFLICT (column_name).' },
     );
   }
-  const excluded = bindChangeTarget(ctx, name, 'insert', 'excluded');
+  const excluded = bindChangeTarget(ctx, name, 'insert', { alias: 'excluded' });
   const scope = new Scope({
     parent: outer,
     tables: [...target.tables, ...excluded.tables],

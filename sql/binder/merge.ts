@@ -37,7 +37,10 @@ export function bindMerge(ctx: BindContext, statement: Merge): Bound<MergeChange
       { detail: `This operation is not supported for ${relation.kind}s.` },
     );
   }
-  const target = bindChangeTarget(ctx, table.name, 'update', table.alias?.name);
+  const target = bindChangeTarget(ctx, table.name, 'update', {
+    alias: table.alias?.name,
+    only: table.only,
+  });
   const from = bindFrom(
     ctx,
     [source],

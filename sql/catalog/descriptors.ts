@@ -423,7 +423,7 @@ export function referencedIndex(
   return indexes.find((index) => {
     const { isUnique, isBuilding, columns } = index;
     const isSame = columns.length === columnIds.length;
-    const isReady = isUnique && isBuilding !== true && isPlainIndex(index);
+    const isReady = isUnique && isBuilding !== true && !index.lacksParts && isPlainIndex(index);
     return isReady && isSame && columns.every(({ columnId }) => columnIds.includes(columnId));
   });
 }

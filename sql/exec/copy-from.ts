@@ -15,11 +15,11 @@ import { TextCopyInput } from './copy-text-input.ts';
 import { evaluatingEach } from './evaluation-wait.ts';
 import type { ExecPorts, Predicate } from './operator.ts';
 import { Breather, ROWS_PER_WRITE } from './operator.ts';
-import type { TableWriter } from './table-writer.ts';
+import type { RowWriter } from './table-writer.ts';
 import { emptyRow } from './table-writer.ts';
 
 export interface CopyTarget {
-  readonly writer: TableWriter;
+  readonly writer: RowWriter;
   /** Ordinals of the columns that the data has, in its order. */
   readonly ordinals: readonly number[];
   /** Ordinals that are filled by a default. */

@@ -20,6 +20,12 @@ import { keyConversion } from '../types/key-conversion.ts';
 import { encodeText } from '../types/text-format.ts';
 import type { TableCodec } from './table-codec.ts';
 import { IndexCodec, codecOf, columnById, indexSpan, ordinalOf } from './table-codec.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { Member } from '../catalog/family-tree.ts';
+import { columnIdIn, rowAt } from '../catalog/family-tree.ts';
+import { codecsOf, leafFor } from './partition-routes.ts';
 
 /**
  * What a row refers to: the key of an index entry, or `nothing` for NULL. `mixed`: MATCH FULL allows no such row;
@@ -44,10 +50,18 @@ export class ForeignKeyLink {
   readonly toOrdinals: readonly number[];
   readonly #there: readonly KeyConversion[];
   readonly #back: readonly (KeyConversion | undefined)[];
-  readonly #keyOf: (row: Row) => Key;
+  /** Of a partitioned table that is referred to. */
+  readonly tree: Member | undefined;
+  readonly #keyOf: (row: Row) => Key | undefined;
   readonly #access: Access | undefined;
 
-  constructor(from: TableDescriptor, key: ForeignKeyDescriptor, to: TableDescriptor) {
+  constructor(
+    from: TableDescriptor,
+    key: ForeignKeyDescriptor,
+    to: TableDescriptor,
+    tree?: Member,
+  ) {
+    this.tree = tree;
     this.key = key;
     this.from = from;
     this.to = to;
@@ -59,7 +73,7 @@ export class ForeignKeyLink {
     }));
     this.#there = types.map((type) => must(keyConversion(type.from, type.to)));
     this.#back = types.map((type) => keyConversion(type.to, type.from));
-    this.#keyOf = keyOfIndex(to, key);
+    this.#keyOf = tree === undefined ? keyOfIndex(to, key) : keyInPartition(tree, key);
     this.#access = this.#chooseAccess(codecOf(from));
   }
 
@@ -76,7 +90,22 @@ export class ForeignKeyLink {
       if (value === undefined) return 'impossible';
       referenced[must(this.toOrdinals[i])] = value;
     }
-    return { key: this.#keyOf(referenced) };
+    const key = this.#keyOf(referenced);
+    return key === undefined ? 'impossible' : { key };
+  }
+
+  /** For each of these keys of the table referred to, whether there is a row. */
+  *haveRows(txn: KvTxn, keys: readonly Key[]): Steps<readonly boolean[]> {
+    const { to: table, tree } = this;
+    if (tree === undefined) return yield* wait(txn.haveRows(keys, codecOf(table).fence));
+    const codecAt = codecsOf({ table, tree });
+    const there = new Set<Key>();
+    for (const codec of new Set(keys.map(codecAt))) {
+      const own = keys.filter((key) => codecAt(key) === codec);
+      const found = yield* wait(txn.haveRows(own, codec.fence));
+      for (const [i, key] of own.entries()) if (found[i] === true) there.add(key);
+    }
+    return keys.map((key) => there.has(key));
   }
 
   /** Under which key a row of the table referred to is found; undefined: nobody can refer to it. */
@@ -190,6 +219,21 @@ function keyOfIndex(table: TableDescriptor, key: ForeignKeyDescriptor): (row: Ro
   return (row) => must(entries.entry(row, '')).key;
 }
 
+/** The same in the partition that the row belongs to; undefined: there is none. */
+function keyInPartition(tree: Member, key: ForeignKeyDescriptor): (row: Row) => Key | undefined {
+  const known = new Map<Member, (row: Row) => Key>();
+  return (row) => {
+    const leaf = leafFor(tree, row);
+    if (leaf === undefined) return undefined;
+    let keyOf = known.get(leaf);
+    if (keyOf === undefined) {
+      const ids = key.referencedColumnIds.map((id) => columnIdIn(leaf.table, tree.table, id));
+      known.set(leaf, (keyOf = keyOfIndex(leaf.table, { ...key, referencedColumnIds: ids })));
+    }
+    return keyOf(rowAt(row, leaf.ordinals));
+  };
+}
+
 function shownKey(
   table: TableDescriptor,
   ordinals: readonly number[],
@@ -211,10 +255,11 @@ export function linkOf(
   from: TableDescriptor,
   key: ForeignKeyDescriptor,
   to: TableDescriptor,
+  tree?: Member,
 ): ForeignKeyLink {
   const known = links.get(key);
-  if (known?.from === from && known.to === to) return known;
-  const link = new ForeignKeyLink(from, key, to);
+  if (known?.from === from && known.to === to && known.tree === tree) return known;
+  const link = new ForeignKeyLink(from, key, to, tree);
   links.set(key, link);
   return link;
 }

@@ -4,7 +4,7 @@ import type { Key } from '../../src/base/span.ts';
 import { ROW_END, indexPrefix, tableIdOf } from '../../src/kv/keyspace.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/family-tree.ts';
-import { membersById, ordinalsIn, rowAt } from '../catalog/family-tree.ts';
+import { isPartitioned, membersById, ordinalsIn, rowAt } from '../catalog/family-tree.ts';
 import type { PartitionKey, Place } from '../catalog/family.ts';
 import { shownColumn } from '../catalog/index-parts.ts';
 import { PartitionMap, indexOfKey, partitionMapOf, typesOfKey } from '../catalog/partition-map.ts';
@@ -36,6 +36,13 @@ function keyOf({ family }: TableDescriptor): PartitionKey {
 /** One step down from a partitioned table, for a row of the root; undefined: it has no partition for it. */
 export function partitionFor({ table, ordinals, children }: Member, row: Row): Member | undefined {
   return children[partitionMapOf(table).find(keyValues(table, rowAt(row, ordinals))) ?? -1];
+}
+
+/** All steps. */
+export function leafFor(tree: Member, row: Row): Member | undefined {
+  let at: Member | undefined = tree;
+  while (at !== undefined && isPartitioned(at.table)) at = partitionFor(at, row);
+  return at;
 }
 
 /** The member that has the row with this key. */
@@ -78,7 +85,7 @@ export function testOfPlace(table: TableDescriptor, place: Place): (row: Row) =>
 const tests = new WeakMap<TableDescriptor, readonly ((row: Row) => boolean)[]>();
 
 /** Whether the row is within the bounds of the table, and of those above it. */
-export function isInPlace(table: TableDescriptor, row: Row): boolean {
+function isInPlace(table: TableDescriptor, row: Row): boolean {
   let known = tests.get(table);
   if (known === undefined) {
     known = (table.family?.places ?? []).map((place) => testOfPlace(table, place));
@@ -87,7 +94,12 @@ export function isInPlace(table: TableDescriptor, row: Row): boolean {
   return known.every((holds) => holds(row));
 }
 
-/** 23514 for a row that is not. */
+/** 23514 for a row that is not, and for any that is to be written into a partitioned table itself. */
+export function checkOwnRow(table: TableDescriptor, row: Row, format: FormatContext): void {
+  if (isPartitioned(table)) throw noPartition(table, row, format);
+  checkPlace(table, row, format);
+}
+
 export function checkPlace(table: TableDescriptor, row: Row, format: FormatContext): void {
   if (isInPlace(table, row)) return;
   throw new SqlError(
@@ -106,10 +118,9 @@ export function noPartition(table: TableDescriptor, row: Row, format: FormatCont
     return value === null ? 'null' : encodeText(must(types[i]), value, format);
   });
   const detail = `Partition key of the failing row contains (${names.join(', ')}) = (${values.join(', ')}).`;
-  const hasAny = table.family?.children.length !== 0;
   return new SqlError(
     SQLSTATE.CHECK_VIOLATION,
     `no partition of relation "${table.name}" found for row`,
-    { schema: table.schema, table: table.name, detail: hasAny ? detail : undefined },
+    { schema: table.schema, table: table.name, detail },
   );
 }

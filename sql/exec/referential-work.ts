@@ -36,8 +36,17 @@ import { eachReferrer, firstReferred } from './referrers.ts';
 import type { IndexCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { duplicateKey, isTaken } from './deferrable-keys.ts';
-import type { CompiledCheck } from './table-writer.ts';
+import type { CompiledCheck, RowWatcher } from './table-writer.ts';
 import { TableWriter } from './table-writer.ts';
+import type { Member } from '../catalog/family-tree.ts';
+import { isPartitioned } from '../catalog/family-tree.ts';
+import type { Above } from './family-references.ts';
+import {
+  PartitionWatcher,
+  isReferredToAbove,
+  referredToAbove,
+  treeInForce,
+} from './family-references.ts';
 
 /** What is known of tables that a statement does not name. */
 export interface RelatedTables {
@@ -80,28 +89,45 @@ export function checksNewRows(table: TableDescriptor): boolean {
 
 /** The same when keys have changed. */
 export function checksKeys(table: TableDescriptor): boolean {
-  return checksNewRows(table) || table.referencedBy !== undefined;
+  return checksNewRows(table) || table.referencedBy !== undefined || isReferredToAbove(table);
 }
 
 /** By others, or by itself. */
-export function isReferredTo({ id, foreignKeys, referencedBy }: TableDescriptor): boolean {
+export function isReferredTo(table: TableDescriptor): boolean {
+  const { id, foreignKeys, referencedBy } = table;
+  if (isReferredToAbove(table)) return true;
   return referencedBy !== undefined || foreignKeys.some((key) => key.referencedTableId === id);
 }
 
 export class ReferentialWork {
   readonly #ports: ReferentialPorts;
   readonly #changes = new Map<number, ReferentialChanges>();
+  /** Of partitioned tables that are referred to. */
+  readonly #trees = new Map<number, Member>();
 
   constructor(ports: ReferentialPorts) {
     this.#ports = ports;
   }
 
   /** To be told of the changes of a table. */
-  *changesOf(table: TableDescriptor): Steps<ReferentialChanges> {
+  *changesOf(table: TableDescriptor): Steps<RowWatcher> {
+    const own = yield* this.#changesIn(table);
+    if (!isReferredToAbove(table)) return own;
+    const above: Above[] = [];
+    for (const parent of yield* referredToAbove(table, this.#ports.tables)) {
+      above.push({ table: parent, watcher: yield* this.#changesIn(parent) });
+    }
+    return new PartitionWatcher(table, own, above);
+  }
+
+  /** The rows of a partitioned table refer to others by the keys of its partitions. */
+  *#changesIn(table: TableDescriptor): Steps<ReferentialChanges> {
     const known = this.#changes.get(table.id);
     if (known !== undefined) return known;
     const outgoing: ForeignKeyLink[] = [];
-    for (const key of table.foreignKeys) outgoing.push(yield* this.#linkFrom(table, key));
+    const hasRows = !isPartitioned(table);
+    for (const key of hasRows ? table.foreignKeys : [])
+      outgoing.push(yield* this.#linkFrom(table, key));
     const incoming: ForeignKeyLink[] = [];
     for (const { tableId, version } of table.referencedBy ?? []) {
       const from = yield* this.#ports.tables.byId(tableId);
@@ -110,14 +136,17 @@ export class ReferentialWork {
         if (from === undefined) this.#ports.tables.forget(table.id);
         throw new SchemaMismatch(tableId, version);
       }
+      if (isPartitioned(from)) continue;
       const keys = from.foreignKeys.filter((key) => key.referencedTableId === table.id);
-      for (const key of keys) incoming.push(linkOf(from, key, table));
+      for (const key of keys) incoming.push(linkOf(from, key, table, yield* this.#treeOf(table)));
     }
     incoming.push(...outgoing.filter((link) => link.to === table));
     incoming.sort((a, b) => (a.key.oid ?? 0) - (b.key.oid ?? 0));
     const { ctx, tables } = this.#ports;
     const { deferred } = tables;
-    const keys = codecOf(table).indexes.filter(({ index }) => index.timing !== undefined);
+    const keys = codecOf(table).indexes.filter(
+      ({ index }) => hasRows && index.timing !== undefined,
+    );
     const links = { outgoing, incoming, keys };
     const changes = new ReferentialChanges(links, { ctx, deferred }, (written) =>
       this.#missing(written),
@@ -133,11 +162,20 @@ export class ReferentialWork {
     const to = yield* tables.byId(id);
     const referrer = to?.referencedBy?.find(({ tableId }) => tableId === table.id);
     if (to !== undefined && referrer !== undefined && referrer.version <= table.version) {
-      return linkOf(table, key, to);
+      return linkOf(table, key, to, yield* this.#treeOf(to));
     }
     // One of the two is not what it was when the other was read.
     tables.forget(table.id);
     throw new SchemaMismatch(id, to?.version ?? 0);
+  }
+
+  *#treeOf(table: TableDescriptor): Steps<Member | undefined> {
+    if (!isPartitioned(table)) return undefined;
+    const { tables, txn } = this.#ports;
+    const known = this.#trees.get(table.id);
+    const tree = known?.table === table ? known : yield* treeInForce(table, tables, txn);
+    this.#trees.set(table.id, tree);
+    return tree;
   }
 
   /** Throws 23503 for the first row that violates a foreign key. */
@@ -254,11 +292,11 @@ export class ReferentialWork {
         else others.push(each);
       }
     }
-    for (const [table, references] of byTable) {
+    for (const references of byTable.values()) {
       for (let at = 0; at < references.length; at += KEYS_AT_ONCE) {
         const part = references.slice(at, at + KEYS_AT_ONCE);
         const keys = part.map(({ to }) => must(to));
-        const found = yield* wait(txn.haveRows(keys, codecOf(table).fence));
+        const found = yield* must(part[0]).link.haveRows(txn, keys);
         missing.push(...part.filter((_, i) => found[i] !== true));
       }
     }
@@ -329,7 +367,7 @@ export class ReferentialWork {
     let left = gone;
     if (mayReturn) {
       const keys = gone.map(({ key }) => key);
-      const found = yield* wait(txn.haveRows(keys, codecOf(link.to).fence));
+      const found = yield* link.haveRows(txn, keys);
       left = gone.filter((_, i) => found[i] !== true);
     }
     const rows = new Map(left.map(({ key, before }) => [key, before]));

@@ -39,6 +39,7 @@ import type { ReadContext } from '../types/format-context.ts';
 import { codecOf, IndexCodec } from './table-codec.ts';
 import { emptyRow } from './table-writer.ts';
 import { statisticsOf } from './table-sample.ts';
+import type { Member } from '../catalog/family-tree.ts';
 
 export interface RewritePorts extends ExecPorts {
   readonly kv: KvClient;
@@ -186,15 +187,28 @@ export class TableRewrite implements SchemaRows {
     });
   }
 
-  /** NB: nobody else writes to either table until the transaction ends: nothing rests on the rows referred to. */
+  *holdsOfAll(table: TableDescriptor, holds: (row: Row) => boolean): Steps<boolean> {
+    const codec = codecOf(table);
+    const found = { holds: true };
+    yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
+      found.holds &&= rows.every((row) => holds(codec.readRow(row)));
+    });
+    return found.holds;
+  }
+
+  /**
+   * NB: nobody else writes to either table until the transaction ends: nothing rests on the rows referred to. But it does on
+   * those of partitions, whose fences may not be this transaction's yet.
+   */
   *verifyForeignKey(
     table: TableDescriptor,
     key: ForeignKeyDescriptor,
     referenced: TableDescriptor,
+    tree?: Member,
   ): Steps<void> {
     const { txn, format } = this.#ports;
     const codec = codecOf(table);
-    const link = linkOf(table, key, referenced);
+    const link = linkOf(table, key, referenced, tree);
     const read = codec.readerOf(link.fromOrdinals);
     yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
       const wanted = new Map<Key, Row>();
@@ -206,10 +220,10 @@ export class TableRewrite implements SchemaRows {
         wanted.set(to.key, row);
       }
       const { readCount } = txn;
-      const found = yield* wait(txn.haveRows([...wanted.keys()], codecOf(referenced).fence));
+      const found = yield* link.haveRows(txn, [...wanted.keys()]);
       const missing = [...wanted.values()].find((_, i) => found[i] !== true);
       if (missing !== undefined) throw link.notPresent(missing, format);
-      txn.forgetReads({ readCount }, referenced.id);
+      if (tree === undefined) txn.forgetReads({ readCount }, referenced.id);
     });
   }
 

@@ -28,6 +28,7 @@ import { keyDetail, rowDetail } from './constraint-details.ts';
 import { tryPutPacked } from './packed-insert.ts';
 import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
+import { checkOwnRow } from './partition-routes.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -36,12 +37,18 @@ export interface CompiledCheck {
   readonly holds: (row: Row) => boolean;
 }
 
+/** A row as it is to be in another partition. */
+export interface MovedRow {
+  readonly table: TableDescriptor;
+  readonly row: Row;
+}
+
 /** Hears of every row that is written. */
 export interface RowWatcher {
   /** `key`: its key. */
   inserted(row: Row, key: Key): void;
   updated(before: Row, after: Row, keys: { readonly before: Key; readonly after: Key }): void;
-  removed(row: Row): void;
+  removed(row: Row, moved?: MovedRow): void;
   /** A batch is complete. */
   rest(): Steps<void>;
 }
@@ -87,6 +94,23 @@ interface CheckedRows {
   readonly failure: { readonly row: number; readonly error: unknown } | undefined;
 }
 
+/** What statements write their rows by: the writer of a table, or that of a parent (family-writer.ts). */
+export type RowWriter = Pick<
+  TableWriter,
+  | 'table'
+  | 'failedRow'
+  | 'completed'
+  | 'codecAt'
+  | 'keyOf'
+  | 'rowOf'
+  | 'checkRow'
+  | 'insert'
+  | 'conflictOf'
+  | 'insertChecked'
+  | 'update'
+  | 'remove'
+>;
+
 export class TableWriter {
   readonly table: TableDescriptor;
   readonly codec: TableCodec;
@@ -107,7 +131,21 @@ export class TableWriter {
     return this.codec.withGenerated(row);
   }
 
-  /** NOT NULL and CHECK. */
+  /** Of the table that has the row with this key. */
+  codecAt(_key: Key): TableCodec {
+    return this.codec;
+  }
+
+  /** Of the row that `conflictOf` was asked about, or of what has become of the one in its way. */
+  keyOf(row: Row): Key {
+    return this.codec.primaryKey(row);
+  }
+
+  rowOf(stored: KvRow): Datum[] {
+    return this.codec.readRow(stored);
+  }
+
+  /** NOT NULL, CHECK, and the bounds of a partition. */
   checkRow(row: Row): void {
     const { columns } = this.table;
     for (let i = 0; i < columns.length; i++) {
@@ -126,6 +164,7 @@ export class TableWriter {
         ? viewViolation(check.name, detail)
         : checkViolation(this.table, check.name, detail);
     }
+    if (this.table.family !== undefined) checkOwnRow(this.table, row, this.#ports.format);
   }
 
   /** Inserts rows that have to be new: 23505 for the first that is not. `locks`: one row, whose keys are locked. */
@@ -235,10 +274,10 @@ export class TableWriter {
   }
 
   /** Removes a row; `key` is its key. The caller has locked it. */
-  remove(key: Key, before: Row): MaybePromise<void> {
+  remove(key: Key, before: Row, moved?: MovedRow): MaybePromise<void> {
     const { txn } = this.#ports;
     const { fence, indexes } = this.codec;
-    this.#ports.watcher?.removed(before);
+    this.#ports.watcher?.removed(before, moved);
     this.#ports.written?.add(key);
     let done = txn.delete(key, fence);
     const pieces = indexes.length === 0 ? '' : this.codec.piecesOfKey(key);

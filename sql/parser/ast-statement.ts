@@ -322,7 +322,7 @@ export interface MaintenanceTarget {
 }
 export interface LockTable {
   readonly kind: 'lock table';
-  readonly tables: readonly QualifiedName[];
+  readonly tables: Truncate['tables'];
   /** Lower case: 'access exclusive' when not given. */
   readonly mode: string;
   readonly nowait: boolean;

@@ -5,25 +5,14 @@ import { scalarsOfChange } from '../algebra/change-parts.ts';
 import { columnsIn } from '../algebra/walk.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { checksKeys, isReferredTo } from '../exec/referential-work.ts';
-import type { ChangeNode } from './change-plan.ts';
-import type { TableCheck } from './change-writing.ts';
-import {
-  compileSet,
-  locatedSource,
-  movesEntries,
-  withReferences,
-  writerFor,
-} from './change-writing.ts';
+import type { ChangeParts } from './change-plan.ts';
+import { compileSet, locatedSource, movesEntries } from './change-writing.ts';
 import type { CaseStep, CaseWork } from './merge-rows.ts';
 import { mergeRows } from './merge-rows.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import { compilePolicies } from './policy-checks.ts';
 
-export function buildMerge(
-  builder: PlanBuilder,
-  change: MergeChange,
-  checks: readonly TableCheck[],
-): ChangeNode {
+export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangeParts {
   const { scan, cases } = change;
   const { table } = scan;
   const needed = new Set<ColumnId>(scan.columns.map((column) => column.id));
@@ -37,10 +26,8 @@ export function buildMerge(
     title: `Merge on ${table.name}`,
     details: [],
     point: undefined,
-    run: (frame) =>
-      withReferences(isLinked ? table : undefined, frame, (watcher) =>
-        mergeRows(source.open(frame), work, writerFor(table, checks, frame, watcher), frame),
-      ),
+    isLinked,
+    write: (frame, writer) => mergeRows(source.open(frame), work, writer, frame),
   };
 }
 
@@ -55,7 +42,7 @@ function compileCase(
   const step = ((): CaseStep => {
     switch (action.kind) {
       case 'update': {
-        const isMoving = movesEntries(scan.table, action.set);
+        const isMoving = scan.tree !== undefined || movesEntries(scan.table, action.set);
         return { kind: 'update', set: compileSet(action.set, env), isMoving };
       }
       case 'insert':

@@ -18,7 +18,7 @@ import { isSystemRelation } from '../catalog/system/system-table.ts';
 import type { Batch, Operator } from '../exec/operator.ts';
 import { checksKeys, checksNewRows, isReferredTo } from '../exec/referential-work.ts';
 import { codecOf } from '../exec/table-codec.ts';
-import type { TableWriter } from '../exec/table-writer.ts';
+import type { RowWriter, TableWriter } from '../exec/table-writer.ts';
 import type { Changed, ConflictWork, DeleteWork, InsertWork, UpdateWork } from './change-rows.ts';
 import { deleteRows, insertRows, updateRows } from './change-rows.ts';
 import type { Frame } from '../compile/frame.ts';
@@ -39,6 +39,7 @@ import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
 import { pointDelete, pointInsert, pointUpdate, pointUpsert } from './point-plan.ts';
 import { RowsOperator } from '../exec/operators/row-operators.ts';
+import { treeOfChange, writeFamily } from './family-writing.ts';
 
 /** A change, ready to run. */
 export interface ChangeNode {
@@ -50,23 +51,42 @@ export interface ChangeNode {
   readonly point: PointProgram | undefined;
 }
 
+/** The same, before it is known who writes the rows. */
+export interface ChangeParts extends Omit<ChangeNode, 'run'> {
+  /** Foreign keys have to do with it, where it changes one table. */
+  readonly isLinked: boolean;
+  readonly write: (frame: Frame, writer: RowWriter) => Steps<Changed>;
+}
+
 export function tableOf(change: Change): TableDescriptor {
   return change.kind === 'insert' ? change.table : change.scan.table;
 }
 
 export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
-  const node = nodeOf(builder, change);
-  return { ...node, run: (frame) => runCounted(node, tableOf(change), frame) };
+  const table = tableOf(change);
+  const tree = treeOfChange(change);
+  const ofViews = viewChecks(builder, change);
+  const checks = [...builder.checksOf(table), ...ofViews];
+  const { isLinked, write, ...node } = partsOf(builder, change, checks);
+  if (tree !== undefined) {
+    const isOnlyInserting = change.kind === 'insert' && change.onConflict?.update === undefined;
+    const family = { tree, isOnlyInserting, checksOf: builder.checksOf, viewChecks: ofViews };
+    return { ...node, point: undefined, run: (frame) => writeFamily(family, frame, write) };
+  }
+  const run = (frame: Frame): Steps<Changed> =>
+    withReferences(isLinked ? table : undefined, frame, (watcher) =>
+      write(frame, writerFor(table, checks, frame, watcher)),
+    );
+  return { ...node, run: (frame) => counted(run(frame), table, frame) };
 }
 
-function* runCounted(node: ChangeNode, { id }: TableDescriptor, frame: Frame): Steps<Changed> {
-  const changed = yield* node.run(frame);
+function* counted(run: Steps<Changed>, { id }: TableDescriptor, frame: Frame): Steps<Changed> {
+  const changed = yield* run;
   frame.execution.related.countChanges(id, changed.count);
   return changed;
 }
 
-function nodeOf(builder: PlanBuilder, change: Change): ChangeNode {
-  const checks = [...builder.checksOf(tableOf(change)), ...viewChecks(builder, change)];
+function partsOf(builder: PlanBuilder, change: Change, checks: readonly TableCheck[]): ChangeParts {
   switch (change.kind) {
     case 'insert':
       return buildInsert(builder, change, checks);
@@ -75,7 +95,7 @@ function nodeOf(builder: PlanBuilder, change: Change): ChangeNode {
     case 'delete':
       return buildDelete(builder, change);
     case 'merge':
-      return buildMerge(builder, change, checks);
+      return buildMerge(builder, change);
   }
 }
 
@@ -126,7 +146,7 @@ function buildInsert(
   builder: PlanBuilder,
   change: InsertChange,
   checks: readonly TableCheck[],
-): ChangeNode {
+): ChangeParts {
   const { table, returning } = change;
   const source = builder.build(change.source);
   const env = builder.env(source.columns);
@@ -141,12 +161,12 @@ function buildInsert(
     policies: compilePolicies(change.policyChecks, rowEnv),
     isSelfReading:
       change.policyChecks.some(({ condition }) => hasSubquery(condition)) ||
-      relsIn(change.source).some((rel) => rel.kind === 'scan' && rel.table.id === table.id),
+      relsIn(change.source).some((rel) => rel.kind === 'scan' && mayShareRows(rel.table, table)),
     // With ON CONFLICT a row is known only when it is written.
     isReading:
       change.onConflict === undefined && returning?.some(({ expr }) => hasSubquery(expr)) === true,
   };
-  const writerOf: WriterOf = (frame, watcher) => writerFor(table, checks, frame, watcher);
+  const writerOf: WriterOf = (frame) => writerFor(table, checks, frame, undefined);
   // What is inserted refers to others; what is updated instead may be referred to.
   const isLinked = work.conflict === undefined ? checksNewRows(table) : checksKeys(table);
   return {
@@ -154,11 +174,13 @@ function buildInsert(
     title: `Insert on ${table.name}`,
     details: change.onConflict === undefined ? [] : ['On Conflict'],
     point: isLinked ? undefined : pointOfInsert(change, source, work, writerOf),
-    run: (frame) =>
-      withReferences(isLinked ? table : undefined, frame, (watcher) =>
-        insertRows(source.open(frame), work, writerOf(frame, watcher), frame),
-      ),
+    isLinked,
+    write: (frame, writer) => insertRows(source.open(frame), work, writer, frame),
   };
+}
+
+function mayShareRows(a: TableDescriptor, b: TableDescriptor): boolean {
+  return a.id === b.id || (a.family !== undefined && b.family !== undefined);
 }
 
 function pointOfInsert(
@@ -213,7 +235,7 @@ function buildUpdate(
   builder: PlanBuilder,
   change: UpdateChange,
   checks: readonly TableCheck[],
-): ChangeNode {
+): ChangeParts {
   const { scan, returning } = change;
   // An update writes whole rows.
   const needed = new Set(scan.columns.map((column) => column.id));
@@ -233,7 +255,7 @@ function buildUpdate(
     returning: returning?.map((item) => env.compile(item.expr)),
   };
   const { table } = scan;
-  const writerOf: WriterOf = (frame, watcher) => writerFor(table, checks, frame, watcher);
+  const writerOf: WriterOf = (frame) => writerFor(table, checks, frame, undefined);
   const isPlain =
     returning === undefined &&
     work.policies.length === 0 &&
@@ -249,14 +271,12 @@ function buildUpdate(
       isPlain && source.point !== undefined && !isMoving && !isLinked
         ? pointUpdate(source.point, work, writerOf)
         : undefined,
-    run: (frame) =>
-      withReferences(isLinked ? table : undefined, frame, (watcher) =>
-        updateRows(source.open(frame), work, writerOf(frame, watcher), frame),
-      ),
+    isLinked,
+    write: (frame, writer) => updateRows(source.open(frame), work, writer, frame),
   };
 }
 
-function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeNode {
+function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeParts {
   const { scan, returning } = change;
   const { table } = scan;
   const isLinked = isReferredTo(table);
@@ -264,14 +284,15 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeNode {
   const needed = new Set<ColumnId>();
   const { indexes, primaryOrdinals } = codecOf(table);
   const ordinals = [...(isLinked ? primaryOrdinals : []), ...indexes.flatMap((i) => i.ordinals)];
-  for (const ordinal of ordinals) needed.add(must(scan.columns[ordinal]).id);
+  for (const ordinal of scan.tree === undefined ? ordinals : scan.columns.keys())
+    needed.add(must(scan.columns[ordinal]).id);
   const { source, env, target } = locatedSource(builder, change, needed);
   const work: DeleteWork = {
     target,
     isReading: returning?.some(({ expr }) => hasSubquery(expr)) === true,
     returning: returning?.map((item) => env.compile(item.expr)),
   };
-  const writerOf: WriterOf = (frame, watcher) => writerFor(table, [], frame, watcher);
+  const writerOf: WriterOf = (frame) => writerFor(table, [], frame, undefined);
   return {
     source,
     details: [],
@@ -280,10 +301,8 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeNode {
       returning === undefined && source.point !== undefined && !isLinked
         ? pointDelete(source.point, target, writerOf)
         : undefined,
-    run: (frame) =>
-      withReferences(isLinked ? table : undefined, frame, (watcher) =>
-        deleteRows(source.open(frame), work, writerOf(frame, watcher), frame),
-      ),
+    isLinked,
+    write: (frame, writer) => deleteRows(source.open(frame), work, writer, frame),
   };
 }
 

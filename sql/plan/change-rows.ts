@@ -15,7 +15,7 @@ import { evaluating } from '../exec/evaluation-wait.ts';
 import { MemoryBudget, datumBytes } from '../exec/memory-budget.ts';
 import type { Operator } from '../exec/operator.ts';
 import { Breather, ROWS_PER_WRITE } from '../exec/operator.ts';
-import type { RowConflict, TableWriter } from '../exec/table-writer.ts';
+import type { RowConflict, RowWriter } from '../exec/table-writer.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
@@ -102,7 +102,7 @@ const BATCH_ROWS = 500;
 export function* insertRows(
   source: Operator,
   work: InsertWork,
-  writer: TableWriter,
+  writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
   const { execution } = frame;
@@ -135,7 +135,7 @@ export function* insertRows(
 
 class Inserter {
   readonly #work: InsertWork;
-  readonly #writer: TableWriter;
+  readonly #writer: RowWriter;
   readonly #frame: Frame;
   readonly #txn: KvTxn;
   readonly #returned: Returned;
@@ -144,7 +144,7 @@ class Inserter {
   /** Rows that this statement has inserted or updated: ON CONFLICT DO UPDATE must not meet them again. */
   readonly #touched: Set<Key>;
 
-  constructor(work: InsertWork, writer: TableWriter, frame: Frame) {
+  constructor(work: InsertWork, writer: RowWriter, frame: Frame) {
     this.#work = work;
     this.#writer = writer;
     this.#frame = frame;
@@ -208,7 +208,7 @@ class Inserter {
     const found = yield* writer.conflictOf(row, conflict.arbiters, true);
     if (found === undefined) {
       yield* wait(writer.insertChecked(row));
-      this.#touched.add(writer.codec.primaryKey(row));
+      this.#touched.add(writer.keyOf(row));
       this.#count++;
       yield* this.#returned.add(row);
       return;
@@ -221,7 +221,6 @@ class Inserter {
     row: Row,
     update: NonNullable<ConflictWork['update']>,
   ): Steps<void> {
-    const { codec } = this.#writer;
     const frame = this.#frame;
     if (this.#touched.has(key)) {
       throw new SqlError(
@@ -236,7 +235,7 @@ class Inserter {
     }
     // NB: a row that was met by its own key is locked already.
     const value = known ?? (yield* this.#lockedValue(key));
-    const before = codec.readRow({ key, value });
+    const before = this.#writer.rowOf({ key, value });
     const both = [...before, ...row];
     const { where } = update;
     // NB: before anything else is asked of a row that the user may not see.
@@ -246,14 +245,14 @@ class Inserter {
     const after = this.#writer.completed(given);
     yield* mustPass(update.ofNew, after, frame);
     yield* this.#writer.update(key, before, after);
-    this.#touched.add(codec.primaryKey(after));
+    this.#touched.add(this.#writer.keyOf(after));
     this.#count++;
     yield* this.#returned.add(after);
   }
 
   *#lockedValue(key: Key): Steps<Uint8Array> {
     const { lock } = this.#frame.execution;
-    const [locked] = yield* wait(this.#txn.lock([key], this.#writer.codec.fence, lock));
+    const [locked] = yield* wait(this.#txn.lock([key], this.#writer.codecAt(key).fence, lock));
     if (locked?.value !== undefined) return locked.value;
     throw internalError('the row in conflict is not there');
   }
@@ -292,7 +291,7 @@ export interface UpdateWork {
 export function* updateRows(
   source: Operator,
   work: UpdateWork,
-  writer: TableWriter,
+  writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
   const { target } = work;
@@ -346,7 +345,7 @@ export interface DeleteWork {
 export function* deleteRows(
   source: Operator,
   work: DeleteWork,
-  writer: TableWriter,
+  writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
   const { target } = work;

@@ -38,6 +38,13 @@ export function* withReferences(
   run: (watcher: RowWatcher | undefined) => Steps<Changed>,
 ): Steps<Changed> {
   if (table === undefined) return yield* run(undefined);
+  const work = referentialWork(frame);
+  const changed = yield* run(yield* work.changesOf(table));
+  if (frame.execution.together === undefined) yield* work.finish();
+  return changed;
+}
+
+export function referentialWork(frame: Frame): ReferentialWork {
   const { execution } = frame;
   const { signal, workMemBytes, lock, isInBlock, evalContext: ctx, related: tables } = execution;
   const { together } = execution;
@@ -58,9 +65,7 @@ export function* withReferences(
     });
   // Of several changes that belong together what counts is how all of them leave the tables.
   if (together !== undefined) together.references = work;
-  const changed = yield* run(yield* work.changesOf(table));
-  if (together === undefined) yield* work.finish();
-  return changed;
+  return work;
 }
 
 /** Whether an assignment may have a row refer to another one. */
@@ -104,7 +109,7 @@ function targetSlots(scan: ScanRel, env: RowEnv): TargetSlots {
 
 const NO_CHECKS: readonly CompiledCheck[] = [];
 
-export type WriterOf = (frame: Frame, watcher?: RowWatcher) => TableWriter;
+export type WriterOf = (frame: Frame) => TableWriter;
 
 export function writerFor(
   table: TableDescriptor,
@@ -120,14 +125,20 @@ export function writerFor(
     isInBlock: execution.isInBlock,
     watcher,
     written: execution.together?.written,
-    checks:
-      checks.length === 0
-        ? NO_CHECKS
-        : checks.map(({ name, condition, isOfView = false }): CompiledCheck => {
-            const holds = isOfView
-              ? (row: Row): boolean => condition(row, frame) === true
-              : (row: Row): boolean => condition(row, frame) !== false;
-            return { name, isOfView, holds };
-          }),
+    checks: compiledChecks(checks, frame),
   });
+}
+
+export function compiledChecks(
+  checks: readonly TableCheck[],
+  frame: Frame,
+): readonly CompiledCheck[] {
+  return checks.length === 0
+    ? NO_CHECKS
+    : checks.map(({ name, condition, isOfView = false }): CompiledCheck => {
+        const holds = isOfView
+          ? (row: Row): boolean => condition(row, frame) === true
+          : (row: Row): boolean => condition(row, frame) !== false;
+        return { name, isOfView, holds };
+      });
 }

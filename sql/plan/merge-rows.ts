@@ -12,13 +12,14 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
 import type { Operator } from '../exec/operator.ts';
 import { Breather, ROWS_PER_WRITE } from '../exec/operator.ts';
-import { lockRows } from '../exec/operators/scan-operators.ts';
-import type { TableWriter } from '../exec/table-writer.ts';
+import { lockRowsAt } from '../exec/operators/scan-operators.ts';
+import type { RowWriter } from '../exec/table-writer.ts';
 import type { Row } from '../types/datum.ts';
 import type { Changed, InsertWork, SetWork, TargetSlots } from './change-rows.ts';
 import { assigned, rowOfValues } from './change-rows.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { mustPass } from './policy-checks.ts';
+import type { CodecAt } from '../exec/operators/scan-operators.ts';
 
 export interface MergeWork {
   /** In rows without a match the key is NULL. */
@@ -47,7 +48,7 @@ const BATCH_ROWS = 500;
 export function* mergeRows(
   source: Operator,
   work: MergeWork,
-  writer: TableWriter,
+  writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
   const merger = new Merger(work, writer, frame);
@@ -74,12 +75,12 @@ interface Chosen {
 
 class Merger {
   readonly #work: MergeWork;
-  readonly #writer: TableWriter;
+  readonly #writer: RowWriter;
   readonly #frame: Frame;
   #inserted: Row[] = [];
   count = 0;
 
-  constructor(work: MergeWork, writer: TableWriter, frame: Frame) {
+  constructor(work: MergeWork, writer: RowWriter, frame: Frame) {
     this.#work = work;
     this.#writer = writer;
     this.#frame = frame;
@@ -131,7 +132,8 @@ class Merger {
     const keys = new Set(chosen.map(({ row }) => this.#keyOf(row)).filter((key) => key !== null));
     if (keys.size === 0) return;
     const { lock } = this.#frame.execution;
-    yield* lockRows(txnOf(this.#frame), [...keys].sort(), this.#writer.codec, lock);
+    const codecAt: CodecAt = (key) => this.#writer.codecAt(key);
+    yield* lockRowsAt(txnOf(this.#frame), [...keys].sort(), codecAt, lock);
   }
 
   *#do({ row, rule }: Chosen): Steps<void> {

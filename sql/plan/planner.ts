@@ -62,6 +62,7 @@ import type {
 import { withNamedReturning } from '../binder/named-oids.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
 import { tablesOf } from '../catalog/family-tree.ts';
+import { treeOfChange } from './family-writing.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
@@ -427,7 +428,9 @@ function returningColumns({ items, sources }: BoundReturning): ResultColumn[] {
 
 function tablesIn(rel: Rel): TableDescriptor[] {
   const changed = relsIn(rel).flatMap((part) => {
-    return part.kind === 'change' ? [tableOf(part.change)] : [];
+    return part.kind === 'change'
+      ? tablesOf({ table: tableOf(part.change), tree: treeOfChange(part.change) })
+      : [];
   });
   return [...new Set([...changed, ...scansIn(rel).flatMap(tablesOf)])];
 }

@@ -106,6 +106,13 @@ export function renameColumn(alteration: Alteration, from: string, to: string): 
       generatedSql: user.generatedSql && renamed(user.generatedSql),
     });
   }
+  const { family } = builder;
+  if (family?.key !== undefined) {
+    const columns = family.key.columns.map(({ expression, ...key }) => {
+      return { ...key, expression: expression && { ...expression, sql: renamed(expression.sql) } };
+    });
+    builder.family = { ...family, key: { ...family.key, columns } };
+  }
   builder.replaceColumn({ ...column, name: to });
 }
 

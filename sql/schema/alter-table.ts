@@ -47,6 +47,7 @@ import {
   replaceInForeignKeys,
   tellReferenced,
   timingOf,
+  verifyReference,
 } from './foreign-keys.ts';
 import {
   changeRowSecurity,
@@ -73,12 +74,13 @@ import { generatedFrom } from '../catalog/generated.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import { checkGenerated, dropExpression, mustLetConvert } from './generated-columns.ts';
 import { takeOverIndex } from './index-options.ts';
+import { descendantsOf } from './family-links.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
 
 /** Everything about one ALTER TABLE on its way. */
-interface Alteration {
+export interface Alteration {
   readonly editor: SchemaEditor;
   readonly before: TableDescriptor;
   readonly builder: TableBuilder;
@@ -127,6 +129,21 @@ export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<
   }
   yield* editor.mustOwn(before);
   editor.mustBeChecked(before, 'ALTER TABLE');
+  yield* alterWith(editor, before, function* (alteration): Steps<boolean> {
+    let isChanged = false;
+    for (const action of inOrder(statement.actions)) {
+      isChanged = (yield* applyAction(alteration, action)) || isChanged;
+    }
+    return isChanged;
+  });
+}
+
+/** Makes the next version of a table, and its rows fit. `change` says whether it has found something to do. */
+export function* alterWith(
+  editor: SchemaEditor,
+  before: TableDescriptor,
+  change: (alteration: Alteration) => Steps<boolean>,
+): Steps<void> {
   const alteration: Alteration = {
     editor,
     before,
@@ -135,11 +152,7 @@ export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<
     rewrite: undefined,
     verify: [],
   };
-  let isChanged = false;
-  for (const action of inOrder(statement.actions)) {
-    isChanged = (yield* applyAction(alteration, action)) || isChanged;
-  }
-  if (isChanged) yield* finish(alteration);
+  if (yield* change(alteration)) yield* finish(alteration);
 }
 
 /** What ALTER TABLE does to sequences too. */
@@ -148,7 +161,7 @@ function isMove(action: AlterTableAction): action is Action<'rename table'> {
 }
 
 /** False when the action has nothing to do. */
-function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<boolean> {
+export function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<boolean> {
   const { builder } = alteration;
   switch (action.kind) {
     case 'add column':
@@ -216,7 +229,7 @@ function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<b
       return false;
     }
     case 'family':
-      throw notSupported(`ALTER TABLE ... ${action.change.toUpperCase()} is not supported here`);
+      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${builder.name}" is not a table`);
     case 'tuning':
       yield* tune(alteration.editor, builder, action.tuning);
       return true;
@@ -434,6 +447,10 @@ function* dropUsers(
     for (const user of yield* usersOf(editor, sequence)) {
       const isHere = user.table.id === before.id;
       if (isHere && user.column.id === column.id) continue;
+      // In tables below it goes too.
+      const isHeir = user.column.isInherited === true && user.column.name === column.name;
+      if (isHeir && (yield* descendantsOf(editor, before)).some(({ id }) => id === user.table.id))
+        continue;
       const dependent = defaultOf(editor, user, sequence);
       // This table is written at the end.
       const drop = function* (): Steps<void> {
@@ -491,14 +508,8 @@ function* addConstraintAction(alteration: Alteration, constraint: TableConstrain
 }
 
 /** That the rows refer to others, once both tables are what they are to be. */
-function verifyLater({ editor, verify }: Alteration, { from, key }: Reference): void {
-  const { catalog, rows } = editor.ports;
-  verify.push(function* (): Steps<void> {
-    const table = yield* catalog.descriptorInTxn(from.id);
-    const referenced = yield* catalog.descriptorInTxn(key.referencedTableId);
-    if (table?.kind !== 'table' || referenced?.kind !== 'table') return;
-    yield* rows.verifyForeignKey(table, key, referenced);
-  });
+export function verifyLater({ editor, verify }: Alteration, reference: Reference): void {
+  verify.push(() => verifyReference(editor, reference));
 }
 
 function* dropConstraint(

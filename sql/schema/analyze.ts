@@ -3,6 +3,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { RelationDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { childIdsOf, isPartitioned } from '../catalog/family-tree.ts';
 
 export interface AnalyzeRelations {
   readonly kind: 'analyze';
@@ -16,9 +17,13 @@ export function* analyzeRelations(
   editor: SchemaEditor,
   { relations, nowMs }: AnalyzeRelations,
 ): Steps<void> {
-  for (const { id } of relations) {
+  // NB: grows on the way.
+  const ids = new Set(relations.map(({ id }) => id));
+  for (const id of ids) {
     const table = yield* editor.ports.catalog.descriptorInTxn(id);
-    if (table?.kind === 'table') yield* analyzeTable(editor, table, nowMs);
+    if (table?.kind !== 'table') continue;
+    yield* analyzeTable(editor, table, nowMs);
+    if (isPartitioned(table)) for (const partition of childIdsOf(table)) ids.add(partition);
   }
 }
 

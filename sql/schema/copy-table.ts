@@ -129,7 +129,12 @@ export function* copyLikeParts(
       const message = `constraint "${check.name}" for relation "${builder.name}" already exists`;
       throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
     }
-    builder.checks.push({ ...check, oid: undefined, comment: commentIf(copied, check.comment) });
+    builder.checks.push({
+      ...check,
+      oid: undefined,
+      isInherited: undefined,
+      comment: commentIf(copied, check.comment),
+    });
   }
   if (!copied.includes('indexes')) return;
   const indexes = source.hasPrimaryKey ? [source.primary, ...source.indexes] : source.indexes;
@@ -170,6 +175,8 @@ export function* copyIndex(
     oid: undefined,
     constraintOid: undefined,
     isBuilding: undefined,
+    parentOid: undefined,
+    lacksParts: undefined,
     isClustered: undefined,
     isReplicaIdentity: undefined,
   };

@@ -15,6 +15,8 @@ import { checkTablespace } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { methodOf, methodParts } from './index-methods.ts';
 import { indexOptionsOf } from './index-options.ts';
+import { childIdsOf, isPartitioned } from '../catalog/family-tree.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
   if (statement.tablespace !== undefined) checkTablespace(statement.tablespace);
@@ -22,6 +24,9 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   const method = methodOf(statement);
   yield* editor.mustOwn(table);
   editor.mustBeChecked(table, 'CREATE INDEX');
+  if (statement.concurrently && isPartitioned(table)) {
+    throw notSupported(`cannot create index on partitioned table "${table.name}" concurrently`);
+  }
   const { schema } = table;
   if (statement.name !== undefined && (yield* editor.isNameTaken(schema, statement.name))) {
     if (!statement.ifNotExists) yield* editor.mustBeFree(schema, statement.name);
@@ -50,6 +55,8 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     columns,
     where,
     isConstraint: false,
+    lacksParts:
+      (statement.only && isPartitioned(table) && childIdsOf(table).length > 0) || undefined,
     ...indexOptionsOf(table, statement),
     ...methodParts(table, columns, method, statement.storage),
     ...(isBuilding ? { isBuilding } : {}),

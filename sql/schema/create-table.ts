@@ -36,12 +36,18 @@ import { printExpression } from '../parser/print.ts';
 import { checkGenerated } from './generated-columns.ts';
 import { indexOptionsOf } from './index-options.ts';
 
-export function* createTable(editor: SchemaEditor, statement: CreateTable): Steps<void> {
-  refuseUnsupported(statement);
-  checkTableParameters(statement.storage);
-  if (statement.tablespace !== undefined) checkTablespace(statement.tablespace);
-  const builder = yield* beginTable(editor, statement);
-  if (builder === undefined) return;
+/** Undefined: it is there already. `inherit` gives it the columns of its parents, and leaves what is still to be done. */
+export function* createTable(
+  editor: SchemaEditor,
+  whole: CreateTable,
+  inherit: (builder: TableBuilder) => Steps<CreateTable>,
+): Steps<TableDescriptor | undefined> {
+  refuseUnsupported(whole);
+  checkTableParameters(whole.storage);
+  if (whole.tablespace !== undefined) checkTablespace(whole.tablespace);
+  const builder = yield* beginTable(editor, whole);
+  if (builder === undefined) return undefined;
+  const statement = yield* inherit(builder);
   const { schema } = builder;
   const constraints: TableConstraint[] = [];
   const likes = new Map<LikeClause, TableDescriptor | undefined>();
@@ -73,6 +79,7 @@ export function* createTable(editor: SchemaEditor, statement: CreateTable): Step
   const table = builder.finish();
   yield* keepTable(editor, table);
   yield* tellReferenced(editor, [], table);
+  return table;
 }
 
 /** Undefined: there is one of the name, and that is no error. */
@@ -349,7 +356,10 @@ function* addCheck(
   }
   const named = columns.length === 1 ? columns : [];
   const name = check.name ?? builder.chooseConstraintName(named, 'check');
-  builder.checks = [...builder.checks, { name, sql, types }];
+  builder.checks = [
+    ...builder.checks,
+    { name, sql, types, noInherit: check.noInherit || undefined },
+  ];
 }
 
 function refuseUnsupported(statement: CreateTable): void {
@@ -359,8 +369,6 @@ function refuseUnsupported(statement: CreateTable): void {
     'a temporary table',
     `Create "${shown}" without TEMP.`,
   );
-  refuse((statement.partitionBy ?? statement.partitionOf) !== undefined, 'partitioning');
-  refuse(statement.inherits.length > 0, 'table inheritance');
   refuse(
     statement.onCommit !== undefined && statement.onCommit !== 'preserve rows',
     'ON COMMIT of a table that is not temporary',

@@ -4,7 +4,7 @@ import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts
 import { referencedIndex } from '../catalog/descriptors.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
-import { referenceAsDependent, referencesTo } from './foreign-keys.ts';
+import { dropForeignKey, referenceAsDependent, referencesTo } from './foreign-keys.ts';
 import { dropIndex } from './index-build.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
@@ -21,7 +21,8 @@ export function* dropOneIndex(
   const target = `index ${index.name}`;
   for (const reference of yield* referencesTo(editor, table)) {
     if (referencedIndex(table, reference.key.referencedColumnIds)?.id !== index.id) continue;
-    dependents.push(referenceAsDependent(editor, reference, target, undefined));
+    const drop = (): Steps<void> => dropForeignKey(editor, reference);
+    dependents.push({ ...referenceAsDependent(editor, reference, target, undefined), drop });
   }
   yield* dropDependents(editor, target, dependents, cascade);
   const newest = yield* editor.ports.catalog.descriptorInTxn(table.id);

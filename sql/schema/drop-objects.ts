@@ -13,7 +13,15 @@ import { dropDependents } from './dependents.ts';
 import { dependentsOfCollation, dropCollation, dropCollations } from './collations.ts';
 import { dropTypes } from './own-types.ts';
 import { dependentsOf, dropType, holdersAsDependents } from './type-dependents.ts';
-import { referenceAsDependent, referencesTo, tellReferenced } from './foreign-keys.ts';
+import { childIdsOf, isPartition, isPartitioned } from '../catalog/family-tree.ts';
+import { descendantsOf, forgetChild } from './family-links.ts';
+import {
+  dropForeignKey,
+  referenceAsDependent,
+  referencesAbove,
+  referencesTo,
+  tellReferenced,
+} from './foreign-keys.ts';
 import { readersOfExtension, removeExtension } from './extensions.ts';
 import { dropOneIndex } from './drop-index.ts';
 import { withoutObject } from './roles/owners.ts';
@@ -100,26 +108,61 @@ function* dropFound(editor: SchemaEditor, found: Found, name: string, how: HowTo
   }
 }
 
-function* dropOneTable(editor: SchemaEditor, table: TableDescriptor, how: HowToDrop): Steps<void> {
+/** With its partitions; other children stand in its way. */
+function* dropOneTable(editor: SchemaEditor, { id }: TableDescriptor, how: HowToDrop): Steps<void> {
+  // What the same statement has dropped before may have taken it along.
+  const table = yield* editor.ports.catalog.descriptorInTxn(id);
+  if (table?.kind !== 'table') return;
+  const tables = [table, ...(yield* descendantsOf(editor, table))];
+  const gone = new Set([...how.gone, ...tables.map((each) => each.id)]);
+  const dependents: Dependent[] = [];
+  for (const each of tables) {
+    dependents.push(...(yield* dependentsOfTable(editor, each, gone)));
+    if (each === table || isPartition(each) || how.gone.has(each.id)) continue;
+    const parent = tables.find((other) => childIdsOf(other).includes(each.id)) ?? table;
+    const [what, on] = [`table ${editor.shown(each)}`, `table ${editor.shown(parent)}`];
+    dependents.push({ what, on, drop: () => dropAlone(editor, each.id, gone) });
+  }
+  const target = `table ${editor.shown(table)}`;
+  for (const { from, key } of yield* referencesAbove(editor, table)) {
+    if (gone.has(from.id) || gone.has(key.referencedTableId)) continue;
+    const drop = (): Steps<void> => dropForeignKey(editor, { from, key });
+    dependents.push({ ...referenceAsDependent(editor, { from, key }, target, undefined), drop });
+  }
+  yield* dropDependents(editor, target, dependents, how.cascade);
+  for (const each of tables) yield* dropAlone(editor, each.id, gone);
+}
+
+function* dependentsOfTable(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  gone: ReadonlySet<number>,
+): Steps<readonly Dependent[]> {
   editor.mustBeChecked(table, 'DROP TABLE');
   const dependents: Dependent[] = [];
   for (const sequence of yield* editor.sequencesOf(table.columns)) {
     for (const user of yield* usersOf(editor, sequence)) {
-      if (user.table.id !== table.id && !how.gone.has(user.table.id)) {
-        dependents.push(defaultOf(editor, user, sequence));
-      }
+      if (!gone.has(user.table.id)) dependents.push(defaultOf(editor, user, sequence));
     }
   }
   const target = `table ${editor.shown(table)}`;
   for (const reference of yield* referencesTo(editor, table)) {
-    if (reference.from.id === table.id || how.gone.has(reference.from.id)) continue;
+    if (gone.has(reference.from.id)) continue;
     dependents.push(referenceAsDependent(editor, reference, target, undefined));
   }
-  dependents.push(...(yield* readersAsDependents(editor, table, target, how.gone)));
-  dependents.push(...(yield* holdersAsDependents(editor, table, how.gone)));
-  yield* dropDependents(editor, target, dependents, how.cascade);
+  dependents.push(...(yield* readersAsDependents(editor, table, target, gone)));
+  dependents.push(...(yield* holdersAsDependents(editor, table, gone)));
+  return dependents;
+}
+
+function* dropAlone(editor: SchemaEditor, id: number, gone: ReadonlySet<number>): Steps<void> {
+  const table = yield* editor.ports.catalog.descriptorInTxn(id);
+  if (table?.kind !== 'table') return;
   yield* editor.dropTable(table);
   yield* tellReferenced(editor, table.foreignKeys, { ...table, foreignKeys: [] });
+  for (const parentId of table.family?.parentIds ?? []) {
+    if (!gone.has(parentId)) yield* forgetChild(editor, parentId, id);
+  }
 }
 
 function* dropOneSequence(
@@ -169,6 +212,9 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
   const dependents = objects
     .filter((object) => object.kind !== 'sequence' || object.ownedBy === undefined)
     .filter(({ id }) => id !== CITEXT_OID)
+    .filter(
+      (object) => object.kind !== 'table' || !gone.has(object.family?.places?.[0]?.parentId ?? 0),
+    )
     .filter((object) => object.kind !== 'view' || object.extensionOid === undefined)
     .map((object): Dependent => {
       const what = `${object.kind} ${editor.shown(object)}`;
@@ -235,11 +281,21 @@ function* tablesToEmpty(
   for (const name of tables) {
     const table = yield* editor.mustTable(name);
     yield* editor.mustHave(table, 'D', []);
-    found.set(table.id, table);
+    if (name.only === true && isPartitioned(table)) {
+      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, 'cannot truncate only a partitioned table', {
+        hint: 'Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly.',
+      });
+    }
+    const below = name.only === true ? [] : yield* descendantsOf(editor, table);
+    for (const each of [table, ...below]) found.set(each.id, each);
   }
   // NB: grows on the way.
   for (const table of found.values()) {
-    for (const { from } of yield* referencesTo(editor, table)) {
+    const references = [
+      ...(yield* referencesTo(editor, table)),
+      ...(yield* referencesAbove(editor, table)),
+    ];
+    for (const { from } of references) {
       if (found.has(from.id)) continue;
       if (!cascade) {
         throw notSupported(
@@ -247,9 +303,14 @@ function* tablesToEmpty(
           `Truncate table "${from.name}" at the same time, or use TRUNCATE ... CASCADE.`,
         ).with({ detail: `Table "${from.name}" references "${table.name}".` });
       }
-      editor.ports.notice('00000', `truncate cascades to table "${from.name}"`);
       yield* editor.mustHave(from, 'D', []);
-      found.set(from.id, from);
+      for (const each of [
+        from,
+        ...(isPartitioned(from) ? yield* descendantsOf(editor, from) : []),
+      ]) {
+        editor.ports.notice('00000', `truncate cascades to table "${each.name}"`);
+        found.set(each.id, each);
+      }
     }
   }
   for (const table of found.values()) editor.mustBeChecked(table, 'TRUNCATE');

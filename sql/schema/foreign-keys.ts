@@ -23,6 +23,7 @@ import { shownName } from './schema-change.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { persistenceOf } from '../catalog/table-kinds.ts';
 import { mustLetRefer } from './generated-columns.ts';
+import { isPartitioned, readTree } from '../catalog/family-tree.ts';
 
 const KEY_COLUMNS_MAX = 32;
 
@@ -234,7 +235,32 @@ export interface Reference {
   readonly key: ForeignKeyDescriptor;
 }
 
-/** Of others and of itself, in the order in which they were made. */
+/** 23503 for a row that refers to none, as both tables are by now. Partitions are verified by their own keys. */
+export function* verifyReference(editor: SchemaEditor, { from, key }: Reference): Steps<void> {
+  const { catalog, rows } = editor.ports;
+  const table = yield* catalog.descriptorInTxn(from.id);
+  const referenced = yield* catalog.descriptorInTxn(key.referencedTableId);
+  if (table?.kind !== 'table' || referenced?.kind !== 'table' || isPartitioned(table)) return;
+  const tree = isPartitioned(referenced)
+    ? yield* readTree(referenced, (id) => catalog.descriptorInTxn(id))
+    : undefined;
+  yield* rows.verifyForeignKey(table, key, referenced, tree);
+}
+
+/** To the tables that it is a partition of. */
+export function* referencesAbove(
+  editor: SchemaEditor,
+  { family }: TableDescriptor,
+): Steps<Reference[]> {
+  const found: Reference[] = [];
+  for (const { parentId, referrers } of family?.places ?? []) {
+    const parent = referrers && (yield* editor.ports.catalog.descriptorInTxn(parentId));
+    if (parent?.kind === 'table') found.push(...(yield* referencesTo(editor, parent)));
+  }
+  return found;
+}
+
+/** Of others and of itself, in the order in which they were made. Their parts in partitions go with them, and are left out. */
 export function* referencesTo(editor: SchemaEditor, table: TableDescriptor): Steps<Reference[]> {
   const found: Reference[] = [];
   const ids = new Set([table.id, ...(table.referencedBy ?? []).map(({ tableId }) => tableId)]);
@@ -242,7 +268,8 @@ export function* referencesTo(editor: SchemaEditor, table: TableDescriptor): Ste
     const from = id === table.id ? table : yield* editor.ports.catalog.descriptorInTxn(id);
     if (from?.kind !== 'table') continue;
     for (const key of from.foreignKeys) {
-      if (key.referencedTableId === table.id) found.push({ from, key });
+      if (key.referencedTableId === table.id && key.parentOid === undefined)
+        found.push({ from, key });
     }
   }
   return found.sort((a, b) => (a.key.oid ?? Infinity) - (b.key.oid ?? Infinity));
@@ -274,6 +301,14 @@ export function referenceAsDependent(
       if (referenced !== undefined) noteChanged(referenced, changed);
     },
   };
+}
+
+/** Where the table referred to stays as it is. */
+export function* dropForeignKey(editor: SchemaEditor, { from, key }: Reference): Steps<void> {
+  const table = yield* editor.ports.catalog.descriptorInTxn(from.id);
+  if (table?.kind !== 'table') return;
+  const left = table.foreignKeys.filter(({ name }) => name !== key.name);
+  yield* tellReferenced(editor, table.foreignKeys, yield* changeKeys(editor, table, left));
 }
 
 function* changeKeys(

@@ -189,6 +189,7 @@ function editorOf(kv: KvClient, txn: KvTxn, signal: AbortSignal, database: numbe
     txn,
     lock: LOCK,
     searchPath: [],
+    unsettled: new Map(),
     objectIds: new ObjectIds(kv),
     rows: {
       fillIndex: none,
@@ -197,6 +198,7 @@ function editorOf(kv: KvClient, txn: KvTxn, signal: AbortSignal, database: numbe
       verifyCheck: none,
       verifyColumn: none,
       verifyForeignKey: none,
+      holdsOfAll: none,
       isEmpty: none,
       isLarge: none,
       statistics: none,

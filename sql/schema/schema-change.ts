@@ -64,6 +64,7 @@ import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import { tellHolders } from './type-holders.ts';
+import type { Member } from '../catalog/family-tree.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -91,7 +92,9 @@ export interface SchemaRows {
     table: TableDescriptor,
     key: ForeignKeyDescriptor,
     referenced: TableDescriptor,
+    tree?: Member,
   ): Steps<void>;
+  holdsOfAll(table: TableDescriptor, holds: (row: readonly Datum[]) => boolean): Steps<boolean>;
   isEmpty(table: TableDescriptor): Steps<boolean>;
   /** Whether its rows are too many to keep writers waiting while they are gone through. */
   isLarge(table: TableDescriptor): Steps<boolean>;
@@ -169,6 +172,8 @@ export interface SchemaPorts {
   readonly rows: SchemaRows;
   readonly expressions: SchemaExpressions;
   readonly objectIds: ObjectIds;
+  /** Tables with a family that have been written, as they were before: see family-passing.ts. */
+  readonly unsettled: Map<number, TableDescriptor | undefined>;
   uniqueInt(): bigint;
   /** Of the cluster. */
   nodes(): readonly NodeInfo[];
@@ -442,6 +447,8 @@ export class SchemaEditor {
     const keepsReads = known !== undefined && onlyAdds(known, table);
     yield* wait(txn.bumpFence({ tableId: table.id, version: table.version, keepsReads }, lock));
     yield* catalog.write(table);
+    const { unsettled } = this.ports;
+    if (table.family !== undefined && !unsettled.has(table.id)) unsettled.set(table.id, known);
     yield* this.#writeUses(table.id, known && readByPolicies(known), readByPolicies(table));
     yield* tellHolders(this, known, table);
   }

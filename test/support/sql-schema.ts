@@ -5,7 +5,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { KvTxn } from '../../src/kv/kv-client.ts';
 import { CatalogCache } from '../../sql/catalog/catalog-cache.ts';
 import { alterTable } from '../../sql/schema/alter-table.ts';
-import { createTable } from '../../sql/schema/create-table.ts';
+import { createInFamily } from '../../sql/schema/family-create.ts';
 import { createIndex, createSchema } from '../../sql/schema/create-objects.ts';
 import { dropObjects, truncate } from '../../sql/schema/drop-objects.ts';
 import { BOOTSTRAP } from '../../sql/catalog/roles/roles-descriptor.ts';
@@ -67,6 +67,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
       conversion: () => () => null,
       valueCheck: () => () => undefined,
     },
+    unsettled: new Map(),
     objectIds: new ObjectIds(kv),
     buildLater: undefined,
     hasUnchecked: () => false,
@@ -88,7 +89,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     const statement = parseStatements(text)[0]?.statement;
     switch (statement?.kind) {
       case 'create table':
-        return createTable(editor, statement);
+        return createInFamily(editor, statement);
       case 'alter table':
         return alterTable(editor, statement);
       case 'create index':

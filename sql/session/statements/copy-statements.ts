@@ -38,6 +38,11 @@ import type { Job, RunMode } from './statement-runner.ts';
 import { findRelation, findTable, sequenceNames } from '../table-lookup.ts';
 import { defaultSqlOf } from '../../catalog/held-types.ts';
 import { relatedTables } from '../run/related-tables.ts';
+import type { Member } from '../../catalog/family-tree.ts';
+import { isPartitioned, tablesOf } from '../../catalog/family-tree.ts';
+import { treeInForce } from '../../exec/family-references.ts';
+import { FamilyWriter } from '../../exec/family-writer.ts';
+import type { RowWriter } from '../../exec/table-writer.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -72,12 +77,19 @@ export function* runCopy(
   if (statement.table === undefined) throw notSupported('COPY from a query');
   const { table: name } = statement;
   const references = referentialWork(ctx, must(ctx.block));
-  const table = yield* restarting(
+  const { table, tree } = yield* restarting(
     ctx,
     () => tableInForce(ctx, name, references),
     () => true,
   );
-  return yield* copyIn(ctx, call, { table, references }, format);
+  return yield* copyIn(ctx, call, { table, tree, references }, format);
+}
+
+interface CopyInto {
+  readonly table: TableDescriptor;
+  /** Of a partitioned table. */
+  readonly tree: Member | undefined;
+  readonly references: ReferentialWork;
 }
 
 /** The table in the version that its fence has: once data comes in, it is too late to find out. */
@@ -85,16 +97,19 @@ function* tableInForce(
   ctx: SessionContext,
   name: QualifiedName,
   references: ReferentialWork,
-): Steps<TableDescriptor> {
+): Steps<Omit<CopyInto, 'references'>> {
   const table = yield* tableToCopy(ctx, name, 'to');
   const { block } = ctx;
-  if (block === undefined) return table;
+  if (block === undefined) return { table, tree: undefined };
   // Only the newest schema can be written by.
   if (block.catalog.isAtSnapshot) throw new SchemaMismatch(table.id, table.version);
-  const codec = codecOf(table);
-  yield* wait(block.txn.get(codec.prefix, codec.fence));
-  if (checksNewRows(table)) yield* references.changesOf(table);
-  return table;
+  const tree = isPartitioned(table) ? yield* treeInForce(table, ctx.related, block.txn) : undefined;
+  for (const each of tablesOf({ table, tree })) {
+    const codec = codecOf(each);
+    yield* wait(block.txn.get(codec.prefix, codec.fence));
+    if (checksNewRows(each)) yield* references.changesOf(each);
+  }
+  return { table, tree };
 }
 
 function* tableToCopy(
@@ -115,10 +130,11 @@ function* tableToCopy(
 function* copyIn(
   ctx: SessionContext,
   call: CopyCall,
-  { table, references }: { readonly table: TableDescriptor; readonly references: ReferentialWork },
+  into: CopyInto,
   format: CopyFormat,
 ): Steps<string> {
   const { statement, mode, job } = call;
+  const { table, tree, references } = into;
   const { block, shared } = ctx;
   if (block === undefined) return 'COPY 0';
   if (block.isReadOnly) {
@@ -135,14 +151,7 @@ function* copyIn(
     const message = 'COPY FROM not supported with row-level security';
     throw notSupported(message, 'Use INSERT statements instead.');
   }
-  const writer = new TableWriter(table, {
-    txn: block.txn,
-    lock: lockOptions(ctx),
-    format: evalContext,
-    isInBlock: block.isExplicit,
-    checks: relatedTables(ctx).checksOf(table, evalContext),
-    watcher: checksNewRows(table) ? yield* references.changesOf(table) : undefined,
-  });
+  const writer = yield* writerInto(ctx, into, evalContext);
   const defaults = table.columns.flatMap((column, ordinal) => {
     if (ordinals.includes(ordinal)) return [];
     if (column.isHidden) return [{ ordinal, evaluate: () => shared.kv.uniqueInt() }];
@@ -164,8 +173,30 @@ function* copyIn(
   const ports = { ...execPorts(ctx), format: evalContext, warn };
   const count = yield* copyFrom(target, input, format, ports);
   yield* references.finish();
-  block.changes.add(table.id, count);
+  if (tree === undefined) block.changes.add(table.id, count);
   return `COPY ${count}`;
+}
+
+function* writerInto(
+  ctx: SessionContext,
+  { table, tree, references }: CopyInto,
+  format: SessionEvalContext,
+): Steps<RowWriter> {
+  const { txn, isExplicit: isInBlock, changes } = must(ctx.block);
+  const ports = { txn, lock: lockOptions(ctx), format, isInBlock };
+  const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {
+    const checks = relatedTables(ctx).checksOf(each, format);
+    const watcher = checksNewRows(each) ? yield* references.changesOf(each) : undefined;
+    return new TableWriter(each, { ...ports, checks, watcher });
+  };
+  if (tree === undefined) return yield* writerOf(table);
+  return new FamilyWriter(tree, {
+    ...ports,
+    checks: [],
+    writerOf,
+    newRowId: () => ctx.shared.kv.uniqueInt(),
+    count: (tableId, rows) => changes.add(tableId, rows),
+  });
 }
 
 interface OutputCall extends CopyCall {
@@ -232,6 +263,11 @@ function* copySource(
     const table = yield* tableToCopy(ctx, statement.table, 'from');
     const ordinals = copyOrdinals(table, statement);
     mustCopy(ctx, table, 'to', ordinals);
+    if (isPartitioned(table)) {
+      const message = `cannot copy from partitioned table "${table.name}"`;
+      const hint = 'Try the COPY (SELECT ...) TO variant.';
+      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, { hint });
+    }
     const names = ordinals.map((ordinal) => table.columns[ordinal]?.name ?? '');
     if (seesSome(ctx, table)) {
       return yield* shownRows(ctx, planned, { table, names }, evalContext);
@@ -315,7 +351,7 @@ function* shownRows(
   evalContext: SessionEvalContext,
 ): Steps<CopySource> {
   const from = `${quoteIdentifier(table.schema)}.${quoteIdentifier(table.name)}`;
-  const text = `SELECT ${names.map(quoteIdentifier).join(', ')} FROM ${from}`;
+  const text = `SELECT ${names.map(quoteIdentifier).join(', ')} FROM ONLY ${from}`;
   const [parsed] = parseStatements(text);
   if (parsed?.statement.kind !== 'query') throw internalError('COPY of a table is no query');
   const plan = yield* planned.plan({ text, declaredTypes: [] }, parsed.statement);

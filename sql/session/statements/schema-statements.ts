@@ -1,12 +1,13 @@
 /** Schema statements in a session: the block they run in, their tags, and their restart when the snapshot moves. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { alterTable } from '../../schema/alter-table.ts';
+import { alterInFamily } from '../../schema/family-alter.ts';
 import type { AnalyzeRelations } from '../../schema/analyze.ts';
 import { analyzeRelations } from '../../schema/analyze.ts';
 import { commentOn } from '../../schema/comment.ts';
 import { createExtension, dropExtension } from '../../schema/extensions.ts';
-import { createTable } from '../../schema/create-table.ts';
+import { createInFamily } from '../../schema/family-create.ts';
+import { settleFamilies } from '../../schema/family-passing.ts';
 import type { TableOfQuery } from '../../schema/table-of-query.ts';
 import { createTableOf } from '../../schema/table-of-query.ts';
 import { alterDefaultPrivileges } from '../../schema/roles/default-privileges.ts';
@@ -118,6 +119,8 @@ export function* runSchemaStatement(
     yield* isAboutDatabase(statement)
       ? runDatabaseStatement(ctx, { editor, block }, statement, isAlone)
       : apply(editor, statement);
+    yield* settleFamilies(editor);
+    yield* settleFamilies(editor);
     for (const notice of notices) ctx.notice(sink, notice);
     return tagOf(statement);
   };
@@ -197,6 +200,7 @@ function makeEditor(
     }),
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds,
+    unsettled: new Map(),
     buildLater,
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),
@@ -223,7 +227,7 @@ function apply(
     case 'analyze':
       return analyzeRelations(editor, statement);
     case 'create table':
-      return createTable(editor, statement);
+      return createInFamily(editor, statement);
     case 'create table as':
       return createTableOf(editor, statement);
     case 'create index':
@@ -245,7 +249,7 @@ function apply(
     case 'alter sequence':
       return alterSequence(editor, statement);
     case 'alter table':
-      return alterTable(editor, statement);
+      return alterInFamily(editor, statement);
     case 'comment':
       return commentOn(editor, statement);
     case 'alter type':

@@ -16,6 +16,7 @@ import { mustLock } from './rights-checks.ts';
 import type { SessionContext } from '../session-context.ts';
 import { findTable } from '../table-lookup.ts';
 import { mustBlock } from './transaction-statements.ts';
+import { childIdsOf } from '../../catalog/family-tree.ts';
 
 /** `share` is what changes of rows have. */
 const STRENGTHS: Readonly<Record<string, LockStrength>> = {
@@ -46,9 +47,14 @@ export function* lockTables(ctx: SessionContext, statement: LockTable): Steps<st
     mustLock(ctx, table, statement.mode);
     if (isSystemRelation(table)) continue;
     try {
-      yield* wait(txn.lockTable(table.id, how));
-      const lock = { tableId: table.id, mode: shownMode(statement.mode) };
-      block.tableLocks = [...block.tableLocks, lock];
+      // NB: grows on the way.
+      const ids = new Set([table.id]);
+      for (const tableId of ids) {
+        yield* wait(txn.lockTable(tableId, how));
+        block.tableLocks = [...block.tableLocks, { tableId, mode: shownMode(statement.mode) }];
+        const locked = name.only === true ? undefined : yield* block.catalog.byId(tableId);
+        for (const id of locked?.kind === 'table' ? childIdsOf(locked) : []) ids.add(id);
+      }
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
       throw new SqlError(

@@ -1,0 +1,268 @@
+/**
+ * Changes of rows through a parent. Rows come as the parent has them; each is written by the writer of the table that it
+ * belongs to, as any row of that table is. One whose partition key changes is deleted there and inserted here.
+ *
+ * A row goes down through a partitioned table only when that one's fence has been asked: so the commit fails if a partition
+ * has come or gone meanwhile. In a block the fence gets a share, and such a change waits instead.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { Key } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { run, wait } from '../../src/base/steps.ts';
+import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { Member } from '../catalog/family-tree.ts';
+import { isPartitioned, rowAt } from '../catalog/family-tree.ts';
+import { SqlError, notSupported, viewViolation } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Datum, Row } from '../types/datum.ts';
+import { rowDetail } from './constraint-details.ts';
+import {
+  checkPlace,
+  leafFor,
+  memberAt,
+  noPartition,
+  noRowKey,
+  partitionFor,
+  rowInFamily,
+} from './partition-routes.ts';
+import type { TableCodec } from './table-codec.ts';
+import { codecOf } from './table-codec.ts';
+import type { RowConflict, RowWriter, TableWriter, WriterPorts } from './table-writer.ts';
+
+/** `checks`: of views, over the parent's rows. */
+export interface FamilyPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
+  writerOf(table: TableDescriptor): Steps<TableWriter>;
+  newRowId(): bigint;
+  /** So many rows of a table have been written. */
+  count(tableId: number, rows: number): void;
+}
+
+/** A row as the table has it that it belongs to. */
+interface Routed {
+  readonly member: Member;
+  readonly writer: TableWriter;
+  readonly row: Row;
+}
+
+/** New rows of one table, and where each stood among all. */
+interface Share {
+  readonly writer: TableWriter;
+  readonly rows: Row[];
+  readonly places: number[];
+}
+
+interface Failure {
+  readonly place: number;
+  readonly error: SqlError;
+}
+
+export class FamilyWriter implements RowWriter {
+  readonly table: TableDescriptor;
+  failedRow = 0;
+  readonly #tree: Member;
+  readonly #ports: FamilyPorts;
+  readonly #writers = new Map<Member, TableWriter>();
+  /** Partitioned tables that are known to be in force. */
+  readonly #entered = new Set<Member>();
+  /** What `conflictOf` was asked about last. */
+  #proposed: (Routed & { readonly given: Row }) | undefined;
+
+  constructor(tree: Member, ports: FamilyPorts) {
+    this.table = tree.table;
+    this.#tree = tree;
+    this.#ports = ports;
+  }
+
+  completed(row: Row): Row {
+    return codecOf(this.table).withGenerated(row);
+  }
+
+  codecAt(key: Key): TableCodec {
+    return codecOf(memberAt(this.#tree, key).table);
+  }
+
+  keyOf(row: Row): Key {
+    const { member, writer, given, row: own } = must(this.#proposed);
+    return writer.keyOf(row === given ? own : changed(member, own, row));
+  }
+
+  rowOf(found: KvRow): Datum[] {
+    return rowInFamily({ table: this.table, tree: this.#tree }, found);
+  }
+
+  /** Those of the table that gets it are checked when that is known. */
+  checkRow(row: Row): void {
+    for (const { name, holds } of this.#ports.checks) {
+      if (!holds(row)) throw viewViolation(name, rowDetail(this.table, row, this.#ports.format));
+    }
+  }
+
+  /** Of several rows that fail, the first is told. */
+  *insert(rows: readonly Row[], locks: boolean): Steps<void> {
+    const shares = new Map<Member, Share>();
+    let failure: Failure | undefined;
+    for (const [place, given] of rows.entries()) {
+      try {
+        const { member, writer, row } = yield* this.#routed(given);
+        this.checkRow(given);
+        const share = shares.get(member) ?? { writer, rows: [], places: [] };
+        shares.set(member, share);
+        share.rows.push(row);
+        share.places.push(place);
+      } catch (error) {
+        if (!(error instanceof SqlError)) throw error;
+        failure = { place, error };
+        break;
+      }
+    }
+    for (const share of shares.values()) {
+      failure = (yield* this.#insertShare(share, locks, failure?.place)) ?? failure;
+    }
+    if (failure === undefined) return;
+    this.failedRow = failure.place;
+    throw failure.error;
+  }
+
+  /** Its rows that stand before `end`. */
+  *#insertShare(share: Share, locks: boolean, end = Infinity): Steps<Failure | undefined> {
+    const { writer, places } = share;
+    const rows = share.rows.filter((_, i) => must(places[i]) < end);
+    if (rows.length === 0) return undefined;
+    try {
+      yield* writer.insert(rows, locks);
+      this.#ports.count(writer.table.id, rows.length);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof SqlError)) throw error;
+      return { place: places[writer.failedRow] ?? 0, error };
+    }
+  }
+
+  *conflictOf(
+    given: Row,
+    arbiters: ReadonlySet<number> | undefined,
+    locks: boolean,
+  ): Steps<RowConflict | undefined> {
+    const { member, writer, row } = yield* this.#routed(given);
+    this.#proposed = { member, writer, row, given };
+    writer.checkRow(row);
+    return yield* writer.conflictOf(row, arbiters && this.#partsOf(arbiters, member), locks);
+  }
+
+  /** The indexes of a partition that are parts of these of the root. */
+  #partsOf(ids: ReadonlySet<number>, { table }: Member): ReadonlySet<number> {
+    const down = (table.family?.places ?? []).map(({ parentId }) => parentId).reverse();
+    const path = [...down.slice(down.indexOf(this.table.id) + 1), table.id];
+    let member = this.#tree;
+    let indexes = [this.table.primary, ...this.table.indexes].filter(({ id }) => ids.has(id));
+    for (const id of path) {
+      member = must(member.children.find((child) => child.table.id === id));
+      const oids = indexes.map(({ oid }) => oid);
+      const all = [member.table.primary, ...member.table.indexes];
+      indexes = all.filter(({ parentOid }) => parentOid !== undefined && oids.includes(parentOid));
+    }
+    if (indexes.length > 0) return new Set(indexes.map(({ id }) => id));
+    throw new SqlError(
+      SQLSTATE.INVALID_COLUMN_REFERENCE,
+      'there is no unique or exclusion constraint matching the ON CONFLICT specification',
+    );
+  }
+
+  insertChecked(): MaybePromise<void> {
+    const { writer, row } = must(this.#proposed);
+    this.#ports.count(writer.table.id, 1);
+    return writer.insertChecked(row);
+  }
+
+  *update(key: Key, before: Row, after: Row): Steps<void> {
+    const from = yield* this.#stored(key, before);
+    const { member, writer, row } = from;
+    const isStaying = !isPartitioned(this.table) || leafFor(this.#tree, after) === member;
+    if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, row, after)));
+    else yield* this.#move(key, from, after);
+    this.checkRow(after);
+    this.#ports.count(member.table.id, 1);
+  }
+
+  *#move(key: Key, from: Routed, after: Row): Steps<void> {
+    if (this.#proposed !== undefined) {
+      throw notSupported('invalid ON UPDATE specification').with({
+        detail: 'The result tuple would appear in a different partition than the original tuple.',
+      });
+    }
+    const { writer, row } = yield* this.#routed(after);
+    yield* wait(from.writer.remove(key, from.row, { table: writer.table, row }));
+    yield* writer.insert([row], false);
+    this.#ports.count(writer.table.id, 1);
+  }
+
+  remove(key: Key, before: Row): MaybePromise<void> {
+    return run(this.#remove(key, before));
+  }
+
+  *#remove(key: Key, before: Row): Steps<void> {
+    const { writer, row } = yield* this.#stored(key, before);
+    yield* wait(writer.remove(key, row));
+    this.#ports.count(writer.table.id, 1);
+  }
+
+  /** The row that is there, with the columns that the parent does not have. */
+  *#stored(key: Key, given: Row): Steps<Routed> {
+    const member = memberAt(this.#tree, key);
+    const writer = yield* this.#writerOf(member);
+    if (isPartitioned(this.table)) yield* this.#enter(this.#tree);
+    const { ordinals } = member;
+    if (!ordinals.includes(-1)) return { member, writer, row: rowAt(given, ordinals) };
+    const value = yield* wait(this.#ports.txn.get(key, writer.codec.fence));
+    return {
+      member,
+      writer,
+      row: writer.rowOf({ key, value: must(value, 'a row that is locked') }),
+    };
+  }
+
+  /** A new row. */
+  *#routed(given: Row): Steps<Routed> {
+    const { format } = this.#ports;
+    let member = this.#tree;
+    while (isPartitioned(member.table)) {
+      yield* this.#enter(member);
+      if (member === this.#tree) checkPlace(this.table, given, format);
+      const next = partitionFor(member, given);
+      if (next === undefined)
+        throw noPartition(member.table, rowAt(given, member.ordinals), format);
+      member = next;
+    }
+    const row = rowAt(given, member.ordinals);
+    const rowId = member.ordinals.indexOf(-1);
+    if (rowId >= 0) row[rowId] = this.#ports.newRowId();
+    const writer = yield* this.#writerOf(member);
+    return { member, writer, row: writer.completed(row) };
+  }
+
+  *#enter(member: Member): Steps<void> {
+    if (this.#entered.has(member)) return;
+    const { txn, lock, isInBlock } = this.#ports;
+    const key = noRowKey(member.table);
+    const { fence } = codecOf(member.table);
+    if (isInBlock) yield* wait(txn.lock([key], fence, { ...lock, strength: 'key share' }));
+    else yield* wait(txn.get(key, fence));
+    this.#entered.add(member);
+  }
+
+  *#writerOf(member: Member): Steps<TableWriter> {
+    let writer = this.#writers.get(member);
+    if (writer === undefined) {
+      writer = yield* this.#ports.writerOf(member.table);
+      this.#writers.set(member, writer);
+    }
+    return writer;
+  }
+}
+
+/** A member's row with the values of the root's. */
+function changed({ ordinals }: Member, own: Row, values: Row): Row {
+  return ordinals.map((ordinal, i) => (ordinal < 0 ? own[i] : values[ordinal]) ?? null);
+}

@@ -1,0 +1,52 @@
+/** Changes through a table with partitions or children: each of these gets the writer that it has in a change of its own. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { Change } from '../algebra/change.ts';
+import type { Member } from '../catalog/family-tree.ts';
+import type { Frame } from '../compile/frame.ts';
+import { txnOf } from '../compile/frame.ts';
+import { FamilyWriter } from '../exec/family-writer.ts';
+import { checksKeys, checksNewRows } from '../exec/referential-work.ts';
+import type { RowWriter, TableWriter } from '../exec/table-writer.ts';
+import type { Changed } from './change-rows.ts';
+import type { TableCheck } from './change-writing.ts';
+import { compiledChecks, referentialWork, writerFor } from './change-writing.ts';
+import type { PlanBuilder } from './plan-builder.ts';
+
+/** Undefined: it changes one table. */
+export function treeOfChange(change: Change): Member | undefined {
+  return change.kind === 'insert' ? change.tree : change.scan.tree;
+}
+
+export interface FamilyChange {
+  readonly tree: Member;
+  readonly isOnlyInserting: boolean;
+  readonly checksOf: PlanBuilder['checksOf'];
+  readonly viewChecks: readonly TableCheck[];
+}
+
+/** Runs it, and then what foreign keys ask for. */
+export function* writeFamily(
+  { tree, isOnlyInserting, checksOf, viewChecks }: FamilyChange,
+  frame: Frame,
+  write: (frame: Frame, writer: RowWriter) => Steps<Changed>,
+): Steps<Changed> {
+  const { execution } = frame;
+  const references = referentialWork(frame);
+  const writer = new FamilyWriter(tree, {
+    txn: txnOf(frame),
+    lock: execution.lock,
+    format: execution.evalContext,
+    isInBlock: execution.isInBlock,
+    checks: compiledChecks(viewChecks, frame),
+    newRowId: () => execution.kv.uniqueInt(),
+    count: (tableId, rows) => execution.related.countChanges(tableId, rows),
+    *writerOf(table): Steps<TableWriter> {
+      const isLinked = isOnlyInserting ? checksNewRows(table) : checksKeys(table);
+      const watcher = isLinked ? yield* references.changesOf(table) : undefined;
+      return writerFor(table, checksOf(table), frame, watcher);
+    },
+  });
+  const changed = yield* write(frame, writer);
+  if (execution.together === undefined) yield* references.finish();
+  return changed;
+}

@@ -1,0 +1,232 @@
+/** CREATE TABLE with PARTITION BY, PARTITION OF or INHERITS. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { isPartition, isPartitioned } from '../catalog/family-tree.ts';
+import type { TableBuilder } from '../catalog/table-builder.ts';
+import { resolveTypeName, serialType } from '../catalog/type-names.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { ColumnOptions } from '../parser/ast-partition.ts';
+import type { ColumnDefinition, CreateTable, TableConstraint } from '../parser/ast-schema.ts';
+import type { QualifiedName } from '../parser/ast.ts';
+import { parseExpression } from '../parser/parse.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { formatType, sameType } from '../types/sql-type.ts';
+import { addOwnSequence, setDefault } from './column-defaults.ts';
+import { copyColumn } from './copy-table.ts';
+import { collatedType, createTable } from './create-table.ts';
+import { changeFamily, changeTable, link, tableWithId } from './family-links.ts';
+import { conditionOf, mismatch, passedChecks, wrongTable } from './family-rules.ts';
+import { boundOf, partitionKeyOf } from './partition-bounds.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+export function* createInFamily(editor: SchemaEditor, statement: CreateTable): Steps<void> {
+  const { partitionOf, partitionBy, inherits } = statement;
+  if (partitionBy !== undefined && inherits.length > 0) {
+    throw wrongTable('cannot create partitioned table as inheritance child');
+  }
+  const parents: TableDescriptor[] = [];
+  const table = yield* createTable(editor, statement, function* (builder): Steps<CreateTable> {
+    for (const name of partitionOf === undefined ? inherits : [partitionOf.parent]) {
+      parents.push(yield* parentNamed(editor, name, parents, partitionOf !== undefined));
+    }
+    return parents.length === 0
+      ? statement
+      : yield* inheritColumns(editor, builder, parents, statement);
+  });
+  if (table === undefined) return;
+  if (partitionBy !== undefined) {
+    const key = yield* partitionKeyOf(editor, table, partitionBy);
+    yield* changeTable(editor, table.id, (builder) => changeFamily(builder, { key }));
+  }
+  noteMergedChecks(editor, table, parents);
+  for (const { id } of parents) {
+    const parent = yield* tableWithId(editor, id);
+    const { name } = table;
+    const bound =
+      partitionOf && (yield* boundOf({ editor, parent, name, spec: partitionOf.bound }));
+    yield* link(editor, id, table.id, bound);
+  }
+}
+
+function* parentNamed(
+  editor: SchemaEditor,
+  name: QualifiedName,
+  others: readonly TableDescriptor[],
+  isOfPartition: boolean,
+): Steps<TableDescriptor> {
+  const found = yield* editor.find(name);
+  if (found !== undefined && found.kind !== 'table') {
+    throw wrongTable(`inherited relation "${name.name}" is not a table or foreign table`);
+  }
+  const parent = yield* editor.mustTable(name);
+  if (others.some(({ id }) => id === parent.id)) throw inheritedTwice(parent);
+  if (!isOfPartition && isPartitioned(parent)) {
+    throw wrongTable(`cannot inherit from partitioned table "${parent.name}"`);
+  }
+  if (!isOfPartition && isPartition(parent)) {
+    throw wrongTable(`cannot inherit from partition "${parent.name}"`);
+  }
+  yield* editor.mustOwn(parent);
+  if (!isOfPartition || isPartitioned(parent)) return parent;
+  throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, `"${parent.name}" is not partitioned`);
+}
+
+export function inheritedTwice({ name }: TableDescriptor): SqlError {
+  const message = `relation "${name}" would be inherited from more than once`;
+  return new SqlError(SQLSTATE.DUPLICATE_TABLE, message);
+}
+
+/** Gives the statement without what has been done. */
+function* inheritColumns(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  parents: readonly TableDescriptor[],
+  statement: CreateTable,
+): Steps<CreateTable> {
+  const { partitionOf } = statement;
+  const undecided = new Set<string>();
+  for (const column of parents.flatMap(({ columns }) => columns)) {
+    if (!column.isHidden && !(yield* inheritColumn(editor, builder, column)))
+      undecided.add(column.name);
+  }
+  const inherited = builder.columns.filter(({ isHidden }) => !isHidden).map(({ name }) => name);
+  const merged = statement.columns.filter(({ name }) => inherited.includes(name));
+  for (const definition of merged) {
+    const isMoved = inherited.indexOf(definition.name) !== statement.columns.indexOf(definition);
+    yield* mergeDefinition(editor, builder, definition, isMoved);
+  }
+  const constraints: TableConstraint[] = [];
+  for (const options of partitionOf?.columns ?? merged) {
+    if (!inherited.includes(options.name)) {
+      throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${options.name}" does not exist`);
+    }
+    constraints.push(...(yield* applyOptions(editor, builder, options)));
+    if (options.constraints.some(({ kind }) => kind === 'column default'))
+      undecided.delete(options.name);
+  }
+  for (const name of undecided) {
+    const message = `column "${name}" inherits conflicting default values`;
+    const hint = 'To resolve the conflict, specify a default explicitly.';
+    throw new SqlError(SQLSTATE.INVALID_COLUMN_DEFINITION, message, { hint });
+  }
+  return {
+    ...statement,
+    columns: statement.columns.filter((column) => !merged.includes(column)),
+    constraints: [...constraints, ...(partitionOf?.constraints ?? statement.constraints)],
+  };
+}
+
+/** False: another parent has given it another default. */
+function* inheritColumn(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  column: ColumnDescriptor,
+): Steps<boolean> {
+  const { name } = column;
+  const known = builder.columns.find((other) => other.name === name && !other.isHidden);
+  if (known === undefined) {
+    yield* copyColumn(editor, builder, column, ['defaults', 'generated', 'storage', 'compression']);
+    builder.replaceColumn({ ...builder.mustColumn(name), isInherited: true });
+    return true;
+  }
+  editor.ports.notice('00000', `merging multiple inherited definitions of column "${name}"`);
+  mustBeSame(`inherited column "${name}"`, known.type, column.type);
+  if (known.generatedSql !== column.generatedSql) {
+    throw mismatch(`inherited column "${name}" has a generation conflict`);
+  }
+  const defaultSql = column.identity === undefined ? column.defaultSql : undefined;
+  const changed = { ...known, isNotNull: known.isNotNull || column.isNotNull };
+  builder.replaceColumn(changed);
+  if (defaultSql === undefined) return true;
+  if (known.defaultSql !== undefined) return known.defaultSql === defaultSql;
+  yield* setDefault(editor, builder, changed, parseExpression(defaultSql));
+  return true;
+}
+
+function mustBeSame(what: string, inherited: SqlType, own: SqlType): void {
+  if (inherited.oid === own.oid && inherited.collation?.oid !== own.collation?.oid) {
+    const [a, b] = [inherited, own].map(({ collation }) => collation?.name ?? 'default');
+    const detail = `"${a}" versus "${b}"`;
+    throw new SqlError(SQLSTATE.COLLATION_MISMATCH, `${what} has a collation conflict`, { detail });
+  }
+  if (sameType(inherited, own)) return;
+  throw mismatch(
+    `${what} has a type conflict`,
+    `${formatType(inherited)} versus ${formatType(own)}`,
+  );
+}
+
+/** A column that the statement defines, and a parent has. */
+function* mergeDefinition(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  { name, type, collation }: ColumnDefinition,
+  isMoved: boolean,
+): Steps<void> {
+  const message = `merging column "${name}" with inherited definition`;
+  const detail = 'User-specified column moved to the position of the inherited column.';
+  if (isMoved) editor.ports.notice('00000', `moving and ${message}`, detail);
+  else editor.ports.notice('00000', message);
+  const serial = serialType(type);
+  const named = serial ?? resolveTypeName(type, yield* editor.typesFor(type));
+  const known = builder.mustColumn(name);
+  mustBeSame(`column "${name}"`, known.type, yield* collatedType(editor, named, collation));
+  const isNotNull = known.isNotNull || serial !== undefined;
+  const column = { ...known, isNotNull, isInherited: undefined };
+  builder.replaceColumn(column);
+  const how = { schema: builder.schema, options: [], identity: undefined };
+  if (serial !== undefined) yield* addOwnSequence(editor, builder, column, how);
+}
+
+/** Gives the constraints that concern the table. */
+function* applyOptions(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  { name, constraints }: ColumnOptions,
+): Steps<readonly TableConstraint[]> {
+  const ofTable: TableConstraint[] = [];
+  for (const constraint of constraints) {
+    const column = builder.mustColumn(name);
+    switch (constraint.kind) {
+      case 'null constraint':
+        break;
+      case 'not null':
+        builder.replaceColumn({ ...column, isNotNull: true });
+        break;
+      case 'column default':
+        if (column.generatedSql !== undefined) {
+          const message = `column "${name}" inherits from generated column but specifies default`;
+          throw new SqlError(SQLSTATE.INVALID_COLUMN_DEFINITION, message);
+        }
+        yield* setDefault(editor, builder, column, constraint.expr);
+        break;
+      case 'identity':
+      case 'generated':
+        throw notSupported(`${constraint.kind} columns are not supported where they are inherited`);
+      default:
+        ofTable.push(constraint);
+    }
+  }
+  return ofTable;
+}
+
+function noteMergedChecks(
+  { ports }: SchemaEditor,
+  table: TableDescriptor,
+  parents: readonly TableDescriptor[],
+): void {
+  const inherited = new Map<string, string>();
+  for (const check of parents.flatMap(passedChecks)) {
+    const condition = conditionOf(check);
+    if ((inherited.get(check.name) ?? condition) !== condition) {
+      const message = `check constraint name "${check.name}" appears multiple times but with different expressions`;
+      throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+    }
+    inherited.set(check.name, condition);
+  }
+  for (const check of table.checks) {
+    if (inherited.get(check.name) !== conditionOf(check)) continue;
+    ports.notice('00000', `merging constraint "${check.name}" with inherited definition`);
+  }
+}

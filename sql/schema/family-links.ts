@@ -1,0 +1,163 @@
+/** Who is whose child: both tables say so, and both get a new version when it begins or ends. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { tablesBelow } from '../catalog/family-tree.ts';
+import type { Bound, Child, Family } from '../catalog/family.ts';
+import { partitionMapOf } from '../catalog/partition-map.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
+import { SqlError, internalError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+export const NO_FAMILY: Family = { parentIds: [], children: [] };
+
+/** Tables that one name stands for, and tables on the way from one of them to the top. */
+const MEMBERS_MAX = 4096;
+const DEPTH_MAX = 32;
+
+export function* tableWithId(editor: SchemaEditor, id: number): Steps<TableDescriptor> {
+  const found = yield* editor.ports.catalog.descriptorInTxn(id);
+  if (found?.kind === 'table') return found;
+  throw internalError(`table ${id} of a family is not there`);
+}
+
+export function* parentsOf(editor: SchemaEditor, table: TableDescriptor): Steps<TableDescriptor[]> {
+  const parents: TableDescriptor[] = [];
+  for (const id of table.family?.parentIds ?? []) parents.push(yield* tableWithId(editor, id));
+  return parents;
+}
+
+/** Its children, theirs, and so on. */
+export function* descendantsOf(
+  { ports }: SchemaEditor,
+  table: TableDescriptor,
+): Steps<TableDescriptor[]> {
+  return [...(yield* tablesBelow(table, (id) => ports.catalog.descriptorInTxn(id))).values()];
+}
+
+/** Writes the next version of a table, as the transaction has it by now. */
+export function* changeTable(
+  editor: SchemaEditor,
+  id: number,
+  change: (builder: TableBuilder) => void,
+): Steps<void> {
+  const builder = TableBuilder.change(yield* tableWithId(editor, id));
+  change(builder);
+  yield* editor.writeTable(builder.finish());
+}
+
+export function changeFamily(builder: TableBuilder, changes: Partial<Family>): void {
+  const family = { ...NO_FAMILY, ...builder.family, ...changes };
+  const { key, parentIds, children } = family;
+  const isAlone = key === undefined && parentIds.length + children.length === 0;
+  builder.family = isAlone ? undefined : family;
+}
+
+/** What the child gets of the parent comes when the statement ends (family-passing.ts). `bound`: of a partition. */
+export function* link(
+  editor: SchemaEditor,
+  parentId: number,
+  childId: number,
+  bound?: Bound,
+): Steps<void> {
+  const parent = yield* tableWithId(editor, parentId);
+  const { children } = parent.family ?? NO_FAMILY;
+  if (children.length >= MEMBERS_MAX) throw tooLarge(`more than ${MEMBERS_MAX} children`);
+  const above = yield* generations(editor, parentId, (family) => family.parentIds);
+  const below = yield* generations(editor, childId, (family) => family.children.map(idOf));
+  if (above + below > DEPTH_MAX) throw tooLarge(`more than ${DEPTH_MAX} levels of children`);
+  const child = { tableId: childId, bound };
+  const next = bound === undefined ? -1 : firstBehind(parent, bound);
+  yield* changeTable(editor, parentId, (builder) => {
+    const all = children.toSpliced(next < 0 ? children.length : next, 0, child);
+    changeFamily(builder, { children: all });
+  });
+  yield* changeTable(editor, childId, (builder) => {
+    changeFamily(builder, { parentIds: [...(builder.family?.parentIds ?? []), parentId] });
+  });
+}
+
+function idOf({ tableId }: Child): number {
+  return tableId;
+}
+
+function tooLarge(what: string): SqlError {
+  return new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, `a table cannot have ${what}`);
+}
+
+/** With that of the table itself. */
+function* generations(
+  editor: SchemaEditor,
+  id: number,
+  next: (family: Family) => readonly number[],
+): Steps<number> {
+  let count = 0;
+  for (let ids = new Set([id]); ids.size > 0; count++) {
+    const further = new Set<number>();
+    for (const each of ids) {
+      const { family = NO_FAMILY } = yield* tableWithId(editor, each);
+      for (const other of next(family)) further.add(other);
+    }
+    ids = further;
+  }
+  return count;
+}
+
+/** The first partition that comes behind one with this bound; -1: none. */
+function firstBehind(parent: TableDescriptor, bound: Bound): number {
+  const map = partitionMapOf(parent);
+  const startOf = (each: Bound): string =>
+    map.spansOf(each).reduce<string>((least, { start }) => (start < least ? start : least), '\xff');
+  const start = startOf(bound);
+  return must(parent.family).children.findIndex((child) => {
+    const other = must(child.bound);
+    if (bound.kind !== 'hash' || other.kind !== 'hash') return startOf(other) > start;
+    return (other.modulus - bound.modulus || other.remainder - bound.remainder) > 0;
+  });
+}
+
+/** The parent's side of the end. */
+export function* forgetChild(editor: SchemaEditor, parentId: number, childId: number): Steps<void> {
+  const parent = yield* editor.ports.catalog.descriptorInTxn(parentId);
+  if (parent?.kind !== 'table') return;
+  const children = (parent.family?.children ?? []).filter(({ tableId }) => tableId !== childId);
+  yield* changeTable(editor, parentId, (builder) => changeFamily(builder, { children }));
+}
+
+/** The child keeps what it had of this parent, as its own. */
+export function* unlink(editor: SchemaEditor, parentId: number, childId: number): Steps<void> {
+  yield* forgetChild(editor, parentId, childId);
+  const child = yield* tableWithId(editor, childId);
+  const others = (yield* parentsOf(editor, child)).filter(({ id }) => id !== parentId);
+  yield* changeTable(editor, childId, (builder) => {
+    changeFamily(builder, { parentIds: others.map(({ id }) => id), places: undefined });
+    ownWhatIsLeft(builder, others);
+    const own = <T>(part: T): T => ({ ...part, parentOid: undefined });
+    builder.primary = own(builder.primary);
+    builder.indexes = builder.indexes.map(own);
+    builder.foreignKeys = builder.foreignKeys.map(own);
+  });
+}
+
+/** Columns and checks that none of these parents has are the table's own. */
+export function ownWhatIsLeft(builder: TableBuilder, parents: readonly TableDescriptor[]): void {
+  const owned = <T extends Inheritable>(parts: readonly T[], theirs: readonly T[]): T[] =>
+    parts.map((part) => {
+      const isLeft = part.isInherited === true && !theirs.some(({ name }) => name === part.name);
+      return isLeft ? { ...part, isInherited: undefined } : part;
+    });
+  builder.columns = owned(
+    builder.columns,
+    parents.flatMap(({ columns }) => columns),
+  );
+  builder.checks = owned(
+    builder.checks,
+    parents.flatMap(({ checks }) => checks),
+  );
+}
+
+interface Inheritable {
+  readonly name: string;
+  readonly isInherited?: boolean | undefined;
+}

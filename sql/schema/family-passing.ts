@@ -1,0 +1,138 @@
+/**
+ * What children have of their parents, made true when a schema statement ends: checks, and for partitions indexes, foreign
+ * keys and their places. So no statement has to know of families to change these: it changes one table, and the others
+ * follow here, in the same transaction. Columns are passed on by ALTER TABLE itself (family-alter.ts).
+ */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { childIdsOf, columnIdIn, isPartitioned } from '../catalog/family-tree.ts';
+import type { PartitionKey, Place } from '../catalog/family.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { testOfPlace } from '../exec/partition-routes.ts';
+import { parseExpression } from '../parser/parse.ts';
+import type { Alteration } from './alter-table.ts';
+import { alterWith, applyAction } from './alter-table.ts';
+import { changeFamily, parentsOf, tableWithId } from './family-links.ts';
+import { checkKept, checkPartitioned, conditionOf, passedChecks } from './family-rules.ts';
+import { indexesIn, passForeignKeys, passIndexes } from './partition-parts.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+export function* settleFamilies(editor: SchemaEditor): Steps<void> {
+  const { catalog, unsettled } = editor.ports;
+  // NB: grows on the way.
+  for (const [id, before] of unsettled) {
+    unsettled.delete(id);
+    const table = yield* catalog.descriptorInTxn(id);
+    if (table?.kind !== 'table') continue;
+    yield* checkPartitioned(editor, table, before);
+    for (const parent of yield* parentsOf(editor, table)) {
+      if (before?.family?.parentIds.includes(parent.id) === true) checkKept(parent, before, table);
+    }
+    for (const child of concerned(table, before)) yield* passDown(editor, table, child);
+  }
+}
+
+/** The children that a change means something to: where only partitions have come or gone, these and the default. */
+function concerned(table: TableDescriptor, before: TableDescriptor | undefined): readonly number[] {
+  const passed = (each: TableDescriptor): string => {
+    const { checks, foreignKeys, referencedBy, family } = each;
+    return JSON.stringify([
+      checks,
+      foreignKeys,
+      referencedBy,
+      indexesIn(each),
+      family?.key,
+      family?.places,
+    ]);
+  };
+  if (before === undefined || passed(before) !== passed(table)) return childIdsOf(table);
+  const had = new Set(childIdsOf(before));
+  return (table.family?.children ?? [])
+    .filter(({ tableId, bound }) => !had.has(tableId) || bound?.kind === 'default')
+    .map(({ tableId }) => tableId);
+}
+
+function* passDown(editor: SchemaEditor, parent: TableDescriptor, childId: number): Steps<void> {
+  const child = yield* tableWithId(editor, childId);
+  yield* alterWith(editor, child, function* (alteration): Steps<boolean> {
+    const changes = [yield* passChecks(alteration, false)];
+    if (isPartitioned(parent)) {
+      changes.push(
+        passPlaces(alteration, parent),
+        yield* passIndexes(alteration, parent, child.family?.places === undefined),
+        passForeignKeys(alteration, parent),
+      );
+    }
+    return changes.includes(true);
+  });
+}
+
+/** Those of all its parents. True: something has changed. `notValid`: its rows are not looked at. */
+export function* passChecks(alteration: Alteration, notValid: boolean): Steps<boolean> {
+  const { editor, before, builder } = alteration;
+  const wanted = (yield* parentsOf(editor, before)).flatMap(passedChecks);
+  const had = builder.checks.length;
+  builder.checks = builder.checks.filter(({ name, isInherited }) => {
+    return isInherited !== true || wanted.some((check) => check.name === name);
+  });
+  let isChanged = builder.checks.length < had;
+  for (const check of wanted) {
+    const { name } = check;
+    const own = builder.checks.find((each) => each.name === name && each.noInherit !== true);
+    if (own !== undefined && conditionOf(own) === conditionOf(check)) continue;
+    const expr = parseExpression(conditionOf(check));
+    const constraint = {
+      kind: 'check',
+      name,
+      expr,
+      noInherit: false,
+      notValid,
+      position: 0,
+    } as const;
+    yield* applyAction(alteration, { kind: 'add constraint', constraint, position: 0 });
+    builder.checks = builder.checks.map((c) => (c.name === name ? { ...c, isInherited: true } : c));
+    isChanged = true;
+  }
+  return isChanged;
+}
+
+/** True: they have changed. Where one is new or narrower, the rows have to be within it. */
+function passPlaces(alteration: Alteration, parent: TableDescriptor): boolean {
+  const { editor, before, builder } = alteration;
+  const own = (key: PartitionKey): PartitionKey => ({
+    ...key,
+    columns: key.columns.map((column) => {
+      return { ...column, columnId: columnIdIn(before, parent, column.columnId) };
+    }),
+  });
+  const all = [placeIn(parent, before.id), ...(parent.family?.places ?? [])];
+  const places = all.map((place) => ({ ...place, key: own(place.key) }));
+  const had = before.family?.places ?? [];
+  if (JSON.stringify(places) === JSON.stringify(had)) return false;
+  changeFamily(builder, { places });
+  for (const place of places) {
+    const old = had.find(({ parentId }) => parentId === place.parentId);
+    if (old !== undefined && (place.beside?.length ?? 0) <= (old.beside?.length ?? 0)) continue;
+    alteration.verify.push(function* (): Steps<void> {
+      const table = builder.finish();
+      if (yield* editor.ports.rows.holdsOfAll(table, testOfPlace(table, place))) return;
+      const message =
+        old === undefined
+          ? `partition constraint of relation "${table.name}" is violated by some row`
+          : `updated partition constraint for default partition "${table.name}" would be violated by some row`;
+      const { schema, name } = table;
+      throw new SqlError(SQLSTATE.CHECK_VIOLATION, message, { schema, table: name });
+    });
+  }
+  return true;
+}
+
+function placeIn({ id, family, referencedBy }: TableDescriptor, childId: number): Place {
+  const { key, children } = must(family);
+  const bound = must(children.find(({ tableId }) => tableId === childId)?.bound);
+  const others = children.filter(({ tableId }) => tableId !== childId);
+  const beside = bound.kind === 'default' ? others.map((child) => must(child.bound)) : undefined;
+  return { parentId: id, key: must(key), bound, beside, referrers: referencedBy };
+}

@@ -1,0 +1,165 @@
+/** What has to hold of a table with a family, whatever statement has changed it. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { CheckDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { isPartitioned } from '../catalog/family-tree.ts';
+import type { PartitionKey } from '../catalog/family.ts';
+import { textInIndex, usesColumn } from '../catalog/index-parts.ts';
+import { indexOfKey } from '../catalog/partition-map.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { sameType } from '../types/sql-type.ts';
+import { tableWithId } from './family-links.ts';
+import { indexesIn } from './partition-parts.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+export function invalidTable(message: string, hint?: string): SqlError {
+  return new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message, { hint });
+}
+
+export function wrongTable(message: string, detail?: string): SqlError {
+  return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, { detail });
+}
+
+export function mismatch(message: string, detail?: string): SqlError {
+  return new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, { detail });
+}
+
+/** Those that its children have too. */
+export function passedChecks({ checks }: TableDescriptor): readonly CheckDescriptor[] {
+  return checks.filter(({ noInherit }) => noInherit !== true);
+}
+
+/** Without the name of its table. */
+export function conditionOf({ sql }: CheckDescriptor): string {
+  return textInIndex(parseExpression(sql));
+}
+
+/** Of a partitioned table, as it was `before` the statement and is now. */
+export function* checkPartitioned(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  before: TableDescriptor | undefined,
+): Steps<void> {
+  const key = table.family?.key;
+  if (key === undefined) return;
+  for (const column of before?.columns ?? []) {
+    if (!table.columns.some(({ id }) => id === column.id)) mustBeNoKey(before, column.name, 'drop');
+  }
+  for (const index of indexesIn(table)) checkIndex(table, key, index);
+  if (passedChecks(table).length < table.checks.length) {
+    throw invalidTable(`cannot add NO INHERIT constraint to partitioned table "${table.name}"`);
+  }
+  const unchecked = table.foreignKeys.find(({ isNotValidated }) => isNotValidated === true);
+  if (unchecked === undefined) return;
+  const { name } = yield* tableWithId(editor, unchecked.referencedTableId);
+  throw wrongTable(
+    `cannot add NOT VALID foreign key on partitioned table "${table.name}" referencing relation "${name}"`,
+    'This feature is not yet supported on partitioned tables.',
+  );
+}
+
+export function mustBeNoKey(table: TableDescriptor | undefined, name: string, verb: string): void {
+  const key = table?.family?.key;
+  const column = table?.columns.find((each) => each.name === name && !each.isHidden);
+  if (key === undefined || column === undefined || !usesColumn(indexOfKey(key), column)) return;
+  throw invalidTable(
+    `cannot ${verb} column "${name}" because it is part of the partition key of relation "${table?.name}"`,
+  );
+}
+
+/** Rows with one key have to be in one partition: each sees only its own. */
+function checkIndex(table: TableDescriptor, key: PartitionKey, index: IndexDescriptor): void {
+  if (!index.isUnique && !index.isConstraint) return;
+  if (!index.isUnique && index.timing === undefined) {
+    throw notSupported('exclusion constraints are not supported on partitioned tables');
+  }
+  const what = index === table.primary || index.isPrimaryKey === true ? 'PRIMARY KEY' : 'UNIQUE';
+  for (const { columnId, expression } of key.columns) {
+    if (expression !== undefined) {
+      throw notSupported(`unsupported ${what} constraint with partition key definition`).with({
+        detail: `${what} constraints cannot be used when partition keys include expressions.`,
+      });
+    }
+    if (index.columns.some((column) => column.columnId === columnId)) continue;
+    const name = table.columns.find(({ id }) => id === columnId)?.name;
+    throw notSupported(
+      'unique constraint on partitioned table must include all partitioning columns',
+    ).with({
+      detail: `${what} constraint on table "${table.name}" lacks column "${name}" which is part of the partition key.`,
+    });
+  }
+}
+
+/** A child cannot give up what its parent still passes on. */
+export function checkKept(
+  parent: TableDescriptor,
+  before: TableDescriptor,
+  table: TableDescriptor,
+): void {
+  const isLost = <T>(
+    of: (table: TableDescriptor) => readonly T[],
+    is: (part: T) => boolean,
+  ): T | undefined => (of(table).some(is) ? undefined : of(before).find(is));
+  const inherited = (name: string): SqlError =>
+    invalidTable(`cannot drop inherited constraint "${name}" of relation "${table.name}"`);
+  for (const check of passedChecks(parent)) {
+    const lost = isLost(passedChecks, ({ name }) => name === check.name);
+    if (lost !== undefined) throw inherited(lost.name);
+  }
+  for (const key of parent.foreignKeys) {
+    const lost = isLost(
+      ({ foreignKeys }) => foreignKeys,
+      ({ parentOid }) => parentOid === key.oid,
+    );
+    if (lost !== undefined) throw inherited(lost.name);
+  }
+  for (const index of indexesIn(parent)) {
+    const lost = isLost(indexesIn, ({ parentOid }) => parentOid === index.oid);
+    if (lost?.isConstraint === true) throw inherited(lost.name);
+    if (lost === undefined) continue;
+    throw new SqlError(
+      SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
+      `cannot drop index ${lost.name} because index ${index.name} requires it`,
+      { hint: `You can drop index ${index.name} instead.` },
+    );
+  }
+}
+
+/** 42804 for a table that is not like the parent that it is to have. */
+export function mustFit(parent: TableDescriptor, child: TableDescriptor): void {
+  const visible = (table: TableDescriptor): TableDescriptor['columns'] =>
+    table.columns.filter(({ isHidden }) => !isHidden);
+  const extra = visible(child).find(({ name }) => !visible(parent).some((c) => c.name === name));
+  if (extra !== undefined && isPartitioned(parent)) {
+    throw mismatch(
+      `table "${child.name}" contains column "${extra.name}" not found in parent "${parent.name}"`,
+      'The new partition may contain only the columns present in parent.',
+    );
+  }
+  for (const { name, type, isNotNull, generatedSql } of visible(parent)) {
+    const own = visible(child).find((column) => column.name === name);
+    if (own === undefined) throw mismatch(`child table is missing column "${name}"`);
+    const differs = (what: string): string =>
+      `child table "${child.name}" has different ${what} for column "${name}"`;
+    if (own.type.collation?.oid !== type.collation?.oid && own.type.oid === type.oid) {
+      throw new SqlError(SQLSTATE.COLLATION_MISMATCH, differs('collation'));
+    }
+    if (!sameType(own.type, type)) throw mismatch(differs('type'));
+    const must = (what: string): SqlError => mismatch(`column "${name}" in child table ${what}`);
+    if (isNotNull && !own.isNotNull) throw must('must be marked NOT NULL');
+    if (generatedSql === undefined || own.generatedSql === generatedSql) continue;
+    const isGenerated = own.generatedSql !== undefined;
+    throw must(
+      isGenerated ? 'has a conflicting generation expression' : 'must be a generated column',
+    );
+  }
+  for (const check of passedChecks(parent)) {
+    const own = passedChecks(child).find(({ name }) => name === check.name);
+    if (own === undefined) throw mismatch(`child table is missing constraint "${check.name}"`);
+    if (conditionOf(own) === conditionOf(check)) continue;
+    throw mismatch(
+      `child table "${child.name}" has different definition for check constraint "${check.name}"`,
+    );
+  }
+}

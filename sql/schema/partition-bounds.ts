@@ -1,0 +1,254 @@
+/** Partition keys and bounds, from what a statement says to what the catalog keeps. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { Bound, PartitionKey, RangeEnd } from '../catalog/family.ts';
+import { keyOfColumn, nameOfElement } from '../catalog/index-parts.ts';
+import { keptValue, partitionMapOf, typesOfKey } from '../catalog/partition-map.ts';
+import { shownRangeEnds } from '../catalog/partition-texts.ts';
+import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
+import type { SqlState } from '../errors/sqlstate.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { evaluating } from '../exec/evaluation-wait.ts';
+import type { BoundSpec, PartitionBy } from '../parser/ast-partition.ts';
+import type { Expr } from '../parser/ast.ts';
+import { columnNames } from '../parser/column-names.ts';
+import { isComparable } from '../types/compare.ts';
+import type { Datum } from '../types/datum.ts';
+import { DEFAULT_FORMAT } from '../types/format-context.ts';
+import { displayName } from '../types/sql-type.ts';
+import { tableWithId } from './family-links.ts';
+import { indexColumnsOf } from './index-columns.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+const { INVALID_OBJECT_DEFINITION, INVALID_TABLE_DEFINITION } = SQLSTATE;
+
+function failAt(editor: SchemaEditor, position: number, error: SqlError): never {
+  return editor.ports.at(position, () => {
+    throw error;
+  });
+}
+
+export function* partitionKeyOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  { strategy: { name: strategy }, elements }: PartitionBy,
+): Steps<PartitionKey> {
+  if (strategy !== 'range' && strategy !== 'list' && strategy !== 'hash') {
+    const message = `unrecognized partitioning strategy "${strategy}"`;
+    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+  }
+  if (strategy === 'list' && elements.length > 1) {
+    const message = 'cannot use "list" partition strategy with more than one column';
+    throw new SqlError(INVALID_OBJECT_DEFINITION, message);
+  }
+  for (const element of elements) checkElement(editor, table, element);
+  let key: PartitionKey;
+  try {
+    key = { strategy, columns: yield* indexColumnsOf(editor, table, elements) };
+  } catch (error) {
+    if (!(error instanceof SqlError) || error.sqlState !== INVALID_OBJECT_DEFINITION) throw error;
+    throw new SqlError(error.sqlState, error.message.replace('index', 'partition key'));
+  }
+  for (const [i, type] of typesOfKey(table, key).entries()) {
+    if (!isComparable(type)) throw withoutOrder(displayName(type), strategy);
+    const isCollated = (elements[i]?.collation ?? type.collation?.locale) !== undefined;
+    const isByCodePoints = ['C', 'POSIX'].includes(elements[i]?.collation?.name ?? '');
+    if (strategy !== 'range' || !isCollated || isByCodePoints) continue;
+    const hint = 'Write COLLATE "C" behind it in the partition key.';
+    throw notSupported('ranges of partitions in the order of a language are not supported', hint);
+  }
+  return key;
+}
+
+function checkElement(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  element: PartitionBy['elements'][number],
+): void {
+  const { position, expr } = element;
+  if (element.descending || element.nullsFirst !== undefined) {
+    failAt(editor, position, syntaxError('a partition key has no order'));
+  }
+  const name = nameOfElement(element);
+  const names = name === undefined ? columnNames(must(expr)) : [name];
+  if (names.length === 0) {
+    const message = 'cannot use constant expression as partition key';
+    throw new SqlError(INVALID_OBJECT_DEFINITION, message);
+  }
+  const used = table.columns.filter((column) => names.includes(column.name) && !column.isHidden);
+  if (name !== undefined && used.length === 0) {
+    const message = `column "${name}" named in partition key does not exist`;
+    failAt(editor, position, new SqlError(SQLSTATE.UNDEFINED_COLUMN, message));
+  }
+  const generated = used.find(({ generatedSql }) => generatedSql !== undefined);
+  if (generated === undefined) return;
+  const message = 'cannot use generated column in partition key';
+  const detail = `Column "${generated.name}" is a generated column.`;
+  failAt(editor, position, new SqlError(INVALID_OBJECT_DEFINITION, message, { detail }));
+}
+
+function withoutOrder(type: string, strategy: PartitionKey['strategy']): SqlError {
+  const method = strategy === 'hash' ? 'hash' : 'btree';
+  return new SqlError(
+    SQLSTATE.UNDEFINED_OBJECT,
+    `data type ${type} has no default operator class for access method "${method}"`,
+    {
+      hint: `You must specify a ${method} operator class or define a default ${method} operator class for the data type.`,
+    },
+  );
+}
+
+/** Of a table that is to be a partition. */
+interface Bounding {
+  readonly editor: SchemaEditor;
+  readonly parent: TableDescriptor;
+  readonly name: string;
+  readonly spec: BoundSpec;
+}
+
+/** 42P17 if another partition has some of its rows. */
+export function* boundOf(bounding: Bounding): Steps<Bound> {
+  const { editor, parent, name, spec } = bounding;
+  const bound = yield* boundAlone(bounding);
+  const other = must(parent.family).children[partitionMapOf(parent).overlapOf(bound) ?? -1];
+  if (other === undefined) return bound;
+  const { name: its } = yield* tableWithId(editor, other.tableId);
+  const how = bound.kind === 'default' ? 'conflicts with existing default' : 'would overlap';
+  const message = `partition "${name}" ${how} partition "${its}"`;
+  const position = overlapPosition(parent, spec, bound);
+  return failAt(editor, position, new SqlError(INVALID_OBJECT_DEFINITION, message));
+}
+
+/** Of the value that lies in another partition. */
+function overlapPosition(parent: TableDescriptor, spec: BoundSpec, bound: Bound): number {
+  const map = partitionMapOf(parent);
+  if (spec.kind === 'list' && bound.kind === 'list') {
+    const at = bound.values.findIndex((value) => {
+      return map.overlapOf({ kind: 'list', values: [value] }) !== undefined;
+    });
+    return must(spec.values[at]).position;
+  }
+  if (spec.kind !== 'range') return spec.position;
+  const first = map.findEntry(must(map.spansOf(bound)[0]).start);
+  return must(first === map.overlapOf(bound) ? spec.from[0] : spec.to[0]).position;
+}
+
+function* boundAlone(bounding: Bounding): Steps<Bound> {
+  const { editor, parent, spec } = bounding;
+  const { strategy } = must(parent.family?.key);
+  if (spec.kind === 'default' && strategy === 'hash') {
+    const message = 'a hash-partitioned table may not have a default partition';
+    throw new SqlError(INVALID_TABLE_DEFINITION, message);
+  }
+  if (spec.kind === 'default') return { kind: 'default' };
+  if (spec.kind !== strategy) {
+    const message = `invalid bound specification for a ${strategy} partition`;
+    failAt(editor, spec.position, new SqlError(INVALID_TABLE_DEFINITION, message));
+  }
+  if (spec.kind === 'hash') return yield* hashBound(bounding, spec);
+  if (spec.kind === 'range') return yield* rangeBound(bounding, spec);
+  const values = new Set<string>();
+  for (const expr of spec.values) values.add((yield* valueOf(bounding, expr, 0)).kept);
+  return { kind: 'list', values: [...values] };
+}
+
+function* hashBound(
+  { editor, parent }: Bounding,
+  { modulus, remainder }: Extract<BoundSpec, { kind: 'hash' }>,
+): Steps<Bound> {
+  const fail = (state: SqlState, message: string, detail?: string): never => {
+    throw new SqlError(state, message, { detail });
+  };
+  if (modulus <= 0 || modulus >= 2 ** 31) {
+    const message = 'modulus for hash partition must be an integer value greater than zero';
+    fail(INVALID_TABLE_DEFINITION, message);
+  }
+  if (remainder >= modulus) {
+    fail(INVALID_TABLE_DEFINITION, 'remainder for hash partition must be less than modulus');
+  }
+  for (const { tableId, bound } of must(parent.family).children) {
+    const other = bound?.kind === 'hash' ? bound.modulus : 1;
+    if (Math.max(modulus, other) % Math.min(modulus, other) === 0) continue;
+    const { name } = yield* tableWithId(editor, tableId);
+    const how = modulus > other ? 'divisible by' : 'a factor of';
+    fail(
+      INVALID_OBJECT_DEFINITION,
+      'every hash partition modulus must be a factor of the next larger modulus',
+      `The new modulus ${modulus} is not ${how} ${other}, the modulus of existing partition "${name}".`,
+    );
+  }
+  return { kind: 'hash', modulus, remainder };
+}
+
+function* rangeBound(
+  bounding: Bounding,
+  spec: Extract<BoundSpec, { kind: 'range' }>,
+): Steps<Bound> {
+  const { editor, parent, name } = bounding;
+  const from = yield* rangeEnds(bounding, spec.from, 'FROM');
+  const to = yield* rangeEnds(bounding, spec.to, 'TO');
+  const bound = { kind: 'range', from, to } as const;
+  const { start, end } = must(partitionMapOf(parent).spansOf(bound)[0]);
+  if (start < end) return bound;
+  const types = typesOfKey(parent, must(parent.family?.key));
+  const [lower, upper] = [from, to].map((ends) => shownRangeEnds(types, ends, DEFAULT_FORMAT));
+  const detail = `Specified lower bound ${lower} is greater than or equal to upper bound ${upper}.`;
+  const message = `empty range bound specified for partition "${name}"`;
+  const error = new SqlError(INVALID_OBJECT_DEFINITION, message, { detail });
+  return failAt(editor, must(spec.from[0]).position, error);
+}
+
+function* rangeEnds(bounding: Bounding, exprs: readonly Expr[], word: string): Steps<RangeEnd[]> {
+  if (exprs.length !== bounding.parent.family?.key?.columns.length) {
+    const message = `${word} must specify exactly one value per partitioning column`;
+    throw new SqlError(INVALID_TABLE_DEFINITION, message);
+  }
+  const ends: RangeEnd[] = [];
+  for (const [i, expr] of exprs.entries()) {
+    const name = expr.kind === 'column ref' ? expr.parts.join('.') : undefined;
+    const last = ends.at(-1);
+    if (typeof last === 'string' && name !== last) {
+      const message = `every bound following ${last.toUpperCase()} must also be ${last.toUpperCase()}`;
+      failAt(bounding.editor, expr.position, new SqlError(SQLSTATE.DATATYPE_MISMATCH, message));
+    }
+    if (name === 'minvalue' || name === 'maxvalue') {
+      ends.push(name);
+      continue;
+    }
+    const { value, kept } = yield* valueOf(bounding, expr, i);
+    if (value === null) {
+      throw new SqlError(INVALID_OBJECT_DEFINITION, 'cannot specify NULL in range bound');
+    }
+    ends.push({ value: kept });
+  }
+  return ends;
+}
+
+/** For a column of the key, by its place. */
+function* valueOf(
+  { editor, parent }: Bounding,
+  expr: Expr,
+  column: number,
+): Steps<{ readonly value: Datum; readonly kept: string }> {
+  const key = must(parent.family?.key);
+  const type = must(typesOfKey(parent, key)[column]);
+  const name = keyOfColumn(parent, must(key.columns[column]));
+  const { expressions } = editor.ports;
+  let sql: string;
+  try {
+    sql = expressions.defaultSql(expr, name, type);
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    const message =
+      error.sqlState === SQLSTATE.DATATYPE_MISMATCH
+        ? `specified value cannot be cast to type ${displayName(type)} for column "${name}"`
+        : error.message
+            .replace('subquery in DEFAULT expression', 'subquery in partition bound')
+            .replace(/DEFAULT expressions$/, 'partition bound')
+            .replace('DEFAULT', 'partition bound');
+    return failAt(editor, expr.position, new SqlError(error.sqlState, message));
+  }
+  const value = yield* evaluating(expressions.valueOf(sql, type));
+  return { value, kept: keptValue(type, value) };
+}

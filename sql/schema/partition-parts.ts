@@ -1,0 +1,148 @@
+/**
+ * Indexes and foreign keys of a partitioned table: each has a part in every partition, which does the work. One that a
+ * partition has already, and that says the same, becomes that part.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import type {
+  ForeignKeyDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
+import { columnIdIn } from '../catalog/family-tree.ts';
+import type { Alteration } from './alter-table.ts';
+import { applyAction, verifyLater } from './alter-table.ts';
+import { copyIndex } from './copy-table.ts';
+
+export function indexesIn(
+  table: Pick<TableDescriptor, 'hasPrimaryKey' | 'primary' | 'indexes'>,
+): readonly IndexDescriptor[] {
+  return table.hasPrimaryKey ? [table.primary, ...table.indexes] : table.indexes;
+}
+
+/** What says nothing of what an index or a foreign key does. */
+const BESIDES: ReadonlySet<string> = new Set([
+  ...['id', 'oid', 'name', 'comment', 'constraintOid', 'constraintComment', 'parentOid'],
+  ...['isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts'],
+]);
+
+/** The same text for those that do the same. Columns are known by their names. */
+function meaningOf(table: TableDescriptor, part: IndexDescriptor | ForeignKeyDescriptor): string {
+  const nameOf = (id: unknown): unknown => table.columns.find((each) => each.id === id)?.name;
+  return JSON.stringify(part, (key, value: unknown) => {
+    if (BESIDES.has(key) || value === false) return undefined;
+    if (key === 'columnId') return nameOf(value);
+    if (Array.isArray(value)) {
+      const areOwn = ['columnIds', 'setColumnIds', 'includedIds'].includes(key);
+      return value.length === 0 ? undefined : areOwn ? value.map(nameOf) : (value as unknown);
+    }
+    if (typeof value !== 'object' || value === null) return value;
+    return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+  });
+}
+
+export interface IndexOf {
+  readonly table: TableDescriptor;
+  readonly index: IndexDescriptor;
+}
+
+export function isSameIndex(a: IndexOf, b: IndexOf): boolean {
+  return meaningOf(a.table, a.index) === meaningOf(b.table, b.index);
+}
+
+/** True: something has changed. `isNew`: it has just become a partition. */
+export function* passIndexes(
+  alteration: Alteration,
+  parent: TableDescriptor,
+  isNew: boolean,
+): Steps<boolean> {
+  const { before, builder } = alteration;
+  const wanted = indexesIn(parent);
+  const left = indexesIn(before).filter(({ parentOid }) => {
+    return parentOid !== undefined && !wanted.some(({ oid }) => oid === parentOid);
+  });
+  for (const index of left) yield* dropPart(alteration, index);
+  const missing = wanted.filter(({ oid, lacksParts }) => {
+    const isDue = isNew || lacksParts !== true;
+    return isDue && !indexesIn(before).some(({ parentOid }) => parentOid === oid);
+  });
+  for (const index of missing) {
+    const same = indexesIn(builder).find((own) => {
+      const isFit = own.parentOid === undefined && (own.isConstraint || !index.isConstraint);
+      return isFit && isSameIndex({ table: before, index: own }, { table: parent, index });
+    });
+    const { name } = same ?? (yield* makePart(alteration, { table: parent, index }));
+    builder.changeIndex(name, (part) => ({ ...part, parentOid: index.oid, lacksParts: undefined }));
+  }
+  return left.length + missing.length > 0;
+}
+
+function* dropPart(alteration: Alteration, { name, isConstraint }: IndexDescriptor): Steps<void> {
+  const { editor, builder } = alteration;
+  if (isConstraint) {
+    const how = { ifExists: false, cascade: false, position: 0 };
+    yield* applyAction(alteration, {
+      kind: 'drop constraint',
+      name: { name, position: 0 },
+      ...how,
+    });
+    return;
+  }
+  builder.indexes = builder.indexes.filter((other) => other.name !== name);
+  yield* editor.ports.catalog.removeName(builder.schema, name);
+}
+
+function* makePart(
+  alteration: Alteration,
+  { table: source, index }: IndexOf,
+): Steps<IndexDescriptor> {
+  const { editor, builder } = alteration;
+  const part = yield* copyIndex(editor, builder, { source, index }, []);
+  yield* editor.takeName(builder.schema, part.name, { kind: 'index', id: builder.id });
+  if (index !== source.primary) alteration.newIndexes.push(part);
+  else {
+    // The rows are written anew, under their key.
+    builder.primary = { ...builder.primary, id: builder.newIndexId() };
+    alteration.rewrite ??= new Map();
+  }
+  return part;
+}
+
+/** True: something has changed. */
+export function passForeignKeys(alteration: Alteration, parent: TableDescriptor): boolean {
+  const { before, builder } = alteration;
+  builder.foreignKeys = builder.foreignKeys.flatMap((own) => {
+    if (own.parentOid === undefined) return own;
+    const key = parent.foreignKeys.find(({ oid }) => oid === own.parentOid);
+    if (key === undefined) return [];
+    return key.timing === own.timing ? own : { ...own, timing: key.timing };
+  });
+  for (const key of parent.foreignKeys) {
+    if (builder.foreignKeys.some(({ parentOid }) => parentOid === key.oid)) continue;
+    const same = builder.foreignKeys.find((own) => {
+      return own.parentOid === undefined && meaningOf(before, own) === meaningOf(parent, key);
+    });
+    const part = { ...(same ?? newKey(alteration, parent, key)), parentOid: key.oid };
+    builder.foreignKeys = [...builder.foreignKeys.filter((own) => own !== same), part];
+    if (same === undefined) verifyLater(alteration, { from: before, key: part });
+  }
+  const { foreignKeys: had } = before;
+  const { foreignKeys: has } = builder;
+  return has.length !== had.length || has.some((key, i) => key !== had[i]);
+}
+
+function newKey(
+  { builder }: Alteration,
+  parent: TableDescriptor,
+  key: ForeignKeyDescriptor,
+): ForeignKeyDescriptor {
+  const ownId = (id: number): number => columnIdIn(builder, parent, id);
+  const names = key.columnIds.flatMap((id) => parent.columns.find((c) => c.id === id)?.name ?? []);
+  return {
+    ...key,
+    oid: undefined,
+    comment: undefined,
+    name: builder.hasConstraint(key.name) ? builder.chooseConstraintName(names, 'fkey') : key.name,
+    columnIds: key.columnIds.map(ownId),
+    setColumnIds: key.setColumnIds?.map(ownId),
+  };
+}
