@@ -8,6 +8,9 @@ import { displayName, fieldsOf, recordOf } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import { must } from '../../src/base/assert.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import type { ValueCheck } from '../functions/value-checks.ts';
+import type { Datum } from '../types/datum.ts';
 
 const NAMED = 'a function returning a named composite type';
 
@@ -25,7 +28,7 @@ export function withDefinitions(
   // It refuses to: its first argument has to be a row.
   if (resultType.name !== 'record') return { ...fn, rows: rowsAs(resultType) };
   if (resultType.relation !== undefined) {
-    if (first === undefined) return withOwnRows(fn);
+    if (first === undefined) return withOwnRows(ctx, fn);
     throw needless(ctx, first.position, NAMED);
   }
   if (first === undefined) {
@@ -36,7 +39,7 @@ export function withDefinitions(
   // Members go by the names that a given row has already.
   const given = resultType.fields ?? [];
   const read = fieldsOf(type).map((field, i) => ({ ...field, name: given[i]?.name ?? field.name }));
-  return { ...fn, resultType: type, rows: rowsAs(recordOf(read)) };
+  return { ...fn, resultType: type, rows: checked(ctx, type, rowsAs(recordOf(read))) };
 }
 
 /** Of a function whose rows are what they are: a list can only give names to their fields, unless it `hasNames`. */
@@ -93,10 +96,28 @@ function rowType(ctx: BindContext, definitions: FunctionTable['columnDefinitions
 }
 
 /** The rows are such as an argument, if it says what these are. */
-export function withOwnRows(fn: ResolvedSetFunction): ResolvedSetFunction {
+export function withOwnRows(ctx: BindContext, fn: ResolvedSetFunction): ResolvedSetFunction {
   const { rowsAs, resultType } = fn;
   const isKnown = resultType.fields !== undefined && resultType.fields.length > 0;
-  return rowsAs !== undefined && isKnown ? { ...fn, rows: rowsAs(resultType) } : fn;
+  if (rowsAs === undefined || !isKnown) return fn;
+  return { ...fn, rows: checked(ctx, resultType, rowsAs(resultType)) };
+}
+
+type Rows = ResolvedSetFunction['rows'];
+
+/** Rows that were read from json, with what the domains of their fields ask. */
+function checked(ctx: BindContext, type: SqlType, rows: Rows): Rows {
+  const check = ctx.checkerOf(type);
+  return check === undefined
+    ? rows
+    : (args, context) => eachChecked(rows(args, context), check, context);
+}
+
+function* eachChecked(rows: Iterable<Datum>, check: ValueCheck, ctx: EvalContext): Iterable<Datum> {
+  for (const row of rows) {
+    check.run(row, ctx);
+    yield row;
+  }
 }
 
 /** `hasOwn`: what has columns of its own. */

@@ -89,7 +89,7 @@ export function bindSetCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const { name, position } = call;
   const args = argumentsInOrder(ctx, call).map((arg) => binder.placed(arg));
   const types = args.map(({ scalar }) => scalar.type);
-  const fn = withOwnRows(must(ctx.at(position, () => resolveSetFunction(name, types))));
+  const fn = withOwnRows(ctx, must(ctx.at(position, () => resolveSetFunction(name, types))));
   ctx.calls(fn);
   if (scope.setCalls === undefined) throw misplaced(ctx, scope.clause, position);
   const bound = args.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type));

@@ -30,7 +30,11 @@ export function commentsOf(schema: SchemaSnapshot): readonly ObjectComment[] {
       });
     }
   }
-  for (const { id, comment } of schema.types) add(CLASS.type, id, comment);
+  for (const { id, comment, domain, attributes = [] } of schema.types) {
+    add(CLASS.type, id, comment);
+    for (const [i, each] of attributes.entries()) add(CLASS.relation, id, each.comment, i + 1);
+    for (const each of domain?.checks ?? []) add(CLASS.constraint, each.oid, each.comment);
+  }
   for (const { id, comment } of schema.collations) add(CLASS.collation, id, comment);
   for (const { catalog, object, text } of schema.otherComments) add(catalog, object, text);
   return found;

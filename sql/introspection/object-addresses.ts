@@ -35,6 +35,13 @@ export function addressOf(
     case 'type':
       if (names.length > 1) throw wrongLength('exactly 1');
       return at(CLASS.type, known.oidOf(REGTYPE.oid, first));
+    case 'domain constraint': {
+      const { domain } = schema.type(known.oidOf(REGTYPE.oid, first)) ?? {};
+      const check = domain?.checks.find(({ name }) => name === args[0]);
+      if (check !== undefined) return at(CLASS.constraint, check.oid);
+      const message = `constraint "${args.join()}" for domain ${domain?.name ?? first} does not exist`;
+      throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+    }
     case 'collation':
       return at(CLASS.collation, known.oidOf(REGCOLLATION.oid, written(names)));
     case 'function':
@@ -93,7 +100,9 @@ function relationOf(
   known: ObjectNames,
   names: readonly string[],
 ): Relation {
-  return must(schema.relation(known.oidOf(REGCLASS.oid, written(names))));
+  const relation = schema.relation(known.oidOf(REGCLASS.oid, written(names)));
+  if (relation !== undefined) return relation;
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${names.at(-1) ?? ''}" is a composite type`);
 }
 
 function written(names: readonly string[]): string {

@@ -1,7 +1,7 @@
 /** What the object at an address of pg_depend is, and what it is called: for `pg_identify_object` and its kin. */
 import { SYSTEM_COLLATIONS } from '../catalog/collations.ts';
-import type { RelationDescriptor } from '../catalog/descriptors.ts';
-import { columnsByName } from '../catalog/descriptors.ts';
+import type { RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
+import { columnsByName, typeOf } from '../catalog/descriptors.ts';
 import { allFunctions } from '../catalog/system/function-rows.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
@@ -18,12 +18,14 @@ import {
   catalogNameOf,
   displayName,
   typeOfOid,
+  typeOid,
 } from '../types/sql-type.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import { policiesOf } from './policy-rows.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { accessMethodRows, databaseRows, languageRows, tablespaceRows } from './server-rows.ts';
 import { indexesOf } from './table-parts.ts';
+import { madeName, namedPart } from '../types/made-types.ts';
 
 interface Named {
   readonly oid: number | undefined;
@@ -100,6 +102,8 @@ export function identify(
   const { catalog, object, column } = address;
   switch (catalog) {
     case CLASS.relation: {
+      const composite = schema.composite(object);
+      if (composite !== undefined) return ofComposite(shown, composite, column);
       const relation = schema.relation(object);
       if (relation === undefined || column === 0) return relation && ofRelation(shown, relation);
       if (relation.kind === 'index') return undefined;
@@ -129,7 +133,11 @@ export function identify(
     case CLASS.defaultAcl:
       throw notSupported('default privileges as an object are not supported');
     default:
-      return ofGlobal(schema, address) ?? ofPart(schema, shown, address);
+      return (
+        ofGlobal(schema, address) ??
+        ofPart(schema, shown, address) ??
+        ofDomainCheck(schema, address)
+      );
   }
 }
 
@@ -149,8 +157,40 @@ function ofRelation(shown: ObjectNames, relation: Relation): ObjectIdentity {
   return inSchema(relation.kind, relation, shown.nameOf(REGCLASS.oid, relation.id));
 }
 
+function ofComposite(
+  shown: ObjectNames,
+  type: TypeDescriptor,
+  column: number,
+): ObjectIdentity | undefined {
+  const whole = inSchema('composite type', type, shown.nameOf(REGCLASS.oid, type.id));
+  const found = type.attributes?.[column - 1];
+  return column === 0 ? whole : found && columnIn(whole, found.name);
+}
+
+function ofDomainCheck(
+  schema: SchemaSnapshot,
+  { catalog, object }: ObjectAddress,
+): ObjectIdentity | undefined {
+  const found = catalog === CLASS.constraint ? schema.domainCheck(object) : undefined;
+  if (found === undefined) return undefined;
+  const { name } = found.check;
+  const domain = writtenType(typeOf(found.type));
+  return {
+    kind: 'domain constraint',
+    schema: found.type.schema,
+    name: undefined,
+    identity: `${quoteIdentifier(name)} on ${domain}`,
+    names: [domain],
+    args: [name],
+    description: `constraint ${name}`,
+  };
+}
+
 function ofColumn(shown: ObjectNames, relation: RelationDescriptor, name: string): ObjectIdentity {
-  const whole = ofRelation(shown, relation);
+  return columnIn(ofRelation(shown, relation), name);
+}
+
+function columnIn(whole: ObjectIdentity, name: string): ObjectIdentity {
   return {
     ...whole,
     kind: `${whole.kind} column`,
@@ -162,12 +202,12 @@ function ofColumn(shown: ObjectNames, relation: RelationDescriptor, name: string
 
 function ofType(shown: ObjectNames, type: SqlType): ObjectIdentity {
   const place = {
-    schema: (type.element ?? type).enumeration?.schema ?? 'pg_catalog',
+    schema: madeName(namedPart(type))?.schema ?? 'pg_catalog',
     name: catalogNameOf(type),
   };
   const identity = fullTypeName(type);
   return {
-    ...inSchema('type', place, shown.nameOf(REGTYPE.oid, type.oid)),
+    ...inSchema('type', place, shown.nameOf(REGTYPE.oid, typeOid(type))),
     identity,
     names: [identity],
   };
@@ -175,8 +215,8 @@ function ofType(shown: ObjectNames, type: SqlType): ObjectIdentity {
 
 /** Those that SQL has words for need no schema. */
 function fullTypeName(type: SqlType): string {
+  if (madeName(type) !== undefined) return writtenType(type);
   if (type.name === 'array' && type.element !== undefined) return `${fullTypeName(type.element)}[]`;
-  if (type.enumeration !== undefined) return writtenType(type);
   const name = displayName(type);
   const isWord =
     type.name !== 'char' &&

@@ -23,8 +23,8 @@ import {
   REGROLE,
   REGTYPE,
   displayName,
-  enumerationOf,
   typeOfOid,
+  typeOid,
 } from '../types/sql-type.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
 import { relationOfText } from '../schema/sequence-uses.ts';
@@ -34,7 +34,8 @@ import { permissionDenied } from '../catalog/roles/denials.ts';
 import { rightsOf, roleNamed, roleWithOid } from '../catalog/roles/rights.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { typeOf } from '../catalog/descriptors.ts';
+import { madeName, namedPart } from '../types/made-types.ts';
+import { shownDomainCheck } from './shown-sql.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { columnProperty, constraintText, indexText } from './definition-texts.ts';
 import { parameterNames } from '../functions/parameter-names.ts';
@@ -124,7 +125,8 @@ export class CatalogObjectNames implements CatalogAnswers {
 
   isVisible(oid: number): boolean | null {
     const relation = this.#schema.relation(oid);
-    return relation === undefined ? null : this.#isFound(relation);
+    if (relation !== undefined) return this.#isFound(relation);
+    return this.#schema.composite(oid) === undefined ? null : this.isTypeVisible(oid);
   }
 
   #isFound(relation: Relation): boolean {
@@ -134,8 +136,9 @@ export class CatalogObjectNames implements CatalogAnswers {
   isTypeVisible(oid: number): boolean | null {
     const type = this.#schema.type(oid);
     if (type === undefined) return typeOfOid(oid) === undefined ? null : true;
-    const element = type.element ?? type;
-    return this.#enumNamed(undefined, enumerationOf(element).name)?.oid === element.oid;
+    const made = madeName(namedPart(type));
+    const found = made && this.#typeNamed(undefined, made.name);
+    return found !== undefined && typeOid(found) === made?.oid;
   }
 
   updatableEvents(oid: number): number {
@@ -160,7 +163,7 @@ export class CatalogObjectNames implements CatalogAnswers {
     return this.#isFound(relation) ? name : `${quoteIdentifier(relation.schema)}.${name}`;
   }
 
-  /** Sequences and enum types are kept by their full names. */
+  /** Sequences and types are kept by their full names. */
   shownSql(sql: string): string {
     return this.#shownTypes(sql).replaceAll(
       /'((?:[^']|'')+)'::regclass/g,
@@ -174,10 +177,11 @@ export class CatalogObjectNames implements CatalogAnswers {
   }
 
   #shownTypes(sql: string): string {
-    const { types } = this.#schema;
     return sql.replaceAll(LITERAL_OR_TYPE, (whole, written: string | undefined) => {
-      const type = types.map(typeOf).find((each) => writtenType(each) === written);
-      return type !== undefined && this.isTypeVisible(type.oid) === true
+      if (written === undefined) return whole;
+      const { schema, name } = relationOfText(written);
+      const type = this.#typeNamed(schema, name);
+      return type !== undefined && this.isTypeVisible(typeOid(type)) === true
         ? `::${displayName(type)}`
         : whole;
     });
@@ -224,7 +228,10 @@ export class CatalogObjectNames implements CatalogAnswers {
 
   constraintDefinition(oid: number, isPretty: boolean): string | null {
     const found = this.#schema.constraint(oid);
-    if (found === undefined) return null;
+    if (found === undefined) {
+      const { check } = this.#schema.domainCheck(oid) ?? {};
+      return check === undefined ? null : this.shownSql(shownDomainCheck(check, isPretty));
+    }
     const shown = (id: number): string => {
       const relation = this.#schema.relation(id);
       return relation === undefined ? String(id) : this.shownRelation(relation);
@@ -292,9 +299,10 @@ export class CatalogObjectNames implements CatalogAnswers {
     return {
       nameOf: (oid) => {
         const relation = this.#schema.relation(oid);
-        return relation === undefined ? undefined : this.shownRelation(relation);
+        if (relation !== undefined) return this.shownRelation(relation);
+        return this.#schema.composite(oid) && this.nameOf(REGTYPE.oid, oid);
       },
-      oidOf: (text) => this.relation(text)?.id,
+      oidOf: (text) => this.relation(text)?.id ?? this.#compositeNamed(text),
       missing: (text) => undefinedTable(plainName(text)),
     };
   }
@@ -308,17 +316,21 @@ export class CatalogObjectNames implements CatalogAnswers {
         if (type === undefined) return TYPES.nameOf(oid);
         return this.isTypeVisible(oid) === true ? displayName(type) : writtenType(type);
       },
-      oidOf: (text) => typeNamed(text, (...name) => this.#enumNamed(...name)),
+      oidOf: (text) => typeNamed(text, (...name) => this.#typeNamed(...name)),
     };
   }
 
-  #enumNamed(schema: string | undefined, name: string): SqlType | undefined {
-    const { types } = this.#schema;
+  #typeNamed(schema: string | undefined, name: string): SqlType | undefined {
     for (const each of schema === undefined ? this.#path : [schema]) {
-      const found = types.find((type) => type.schema === each && type.name === name);
-      if (found !== undefined) return typeOf(found);
+      const found = this.#schema.typeNamed(each, name);
+      if (found !== undefined) return found;
     }
     return undefined;
+  }
+
+  #compositeNamed(text: string): number | undefined {
+    const { schema, name } = relationOfText(text);
+    return this.#schema.composite(this.#typeNamed(schema, name)?.oid ?? 0)?.id;
   }
 
   #roles(): Naming {
@@ -382,7 +394,7 @@ function typeNamed(text: string, find: FindType): number | undefined {
   const parsed = parseExpression(`NULL::${text}`);
   if (parsed.kind !== 'cast') return undefined;
   try {
-    return resolveAnyType(parsed.type, find).oid;
+    return typeOid(resolveAnyType(parsed.type, find));
   } catch (error) {
     const states: readonly string[] = [SQLSTATE.UNDEFINED_OBJECT, SQLSTATE.FEATURE_NOT_SUPPORTED];
     if (error instanceof SqlError && states.includes(error.sqlState)) return undefined;

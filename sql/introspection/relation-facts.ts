@@ -7,8 +7,6 @@ import { ownedSequenceIds } from '../catalog/descriptors.ts';
 import { readByPolicies } from '../catalog/held-by-policies.ts';
 import { collationIdsOf } from '../catalog/index-parts.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
-import { enumOidOf, isOfCatalog } from '../types/enumeration.ts';
-import type { SqlType } from '../types/sql-type.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 
 export interface RelationFacts {
@@ -72,13 +70,6 @@ function* idsOfOthers(relation: RelationDescriptor): Iterable<number> {
   yield* readByPolicies(relation);
   yield* relation.indexes.flatMap(collationIdsOf);
   for (const column of relation.columns) {
-    if (column.type.collation !== undefined) yield column.type.collation.oid;
     yield* ownedSequenceIds(column);
-    if (isMadeType(column.type)) yield enumOidOf(column.type.oid);
   }
-}
-
-/** Or an array of one. */
-function isMadeType(type: SqlType): boolean {
-  return isOfCatalog(type.element ?? type);
 }

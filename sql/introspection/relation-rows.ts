@@ -5,6 +5,7 @@ import {
   columnsByName,
   ownedSequenceIds,
   referencedIndex,
+  typeKeyName,
 } from '../catalog/descriptors.ts';
 import type {
   CheckDescriptor,
@@ -20,7 +21,7 @@ import { listArray } from '../types/array.ts';
 import { encodeArray } from '../types/array-text.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { CITEXT_OID, enumOidOf } from '../types/enumeration.ts';
-import { BOOL, INT8 } from '../types/sql-type.ts';
+import { BOOL, INT8, arrayOidOf, typeOid } from '../types/sql-type.ts';
 import { collationIdsOf, needsColumn } from '../catalog/index-parts.ts';
 import type { Acl } from '../catalog/roles/acl.ts';
 import { conditionsIn } from '../catalog/held-by-policies.ts';
@@ -39,6 +40,9 @@ import { collationOf, typeLayout } from '../catalog/system/type-facts.ts';
 import { METHOD_OIDS } from '../catalog/operator-classes.ts';
 import { classOidOf } from './class-rows.ts';
 import { materializedOf, persistenceOf } from '../catalog/table-kinds.ts';
+import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
+import { rowTypeOf } from '../catalog/row-types.ts';
+import { namedPart } from '../types/made-types.ts';
 
 const HEAP = 2;
 /** pg_index.indoption: bits. */
@@ -53,6 +57,8 @@ export function* classRows(facts: RelationFacts): Iterable<SystemRow> {
       oid: each.id,
       relname: each.name,
       relnamespace: namespace,
+      reltype: each.kind === 'table' || each.kind === 'view' ? each.id : 0,
+      reloftype: each.kind === 'table' ? each.ofTypeId : 0,
       ...ownedColumns(roles, { owner: 'relowner', acl: 'relacl' }, owned),
       relfilenode: each.id,
       relpersistence: persistenceOf(relation).charAt(0),
@@ -190,7 +196,7 @@ function columnsOf(relation: Relation, roles = FIRST_ROLES): readonly SystemRow[
   }
 }
 
-function attribute(
+export function attribute(
   relation: number,
   column: { readonly name: string; readonly type: SqlType; readonly number: number },
 ): SystemRow {
@@ -198,12 +204,12 @@ function attribute(
   return {
     attrelid: relation,
     attname: column.name,
-    atttypid: column.type.oid,
-    atttypmod: column.type.modifier,
+    atttypid: typeOid(column.type),
+    atttypmod: column.type.domain === undefined ? column.type.modifier : -1,
     attstattarget: -1,
     attlen: length,
     attnum: column.number,
-    attndims: column.type.name === 'array' ? 1 : 0,
+    attndims: namedPart(column.type) === column.type ? 0 : 1,
     attcacheoff: -1,
     attbyval: isByValue,
     attalign: align,
@@ -414,6 +420,7 @@ export function* dependencyRows(facts: RelationFacts): Iterable<SystemRow> {
     yield* dependenciesOfPolicies(relation, facts);
   }
   if (relation.kind === 'view') yield* dependenciesOfView(relation, facts);
+  if (relation.kind !== 'sequence') yield* dependenciesOfRowType(relation);
 }
 
 export function* extensionDependencyRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
@@ -422,12 +429,36 @@ export function* extensionDependencyRows({ extensions }: SchemaSnapshot): Iterab
   yield depends([CLASS.type, CITEXT_OID], [CLASS.extension, extension.oid], 'e');
 }
 
-type Place = readonly [classId: number, oid: number, column?: number];
+export type Place = readonly [classId: number, oid: number, column?: number];
 
-function depends(object: Place, on: Place, kind: 'n' | 'a' | 'i' | 'e'): SystemRow {
+export function depends(object: Place, on: Place, kind: 'n' | 'a' | 'i' | 'e'): SystemRow {
   const [classid, objid, objsubid = 0] = object;
   const [refclassid, refobjid, refobjsubid = 0] = on;
   return { classid, objid, objsubid, refclassid, refobjid, refobjsubid, deptype: kind };
+}
+
+/** On those that are not always there; `isCollated`: on their collations, too. */
+export function* dependsOnTypes(
+  object: Place,
+  types: readonly SqlType[],
+  isCollated = false,
+): Iterable<SystemRow> {
+  for (const oid of new Set(types.map(typeOid))) {
+    if (enumOidOf(oid) >= FIRST_OBJECT_ID) yield depends(object, [CLASS.type, oid], 'n');
+  }
+  const { oid = 0, schema = 'pg_catalog' } = types[0]?.collation ?? {};
+  if (isCollated && schema !== 'pg_catalog') yield depends(object, [CLASS.collation, oid], 'n');
+}
+
+function* dependenciesOfRowType(relation: TableDescriptor | ViewDescriptor): Iterable<SystemRow> {
+  const { id } = relation;
+  yield depends([CLASS.type, id], [CLASS.relation, id], 'i');
+  yield depends([CLASS.type, arrayOidOf(rowTypeOf(relation))], [CLASS.type, id], 'i');
+  if (relation.kind === 'view') return;
+  const { ofTypeId, checks } = relation;
+  if (ofTypeId !== undefined) yield depends([CLASS.relation, id], [CLASS.type, ofTypeId], 'n');
+  for (const { oid = 0, types = [] } of checks)
+    yield* dependsOnTypes([CLASS.constraint, oid], types);
 }
 
 function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Iterable<SystemRow> {
@@ -453,11 +484,7 @@ function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Ite
     for (const id of ownedSequenceIds(column)) {
       yield depends([CLASS.relation, id], place(column.id), kind);
     }
-    const isMadeType = others.get(enumOidOf(column.type.oid))?.kind === 'type';
-    const type: Place = [CLASS.type, column.type.oid];
-    if (isMadeType) yield depends(place(column.id), type, 'n');
-    const { oid = 0 } = column.type.collation ?? {};
-    if (others.has(oid)) yield depends(place(column.id), [CLASS.collation, oid], 'n');
+    yield* dependsOnTypes(place(column.id), [column.type], true);
     if (!hasDefault(column)) continue;
     const own: Place = [CLASS.default, must(column.defaultOid)];
     yield depends(own, place(column.id), column.generatedSql === undefined ? 'a' : 'i');
@@ -465,7 +492,7 @@ function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Ite
     for (const { id, name, isHidden } of table.columns) {
       if (named.has(name) && !isHidden) yield depends(own, place(id), 'n');
     }
-    if (isMadeType) yield depends(own, type, 'n');
+    yield* dependsOnTypes(own, [column.type, ...(column.defaultTypes ?? [])]);
     for (const id of ownedSequenceIds(column)) {
       if (others.has(id)) yield depends(own, [CLASS.relation, id], 'n');
     }
@@ -514,12 +541,13 @@ function* dependenciesByUses(
   uses: readonly ViewUse[] = [],
   others: RelationFacts['others'],
 ): Iterable<SystemRow> {
-  for (const { relationId, columns } of uses) {
+  for (const { relationId, name, columns } of uses) {
     const other = others.get(relationId);
     const relation = asRelation(other);
     const had = relation === undefined ? [] : columnsByName(relation);
     const needed = columns.filter((column) => column.isNeeded);
-    const kind = classOf(other?.kind);
+    const isRowType = relation !== undefined && name === typeKeyName(name.slice(1));
+    const kind = isRowType ? CLASS.type : classOf(other?.kind);
     if (needed.length === 0) yield depends(object, [kind, relationId], 'n');
     for (const { id } of needed) {
       const number = had.findIndex((column) => column.id === id) + 1;

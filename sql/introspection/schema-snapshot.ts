@@ -10,9 +10,10 @@ import type {
   TableDescriptor,
   TypeDescriptor,
 } from '../catalog/descriptors.ts';
-import { asRelation, typeOf } from '../catalog/descriptors.ts';
+import { asRelation } from '../catalog/descriptors.ts';
 import { enumOidOf } from '../types/enumeration.ts';
-import { arrayOf } from '../types/sql-type.ts';
+import { typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
+import type { DomainCheck } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_ROLES } from '../catalog/roles/roles-descriptor.ts';
@@ -69,6 +70,7 @@ export class SchemaSnapshot {
   readonly #byId = new Map<number, Descriptor>();
   #byOid: ReadonlyMap<number, Relation> | undefined;
   #byName: ReadonlyMap<string, Relation> | undefined;
+  #typesByName: ReadonlyMap<string, TypeDescriptor> | undefined;
   readonly #schemaOids: ReadonlyMap<string, number>;
   #comments: readonly ObjectComment[] | undefined;
   #commentsOf: ReadonlyMap<number, readonly ObjectComment[]> | undefined;
@@ -123,11 +125,31 @@ export class SchemaSnapshot {
     return this.#byName.get(`${schema}\0${name}`);
   }
 
-  /** The enum type of an OID, or an array of it. */
+  /** The type of an OID, where that is not one of those that are always there. */
   type(oid: number): SqlType | undefined {
-    const found = this.descriptor(enumOidOf(oid));
-    if (found?.kind !== 'type') return undefined;
-    return found.id === oid ? typeOf(found) : arrayOf(typeOf(found));
+    return typeOrArray(this.descriptor(enumOidOf(oid)), oid);
+  }
+
+  typeNamed(schema: string, name: string): SqlType | undefined {
+    this.#typesByName ??= new Map(this.types.map((each) => [`${each.schema}\0${each.name}`, each]));
+    const found = this.#typesByName.get(`${schema}\0${name}`) ?? this.named(schema, name);
+    return found?.kind === 'index' ? undefined : typeOfDescriptor(found);
+  }
+
+  /** The composite type that is a relation of this OID. */
+  composite(oid: number): TypeDescriptor | undefined {
+    const found = this.descriptor(oid);
+    return found?.kind === 'type' && found.attributes !== undefined ? found : undefined;
+  }
+
+  domainCheck(
+    oid: number,
+  ): { readonly type: TypeDescriptor; readonly check: DomainCheck } | undefined {
+    for (const type of this.types) {
+      const check = type.domain?.checks.find((each) => each.oid === oid);
+      if (check !== undefined) return { type, check };
+    }
+    return undefined;
   }
 
   constraint(oid: number): TableConstraint | undefined {

@@ -6,6 +6,9 @@ import { printExpression, quoteLiteral } from '../parser/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 import { writtenType } from '../catalog/type-names.ts';
+import { shownExpression } from '../parser/print-pretty.ts';
+import type { DomainCheck } from '../types/made-types.ts';
+import { withoutDomain } from '../types/sql-type.ts';
 
 const columns = new Map<string, ReadonlySet<string>>();
 const COLUMNS_MAX = 10_000;
@@ -31,6 +34,21 @@ export function shownDefault(column: ColumnDescriptor): string {
     defaults.set(column, shown);
   }
   return shown;
+}
+
+export function shownDefaultSql(sql: string, type: SqlType): string {
+  return show(parseExpression(sql), withoutDomain(type));
+}
+
+/** A string, a quoted name, or what stands for the value in the condition of a domain. */
+const QUOTED_OR_VALUE = /'(?:[^']|'')*'|"(?:[^"]|"")*"|(?<![.:\w])value(?![\w(])/g;
+
+export function shownDomainCheck({ sql, isNotValidated }: DomainCheck, isPretty: boolean): string {
+  const condition = shownExpression(parseExpression(sql), isPretty).replaceAll(
+    QUOTED_OR_VALUE,
+    (word) => (word === 'value' ? 'VALUE' : word),
+  );
+  return `CHECK (${condition})${isNotValidated === true ? ' NOT VALID' : ''}`;
 }
 
 function show(expr: Expr, type: SqlType): string {

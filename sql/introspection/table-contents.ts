@@ -44,7 +44,6 @@ import {
   collationRows,
   madeCollationRows,
   enumRows,
-  madeTypeRows,
   operatorClassRows,
   operatorFamilyRows,
 } from '../catalog/system/type-rows.ts';
@@ -57,6 +56,15 @@ import {
   parserRows,
   templateRows,
 } from './search-rows.ts';
+import {
+  attributeRows,
+  compositeClassRows,
+  domainConstraintRows,
+  madeTypeRows,
+  ofTypes,
+  rowTypeParts,
+  typeDependencyRows,
+} from './own-type-rows.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -94,17 +102,21 @@ function ofServer(rows: () => Iterable<SystemRow>): PartsOf {
 const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_am: [ofServer(accessMethodRows)],
   pg_attrdef: [ofRelations(defaultRows)],
-  pg_attribute: [ofRelations(columnRows)],
+  pg_attribute: [ofRelations(columnRows), ofTypes(attributeRows)],
   pg_auth_members: [ofRoles(memberRows)],
   pg_authid: [ofRoles(roleRows)],
   pg_cast: [ofServer(castRows)],
-  pg_class: [ofRelations(classRows)],
+  pg_class: [ofRelations(classRows), ofTypes(compositeClassRows)],
   pg_collation: [ofServer(collationRows), ofSchema(madeCollationRows)],
-  pg_constraint: [ofRelations(constraintRows)],
+  pg_constraint: [ofRelations(constraintRows), ofTypes(domainConstraintRows)],
   pg_database: [ofRoles(databaseRows)],
   pg_db_role_setting: [ofRoles(roleSettingRows)],
   pg_default_acl: [ofSchema(defaultPrivilegeRows)],
-  pg_depend: [ofSchema(extensionDependencyRows), ofRelations(dependencyRows)],
+  pg_depend: [
+    ofSchema(extensionDependencyRows),
+    ofRelations(dependencyRows),
+    ofTypes(typeDependencyRows),
+  ],
   pg_description: [ofSchema(descriptionRows)],
   pg_enum: [ofSchema(enumRows)],
   pg_extension: [ofSchema(extensionRows)],
@@ -128,7 +140,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_ts_dict: [ofSchema(dictionaryRows)],
   pg_ts_parser: [ofSchema(parserRows)],
   pg_ts_template: [ofSchema(templateRows)],
-  pg_type: [ofRoles(builtInTypeRows), ofSchema(madeTypeRows)],
+  pg_type: [ofRoles(builtInTypeRows), ofSchema(madeTypeRows), rowTypeParts],
 };
 
 /** Those not named here have no rows. */

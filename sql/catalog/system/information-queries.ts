@@ -6,6 +6,7 @@ import {
   SEEN_RELATION,
 } from './information-privileges.ts';
 import type { ViewQuery } from './view-query.ts';
+import { DOMAIN_NAME, TYPE_QUERIES, joinType, typeColumns } from './information-types.ts';
 
 const DATABASE = 'current_database()';
 const USER_SCHEMAS = `n.nspname <> 'pg_toast'`;
@@ -31,35 +32,6 @@ const CONSTRAINT_NAME = {
   constraint_schema: 'n.nspname',
   constraint_name: 'o.conname',
 };
-
-/** What `data_type` and its companions say of a type `t` with the modifier `modifier`. */
-function typeColumns(modifier: string): ViewQuery['columns'] {
-  const digits = `(((${modifier}) - 4) >> 16) & 65535`;
-  return {
-    data_type: `CASE WHEN t.typelem <> 0 AND t.typlen = -1 THEN 'ARRAY'
-      WHEN t.typnamespace = 11 THEN format_type(t.oid, NULL) ELSE 'USER-DEFINED' END`,
-    character_maximum_length: `CASE WHEN t.typname IN ('bit', 'varbit') AND ${modifier} > 0 THEN ${modifier}
-      WHEN t.typname IN ('varchar', 'bpchar') AND ${modifier} > 4
-      THEN ${modifier} - 4 END`,
-    character_octet_length: `CASE WHEN t.typname IN ('varchar', 'bpchar') AND ${modifier} > 4
-      THEN 4 * (${modifier} - 4) WHEN t.typname IN ('varchar', 'bpchar', 'text') THEN 1073741824 END`,
-    numeric_precision: `CASE t.typname WHEN 'int2' THEN 16 WHEN 'int4' THEN 32 WHEN 'int8' THEN 64
-      WHEN 'float4' THEN 24 WHEN 'float8' THEN 53
-      WHEN 'numeric' THEN CASE WHEN ${modifier} > 0 THEN ${digits} END END`,
-    numeric_precision_radix: `CASE WHEN t.typname IN ('int2', 'int4', 'int8', 'float4', 'float8') THEN 2
-      WHEN t.typname = 'numeric' THEN 10 END`,
-    numeric_scale: `CASE WHEN t.typname IN ('int2', 'int4', 'int8') THEN 0
-      WHEN t.typname = 'numeric' AND ${modifier} > 0 THEN (${modifier} - 4) & 65535 END`,
-    datetime_precision: `CASE WHEN t.typname = 'date' THEN 0
-      WHEN t.typname IN ('time', 'timetz', 'timestamp', 'timestamptz')
-        THEN CASE WHEN ${modifier} < 0 THEN 6 ELSE ${modifier} END
-      WHEN t.typname = 'interval'
-        THEN CASE WHEN ${modifier} < 0 OR ${modifier} & 65535 = 65535 THEN 6 ELSE ${modifier} & 65535 END END`,
-    udt_catalog: DATABASE,
-    udt_schema: 'tn.nspname',
-    udt_name: 't.typname',
-  };
-}
 
 const KEY_COLUMNS = `${CONSTRAINTS}
   CROSS JOIN LATERAL unnest(o.conkey) WITH ORDINALITY AS k (number, place)
@@ -96,9 +68,15 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       table_type: `CASE WHEN c.relpersistence = 't' THEN 'LOCAL TEMPORARY' WHEN c.relkind = 'v' THEN 'VIEW'
         ELSE 'BASE TABLE' END`,
       is_insertable_into: yesNo(`c.relkind = 'r' OR ${CAN_INSERT}`),
-      is_typed: `'NO'`,
+      is_typed: yesNo('c.reloftype <> 0'),
+      user_defined_type_catalog: `CASE WHEN c.reloftype <> 0 THEN ${DATABASE} END`,
+      user_defined_type_schema: 'yn.nspname',
+      user_defined_type_name: 'y.relname',
     },
-    from: `${RELATIONS} WHERE c.relkind IN ('r', 'v', 'p') AND ${USER_SCHEMAS}
+    from: `${RELATIONS}
+      LEFT JOIN pg_catalog.pg_class y ON y.oid = c.reloftype
+      LEFT JOIN pg_catalog.pg_namespace yn ON yn.oid = y.relnamespace
+      WHERE c.relkind IN ('r', 'v', 'p') AND ${USER_SCHEMAS}
       AND ${SEEN_RELATION}`,
   },
   views: {
@@ -121,8 +99,9 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       column_name: 'a.attname',
       ordinal_position: 'a.attnum',
       column_default: `CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END`,
-      is_nullable: yesNo('NOT a.attnotnull'),
-      ...typeColumns('a.atttypmod'),
+      is_nullable: yesNo('NOT a.attnotnull AND dt.typnotnull IS NOT TRUE'),
+      ...typeColumns('coalesce(dt.typtypmod, a.atttypmod)'),
+      ...DOMAIN_NAME,
       collation_catalog: `CASE WHEN o.oid IS NOT NULL THEN ${DATABASE} END`,
       collation_schema: `CASE WHEN o.oid IS NOT NULL THEN 'pg_catalog' END`,
       collation_name: 'o.collname',
@@ -143,8 +122,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
     },
     from: `${RELATIONS}
       JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid
-      JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
-      JOIN pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace
+      ${joinType('a.atttypid')}
       LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
       LEFT JOIN pg_catalog.pg_depend p
         ON a.attidentity IN ('a', 'd') AND p.deptype = 'i'
@@ -221,7 +199,11 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       ...CONSTRAINT_NAME,
       check_clause: `substring(pg_get_constraintdef(o.oid) FROM 7)`,
     },
-    from: `${CONSTRAINTS} WHERE o.contype = 'c' AND ${OWN_RELATION}`,
+    from: `FROM pg_catalog.pg_constraint o
+      JOIN pg_catalog.pg_namespace n ON n.oid = o.connamespace
+      LEFT JOIN pg_catalog.pg_class c ON c.oid = o.conrelid
+      LEFT JOIN pg_catalog.pg_type t ON t.oid = o.contypid
+      WHERE o.contype = 'c' AND pg_has_role(coalesce(c.relowner, t.typowner), 'USAGE')`,
     and: {
       columns: { ...NOT_NULL_NAME, check_clause: `a.attname || ' IS NOT NULL'` },
       from: `${NOT_NULLS} AND ${OWN_RELATION}`,
@@ -287,5 +269,6 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
     },
     from: '',
   },
+  ...TYPE_QUERIES,
   ...PRIVILEGE_QUERIES,
 };

@@ -22,7 +22,7 @@ function alignOf(type: SqlType, length: number): TypeLayout['align'] {
   if (part !== undefined) return alignOf(part, typeLength(part)) === 'd' ? 'd' : 'i';
   if (length === 1 || type.name === 'name' || type.name === 'uuid' || length === -2) return 'c';
   if (length === 2) return 's';
-  if (length === -1 && categoryOf(type) === 'P') return 'd';
+  if (length === -1 && (categoryOf(type) === 'P' || type.name === 'record')) return 'd';
   if (categoryOf(type) === 'G') return 'd';
   if (type.name === 'module' && moduleOf(type).keptAs !== 'int8') return 'i';
   return length === 8 || type.name === 'interval' || type.name === 'timetz' ? 'd' : 'i';
@@ -66,6 +66,7 @@ export const OPERATOR_CLASSES: readonly (readonly [oid: number, name: string, ty
   [10028, 'name_ops', 19],
   [3125, 'numeric_ops', 1700],
   [1981, 'oid_ops', 26],
+  [10034, 'record_ops', 2249],
   [10032, 'oidvector_ops', 30],
   [3126, 'text_ops', 25],
   [10038, 'time_ops', 1083],
@@ -79,12 +80,13 @@ export const OPERATOR_CLASSES: readonly (readonly [oid: number, name: string, ty
 ];
 const CLASS_BY_TYPE = new Map(OPERATOR_CLASSES.map(([oid, , type]) => [type, oid]));
 const ANYARRAY = 2277;
+const RECORD = 2249;
 const ANYENUM = 3500;
 const TEXT = 25;
 const OID = 26;
 
 export function operatorClassOf(type: SqlType): number {
-  const own = CLASS_BY_TYPE.get(type.name === 'enum' ? ANYENUM : type.oid);
+  const own = CLASS_BY_TYPE.get(type.name === 'enum' ? ANYENUM : type.fields ? RECORD : type.oid);
   if (own !== undefined) return own;
   const like = type.name === 'array' ? ANYARRAY : type.name === 'reg' ? OID : TEXT;
   return CLASS_BY_TYPE.get(like) ?? 0;

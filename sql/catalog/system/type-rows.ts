@@ -2,20 +2,20 @@
 import type { SqlType, TypeName } from '../../types/sql-type.ts';
 import {
   allTypes,
-  arrayOf,
   arrayOidOf,
   catalogNameOf,
   categoryOf,
   isArrayType,
   isPreferredType,
+  typeOid,
+  withoutDomain,
 } from '../../types/sql-type.ts';
 import { listedCasts } from '../../types/casts.ts';
-import { typeOf } from '../descriptors.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
 import { SYSTEM_COLLATIONS } from '../collations.ts';
 import { functionOid } from './function-oids.ts';
 import { OWNER } from './oids.ts';
-import { ownedColumns, ownedColumnsOf } from './owned-columns.ts';
+import { ownedColumnsOf } from './owned-columns.ts';
 import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
 import type { SystemRow } from './system-row.ts';
 import { DEFAULT_COLLATION, OPERATOR_CLASSES, collationOf, typeLayout } from './type-facts.ts';
@@ -32,19 +32,6 @@ export function* builtInTypeRows(roles: RolesDescriptor): Iterable<SystemRow> {
   }
 }
 
-export function* madeTypeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const descriptor of schema.types) {
-    const type = typeOf(descriptor);
-    const namespace = schema.schemaOid(descriptor.schema);
-    yield { ...typeRow(type, namespace), ...ownedColumns(schema.roles, OWNED, descriptor) };
-    const { owner } = descriptor;
-    yield {
-      ...typeRow(arrayOf(type) ?? type, namespace),
-      ...ownedColumns(schema.roles, OWNED, { owner }),
-    };
-  }
-}
-
 export function* enumRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const { id, labels } of schema.types) {
     for (const [i, { oid, name }] of labels.entries()) {
@@ -55,21 +42,24 @@ export function* enumRows(schema: SchemaSnapshot): Iterable<SystemRow> {
 
 const TYPE_KINDS: Partial<Record<TypeName, string>> = { enum: 'e', range: 'r', multirange: 'm' };
 
-function typeRow(type: SqlType, typnamespace: number): SystemRow {
+export function typeRow(type: SqlType, typnamespace: number): SystemRow {
   const { length, isByValue, align, storage } = typeLayout(type);
   const category = categoryOf(type);
+  const { domain, element, relation } = type;
+  const kind = relation === undefined ? TYPE_KINDS[type.name] : 'c';
   return {
-    oid: type.oid,
+    oid: typeOid(type),
     typname: catalogNameOf(type),
     typnamespace,
     typlen: length,
     typbyval: isByValue,
-    typtype: TYPE_KINDS[type.name] ?? (category === 'P' ? 'p' : 'b'),
+    typtype: domain ? 'd' : (kind ?? (category === 'P' ? 'p' : 'b')),
+    typrelid: kind === 'c' && !domain ? type.oid : 0,
     typcategory: category,
-    typispreferred: isPreferredType(type),
+    typispreferred: isPreferredType(type) && !domain,
     typisdefined: true,
     typdelim: delimiterOf(type.element ?? type),
-    typelem: type.element?.oid ?? 0,
+    typelem: element === undefined || domain ? 0 : typeOid(element),
     typarray: arrayOidOf(type),
     ...functionsOf(type),
     typalign: align,
@@ -81,7 +71,11 @@ function typeRow(type: SqlType, typnamespace: number): SystemRow {
 
 /** What reads and writes values of a type: `int4in`, `date_in`. */
 export function typeFunctions(type: SqlType): readonly string[] {
-  const isOwn = type.name === 'array' || type.name in TYPE_KINDS;
+  if (type.domain !== undefined) {
+    const [, out = '', , send = ''] = typeFunctions(withoutDomain(type));
+    return ['domain_in', out, 'domain_recv', send];
+  }
+  const isOwn = type.name === 'array' || type.name === 'record' || type.name in TYPE_KINDS;
   const name = isOwn ? type.name : catalogNameOf(type);
   const isPseudo = categoryOf(type) === 'P';
   const infix =
@@ -105,6 +99,7 @@ const SENT_PSEUDO_TYPES = new Set([
 const WITH_UNDERSCORE = new Set([
   'array',
   'enum',
+  'record',
   'range',
   'multirange',
   'date',
@@ -149,7 +144,7 @@ function functionsOf(type: SqlType): SystemRow {
     typsend,
     typmodin: modifying && functionOid(`${modifying}typmodin`),
     typmodout: modifying && functionOid(`${modifying}typmodout`),
-    typsubscript: isArrayType(type) ? functionOid('array_subscript_handler') : 0,
+    typsubscript: isArrayType(type) && !type.domain ? functionOid('array_subscript_handler') : 0,
   };
 }
 

@@ -22,7 +22,8 @@ import { decodeText } from '../../types/text-format.ts';
 import type { SetEntry } from '../set-functions.ts';
 import { invalid, kindNameOf } from './json-functions.ts';
 
-type Convert = (value: JsonValue, ctx: ReadContext) => Datum;
+/** `base`: what a row has where the object says nothing. */
+type Convert = (value: JsonValue, ctx: ReadContext, base?: Datum) => Datum;
 
 /** `name` is of the member, for messages. */
 function converterFor(type: SqlType, name: string): Convert {
@@ -39,6 +40,14 @@ function converterFor(type: SqlType, name: string): Convert {
 }
 
 function scalarReader(type: SqlType): Convert {
+  if (type.name === 'record') {
+    const read = rowReader(type);
+    return (value, ctx, base = null) => {
+      if (value.kind === 'null') return null;
+      if (value.kind === 'string') return decodeText(type, value.shown ?? '', ctx);
+      return read(mustBeObject(value), ctx, base as ArrayValue | null);
+    };
+  }
   const keepsQuotes = type.name === 'json' || type.name === 'jsonb';
   return (value, ctx) => {
     if (value.shown === null) return null;
@@ -106,9 +115,16 @@ function rowReader(type: SqlType): ReadRow {
     listArray(
       fields.map(({ name, convert }, i) => {
         const member = value.find(name);
-        return member === undefined ? (base?.elements[i] ?? null) : convert(member, ctx);
+        const had = base?.elements[i] ?? null;
+        return member === undefined ? had : convert(member, ctx, had);
       }),
     );
+}
+
+function mustBeObject(value: JsonValue): JsonValue {
+  const kind = kindNameOf(value);
+  if (kind === 'object') return value;
+  throw invalid(`cannot call populate_composite on ${kind === 'array' ? 'an array' : 'a scalar'}`);
 }
 
 function withoutDefinitions(name: string): never {
@@ -125,11 +141,7 @@ function recordsOf(type: SqlType): readonly SetEntry[] {
     const toRow = rowReader(row);
     return (value: Datum, ctx: ReadContext, base: ArrayValue | null): readonly Datum[] => {
       if (value === null) return [base ?? listArray(fieldsOf(row).map(() => null))];
-      const object = read(value);
-      const kind = kindNameOf(object);
-      if (kind === 'object') return [toRow(object, ctx, base)];
-      const what = kind === 'array' ? 'an array' : 'a scalar';
-      throw invalid(`cannot call populate_composite on ${what}`);
+      return [toRow(mustBeObject(read(value)), ctx, base)];
     };
   };
   const manyRows = (row: SqlType, name: string) => {
