@@ -7,6 +7,7 @@ import type { ColumnId, Scalar } from './scalar.ts';
 import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } from './rel.ts';
 import { outputColumns } from './rel.ts';
 import { namesObjects } from '../types/sql-type.ts';
+import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -180,6 +181,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_current_xact_id_if_assigned',
   'pg_notification_queue_usage',
   ...ADVISORY_FUNCTIONS.map(({ name }) => name),
+  ...PGP_FUNCTIONS.map(({ name }) => name),
   ...STORED_SIZE_FUNCTIONS.map(({ name }) => name),
 ]);
 /** It asks for names of objects, which the session is then to have at hand. */

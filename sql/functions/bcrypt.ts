@@ -74,6 +74,30 @@ export function* bcrypt(password: Uint8Array, salt: Uint8Array, cost: number): S
   return encodeDigits(out.subarray(0, 23));
 }
 
+/** Of what takes little time after all. */
+export function atOnce<T>(work: Stepwise<T>): T {
+  for (;;) {
+    const step = work.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/** The cipher by itself, on a block of eight bytes, in place. */
+export function blowfish(
+  key: Uint8Array,
+): Record<'encrypt' | 'decrypt', (block: Uint8Array) => void> {
+  const digits = atOnce(piDigits());
+  const forward: Cipher = { subkeys: digits.slice(0, SUBKEYS), boxes: digits.slice(SUBKEYS) };
+  schedule(forward, wordsOf(key, SUBKEYS), new Int32Array(4));
+  const by = (cipher: Cipher) => (block: Uint8Array) => {
+    const words = wordsOf(block, 2);
+    encrypt(cipher, words, 0);
+    for (let i = 0; i < 8; i++) block[i] = (words[i >> 2] ?? 0) >>> (24 - 8 * (i & 3));
+  };
+  const backward = { subkeys: forward.subkeys.toReversed(), boxes: forward.boxes };
+  return { encrypt: by(forward), decrypt: by(backward) };
+}
+
 /** The bytes over and over, in words. */
 function wordsOf(bytes: Uint8Array, count: number): Int32Array {
   const at = (i: number): number => bytes[i % bytes.length] ?? 0;

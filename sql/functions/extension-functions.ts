@@ -1,5 +1,5 @@
 /**
- * Functions of extensions that are built in: uuid-ossp, and of pgcrypto those that make and check digests and passwords.
+ * Functions of extensions that are built in: uuid-ossp, pgcrypto, and the reset of pg_stat_statements.
  * They are there whether or not CREATE EXTENSION has been said.
  */
 import { SqlError } from '../errors/sql-error.ts';
@@ -13,6 +13,8 @@ import { md5Hex } from './md5.ts';
 import { PASSWORD_FUNCTIONS } from './password-functions.ts';
 import { sha1 } from './sha1.ts';
 import { sha2 } from './sha2.ts';
+import { ARMOR_HEADERS, ENCRYPTION_FUNCTIONS } from './crypto/encryption-functions.ts';
+import type { SetEntry } from './set-functions.ts';
 
 const VOLATILE = { volatility: 'volatile' } as const;
 /** From 1582-10-15 to 2000-01-01, in units of 100 ns. */
@@ -134,9 +136,11 @@ export const EXTENSION_FUNCTIONS: readonly FunctionEntry[] = [
   ...UUIDS,
   ...CRYPTO,
   ...PASSWORD_FUNCTIONS,
+  ...ENCRYPTION_FUNCTIONS,
   ...RESETS,
 ];
-const NAMES = new Set(EXTENSION_FUNCTIONS.map(({ name }) => name));
+export const EXTENSION_SETS: readonly SetEntry[] = [ARMOR_HEADERS];
+const NAMES = new Set([...EXTENSION_FUNCTIONS, ...EXTENSION_SETS].map(({ name }) => name));
 
 /** Such a function may be called by the schema that its extension is said to be in. */
 export function isExtensionFunction(name: string): boolean {

@@ -3,6 +3,7 @@
  * that the name or the arguments are wrong.
  */
 const FAMILIES = [
+  /^pgp_(pub_|key_id$)/,
   /^(xml|lo|txid|enum|inet|pg|brin|gin)_/,
   /^(to_ascii|ts_stat|mxid_age)$/,
   /^(to|row_to|array_to)_(jsonb?|array|reg[a-z]+)$/,

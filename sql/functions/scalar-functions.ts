@@ -28,7 +28,7 @@ import { OVERLAPS } from './overlaps.ts';
 import { CATALOG_FUNCTIONS } from './catalog-functions.ts';
 import { CATALOG_SETS } from './catalog-sets.ts';
 import { CITEXT_FUNCTIONS, CITEXT_SETS } from './citext-functions.ts';
-import { EXTENSION_FUNCTIONS } from './extension-functions.ts';
+import { EXTENSION_FUNCTIONS, EXTENSION_SETS } from './extension-functions.ts';
 import { ENCODING_FUNCTIONS } from './encoding-functions.ts';
 import { ADVISORY_FUNCTIONS } from './advisory-functions.ts';
 import { ENUM_FUNCTIONS } from './enum-functions.ts';
@@ -73,6 +73,7 @@ const SETS = byName([
   ...SET_FUNCTIONS,
   ...CATALOG_SETS,
   ...SERVER_SETS,
+  ...EXTENSION_SETS,
   ...JSON_SETS,
   ...JSON_RECORDS,
   ...PATH_SETS,

@@ -1,0 +1,76 @@
+/** The ciphers of pgcrypto, AES and Blowfish, a block at a time, and the modes that chain their blocks. */
+import { unsafe as aesBlocks } from '@noble/ciphers/aes.js';
+import { SqlError } from '../../errors/sql-error.ts';
+import { blowfish } from '../bcrypt.ts';
+
+/** Both work in place, on an array that is one block. */
+export interface BlockCipher {
+  readonly blockBytes: number;
+  encrypt(block: Uint8Array): void;
+  decrypt(block: Uint8Array): void;
+}
+
+export type CipherName = 'aes' | 'bf';
+
+/** What is wrong with keys, options or messages. */
+export function cryptoError(message: string): SqlError {
+  return new SqlError('39000', message);
+}
+
+/** A key of AES has 16, 24 or 32 bytes. */
+export function blockCipher(name: CipherName, key: Uint8Array): BlockCipher {
+  if (name === 'bf') return { blockBytes: 8, ...blowfish(key) };
+  const own = Uint8Array.from(key);
+  const forward = aesBlocks.expandKeyLE(own);
+  let backward: ReturnType<typeof aesBlocks.expandKeyDecLE> | undefined;
+  return {
+    blockBytes: 16,
+    encrypt: (block) => aesBlocks.encryptBlock(forward, block),
+    decrypt: (block) => aesBlocks.decryptBlock((backward ??= aesBlocks.expandKeyDecLE(own)), block),
+  };
+}
+
+/** Of whole blocks. `start` undefined: each by itself (ECB); else what the first is chained to (CBC). */
+export function chained(
+  cipher: BlockCipher,
+  way: 'encrypt' | 'decrypt',
+  data: Uint8Array,
+  start: Uint8Array | undefined,
+): Buffer {
+  const { blockBytes } = cipher;
+  const out = Buffer.alloc(data.length);
+  const block = new Uint8Array(blockBytes);
+  let before = start;
+  for (let at = 0; at < data.length; at += blockBytes) {
+    block.set(data.subarray(at, at + blockBytes));
+    if (way === 'encrypt' && before !== undefined) mix(block, before);
+    cipher[way](block);
+    if (way === 'decrypt' && before !== undefined) mix(block, before);
+    out.set(block, at);
+    before &&= (way === 'encrypt' ? out : data).subarray(at, at + blockBytes);
+  }
+  return out;
+}
+
+/** Of any length (CFB). `start` missing: zeros. */
+export function fedBack(
+  cipher: BlockCipher,
+  way: 'encrypt' | 'decrypt',
+  data: Uint8Array,
+  start: Uint8Array = new Uint8Array(0),
+): Buffer {
+  const { blockBytes } = cipher;
+  const out = Buffer.from(data);
+  const block = new Uint8Array(blockBytes);
+  block.set(start);
+  for (let at = 0; at < data.length; at += blockBytes) {
+    cipher.encrypt(block);
+    mix(out.subarray(at, at + blockBytes), block);
+    block.set((way === 'encrypt' ? out : data).subarray(at, at + blockBytes));
+  }
+  return out;
+}
+
+function mix(into: Uint8Array, other: Uint8Array): void {
+  for (let i = 0; i < into.length; i++) into[i] = (into[i] ?? 0) ^ (other[i] ?? 0);
+}

@@ -1,0 +1,116 @@
+/** From a password to the key of an OpenPGP message (RFC 4880, section 3.7), and the ciphers that a message can name. */
+import { md5, sha1 } from '@noble/hashes/legacy.js';
+import { sha256, sha384, sha512 } from '@noble/hashes/sha2.js';
+import type { CHash } from '@noble/hashes/utils.js';
+import { notSupported } from '../../errors/sql-error.ts';
+import type { Stepwise } from '../bcrypt.ts';
+import { atOnce } from '../bcrypt.ts';
+import type { EvalContext } from '../eval-context.ts';
+import type { CipherName } from './block-ciphers.ts';
+import { cryptoError } from './block-ciphers.ts';
+import type { PacketReader } from './pgp-packets.ts';
+
+export interface PgpCipher {
+  readonly code: number;
+  readonly name: CipherName;
+  readonly keyBytes: number;
+}
+
+/** How a key is made. */
+export interface Recipe {
+  /** 0: without salt; 1: with; 3: with salt and password over and over. */
+  readonly mode: number;
+  readonly digest: number;
+  /** How many bytes are hashed, as one byte says it (`countOf`). */
+  readonly coded: number;
+}
+
+export const SALT_BYTES = 8;
+const DIGESTS = new Map<number, CHash>([
+  [1, md5],
+  [2, sha1],
+  [8, sha256],
+  [9, sha384],
+  [10, sha512],
+]);
+const CIPHERS: readonly PgpCipher[] = [
+  { code: 4, name: 'bf', keyBytes: 16 },
+  { code: 7, name: 'aes', keyBytes: 16 },
+  { code: 8, name: 'aes', keyBytes: 24 },
+  { code: 9, name: 'aes', keyBytes: 32 },
+];
+const OTHER_CIPHERS = new Map([
+  [2, '3des'],
+  [3, 'cast5'],
+]);
+/** Hashed without a break: a few milliseconds. */
+const STEP_BYTES = 256 * 1024;
+const PIECE_BYTES = 4096;
+
+export function cipherWithCode(code: number): PgpCipher {
+  const found = CIPHERS.find((cipher) => cipher.code === code);
+  if (found !== undefined) return found;
+  const name = OTHER_CIPHERS.get(code);
+  if (name === undefined) throw cryptoError('Unsupported cipher algorithm');
+  throw notSupported(`cipher "${name}" is not supported`, 'There are aes128 to aes256, and bf.');
+}
+
+export function countOf(coded: number): number {
+  return (16 + (coded & 15)) * 2 ** ((coded >> 4) + 6);
+}
+
+export function recipeBytes({ mode, digest, coded }: Recipe, salt: Uint8Array): Buffer {
+  return Buffer.of(mode, digest, ...salt, ...(mode === 3 ? [coded] : []));
+}
+
+export function readRecipe(reader: PacketReader): { recipe: Recipe; salt: Uint8Array } {
+  const [mode, digest] = [reader.number(1), reader.number(1)];
+  if (![0, 1, 3].includes(mode)) throw cryptoError('Bad S2K mode');
+  const salt = reader.take(mode === 0 ? 0 : SALT_BYTES);
+  return { recipe: { mode, digest, coded: mode === 3 ? reader.number(1) : 0 }, salt };
+}
+
+interface Wanted {
+  readonly password: Uint8Array;
+  readonly recipe: Recipe;
+  readonly keyBytes: number;
+  /** Undefined: a new one. */
+  readonly salt: Uint8Array | undefined;
+}
+
+/** One that takes long is made in steps, and once for a statement: its messages have the same salt then. */
+export function keyOf(wanted: Wanted, ctx: EvalContext): { salt: Buffer; key: Buffer } {
+  const { password, recipe, keyBytes, salt } = wanted;
+  const saltBytes = recipe.mode === 0 ? 0 : SALT_BYTES;
+  const work = (): Stepwise<string> => hashed(wanted, salt ?? ctx.randomBytes(saltBytes));
+  let found: string;
+  if (recipe.mode === 3 && countOf(recipe.coded) > STEP_BYTES) {
+    const name = Buffer.concat([recipeBytes(recipe, salt ?? Buffer.of()), password]);
+    found = ctx.inSteps(`key ${keyBytes} ${salt?.length} ${name.toString('hex')}`, work);
+  } else found = atOnce(work());
+  const bytes = Buffer.from(found, 'hex');
+  return {
+    salt: bytes.subarray(0, saltBytes),
+    key: bytes.subarray(saltBytes, saltBytes + keyBytes),
+  };
+}
+
+/** The salt, and at least the bytes of the key, in hexadecimal digits. */
+function* hashed({ password, recipe, keyBytes }: Wanted, salt: Uint8Array): Stepwise<string> {
+  const digest = DIGESTS.get(recipe.digest);
+  if (digest === undefined) throw cryptoError('Unsupported digest algorithm');
+  const once = Buffer.concat([salt, password]);
+  const total = recipe.mode === 3 ? Math.max(countOf(recipe.coded), once.length) : once.length;
+  const piece = Buffer.alloc(once.length * Math.ceil(PIECE_BYTES / once.length), once);
+  const parts = [salt];
+  // Each further part of the key begins with one more zero.
+  for (let zeros = 0; zeros * digest.outputLen < keyBytes; zeros++) {
+    const hash = digest.create().update(new Uint8Array(zeros));
+    for (let done = 0; done < total; done += piece.length) {
+      hash.update(piece.subarray(0, total - done));
+      if (done % STEP_BYTES < piece.length) yield;
+    }
+    parts.push(hash.digest());
+  }
+  return Buffer.concat(parts).toString('hex');
+}

@@ -1,0 +1,194 @@
+/**
+ * OpenPGP messages that are encrypted with a password (RFC 4880): a packet that says how the key is made, and one with the
+ * data, which may be compressed, and have a digest behind them by which a change is noticed.
+ */
+import { sha1 } from '@noble/hashes/legacy.js';
+import type { DeflateOptions } from 'fflate';
+import { Inflate, Unzlib, deflateSync, zlibSync } from 'fflate';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { EvalContext } from '../eval-context.ts';
+import type { BlockCipher } from './block-ciphers.ts';
+import { blockCipher, cryptoError, fedBack } from './block-ciphers.ts';
+import { cipherWithCode, countOf, keyOf, readRecipe, recipeBytes } from './pgp-keys.ts';
+import type { PgpOptions } from './pgp-options.ts';
+import type { Packet } from './pgp-packets.ts';
+import { PacketReader, TAG, corrupt, packetOf, packetsIn } from './pgp-packets.ts';
+
+export interface Plain {
+  readonly data: Buffer;
+  readonly isText: boolean;
+}
+
+const SESSION_VERSION = 4;
+const PROTECTED_VERSION = 1;
+/** The header of the packet with the digest, which is part of what is digested. */
+const DIGEST_HEAD = Buffer.of(0xd3, 0x14);
+const DIGEST_BYTES = 20;
+/** Counts by chance begin here: 65,536 to 253,952. */
+const FIRST_CODED = 96;
+const UNIX_2000_SECONDS = 946_684_800;
+/** What a compressed message may come to; it is unpacked in pieces, of which each grows a thousand times at most. */
+const UNPACKED_BYTES_MAX = 64 << 20;
+const PACKED_PIECE_BYTES = 4096;
+
+export function encryptMessage(
+  plain: Plain,
+  password: Uint8Array,
+  options: PgpOptions,
+  ctx: EvalContext,
+): Buffer {
+  const ofData = cipherWithCode(options['cipher-algo']);
+  const hasOwnKey = options['sess-key'] !== 0;
+  const ofKey = hasOwnKey ? cipherWithCode(options['s2k-cipher-algo'] || ofData.code) : ofData;
+  const coded = codedCount(options['s2k-count'], ctx);
+  const recipe = { mode: options['s2k-mode'], digest: options['s2k-digest-algo'], coded };
+  const { salt, key } = keyOf({ password, recipe, keyBytes: ofKey.keyBytes, salt: undefined }, ctx);
+  const session = [Buffer.of(SESSION_VERSION, ofKey.code), recipeBytes(recipe, salt)];
+  const dataKey = hasOwnKey ? ctx.randomBytes(ofData.keyBytes) : key;
+  if (hasOwnKey) {
+    const secret = Buffer.of(ofData.code, ...dataKey);
+    session.push(fedBack(blockCipher(ofKey.name, key), 'encrypt', secret));
+  }
+  const contents = compressed(literalOf(plain, options, ctx), options);
+  const data = sealed(blockCipher(ofData.name, dataKey), contents, options, ctx);
+  return Buffer.concat([packetOf(TAG.passwordSession, ...session), data]);
+}
+
+/** The first that is as many. */
+function codedCount(count: number, ctx: EvalContext): number {
+  if (count === 0) return FIRST_CODED + ((ctx.randomBytes(1)[0] ?? 0) & 31);
+  let coded = 0;
+  while (countOf(coded) < count) coded++;
+  return coded;
+}
+
+/** Its kind, no name of a file, and the time. */
+function literalOf({ data, isText }: Plain, options: PgpOptions, ctx: EvalContext): Buffer {
+  const head = Buffer.alloc(6);
+  head.write(isText ? (options['unicode-mode'] === 0 ? 't' : 'u') : 'b', 'latin1');
+  head.writeUInt32BE((Number(ctx.clockMicros() / 1_000_000n) + UNIX_2000_SECONDS) >>> 0, 2);
+  const isConverted = isText && options['convert-crlf'] !== 0;
+  return packetOf(TAG.literal, head, isConverted ? replaced(data, '\n', '\r\n') : data);
+}
+
+function replaced(data: Buffer, what: string, by: string): Buffer {
+  return Buffer.from(data.toString('latin1').replaceAll(what, by), 'latin1');
+}
+
+function compressed(packet: Buffer, options: PgpOptions): Buffer {
+  const algorithm = options['compress-algo'];
+  const level = options['compress-level'] as NonNullable<DeflateOptions['level']>;
+  if (algorithm === 0 || level === 0) return packet;
+  const pack = algorithm === 1 ? deflateSync : zlibSync;
+  return packetOf(TAG.compressed, Buffer.of(algorithm), pack(packet, { level }));
+}
+
+/** In front is a random block, and its last two bytes again. */
+function sealed(
+  cipher: BlockCipher,
+  contents: Buffer,
+  options: PgpOptions,
+  ctx: EvalContext,
+): Buffer {
+  const random = ctx.randomBytes(cipher.blockBytes);
+  const prefix = Buffer.concat([random, random.subarray(-2)]);
+  if (options['disable-mdc'] !== 0) {
+    const head = fedBack(cipher, 'encrypt', prefix);
+    return packetOf(TAG.encrypted, head, fedBack(cipher, 'encrypt', contents, head.subarray(2)));
+  }
+  const all = Buffer.concat([prefix, contents, DIGEST_HEAD]);
+  const body = fedBack(cipher, 'encrypt', Buffer.concat([all, sha1(all)]));
+  return packetOf(TAG.protected, Buffer.of(PROTECTED_VERSION), body);
+}
+
+export function decryptMessage(
+  message: Buffer,
+  password: Uint8Array,
+  options: PgpOptions,
+  ctx: EvalContext,
+): Plain {
+  let cipher: BlockCipher | undefined;
+  let plain: Plain | undefined;
+  for (const packet of packetsIn(message)) {
+    const { tag, body } = packet;
+    if (tag === TAG.marker) continue;
+    const isData = tag === TAG.protected || tag === TAG.encrypted;
+    if (tag === TAG.passwordSession) cipher ??= sessionCipher(body, password, ctx);
+    else if (!isData || cipher === undefined || plain !== undefined) throw corrupt();
+    else plain = plainIn(opened(cipher, packet), true);
+  }
+  if (plain === undefined) throw corrupt();
+  const isConverted = options['convert-crlf'] !== 0;
+  return isConverted ? { ...plain, data: replaced(plain.data, '\r\n', '\n') } : plain;
+}
+
+function sessionCipher(body: Buffer, password: Uint8Array, ctx: EvalContext): BlockCipher {
+  const reader = new PacketReader(body);
+  if (reader.number(1) !== SESSION_VERSION) throw corrupt();
+  const { name, keyBytes } = cipherWithCode(reader.number(1));
+  const { key } = keyOf({ password, keyBytes, ...readRecipe(reader) }, ctx);
+  const cipher = blockCipher(name, key);
+  if (reader.left === 0) return cipher;
+  const secret = fedBack(cipher, 'decrypt', reader.take(reader.left));
+  try {
+    const ofData = cipherWithCode(secret.readUInt8(0));
+    if (ofData.keyBytes === secret.length - 1) return blockCipher(ofData.name, secret.subarray(1));
+  } catch (error) {
+    // NB: by a wrong password it may name any cipher.
+    if (!(error instanceof SqlError)) throw error;
+  }
+  throw corrupt();
+}
+
+/** The packets in it. Nothing of them is looked at before their digest has been. */
+function opened(cipher: BlockCipher, { tag, body }: Packet): Buffer {
+  const reader = new PacketReader(body);
+  const prefixBytes = cipher.blockBytes + 2;
+  if (tag === TAG.encrypted) {
+    const head = reader.take(prefixBytes);
+    const prefix = fedBack(cipher, 'decrypt', head);
+    if (!prefix.subarray(-2).equals(prefix.subarray(-4, -2))) throw corrupt();
+    return fedBack(cipher, 'decrypt', reader.take(reader.left), head.subarray(2));
+  }
+  if (reader.number(1) !== PROTECTED_VERSION) throw corrupt();
+  const all = fedBack(cipher, 'decrypt', reader.take(reader.left));
+  const end = Buffer.concat([DIGEST_HEAD, sha1(all.subarray(0, -DIGEST_BYTES))]);
+  if (!all.subarray(-end.length).equals(end)) throw corrupt();
+  return all.subarray(prefixBytes, -end.length);
+}
+
+function plainIn(contents: Buffer, mayBeCompressed: boolean): Plain {
+  const [packet, ...others] = packetsIn(contents);
+  if (packet === undefined || others.length > 0) throw corrupt();
+  const reader = new PacketReader(packet.body);
+  if (packet.tag === TAG.compressed && mayBeCompressed) return plainIn(unpacked(reader), false);
+  if (packet.tag !== TAG.literal) throw corrupt();
+  const kind = reader.take(1).toString('latin1');
+  // The name of its file, and its time.
+  reader.take(reader.number(1) + 4);
+  return { data: reader.take(reader.left), isText: kind === 't' || kind === 'u' };
+}
+
+function unpacked(reader: PacketReader): Buffer {
+  const algorithm = reader.number(1);
+  if (algorithm === 0) return reader.take(reader.left);
+  if (algorithm > 2) throw cryptoError('Unsupported compression algorithm');
+  const pieces: Uint8Array[] = [];
+  let size = 0;
+  const stream = new (algorithm === 1 ? Inflate : Unzlib)((piece: Uint8Array) => {
+    pieces.push(piece);
+    size += piece.length;
+  });
+  while (reader.left > 0 && size <= UNPACKED_BYTES_MAX) {
+    const piece = reader.take(Math.min(reader.left, PACKED_PIECE_BYTES));
+    try {
+      stream.push(piece, reader.left === 0);
+    } catch {
+      throw corrupt();
+    }
+  }
+  if (size <= UNPACKED_BYTES_MAX) return Buffer.concat(pieces);
+  const message = `a compressed message may hold at most ${UNPACKED_BYTES_MAX} bytes`;
+  throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
+}
