@@ -34,6 +34,7 @@ import {
 import { parseExpression } from '../parser/parse.ts';
 import type { WriteTarget } from './write-targets.ts';
 import { generatedDetail } from '../catalog/generated.ts';
+import { isExclusion } from '../catalog/exclusion.ts';
 
 /** `around`: where it stands in a WITH. */
 export function bindInsert(
@@ -322,7 +323,7 @@ function withTableNames(ctx: BindContext, changed: ChangeTarget, clause: OnConfl
 function arbitersOf(
   ctx: BindContext,
   changed: ChangeTarget,
-  { target }: OnConflict,
+  { target, action }: OnConflict,
 ): () => ReadonlySet<number> | undefined {
   const { table } = changed.scan;
   const reads = (isRead: (column: ColumnDescriptor) => boolean): void => {
@@ -340,8 +341,13 @@ function arbitersOf(
   if (target.kind === 'conflict constraint') {
     const late = deferrable.find((index) => index.name === target.name);
     if (late !== undefined) throw noArbiter(table, late);
-    const found = indexes.find((index) => index.name === target.name);
+    const named = [...indexes, ...table.indexes.filter(isExclusion)];
+    const found = named.find((index) => index.name === target.name);
     if (found !== undefined) {
+      if (isExclusion(found) && action !== 'nothing') {
+        const message = 'ON CONFLICT DO UPDATE not supported with exclusion constraints';
+        throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
+      }
       const ids = new Set(found.columns.map(({ columnId }) => columnId));
       reads(({ id }) => ids.has(id));
       return () => new Set([found.id]);
@@ -362,7 +368,7 @@ function arbitersOf(
         columns.length === wanted.size && columns.every((c) => wanted.has(keyOfColumn(table, c)));
       return isSame && needed.every((condition) => given.has(condition));
     };
-    const late = deferrable.find(isWanted);
+    const late = deferrable.find((index) => !isExclusion(index) && isWanted(index));
     if (late !== undefined) throw noArbiter(table, late);
     const matching = indexes.filter(isWanted);
     if (matching.length > 0) return new Set(matching.map((index) => index.id));

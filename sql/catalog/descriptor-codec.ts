@@ -18,6 +18,7 @@ import { hasDeferrableKeys, isPlainIndex } from './descriptors.ts';
 import { withDerivedOids } from './part-oids.ts';
 import { holdsType, madeTypesIn, partsOf } from '../types/made-types.ts';
 import { typesHeldBy } from './held-types.ts';
+import { isExclusion } from './exclusion.ts';
 
 const FORMAT = 1;
 /** Of tables with foreign keys, or that others refer to: whoever does not know what these ask of writers is not to write. */
@@ -97,7 +98,8 @@ function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'table' && descriptor.indexes.some((index) => index.isInverted)) {
     return FORMAT_WITH_INVERTED;
   }
-  if (descriptor.columns.some(({ type }) => isOfMoreTypes(type))) {
+  const hasExclusion = descriptor.kind === 'table' && descriptor.indexes.some(isExclusion);
+  if (hasExclusion || descriptor.columns.some(({ type }) => isOfMoreTypes(type))) {
     return FORMAT_WITH_MORE_TYPES;
   }
   if (hasOwnTypes(descriptor)) return FORMAT_WITH_OWN_TYPES;

@@ -64,6 +64,8 @@ export interface IndexColumn {
   readonly collationId?: number | undefined;
   /** Missing: the default one of its type. */
   readonly operatorClass?: NamedClass | undefined;
+  /** In the index of an exclusion constraint (exclusion.ts): its operator, and as which it was written, from 0. */
+  readonly exclusion?: { readonly operator: string; readonly place: number } | undefined;
 }
 
 export interface NamedClass {

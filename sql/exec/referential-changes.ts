@@ -70,7 +70,7 @@ export class ReferentialChanges implements RowWatcher {
     links: {
       readonly outgoing: readonly ForeignKeyLink[];
       readonly incoming: readonly ForeignKeyLink[];
-      /** Of deferrable constraints. */
+      /** Of deferrable keys and exclusion constraints. */
       readonly keys: readonly IndexCodec[];
     },
     { ctx, deferred }: { readonly ctx: ReadContext; readonly deferred: DeferredConstraints },
@@ -93,7 +93,10 @@ export class ReferentialChanges implements RowWatcher {
   updated(before: Row, after: Row, keys: { readonly before: Key; readonly after: Key }): void {
     this.#order++;
     for (const index of this.#keys) {
-      if (index.entry(before, '')?.key !== index.entry(after, '')?.key) this.#claims(index, after);
+      const isChanged = index.index.isInverted
+        ? index.ordinals.some((ordinal) => before[ordinal] !== after[ordinal])
+        : index.entry(before, '')?.key !== index.entry(after, '')?.key;
+      if (isChanged) this.#claims(index, after);
     }
     for (const link of this.#incoming) this.#leaves(link, before, after);
     for (const link of this.#outgoing) {
@@ -154,9 +157,14 @@ export class ReferentialChanges implements RowWatcher {
   }
 
   #claims(index: IndexCodec, row: Row): void {
-    if (index.mayRepeat(row)) return;
+    if (!index.has(row) || index.mayRepeat(row)) return;
     const { key } = must(index.entry(row, ''), 'an entry of a constraint');
-    this.#claimed.set(key, { index, row, order: this.#order });
+    // Without an order all rows have one key.
+    this.#claimed.set(index.index.isInverted ? key + this.#order : key, {
+      index,
+      row,
+      order: this.#order,
+    });
   }
 
   #refers(link: ForeignKeyLink, row: Row, rowKey: Key): void {

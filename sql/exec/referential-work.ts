@@ -19,7 +19,7 @@ import type {
   ForeignKeyDescriptor,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
-import { hasDeferrableKeys } from '../catalog/descriptors.ts';
+import { isCheckedAfterwards, isExclusion } from '../catalog/exclusion.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { DeferredConstraints, Unchecked } from './deferred-constraints.ts';
@@ -30,7 +30,7 @@ import { MemoryBudget } from './memory-budget.ts';
 import type { ExecPorts } from './operator.ts';
 import { RowStore } from './spill/row-store.ts';
 import { Breather } from './operator.ts';
-import type { GoneRow, Round, WrittenReference } from './referential-changes.ts';
+import type { ClaimedKey, GoneRow, Round, WrittenReference } from './referential-changes.ts';
 import { ReferentialChanges } from './referential-changes.ts';
 import { eachReferrer, firstReferred } from './referrers.ts';
 import type { IndexCodec } from './table-codec.ts';
@@ -47,6 +47,8 @@ import {
   referredToAbove,
   treeInForce,
 } from './family-references.ts';
+import { exclusionViolation } from './exclusion-errors.ts';
+import { exclusionOf } from './exclusion.ts';
 
 /** What is known of tables that a statement does not name. */
 export interface RelatedTables {
@@ -58,6 +60,8 @@ export interface RelatedTables {
   countChanges(id: number, rows: number): void;
   checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
   defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
+  /** Whether the user may see all of its rows. */
+  maySee(table: TableDescriptor): boolean;
   /** Of the transaction. */
   readonly deferred: DeferredConstraints;
 }
@@ -84,7 +88,7 @@ function isEmpty({ gone, written, claimed }: Round): boolean {
 
 /** Whether there is something to be checked when rows have been inserted. */
 export function checksNewRows(table: TableDescriptor): boolean {
-  return table.foreignKeys.length > 0 || hasDeferrableKeys(table);
+  return table.foreignKeys.length > 0 || table.indexes.some(isCheckedAfterwards);
 }
 
 /** The same when keys have changed. */
@@ -145,7 +149,7 @@ export class ReferentialWork {
     const { ctx, tables } = this.#ports;
     const { deferred } = tables;
     const keys = codecOf(table).indexes.filter(
-      ({ index }) => hasRows && index.timing !== undefined,
+      ({ index }) => hasRows && isCheckedAfterwards(index),
     );
     const links = { outgoing, incoming, keys };
     const changes = new ReferentialChanges(links, { ctx, deferred }, (written) =>
@@ -192,13 +196,40 @@ export class ReferentialWork {
       const missing = yield* this.#missing(rounds.flatMap(({ written }) => written));
       const [first] = yield* this.#violated(missing.filter((each) => !this.#putOff(each)));
       if (first !== undefined) throw first.link.notPresent(first.row, this.#ports.ctx);
-      for (const { index, row } of rounds.flatMap(({ claimed }) => claimed)) {
+      const claims = rounds.flatMap(({ claimed }) => claimed);
+      yield* this.#checkExclusions(claims.filter(({ index }) => isExclusion(index.index)));
+      for (const { index, row } of claims.filter((each) => !isExclusion(each.index.index))) {
         if (!(yield* isTaken(this.#ports.txn, index, row))) continue;
         const { constraintOid: oid, timing } = index.index;
         const constraint = { oid, timing };
         if (!deferred.isDeferred(constraint)) throw duplicateKey(index, row, this.#ports.ctx);
         deferred.add({ kind: 'key', constraint, table: index.table.id, row });
       }
+    }
+  }
+
+  *#checkExclusions(claims: readonly ClaimedKey[]): Steps<void> {
+    const { deferred } = this.#ports.tables;
+    const due = claims.filter(({ index: { index, table }, row }) => {
+      const constraint = { oid: index.constraintOid, timing: index.timing };
+      if (!deferred.isDeferred(constraint)) return true;
+      deferred.add({ kind: 'key', constraint, table: table.id, row });
+      return false;
+    });
+    // Of two new rows the later one is in conflict with the earlier.
+    yield* this.#mustBeApart(due.reverse());
+  }
+
+  /** Throws 23P01. */
+  *#mustBeApart(claims: readonly Pick<ClaimedKey, 'index' | 'row'>[]): Steps<void> {
+    const { txn, ctx: format, tables } = this.#ports;
+    const breather = new Breather(this.#ports);
+    for (const index of new Set(claims.map((claim) => claim.index))) {
+      const rows = claims.filter((claim) => claim.index === index).map(({ row }) => row);
+      const found = yield* exclusionOf(index).conflict(txn, rows, breather);
+      if (found === undefined) continue;
+      const showsValues = tables.maySee(index.table);
+      throw yield* exclusionViolation(txn, index, found, { format, isNew: false, showsValues });
     }
   }
 
@@ -216,9 +247,14 @@ export class ReferentialWork {
     const written: WrittenReference[] = [];
     const gone = new Map<ForeignKeyLink, GoneRow[]>();
     const violations: Violation[] = [];
+    const excluding: Pick<ClaimedKey, 'index' | 'row'>[] = [];
     for (const [order, each] of unchecked.entries()) {
       if (each.kind === 'key') {
         const index = yield* this.#indexOf(each);
+        if (index !== undefined && isExclusion(index.index)) {
+          excluding.push({ index, row: each.row });
+          continue;
+        }
         if (index === undefined || !(yield* isTaken(this.#ports.txn, index, each.row))) continue;
         violations.push({ order, error: () => duplicateKey(index, each.row, this.#ports.ctx) });
         continue;
@@ -242,6 +278,7 @@ export class ReferentialWork {
     }
     const [first] = violations.sort((a, b) => a.order - b.order);
     if (first !== undefined) throw first.error();
+    yield* this.#mustBeApart(excluding);
   }
 
   /** Undefined: the key, or its table, is there no more. */

@@ -252,6 +252,11 @@ export class IndexCodec {
     return this.#isKey(this.#keyOf === undefined ? row : this.#keyOf(row));
   }
 
+  /** Whether the row fulfils its condition. */
+  has(row: Row): boolean {
+    return this.#has?.(row) !== false;
+  }
+
   /** Of any index. */
   entries(row: Row, primaryPieces: string): IndexEntry[] {
     const value = Buffer.from(primaryPieces, 'latin1');

@@ -40,6 +40,9 @@ import { codecOf, IndexCodec } from './table-codec.ts';
 import { emptyRow } from './table-writer.ts';
 import { statisticsOf } from './table-sample.ts';
 import type { Member } from '../catalog/family-tree.ts';
+import { isExclusion } from '../catalog/exclusion.ts';
+import { exclusionViolation } from './exclusion-errors.ts';
+import { exclusionOf } from './exclusion.ts';
 
 export interface RewritePorts extends ExecPorts {
   readonly kv: KvClient;
@@ -94,7 +97,15 @@ export class TableRewrite implements SchemaRows {
     yield* eachSortedEntries(txn, indexCodec, this.#ports, (entries) =>
       wait(txn.putPacked(allOf(entries), codec.fence)),
     );
-    if (index.timing !== undefined) yield* this.#verifyDeferrable(table, indexCodec);
+    if (isExclusion(index)) yield* this.#verifyExclusion(indexCodec);
+    else if (index.timing !== undefined) yield* this.#verifyDeferrable(table, indexCodec);
+  }
+
+  *#verifyExclusion(index: IndexCodec): Steps<void> {
+    const { txn, format } = this.#ports;
+    const found = yield* exclusionOf(index).anyConflict(txn, new Breather(this.#ports));
+    if (found === undefined) return;
+    throw yield* exclusionViolation(txn, index, found, { format, isNew: true, showsValues: true });
   }
 
   *rewrite(

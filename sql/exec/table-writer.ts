@@ -29,6 +29,8 @@ import { tryPutPacked } from './packed-insert.ts';
 import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { checkOwnRow } from './partition-routes.ts';
+import { isExclusion } from '../catalog/exclusion.ts';
+import { exclusionOf } from './exclusion.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -218,7 +220,7 @@ export class TableWriter {
   ): Steps<RowConflict | undefined> {
     const claims = this.#claims(row);
     const taken = yield* this.#read(claims, locks ? this.#ports.lock : undefined);
-    let found: RowConflict | undefined;
+    let found = yield* this.#excludedBy(row, arbiters);
     for (const [i, { index, key }] of claims.entries()) {
       const value = taken[i];
       if (value === undefined) continue;
@@ -234,6 +236,20 @@ export class TableWriter {
       found ??= { index, key: rowKey, value: isPrimary ? value : undefined };
     }
     return found;
+  }
+
+  /** As `conflictOf`, of exclusion constraints. Those that are no arbiters are checked when the statement ends. */
+  *#excludedBy(
+    row: Row,
+    arbiters: ReadonlySet<number> | undefined,
+  ): Steps<RowConflict | undefined> {
+    for (const codec of this.codec.indexes) {
+      const { index } = codec;
+      if (!isExclusion(index) || arbiters?.has(index.id) === false) continue;
+      const key = yield* exclusionOf(codec).obstacle(this.#ports.txn, row);
+      if (key !== undefined) return { index, key, value: undefined };
+    }
+    return undefined;
   }
 
   /** Inserts a row that `conflictOf` has found to be new. */

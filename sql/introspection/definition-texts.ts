@@ -13,6 +13,7 @@ import type {
 import { allColumnsOf, isPrimary } from './table-parts.ts';
 import { shownColumn } from '../catalog/index-parts.ts';
 import type { SchemaSnapshot, TableConstraint, TableIndex } from './schema-snapshot.ts';
+import { isExclusion } from '../catalog/exclusion.ts';
 
 export function indexText(
   { table, index }: TableIndex,
@@ -30,16 +31,34 @@ export function indexText(
     const key = allColumnsOf(index)[column - 1];
     return key === undefined ? '' : indexColumnText(table, key);
   }
-  const unique = index.isUnique || index.timing !== undefined ? 'UNIQUE ' : '';
-  const columns = index.columns.map((key) => {
-    const { collationId: id } = key;
-    const collate = id === undefined ? '' : ` COLLATE ${how.collationName(id)}`;
-    return indexColumnText(table, key) + collate + classText(key, how.searchPath) + orderText(key);
-  });
+  const isUnique = index.isUnique || (index.timing !== undefined && !isExclusion(index));
   const name = quoteIdentifier(index.name);
   const where = index.where === undefined ? '' : ` WHERE ${conditionText(index.where, isPretty)}`;
-  const options = includeText(table, index) + nullsText(index);
-  return `CREATE ${unique}INDEX ${name} ON ${tableName} USING ${index.method ?? 'btree'} (${columns.join(', ')})${options}${parametersText(' WITH', index.parameters)}${where}`;
+  const using = usingText(table, index, how, () => '');
+  return `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${name} ON ${tableName} ${using}${where}`;
+}
+
+interface Naming {
+  readonly collationName: (oid: number) => string;
+  readonly searchPath: readonly string[];
+}
+
+/** From USING to the parameters. `behind`: what follows a column. */
+function usingText(
+  table: TableDescriptor,
+  index: IndexDescriptor,
+  { collationName, searchPath }: Naming,
+  behind: (key: IndexColumn) => string,
+): string {
+  const columns = index.columns.map((key) => {
+    const { collationId: id } = key;
+    const collate = id === undefined ? '' : ` COLLATE ${collationName(id)}`;
+    const ofClass = classText(key, searchPath);
+    return indexColumnText(table, key) + collate + ofClass + orderText(key) + behind(key);
+  });
+  const options =
+    includeText(table, index) + nullsText(index) + parametersText(' WITH', index.parameters);
+  return `USING ${index.method ?? 'btree'} (${columns.join(', ')})${options}`;
 }
 
 function includeText(table: TableDescriptor, { includedIds }: IndexDescriptor): string {
@@ -108,11 +127,22 @@ export function columnProperty(
 export function constraintText(
   schema: SchemaSnapshot,
   { table, check, key, foreignKey }: TableConstraint,
-  how: { readonly isPretty: boolean; readonly shown: (relation: number) => string },
+  how: Naming & { readonly isPretty: boolean; readonly shown: (relation: number) => string },
 ): string {
   const list = (owner: TableDescriptor, ids: readonly number[]): string =>
     `(${ids.map((id) => columnName(owner, id)).join(', ')})`;
   if (check !== undefined) return `CHECK (${conditionText(check.sql, how.isPretty)})`;
+  if (key !== undefined && isExclusion(key)) {
+    const using = usingText(
+      table,
+      key,
+      how,
+      ({ exclusion }) => ` WITH ${must(exclusion).operator}`,
+    );
+    const where =
+      key.where === undefined ? '' : ` WHERE (${conditionText(key.where, how.isPretty)})`;
+    return `EXCLUDE ${using}${where}${shownTiming(key.timing)}`;
+  }
   if (key !== undefined) {
     const columns = key.columns.map(({ columnId }) => columnId);
     const what = isPrimary(table, key) ? 'PRIMARY KEY' : 'UNIQUE';

@@ -236,7 +236,9 @@ export class CatalogObjectNames implements CatalogAnswers {
       const relation = this.#schema.relation(id);
       return relation === undefined ? String(id) : this.shownRelation(relation);
     };
-    return this.shownSql(constraintText(this.#schema, found, { isPretty, shown }));
+    const collationName = (id: number): string => this.nameOf(REGCOLLATION.oid, id);
+    const how = { isPretty, shown, collationName, searchPath: this.#path };
+    return this.shownSql(constraintText(this.#schema, found, how));
   }
 
   viewDefinition(oid: number): string | null {

@@ -43,6 +43,7 @@ import { materializedOf, persistenceOf } from '../catalog/table-kinds.ts';
 import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
 import { rowTypeOf } from '../catalog/row-types.ts';
 import { namedPart } from '../types/made-types.ts';
+import { isExclusion } from '../catalog/exclusion.ts';
 
 const HEAP = 2;
 /** pg_index.indoption: bits. */
@@ -262,7 +263,8 @@ export function* indexRows({ relation: table }: RelationFacts): Iterable<SystemR
       indrelid: table.id,
       indnatts: allColumnsOf(index).length,
       indnkeyatts: index.columns.length,
-      indisunique: index.isUnique || index.timing !== undefined,
+      indisunique: index.isUnique || (index.timing !== undefined && !isExclusion(index)),
+      indisexclusion: isExclusion(index),
       indisprimary: isPrimary(table, index),
       indimmediate: index.timing === undefined,
       indisvalid: index.isBuilding !== true,
@@ -332,11 +334,11 @@ function keyRow(table: TableDescriptor, index: IndexDescriptor): SystemRow {
   return {
     oid: must(index.constraintOid),
     conname: index.name,
-    contype: isPrimary(table, index) ? 'p' : 'u',
+    contype: isPrimary(table, index) ? 'p' : isExclusion(index) ? 'x' : 'u',
     ...timingRow(index.timing),
     connoinherit: true,
     conindid: must(index.oid),
-    conkey: index.columns.map(({ columnId }) => must(numbers.get(columnId))),
+    conkey: index.columns.map(({ columnId }) => numbers.get(columnId) ?? 0),
   };
 }
 

@@ -1,10 +1,12 @@
 /** A table as its users know it. */
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { ascending } from '../catalog/table-builder.ts';
+import { asWritten } from '../catalog/exclusion.ts';
 
 /** Those that are indexes to the user: not the order of the rows of a table without primary key. */
 export function indexesOf(table: TableDescriptor): readonly IndexDescriptor[] {
-  return table.hasPrimaryKey ? [table.primary, ...table.indexes] : table.indexes;
+  const others = table.indexes.map(asWritten);
+  return table.hasPrimaryKey ? [table.primary, ...others] : others;
 }
 
 /** Those of its key, and then those of INCLUDE. */

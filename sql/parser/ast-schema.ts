@@ -156,9 +156,17 @@ export interface ForeignKeyConstraint {
   readonly notValid: boolean;
   readonly position: number;
 }
-/** EXCLUDE: to be refused. */
 export interface ExcludeConstraint {
   readonly kind: 'exclude';
+  readonly method: string;
+  readonly elements: readonly IndexElement[];
+  /** One for each element. */
+  readonly operators: readonly string[];
+  readonly include: readonly Identifier[];
+  readonly storage: readonly StorageParameter[];
+  readonly where: Expr | undefined;
+  readonly deferrable: boolean;
+  readonly initiallyDeferred: boolean;
   readonly name: string | undefined;
   readonly position: number;
 }

@@ -22,6 +22,7 @@ import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
+import type { IndexElement } from './ast-change.ts';
 
 /** What may follow a constraint, in any order. */
 interface Attributes {
@@ -473,23 +474,64 @@ export abstract class TableGrammar extends OptionGrammar {
             return this.SUBRULE(this.references, { ARGS: [name, position, columns] });
           },
         },
-        {
-          ALT: () => {
-            this.refuse(this.CONSUME(K.exclude).startOffset, 'EXCLUDE');
-            return { kind: 'exclude', name, position };
-          },
-        },
+        { ALT: () => this.SUBRULE(this.excludeConstraint, { ARGS: [name, position] }) },
       ]);
       const attributes = this.SUBRULE(this.attributes);
       if (constraint.kind === 'check') {
         const { notValid, noInherit } = attributes;
         return { ...constraint, notValid, noInherit: constraint.noInherit || noInherit };
       }
-      if (constraint.kind === 'exclude') return constraint;
       const { deferrable, initiallyDeferred, notValid } = attributes;
-      return constraint.kind === 'unique'
+      return constraint.kind !== 'foreign key'
         ? { ...constraint, deferrable, initiallyDeferred }
         : { ...constraint, deferrable, initiallyDeferred, notValid };
+    },
+  );
+
+  protected readonly excludeConstraint: Rule<
+    TableConstraint,
+    [name: string | undefined, position: number]
+  > = this.RULE(
+    'excludeConstraint',
+    (name: string | undefined, position: number): TableConstraint => {
+      this.CONSUME(K.exclude);
+      const method = this.OPTION(() => {
+        this.CONSUME(K.using);
+        return this.SUBRULE(this.identifier).name;
+      });
+      const elements: IndexElement[] = [];
+      const operators: string[] = [];
+      this.CONSUME(T.LeftParen);
+      this.AT_LEAST_ONE_SEP({
+        SEP: T.Comma,
+        DEF: () => {
+          elements.push(this.SUBRULE(this.indexElement));
+          this.CONSUME(K.with);
+          this.OR([
+            { ALT: () => operators.push(this.SUBRULE(this.operatorName).symbol) },
+            { ALT: () => operators.push(valueOf(this.CONSUME(T.InfixOperator))) },
+          ]);
+        },
+      });
+      this.CONSUME(T.RightParen);
+      const include = this.OPTION1(() => this.SUBRULE(this.includeClause)) ?? [];
+      const storage = this.SUBRULE(this.indexParameters);
+      const where = this.OPTION2(() => {
+        this.CONSUME(K.where);
+        this.CONSUME1(T.LeftParen);
+        const condition: Expr = this.SUBRULE(this.expr);
+        this.CONSUME1(T.RightParen);
+        return condition;
+      });
+      const index = { method: method ?? 'btree', elements, operators, include, storage, where };
+      return {
+        kind: 'exclude',
+        name,
+        ...index,
+        deferrable: false,
+        initiallyDeferred: false,
+        position,
+      };
     },
   );
 

@@ -23,6 +23,7 @@ import { addOwnSequence, setDefault } from './column-defaults.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-change.ts';
+import { asWritten, isExclusion } from '../catalog/exclusion.ts';
 
 /** What is copied besides names, types and NOT NULL. */
 export type Copied = readonly LikeOption[];
@@ -150,7 +151,7 @@ export function* copyIndex(
 ): Steps<IndexDescriptor> {
   const nameOf = (id: number): string => must(source.columns.find((each) => each.id === id)).name;
   const ownId = (id: number): number => builder.mustColumn(nameOf(id)).id;
-  const names = index.columns.map(({ columnId, expression }) => {
+  const names = asWritten(index).columns.map(({ columnId, expression }) => {
     const shown = expression ? outputName(parseExpression(expression.sql)) : nameOf(columnId);
     return shown === '?column?' ? 'expr' : shown;
   });
@@ -158,7 +159,7 @@ export function* copyIndex(
   const parts = {
     table: builder.name,
     columns: isPrimaryKey ? [] : [...names, ...(index.includedIds ?? []).map(nameOf)],
-    label: isPrimaryKey ? 'pkey' : index.isConstraint ? 'key' : 'idx',
+    label: isPrimaryKey ? 'pkey' : isExclusion(index) ? 'excl' : index.isConstraint ? 'key' : 'idx',
   };
   const name = yield* editor.freeName(builder.schema, (isTaken) =>
     chooseName(parts, (each) => builder.hasConstraint(each) || isTaken(each)),

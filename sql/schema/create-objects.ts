@@ -1,11 +1,9 @@
 /** CREATE INDEX and CREATE SCHEMA. */
 import type { Steps } from '../../src/base/steps.ts';
-import { must } from '../../src/base/assert.ts';
-import { outputName } from '../binder/output-name.ts';
 import type { CreateIndex, CreateSchema } from '../parser/ast-schema.ts';
 import { chooseName } from '../catalog/constraint-names.ts';
 import { noteBuild } from './index-build.ts';
-import { indexColumnsOf } from './index-columns.ts';
+import { indexColumnsOf, namesOfElements } from './index-columns.ts';
 import { mustBeFreeSchema } from './rename-schema.ts';
 import { newOwner } from './roles/role-names.ts';
 import { ownedBy, withObject } from './roles/owners.ts';
@@ -38,10 +36,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   const columns = yield* indexColumnsOf(editor, table, statement.elements, method);
   const where =
     statement.where === undefined ? undefined : expressions.indexCondition(statement.where, table);
-  const names = statement.elements.map((element) => {
-    const shown = element.column ?? outputName(must(element.expr));
-    return shown === '?column?' ? 'expr' : shown;
-  });
+  const names = namesOfElements(statement.elements);
   const included = statement.include.map((column) => column.name);
   const parts = { table: table.name, columns: [...names, ...included], label: 'idx' };
   const name =

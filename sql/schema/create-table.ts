@@ -35,6 +35,8 @@ import { resolveTypeName, serialType } from '../catalog/type-names.ts';
 import { printExpression } from '../parser/print.ts';
 import { checkGenerated } from './generated-columns.ts';
 import { indexOptionsOf } from './index-options.ts';
+import { exclusionIndexOf } from './exclusion.ts';
+import { namesOfElements } from './index-columns.ts';
 
 /** Undefined: it is there already. `inherit` gives it the columns of its parents, and leaves what is still to be done. */
 export function* createTable(
@@ -286,15 +288,39 @@ export function* addConstraint(
     case 'foreign key':
       yield* addForeignKey(editor, builder, constraint);
       return undefined;
-    case 'exclude':
-      throw notSupported('exclusion constraints are not supported');
+    case 'exclude': {
+      const index = yield* exclusionIndexOf(editor, builder.finish(), constraint);
+      const included = constraint.include.map((column) => column.name);
+      const columns = [...namesOfElements(constraint.elements), ...included];
+      const parts = { table: builder.name, columns, label: 'excl' };
+      const name = yield* constraintName(editor, builder, constraint.name, parts);
+      return builder.addIndex({ ...index, name });
+    }
   }
+}
+
+/** Of one that has an index of the same name. */
+function* constraintName(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  given: string | undefined,
+  parts: Parameters<typeof chooseName>[0],
+): Steps<string> {
+  const isOwn = (name: string): boolean => name === builder.name || builder.hasConstraint(name);
+  if (given === undefined) {
+    return yield* editor.freeName(builder.schema, (isTaken) =>
+      chooseName(parts, (name) => isOwn(name) || isTaken(name)),
+    );
+  }
+  if (isOwn(given)) throw duplicateRelation(given);
+  yield* editor.mustBeFree(builder.schema, given);
+  return given;
 }
 
 function* addKey(
   editor: SchemaEditor,
   builder: TableBuilder,
-  { schema, constraint, isEmpty }: ConstraintToAdd & { readonly constraint: UniqueConstraint },
+  { constraint, isEmpty }: ConstraintToAdd & { readonly constraint: UniqueConstraint },
 ): Steps<IndexDescriptor | undefined> {
   if (constraint.usingIndex !== undefined) {
     editor.ports.at(constraint.position, () => {
@@ -310,15 +336,7 @@ function* addKey(
   const parts = constraint.isPrimaryKey
     ? { table: builder.name, columns: [], label: 'pkey' }
     : { table: builder.name, columns: [...names, ...included], label: 'key' };
-  const name =
-    constraint.name ??
-    (yield* editor.freeName(schema, (isTaken) =>
-      chooseName(parts, (n) => n === builder.name || builder.hasConstraint(n) || isTaken(n)),
-    ));
-  if (constraint.name !== undefined) {
-    if (builder.hasConstraint(name) || name === builder.name) throw duplicateRelation(name);
-    yield* editor.mustBeFree(schema, name);
-  }
+  const name = yield* constraintName(editor, builder, constraint.name, parts);
   const timing = timingOf(constraint);
   if (constraint.isPrimaryKey && timing !== undefined) {
     at(constraint.position, () => builder.addDeferrablePrimaryKey(name, columns, timing));

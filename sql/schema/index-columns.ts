@@ -13,6 +13,7 @@ import { findCollation } from './collations.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { operatorClassOf } from './index-methods.ts';
+import { outputName } from '../binder/output-name.ts';
 
 export function* indexColumnsOf(
   editor: SchemaEditor,
@@ -39,6 +40,14 @@ export function* indexColumnsOf(
     });
   }
   return columns;
+}
+
+/** What the name of an index is made of. */
+export function namesOfElements(elements: readonly IndexElement[]): string[] {
+  return elements.map((element) => {
+    const shown = element.column ?? outputName(must(element.expr));
+    return shown === '?column?' ? 'expr' : shown;
+  });
 }
 
 function indexedValue(

@@ -12,7 +12,9 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { checkClassParameters, checkIndexParameters } from './storage-parameters.ts';
 
-export function methodOf(statement: CreateIndex): IndexMethod {
+export function methodOf(
+  statement: Pick<CreateIndex, 'method' | 'isUnique' | 'elements' | 'include' | 'storage'>,
+): IndexMethod {
   const { isUnique, elements, include } = statement;
   if (!Object.hasOwn(METHOD_OIDS, statement.method)) {
     const message = `access method "${statement.method}" does not exist`;

@@ -5,14 +5,14 @@ import type { TableBuilder } from '../catalog/table-builder.ts';
 import { INDEX_COLUMNS_MAX } from '../catalog/table-builder.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { CreateIndex, UniqueConstraint } from '../parser/ast-schema.ts';
+import type { CreateIndex, ExcludeConstraint, UniqueConstraint } from '../parser/ast-schema.ts';
 import { timingOf } from './foreign-keys.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
 /** INCLUDE and NULLS NOT DISTINCT. */
 export function indexOptionsOf(
   { columns }: Pick<TableDescriptor, 'columns'>,
-  given: CreateIndex | UniqueConstraint,
+  given: CreateIndex | UniqueConstraint | ExcludeConstraint,
 ): Pick<IndexDescriptor, 'includedIds' | 'areNullsEqual'> {
   const isConstraint = given.kind === 'unique';
   if (
@@ -30,7 +30,7 @@ export function indexOptionsOf(
   });
   return {
     includedIds: ids.length === 0 ? undefined : ids,
-    areNullsEqual: given.nullsNotDistinct ? true : undefined,
+    areNullsEqual: given.kind !== 'exclude' && given.nullsNotDistinct ? true : undefined,
   };
 }
 

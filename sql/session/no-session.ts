@@ -25,6 +25,7 @@ export const NO_RELATED: RelatedTables = {
   countChanges: noSession,
   checksOf: noSession,
   defaultOf: noSession,
+  maySee: noSession,
   get deferred(): never {
     return noSession();
   },

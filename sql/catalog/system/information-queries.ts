@@ -181,7 +181,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       enforced: `'YES'`,
       nulls_distinct: `CASE WHEN o.contype = 'u' THEN 'YES' END`,
     },
-    from: `${CONSTRAINTS} WHERE ${SEEN_CONSTRAINT}`,
+    from: `${CONSTRAINTS} WHERE o.contype <> 'x' AND ${SEEN_CONSTRAINT}`,
     and: {
       columns: {
         ...NOT_NULL_NAME,

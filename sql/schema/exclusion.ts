@@ -1,0 +1,83 @@
+/** EXCLUDE, in CREATE TABLE and ALTER TABLE ADD: the index that stands for it. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { inSearchOrder } from '../catalog/exclusion.ts';
+import { classOfColumn, indexedType } from '../catalog/index-classes.ts';
+import type { IndexMethod, OperatorClass } from '../catalog/operator-classes.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { resolveBinary } from '../functions/operators.ts';
+import type { ExcludeConstraint } from '../parser/ast-schema.ts';
+import { displayName } from '../types/sql-type.ts';
+import { timingOf } from './foreign-keys.ts';
+import { indexColumnsOf } from './index-columns.ts';
+import { methodOf, methodParts } from './index-methods.ts';
+import { indexOptionsOf } from './index-options.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+export function* exclusionIndexOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  constraint: ExcludeConstraint,
+): Steps<Omit<IndexDescriptor, 'id' | 'name'>> {
+  const { elements, operators, where, storage } = constraint;
+  if (table.family?.key !== undefined) {
+    editor.ports.at(constraint.position, () => {
+      throw notSupported('exclusion constraints are not supported on partitioned tables');
+    });
+  }
+  const method = methodOf({ ...constraint, isUnique: false });
+  if (method === 'gin' || method === 'brin') {
+    throw notSupported(`access method "${method}" does not support exclusion constraints`);
+  }
+  const written = yield* indexColumnsOf(editor, table, elements, method);
+  const columns = written.map((column, place): IndexColumn => {
+    const operator = checkedOperator(table, method, column, must(operators[place]));
+    return { ...column, exclusion: { operator, place } };
+  });
+  return {
+    isUnique: false,
+    isConstraint: true,
+    columns: inSearchOrder(columns),
+    where: where && editor.ports.expressions.indexCondition(where, table),
+    timing: timingOf(constraint),
+    ...indexOptionsOf(table, constraint),
+    ...methodParts(table, columns, method, storage),
+  };
+}
+
+const COMMUTATIVE = new Set(['=', '<>', '&&', '-|-', '~=', '+', '*', '&', '|', '<->']);
+
+function checkedOperator(
+  table: TableDescriptor,
+  method: IndexMethod,
+  column: IndexColumn,
+  written: string,
+): string {
+  const type = indexedType(table, column);
+  const ofColumn = classOfColumn(
+    table,
+    { method: method === 'btree' ? undefined : method },
+    column,
+  );
+  const { symbol, leftType, rightType } = resolveBinary(written, type, type);
+  if (operatorsOf(ofColumn).includes(symbol)) return symbol;
+  const operator = `operator ${symbol}(${displayName(leftType)},${displayName(rightType)})`;
+  const [what, detail] = COMMUTATIVE.has(symbol)
+    ? [
+        `a member of operator family "${ofColumn.name}"`,
+        'The exclusion operator must be related to the index operator class for the constraint.',
+      ]
+    : ['commutative', 'Only commutative operators can be used in exclusion constraints.'];
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${operator} is not ${what}`, { detail });
+}
+
+/** Those of the class that are commutative. */
+function operatorsOf({ method, type, keys, extension }: OperatorClass): readonly string[] {
+  if (method === 'btree' || method === 'hash') return ['='];
+  if (extension === 'btree_gist') return ['=', '<>'];
+  if (type === 'range' || type === 'multirange') return ['=', '&&', '-|-'];
+  if (type === 'inet') return ['=', '<>', '&&'];
+  return keys === 'none' ? ['&&', '~='] : keys === 'value' ? ['='] : [];
+}
