@@ -480,7 +480,10 @@ export class ClusterTxn implements SessionTxn {
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
-    await this.lockTable(fence.tableId, options);
+    if (fence.isUnused === true) {
+      await this.#readTs();
+      this.#reads.addTable(fence.tableId);
+    } else await this.lockTable(fence.tableId, options);
     // A bump is a write of its own in the order of writes, so that ROLLBACK TO drops it.
     this.#fences.bump(fence, this.#writes.takeSeq());
   }
@@ -576,7 +579,7 @@ export class ClusterTxn implements SessionTxn {
         this.#outcome = 'committed';
         this.#end();
         if (!this.#fences.hasBumps) return done;
-        return this.#services.schemaNews.tell(this.#fences.bumps()).then(() => done);
+        return this.#services.schemaNews.tell(this.#fences.news()).then(() => done);
       },
       (error: unknown) => {
         if (error instanceof KvError && error.code === 'conflict') this.#outcome = 'lost';

@@ -35,6 +35,14 @@ export class TxnFences {
     return [...newest.values()];
   }
 
+  /** Those that other nodes are to hear of. */
+  news(): readonly NewFence[] {
+    const used = new Set(
+      this.#bumps.filter((each) => each.isUnused !== true).map(({ tableId }) => tableId),
+    );
+    return this.bumps().filter(({ tableId }) => used.has(tableId));
+  }
+
   /** What a write was planned with, after the write of number `seq`; true: for the first time. */
   notePlanned({ tableId, version }: TableFence, seq: number): boolean {
     for (const known of this.#planned) {

@@ -32,6 +32,11 @@ export interface TableFence {
 export interface NewFence extends TableFence {
   /** Whatever was read under the version before is still the table's, and as complete: a change that only adds. */
   readonly keepsReads: boolean;
+  /**
+   * No session can be using the table, as its database is being made or dropped: nobody is waited for, and no node is told.
+   * Who uses it all the same is found out by the fence.
+   */
+  readonly isUnused?: boolean;
 }
 
 export interface ScanOptions {

@@ -6,6 +6,7 @@ import { must } from '../../../src/base/assert.ts';
 import { listArray } from '../../types/array.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { LSN_BIAS } from '../../types/modules/positions.ts';
 
 /** A text of one letter stands for a "char"; a list for an array or vector. */
 export type SystemRow = Readonly<Record<string, Datum | readonly Datum[] | undefined>>;
@@ -18,6 +19,8 @@ interface Column {
   readonly isNotNull: boolean;
   readonly isHidden?: boolean;
 }
+
+const PG_LSN = 3220;
 
 export function rowMaker(table: {
   readonly name: string;
@@ -52,6 +55,7 @@ function listOf(type: SqlType, values: readonly Datum[]): Datum {
 
 function nothingOf({ name, type, isHidden }: Column): Datum {
   if (isHidden === true) return 0n;
+  if (type.oid === PG_LSN) return -LSN_BIAS;
   switch (type.name) {
     case 'bool':
       return false;

@@ -22,6 +22,7 @@ import type { SchemaEditor } from '../schema-change.ts';
 import type { Renumbering } from './renumbering.ts';
 import { renumbered, renumberedDescriptor } from './renumbering.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
+import type { NewFence } from '../../../src/kv/kv-client.ts';
 
 /** Others have a turn after so many descriptors, or rows. */
 const DESCRIPTORS_AT_ONCE = 32;
@@ -63,7 +64,7 @@ export function* copyContents(
     const tableId = renumbered(ids, descriptor.id);
     yield* wait(txn.put(to.descriptor(tableId), renumberedDescriptor(ids, value), undefined));
     if (isFixedOid(tableId)) continue;
-    yield* wait(txn.bumpFence({ tableId, version: descriptor.version, keepsReads: false }, lock));
+    yield* wait(txn.bumpFence(unusedFence(tableId, descriptor.version), lock));
     yield* writeHome(txn, tableId, database);
     if (descriptor.kind !== 'table') continue;
     for (const index of indexesOf(descriptor)) yield* copyIndex(copy, descriptor, index);
@@ -78,7 +79,7 @@ export function* dropContents(editor: SchemaEditor, database: number): Steps<voi
   for (const [i, { descriptor }] of (yield* storedIn(editor, keys)).entries()) {
     if ((i + 1) % DESCRIPTORS_AT_ONCE === 0) yield* wait(pause());
     if (isFixedOid(descriptor.id)) continue;
-    yield* wait(txn.bumpFence({ tableId: descriptor.id, version: 0, keepsReads: false }, lock));
+    yield* wait(txn.bumpFence(unusedFence(descriptor.id, 0), lock));
     yield* wait(txn.delete(homeKey(descriptor.id), undefined));
     if (descriptor.kind === 'table') yield* editor.discard(descriptor, indexesOf(descriptor));
   }
@@ -89,6 +90,10 @@ export function* dropContents(editor: SchemaEditor, database: number): Steps<voi
   const key = databaseKey(database);
   if (database < FIRST_OBJECT_ID) yield* wait(txn.put(key, Buffer.from('dropped'), undefined));
   else yield* wait(txn.delete(key, undefined));
+}
+
+function unusedFence(tableId: number, version: number): NewFence {
+  return { tableId, version, keepsReads: false, isUnused: true };
 }
 
 function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescriptor[] {
