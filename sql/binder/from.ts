@@ -42,6 +42,7 @@ import { readCte } from './with-queries.ts';
 import { Mentions, withPresence } from './presence.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { tableOidOf, withTree } from './families.ts';
+import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 
 /** A relation and what it is called. */
 export interface BoundFrom {
@@ -237,6 +238,9 @@ function bindRelation(
   readonly columns: readonly ScopeColumn[];
   readonly hidden?: readonly ScopeColumn[];
 } {
+  if (ctx.asOf !== undefined && isTemporary(relation)) {
+    throw notSupported(`the past of temporary ${relation.kind} "${relation.name}" is not kept`);
+  }
   switch (relation.kind) {
     case 'sequence': {
       if (ctx.asOf !== undefined)

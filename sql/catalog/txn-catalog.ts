@@ -5,6 +5,7 @@
  * schema, or met a version other than the newest, everything is read within the transaction.
  *
  * Absence is never remembered beyond the statement's own reads, so a name that was just created elsewhere is found.
+ * What is temporary is answered by the session's store, and to change it is no change of the schema.
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import type { KvClient, KvRow, KvTxn } from '../../src/kv/kv-client.ts';
@@ -24,6 +25,10 @@ import { FIRST_ROLES, ROLES_ID } from './roles/roles-descriptor.ts';
 import { rolesIn } from './roles/databases.ts';
 import { SHARED_CLASSES } from './system/oids.ts';
 import { isFixedOid } from '../types/enumeration.ts';
+import { must } from '../../src/base/assert.ts';
+import { mustBeStored, mustKeepApart, mustNotNeed } from './temporary/kept-apart.ts';
+import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from './temporary/temporary-ids.ts';
+import type { TemporaryStore } from './temporary/temporary-store.ts';
 
 /** Schemas that always exist. */
 export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
@@ -72,12 +77,18 @@ export interface PlacedDescriptor {
 
 const READ_BYTES = 1 << 20;
 
+interface Caller {
+  readonly signal: AbortSignal;
+  /** Missing: it is no session. */
+  readonly temporary?: TemporaryStore;
+}
+
 export class TxnCatalog {
-  readonly #txn: KvTxn;
+  #txn: KvTxn;
   readonly #kv: KvClient;
   readonly #cache: CatalogCache;
   /** Whose signal it is that cancels what is read outside of the transaction: another one after each cancellation. */
-  readonly #caller: { readonly signal: AbortSignal };
+  readonly #caller: Caller;
   /** Descriptors this transaction has written, oldest first; the last of an id counts. */
   #changes: readonly Descriptor[] = [];
   #dropped: readonly number[] = [];
@@ -87,12 +98,7 @@ export class TxnCatalog {
   #local = new Map<number, Descriptor | undefined>();
   #localNames = new Map<Key, NameEntry | undefined>();
 
-  constructor(
-    txn: KvTxn,
-    kv: KvClient,
-    cache: CatalogCache,
-    caller: { readonly signal: AbortSignal },
-  ) {
+  constructor(txn: KvTxn, kv: KvClient, cache: CatalogCache, caller: Caller) {
     this.#txn = txn;
     this.#kv = kv;
     this.#cache = cache;
@@ -110,7 +116,22 @@ export class TxnCatalog {
 
   /** That of another database, to be read within the same transaction. */
   ofDatabase(database: number): TxnCatalog {
-    return new TxnCatalog(this.#txn, this.#kv, new CatalogCache(database), this.#caller);
+    const { signal } = this.#caller;
+    return new TxnCatalog(this.#txn, this.#kv, new CatalogCache(database), { signal });
+  }
+
+  /** The same transaction, from now on with the session's temporary objects. */
+  goOnWith(txn: KvTxn): void {
+    this.#txn = txn;
+  }
+
+  get temporary(): TemporaryStore | undefined {
+    return this.#caller.temporary;
+  }
+
+  /** For what is made in the temporary schema. */
+  newTemporaryId(): number {
+    return must(this.temporary).newId();
   }
 
   /** Own schema changes, or a snapshot below the newest schema: nothing planned here is of use to others. */
@@ -147,6 +168,9 @@ export class TxnCatalog {
 
   /** The relation that a name stands for: that of the first schema that has it. */
   *inPath(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
+    const own = this.temporary?.byName(name);
+    const at = own === undefined ? -1 : schemas.indexOf(TEMPORARY_SCHEMA);
+    if (at >= 0) return (yield* this.inPath(schemas.slice(0, at), name)) ?? own;
     return this.isPrivate
       ? yield* this.#lookingBack(this.#firstNamed(schemas, name))
       : yield* this.newestInPath(schemas, name);
@@ -173,6 +197,8 @@ export class TxnCatalog {
     schemas: readonly string[],
     name: string,
   ): Steps<{ readonly descriptor: Descriptor; readonly isOwn: boolean } | undefined> {
+    const meant = this.temporary?.byName(name) && (yield* this.inPath(schemas, name));
+    if (meant !== undefined && isTemporary(meant)) return { descriptor: meant, isOwn: true };
     const own = this.#hasChanged ? yield* this.#firstNamed(schemas, name) : undefined;
     if (this.#hasChanged && own === undefined) return undefined;
     if (own !== undefined && this.#changes.some(({ id }) => id === own.id)) {
@@ -189,6 +215,7 @@ export class TxnCatalog {
     if (known !== undefined) return known;
     const { epoch } = cache;
     for (const schema of schemas) {
+      if (schema === TEMPORARY_SCHEMA) continue;
       const found = cache.byName(schema, name) ?? (yield* this.#lookUp(schema, name));
       if (found === undefined) continue;
       cache.learnInPath(schemas, found, epoch);
@@ -235,6 +262,7 @@ export class TxnCatalog {
 
   /** As it is now: from the node's cache, if that can tell. */
   *newestById(id: number): Steps<Descriptor | undefined> {
+    if (isTemporaryId(id)) return this.temporary?.byId(id);
     const known = this.#cache.byId(id);
     if (known !== undefined) return known;
     const descriptor = yield* newestIn(this.#kv, this.#cache, id, this.#caller.signal);
@@ -260,6 +288,7 @@ export class TxnCatalog {
 
   /** Within the transaction: the answer, also that there is nothing, joins its read set. */
   *nameInTxn(schema: string, name: string): Steps<NameEntry | undefined> {
+    if (schema === TEMPORARY_SCHEMA) return this.temporary?.entry(name);
     const key = this.keys.name(schema, name);
     if (this.#localNames.has(key)) return this.#localNames.get(key);
     const bytes = yield* wait(this.#txn.get(key, undefined));
@@ -273,7 +302,7 @@ export class TxnCatalog {
   }
 
   *hasSchema(name: string): Steps<boolean> {
-    if (SYSTEM_SCHEMAS.includes(name)) return true;
+    if (SYSTEM_SCHEMAS.includes(name) || name === TEMPORARY_SCHEMA) return true;
     const bytes = yield* wait(this.#txn.get(this.keys.schema(name), undefined));
     if (bytes === undefined) return name === FIRST_SCHEMA;
     return Buffer.from(bytes).toString('utf8') !== DROPPED;
@@ -340,9 +369,10 @@ export class TxnCatalog {
 
   /** All descriptors at the transaction's snapshot. */
   *all(): Steps<Descriptor[]> {
-    return (yield* this.rows()).map(({ value }) =>
+    const stored = (yield* this.rows()).map(({ value }) =>
       seenFrom(this.database, decodeDescriptor(value)),
     );
+    return [...stored, ...(this.temporary?.all() ?? [])];
   }
 
   /** The descriptors as they are stored, with the roles. */
@@ -356,12 +386,14 @@ export class TxnCatalog {
 
   /** Of the views that read a relation, and of the tables whose policies do. */
   *readersOf(relationId: number): Steps<number[]> {
+    const own = this.temporary?.readersOf(relationId) ?? [];
+    if (isTemporaryId(relationId)) return [...own];
     const found: number[] = [];
     const cursor = this.#txn.scan(this.keys.usesOf(relationId), undefined);
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       for (const { value } of rows) found.push(Number(Buffer.from(value).toString('latin1')));
     }
-    return found;
+    return [...found, ...own];
   }
 
   // -- changes ------------------------------------------------------------------------------------------------
@@ -388,6 +420,7 @@ export class TxnCatalog {
   }
 
   *writeSchema({ name, oid, comment }: SchemaEntry): Steps<void> {
+    mustBeStored(name);
     yield* this.#change();
     const value = comment === undefined ? String(oid) : `${oid} ${comment}`;
     yield* wait(this.#txn.put(this.keys.schema(name), Buffer.from(value, 'utf8'), undefined));
@@ -421,6 +454,7 @@ export class TxnCatalog {
   }
 
   *removeSchema(name: string): Steps<void> {
+    mustBeStored(name);
     yield* this.#change();
     const key = this.keys.schema(name);
     if (name === FIRST_SCHEMA) yield* wait(this.#txn.put(key, Buffer.from(DROPPED), undefined));
@@ -428,6 +462,8 @@ export class TxnCatalog {
   }
 
   *write(given: Descriptor): Steps<void> {
+    mustKeepApart(given);
+    if (isTemporary(given)) return this.temporary?.write(given.id, given);
     const descriptor = seenFrom(this.database, given);
     const { id } = descriptor;
     const keys = id === ROLES_ID ? FIRST_KEYS : this.keys;
@@ -440,6 +476,7 @@ export class TxnCatalog {
   }
 
   *remove(id: number): Steps<void> {
+    if (isTemporaryId(id)) return this.temporary?.write(id, undefined);
     yield* this.#change();
     this.#dropped = [...this.#dropped, id];
     yield* wait(this.#txn.delete(this.keys.descriptor(id), undefined));
@@ -448,6 +485,7 @@ export class TxnCatalog {
   }
 
   *writeName(schema: string, name: string, entry: NameEntry): Steps<void> {
+    if (schema === TEMPORARY_SCHEMA) return this.temporary?.writeName(name, entry);
     yield* this.#begin();
     const key = this.keys.name(schema, name);
     yield* wait(this.#txn.put(key, encodeName(entry), undefined));
@@ -455,6 +493,7 @@ export class TxnCatalog {
   }
 
   *removeName(schema: string, name: string): Steps<void> {
+    if (schema === TEMPORARY_SCHEMA) return this.temporary?.writeName(name, undefined);
     yield* this.#begin();
     const key = this.keys.name(schema, name);
     yield* wait(this.#txn.delete(key, undefined));
@@ -462,11 +501,14 @@ export class TxnCatalog {
   }
 
   *writeUse(relationId: number, readerId: number): Steps<void> {
+    mustNotNeed(readerId, relationId);
+    if (isTemporaryId(readerId)) return this.temporary?.writeUse(relationId, readerId, true);
     const value = Buffer.from(String(readerId), 'latin1');
     yield* wait(this.#txn.put(this.keys.use(relationId, readerId), value, undefined));
   }
 
   *removeUse(relationId: number, readerId: number): Steps<void> {
+    if (isTemporaryId(readerId)) return this.temporary?.writeUse(relationId, readerId, false);
     yield* wait(this.#txn.delete(this.keys.use(relationId, readerId), undefined));
   }
 
@@ -497,6 +539,7 @@ export class TxnCatalog {
   }
 
   *#describe(id: number): Steps<Descriptor | undefined> {
+    if (isTemporaryId(id)) return this.temporary?.byId(id);
     if (this.#local.has(id)) return this.#local.get(id);
     const descriptor = yield* readDescriptor(this.#txn, this.#cache, id);
     this.#local.set(id, descriptor);

@@ -43,6 +43,7 @@ import type { Member } from '../catalog/family-tree.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
 import { exclusionViolation } from './exclusion-errors.ts';
 import { exclusionOf } from './exclusion.ts';
+import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 
 export interface RewritePorts extends ExecPorts {
   readonly kv: KvClient;
@@ -69,6 +70,7 @@ export class TableRewrite implements SchemaRows {
 
   /** NB: at a snapshot of its own, so that nobody's writes are in conflict with having looked. */
   *isLarge(table: TableDescriptor): Steps<boolean> {
+    if (isTemporary(table)) return false;
     const { kv, signal } = this.#ports;
     const txn = kv.begin({ txnMaxBytes: 1, signal });
     const limit = bulkSizes.indexRowsMin + 1;
@@ -87,7 +89,7 @@ export class TableRewrite implements SchemaRows {
   }
 
   statistics(table: TableDescriptor): Steps<TableStatistics | undefined> {
-    return statisticsOf(this.#ports, table);
+    return statisticsOf(this.#ports, table, isTemporary(table) ? this.#ports.txn : undefined);
   }
 
   *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {

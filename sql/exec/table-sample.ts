@@ -7,7 +7,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvClient, KvRow } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvCursor, KvReads, KvRow } from '../../src/kv/kv-client.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import type { ColumnStatistics, KeyStatistics, TableStatistics } from '../catalog/statistics.ts';
@@ -29,15 +29,21 @@ interface SamplePorts extends Pick<ExecPorts, 'signal' | 'pause'> {
   readonly kv: KvClient;
 }
 
-/** Undefined: there are no rows. */
+/** Undefined: there are no rows. `own`: what a table is read from that the cluster does not have. */
 export function* statisticsOf(
   ports: SamplePorts,
   table: TableDescriptor,
+  own?: KvReads,
 ): Steps<TableStatistics | undefined> {
   const codec = codecOf(table);
   const sample = new Sample();
   for (let start: Key | undefined = codec.span.start; start !== undefined;) {
-    start = yield* readPart(ports, { start, end: codec.span.end }, sample);
+    const span: Span = { start, end: codec.span.end };
+    start = yield* readPart(
+      ports,
+      sample,
+      (txn) => own?.scan(span, codec.fence) ?? txn.scan(span, undefined),
+    );
   }
   const { count, rows } = sample;
   if (count === 0) return undefined;
@@ -60,9 +66,13 @@ export function* statisticsOf(
 }
 
 /** Where the next part begins; undefined: this was the last. */
-function* readPart(ports: SamplePorts, span: Span, sample: Sample): Steps<Key | undefined> {
+function* readPart(
+  ports: SamplePorts,
+  sample: Sample,
+  open: (txn: KvReads) => KvCursor,
+): Steps<Key | undefined> {
   const txn = ports.kv.begin({ txnMaxBytes: 1, signal: ports.signal });
-  const cursor = txn.scan(span, undefined);
+  const cursor = open(txn);
   const end = sample.count + SNAPSHOT_ROWS;
   let sincePause = 0;
   try {
@@ -87,17 +97,18 @@ function* giveWay(ports: SamplePorts, rows: number): Steps<void> {
   ports.signal.throwIfAborted();
 }
 
-/** The first two and more columns of indexes and foreign keys, each set once. */
+/** The first two and more columns of indexes, foreign keys and CREATE STATISTICS, each set once. */
 function keysOf({
   primary,
   indexes,
   foreignKeys,
+  traits,
 }: TableDescriptor): readonly (readonly number[])[] {
   const keys = [
     ...[primary, ...indexes]
       .filter(isPlainIndex)
       .map(({ columns }) => columns.map(({ columnId }) => columnId)),
-    ...foreignKeys.map(({ columnIds }) => columnIds),
+    ...[...foreignKeys, ...(traits?.columnGroups ?? [])].map(({ columnIds }) => columnIds),
   ];
   const sets = keys
     .flatMap((ids) => ids.map((_, i) => [...new Set(ids.slice(0, i + 1))].sort((a, b) => a - b)))

@@ -331,7 +331,7 @@ const PROPERTIES: readonly FunctionEntry[] = [
   always('pg_relation_is_publishable', [REGCLASS], BOOL, false),
   always('pg_relation_filenode', [REGCLASS], OID, null),
   always('pg_tablespace_location', [OID], TEXT, ''),
-  always('pg_my_temp_schema', [], OID, 0),
+  asking('pg_my_temp_schema', [], OID, (names) => names.find(REGNAMESPACE.oid, 'pg_temp_1') ?? 0),
   always('pg_is_other_temp_schema', [OID], BOOL, false),
 ];
 

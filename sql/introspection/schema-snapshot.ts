@@ -22,6 +22,7 @@ import type { ObjectComment } from './comments.ts';
 import { commentsOf } from './comments.ts';
 import { systemRelations } from '../catalog/system/system-table.ts';
 import { indexesOf } from './table-parts.ts';
+import { SHOWN_TEMPORARY_SCHEMA, TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
 
 /** A row of pg_class to be: an index is one too. */
 export type Relation = RelationDescriptor | TableIndex;
@@ -122,7 +123,9 @@ export class SchemaSnapshot {
 
   named(schema: string, name: string): Relation | undefined {
     this.#byName ??= new Map(this.relations.map((each) => [`${each.schema}\0${each.name}`, each]));
-    return this.#byName.get(`${schema}\0${name}`);
+    return this.#byName.get(
+      `${schema === SHOWN_TEMPORARY_SCHEMA ? TEMPORARY_SCHEMA : schema}\0${name}`,
+    );
   }
 
   /** The type of an OID, where that is not one of those that are always there. */
@@ -187,7 +190,7 @@ export class SchemaSnapshot {
 
   /** 0: there is no such schema. */
   schemaOid(name: string): number {
-    return this.#schemaOids.get(name) ?? 0;
+    return this.#schemaOids.get(name === TEMPORARY_SCHEMA ? SHOWN_TEMPORARY_SCHEMA : name) ?? 0;
   }
 }
 

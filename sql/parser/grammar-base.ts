@@ -354,6 +354,8 @@ export class GrammarBase extends EmbeddedActionsParser {
       const dotted = parts.join('.');
       throw this.errorAt(position, `improper qualified name (too many dotted names): ${dotted}`);
     }
-    return { catalog: parts.at(-3), schema: parts.at(-2), name: parts.at(-1) ?? '', position };
+    // As the catalog shows the schema of a session's temporary objects.
+    const schema = parts.at(-2) === 'pg_temp_1' ? 'pg_temp' : parts.at(-2);
+    return { catalog: parts.at(-3), schema, name: parts.at(-1) ?? '', position };
   }
 }

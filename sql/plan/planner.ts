@@ -63,6 +63,7 @@ import { withNamedReturning } from '../binder/named-oids.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
 import { tablesOf } from '../catalog/family-tree.ts';
 import { treeOfChange } from './family-writing.ts';
+import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
@@ -141,14 +142,16 @@ function* planQuery(
   const isWaiting = someInRel(rel, mayWait);
   const needsNames = someInRel(rel, asksForNames);
   const { views } = ctx;
-  const isPlain = !needsNames && views.length === 0;
+  const tables = tablesIn(query.rel);
+  const isPlain = !needsNames && views.length === 0 && !tables.some(isTemporary);
   const isSingle =
     scans.length === 0 ||
     (scans.length === 1 && scans.every((scan) => scan.isSingleRequest) && !readsLate(rel));
   return {
     columns: query.columns.map((column, i) => resultColumn(column, query.sources[i])),
     parameterTypes,
-    tables: tablesIn(query.rel),
+    tables,
+    changesOnlyOwn: changesOnlyOwn(rel),
     past: pastOf(ctx, read),
     views,
     isReadOnly: !changes && !locks && !someInRel(rel, writesState),
@@ -356,15 +359,18 @@ function* planChange(
   const isAlone = relsIn(rel).filter((part) => part.kind === 'change').length === 1;
   const changes = !isAlone || change.kind === 'merge';
   const needsNames = someInRel(rel, asksForNames);
+  const tables = tablesIn(rel);
   // NB: another node would plan a program for a user who sees all rows.
-  const isPlain = !needsNames && ctx.views.length === 0 && !ctx.hasPolicies;
+  const isPlain =
+    !needsNames && ctx.views.length === 0 && !ctx.hasPolicies && !tables.some(isTemporary);
   const { shared } = builder.found;
   const { subqueries: subplans } = builder;
   const rows = returning === undefined ? 0 : node.source.rows;
   return {
     columns: returning === undefined ? undefined : returningColumns(returning),
     parameterTypes: ctx.parameters.finish(),
-    tables: tablesIn(rel),
+    tables,
+    changesOnlyOwn: changesOnlyOwn(rel),
     past: pastOf(ctx, scansIn(rel)),
     views: ctx.views,
     isReadOnly: false,
@@ -424,6 +430,13 @@ function* openChange(
 
 function returningColumns({ items, sources }: BoundReturning): ResultColumn[] {
   return items.map((item, i) => resultColumn(item.column, sources[i]));
+}
+
+function changesOnlyOwn(rel: Rel): boolean {
+  return relsIn(rel).every((part) => {
+    if (part.kind === 'lock') return part.targets.every(({ table }) => isTemporary(table));
+    return part.kind !== 'change' || isTemporary(tableOf(part.change));
+  });
 }
 
 function tablesIn(rel: Rel): TableDescriptor[] {

@@ -127,6 +127,8 @@ export interface Plan {
   /** The same for views. */
   readonly views: readonly ViewDescriptor[];
   readonly isReadOnly: boolean;
+  /** No rows but those of temporary tables are changed or locked. */
+  readonly changesOnlyOwn: boolean;
   /** It changes rows in its WITH: tables are to be read as they are when it begins. */
   readonly hasChangesWithin: boolean;
   /** What it is called where it is not allowed: `UPDATE`, `SELECT FOR UPDATE`. */

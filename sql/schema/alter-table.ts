@@ -75,6 +75,7 @@ import { codecOf } from '../exec/table-codec.ts';
 import { checkGenerated, dropExpression, mustLetConvert } from './generated-columns.ts';
 import { takeOverIndex } from './index-options.ts';
 import { descendantsOf } from './family-links.ts';
+import { mustBeInRanges } from '../catalog/temporary/kept-apart.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -221,10 +222,14 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
       changeRowSecurity(builder, action);
       return true;
     case 'set schema':
-      yield* setSchema(alteration, yield* alteration.editor.schemaToMoveTo(action.name.name));
+      yield* setSchema(
+        alteration,
+        yield* alteration.editor.schemaToMoveTo(action.name.name, builder.schema),
+      );
       return true;
     case 'leader preference': {
       const { editor, before } = alteration;
+      mustBeInRanges(before);
       yield* preferLeaders(editor, before, action.places);
       return false;
     }

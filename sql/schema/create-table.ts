@@ -25,7 +25,7 @@ import { typesNamedIn } from './named-types.ts';
 import { ownedByUser } from './roles/owners.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { refuse, relationNames, shownName } from './schema-change.ts';
+import { relationNames } from './schema-change.ts';
 import { addOwnSequence, setDefault } from './column-defaults.ts';
 import { copyLikeColumns, copyLikeParts } from './copy-table.ts';
 import { tuneColumn } from './table-tuning.ts';
@@ -37,6 +37,7 @@ import { checkGenerated } from './generated-columns.ts';
 import { indexOptionsOf } from './index-options.ts';
 import { exclusionIndexOf } from './exclusion.ts';
 import { namesOfElements } from './index-columns.ts';
+import { onCommitOf, schemaOfNew } from './temporary-objects.ts';
 
 /** Undefined: it is there already. `inherit` gives it the columns of its parents, and leaves what is still to be done. */
 export function* createTable(
@@ -44,7 +45,6 @@ export function* createTable(
   whole: CreateTable,
   inherit: (builder: TableBuilder) => Steps<CreateTable>,
 ): Steps<TableDescriptor | undefined> {
-  refuseUnsupported(whole);
   checkTableParameters(whole.storage);
   if (whole.tablespace !== undefined) checkTablespace(whole.tablespace);
   const builder = yield* beginTable(editor, whole);
@@ -87,9 +87,9 @@ export function* createTable(
 /** Undefined: there is one of the name, and that is no error. */
 export function* beginTable(
   editor: SchemaEditor,
-  { name, ifNotExists, storage, persistence }: CreateTable | CreateTableAs,
+  { name, ifNotExists, storage, persistence, onCommit }: CreateTable | CreateTableAs,
 ): Steps<TableBuilder | undefined> {
-  const schema = yield* editor.schemaFor(name);
+  const schema = yield* schemaOfNew(editor, name, persistence);
   yield* placed(editor, name.position, editor.mustLetCreate(schema));
   if (yield* editor.isNameTaken(schema, name.name)) {
     if (!ifNotExists) {
@@ -100,9 +100,10 @@ export function* beginTable(
   }
   yield* editor.mustHaveNoType(schema, name.name);
   const owned = yield* ownedByUser(editor, 'r', schema);
-  const builder = TableBuilder.create(yield* editor.newObjectId(), schema, name.name, owned);
+  const builder = TableBuilder.create(yield* editor.newObjectId(schema), schema, name.name, owned);
   builder.parameters = parametersAfter(undefined, storage);
   if (persistence === 'unlogged') builder.setTraits({ isUnlogged: true });
+  if (onCommit !== undefined) builder.setTraits({ onCommit: onCommitOf(schema, onCommit) });
   return builder;
 }
 
@@ -378,19 +379,6 @@ function* addCheck(
     ...builder.checks,
     { name, sql, types, noInherit: check.noInherit || undefined },
   ];
-}
-
-function refuseUnsupported(statement: CreateTable): void {
-  const shown = shownName(statement.name);
-  refuse(
-    statement.persistence === 'temporary',
-    'a temporary table',
-    `Create "${shown}" without TEMP.`,
-  );
-  refuse(
-    statement.onCommit !== undefined && statement.onCommit !== 'preserve rows',
-    'ON COMMIT of a table that is not temporary',
-  );
 }
 
 function duplicateRelation(name: string): SqlError {

@@ -15,19 +15,28 @@ import { withNamesInTxn } from './names-in-txn.ts';
 import { ownedByUser } from './roles/owners.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { refuse } from './schema-change.ts';
+import { schemaOfNew } from './temporary-objects.ts';
+import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 
 export function* createView(editor: SchemaEditor, statement: CreateView): Steps<void> {
-  refuse(statement.isTemporary, 'a temporary view');
   const checkOption = checkOptionOf(statement);
   const options = statement.options
     .filter(({ name }) => name !== 'check_option')
     .map(({ name, value = 'true' }) => `${name}=${value}`);
   const { name } = statement;
-  const schema = yield* editor.creationSchema(name);
   const query = statement.isRecursive ? recursive(statement) : statement.query;
   const { expressions } = editor.ports;
   const bound = yield* withNamesInTxn(editor, (names) => expressions.view(query, names));
+  const readsOwn = bound.uses.some(({ relationId }) => isTemporaryId(relationId));
+  if (readsOwn && !statement.isTemporary) {
+    editor.ports.notice('00000', `view "${name.name}" will be a temporary view`);
+  }
+  const schema = yield* schemaOfNew(
+    editor,
+    name,
+    statement.isTemporary || readsOwn ? 'temporary' : 'permanent',
+  );
+  yield* editor.mustLetCreate(schema);
   const columns = columnsOf(statement, bound.columns);
   for (const { type } of columns) yield* mustUseType(editor, type);
   const before = yield* replaced(editor, { schema, name: name.name }, statement.orReplace);
@@ -44,8 +53,8 @@ export function* createView(editor: SchemaEditor, statement: CreateView): Steps<
     schema,
     name: name.name,
     version: (before?.version ?? 0) + 1,
-    id: before?.id ?? (yield* editor.newObjectId()),
-    ruleOid: before?.ruleOid ?? (yield* editor.newObjectId()),
+    id: before?.id ?? (yield* editor.newObjectId(schema)),
+    ruleOid: before?.ruleOid ?? (yield* editor.newObjectId(schema)),
     columns: columns.map((column, i) => ({ ...before?.columns[i], ...column })),
     sql: printQuery(withNames(bound.query, bound.columns, columns)),
     uses: bound.uses,

@@ -24,6 +24,7 @@ import { TableBuilder } from '../catalog/table-builder.ts';
 import { persistenceOf } from '../catalog/table-kinds.ts';
 import { mustLetRefer } from './generated-columns.ts';
 import { isPartitioned, readTree } from '../catalog/family-tree.ts';
+import { mustKeepRows } from './temporary-objects.ts';
 
 const KEY_COLUMNS_MAX = 32;
 
@@ -73,6 +74,7 @@ export function* addForeignKey(
 
 /** Rows that are referred to do not go by themselves, nor belong to other sessions. */
 function mustLastAsLong(from: TableDescriptor, to: TableDescriptor): void {
+  mustKeepRows(from, to);
   const [own, other] = [persistenceOf(from), persistenceOf(to)];
   if (own === other || (own === 'unlogged' && other === 'permanent')) return;
   const allowed = own === 'unlogged' ? 'permanent or unlogged' : own;

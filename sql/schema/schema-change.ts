@@ -65,6 +65,8 @@ import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import { tellHolders } from './type-holders.ts';
 import type { Member } from '../catalog/family-tree.ts';
+import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import { mustStay } from '../catalog/temporary/kept-apart.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -169,6 +171,8 @@ export interface SchemaPorts {
   readonly lock: LockOptions;
   /** Schemas in which an unqualified name is looked for; the first is where objects are created. */
   readonly searchPath: readonly string[];
+  /** Without the temporary schema, unless the setting names it. Missing: the same. */
+  readonly namedPath?: readonly string[];
   readonly rows: SchemaRows;
   readonly expressions: SchemaExpressions;
   readonly objectIds: ObjectIds;
@@ -265,6 +269,7 @@ export class SchemaEditor {
 
   /** 42501 where the user, or a role that is to own it, may make nothing. */
   *mustLetCreate(schema: string, role = this.ports.user.oid): Steps<void> {
+    if (schema === TEMPORARY_SCHEMA) return yield* this.mustHaveOnDatabase('T');
     const roles = yield* this.ports.catalog.roles();
     const isAllowed = rightsOf(roles, role).privileges('n', ownedObject(roles, 'n', schema));
     if (!isAllowed.includes('C')) throw permissionDenied('schema', schema);
@@ -284,8 +289,10 @@ export class SchemaEditor {
     throw permissionDenied('database', databaseWithOid(roles, catalog.database)?.name ?? '');
   }
 
-  newObjectId(): Steps<number> {
-    return wait(this.ports.objectIds.next());
+  /** `schema`: of a relation, or of the table that it is part of. */
+  *newObjectId(schema?: string): Steps<number> {
+    const { catalog, objectIds } = this.ports;
+    return schema === TEMPORARY_SCHEMA ? catalog.newTemporaryId() : yield* wait(objectIds.next());
   }
 
   /** Where an object of this name is created; 3F000 for a schema that does not exist, 42501 for one of others. */
@@ -297,7 +304,7 @@ export class SchemaEditor {
 
   /** The same, whatever the user may do there. */
   *schemaFor(name: QualifiedName): Steps<string> {
-    const { catalog, searchPath } = this.ports;
+    const { catalog, searchPath, namedPath = searchPath } = this.ports;
     if (name.schema !== undefined) {
       if (name.schema === 'pg_catalog' || name.schema === 'information_schema') {
         throw new SqlError(
@@ -308,14 +315,15 @@ export class SchemaEditor {
       }
       return yield* this.mustSchema(name.schema);
     }
-    for (const schema of searchPath) {
+    for (const schema of namedPath) {
       if (schema !== 'pg_catalog' && (yield* catalog.hasSchema(schema))) return schema;
     }
     throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, 'no schema has been selected to create in');
   }
 
   /** The same for what is there already. */
-  *schemaToMoveTo(name: string): Steps<string> {
+  *schemaToMoveTo(name: string, from = ''): Steps<string> {
+    mustStay(from, name);
     const schema = yield* this.mustSchema(name);
     yield* this.mustLetCreate(schema);
     return schema;
@@ -344,7 +352,8 @@ export class SchemaEditor {
   /** Gives an object its name. Who wants the same one waits, and then finds it taken. */
   *takeName(schema: string, name: string, entry: NameEntry): Steps<void> {
     const { catalog, txn, lock } = this.ports;
-    yield* wait(txn.lock([catalog.keys.name(schema, name)], undefined, lock));
+    const isShared = schema !== TEMPORARY_SCHEMA;
+    if (isShared) yield* wait(txn.lock([catalog.keys.name(schema, name)], undefined, lock));
     yield* catalog.writeName(schema, name, entry);
   }
 
@@ -440,7 +449,7 @@ export class SchemaEditor {
   /** Writes a new version of a table, and its fence. The names of its indexes are the caller's. */
   *writeTable(changed: TableDescriptor): Steps<void> {
     const { catalog, txn, lock } = this.ports;
-    const table = yield* withOids(changed, () => this.newObjectId());
+    const table = yield* withOids(changed, () => this.newObjectId(changed.schema));
     // NB: the fence first: it waits for other schema changes and moves the snapshot past them.
     const before = yield* catalog.descriptorInTxn(table.id);
     const known = before?.kind === 'table' ? before : undefined;
@@ -471,7 +480,8 @@ export class SchemaEditor {
    * removed later, behind everyone's back, rather than row by row within this transaction.
    */
   *discard(table: TableDescriptor, indexes: readonly IndexDescriptor[]): Steps<void> {
-    for (const { id } of indexes) {
+    // Those of a temporary table go with the commit.
+    for (const { id } of isTemporary(table) ? [] : indexes) {
       const value = encodeGarbage({ tableId: table.id, indexId: id });
       yield* wait(this.ports.txn.put(garbageKey(table.id, id), value, undefined));
     }
@@ -496,8 +506,7 @@ export class SchemaEditor {
 
   /** Begins anew: where it was said to start, unless the changes name a `first`. */
   *restartSequence(sequence: SequenceDescriptor, changes: SequenceChanges = {}): Steps<void> {
-    const { catalog, txn } = this.ports;
-    yield* wait(txn.delete(catalog.keys.sequence(sequence.stateId), undefined));
+    yield* this.#forgetState(sequence);
     const stateId = this.newStateId();
     yield* this.changeSequence(sequence, { first: undefined, ...changes, stateId });
   }
@@ -537,6 +546,12 @@ export class SchemaEditor {
     yield* wait(txn.bumpFence(droppedFence(sequence.id), lock));
     yield* catalog.removeName(sequence.schema, sequence.name);
     yield* catalog.remove(sequence.id);
+    yield* this.#forgetState(sequence);
+  }
+
+  *#forgetState(sequence: SequenceDescriptor): Steps<void> {
+    const { catalog, txn } = this.ports;
+    if (isTemporary(sequence)) return;
     yield* wait(txn.delete(catalog.keys.sequence(sequence.stateId), undefined));
   }
 

@@ -11,10 +11,11 @@ import { ownedSequenceIds, owning } from '../catalog/descriptors.ts';
 import { changeOwner, ownedBy } from './roles/owners.ts';
 import { ownerOf } from '../catalog/roles/rights.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { refuse, shownName } from './schema-change.ts';
+import { shownName } from './schema-change.ts';
 import { relationOfText, renameInDefaults, usersOf } from './sequence-uses.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { NO_TYPES, resolveTypeName } from '../catalog/type-names.ts';
+import { schemaOfNew } from './temporary-objects.ts';
 
 const BOUNDS: ReadonlyMap<string, readonly [bigint, bigint]> = new Map([
   ['int2', [-32768n, 32767n]],
@@ -23,9 +24,13 @@ const BOUNDS: ReadonlyMap<string, readonly [bigint, bigint]> = new Map([
 ]);
 
 export function* createSequence(editor: SchemaEditor, statement: CreateSequence): Steps<void> {
-  refuse(statement.isTemporary, 'a temporary sequence');
   const { name } = statement;
-  const schema = yield* editor.creationSchema(name);
+  const schema = yield* schemaOfNew(
+    editor,
+    name,
+    statement.isTemporary ? 'temporary' : 'permanent',
+  );
+  yield* editor.mustLetCreate(schema);
   if (yield* editor.isNameTaken(schema, name.name)) {
     if (!statement.ifNotExists) yield* editor.mustBeFree(schema, name.name);
     editor.ports.notice('42P07', `relation "${name.name}" already exists, skipping`);
@@ -85,7 +90,7 @@ export function* moveSequence(
     });
   }
   const after = {
-    schema: isRename ? sequence.schema : yield* editor.schemaToMoveTo(name.name),
+    schema: isRename ? sequence.schema : yield* editor.schemaToMoveTo(name.name, sequence.schema),
     name: isRename ? name.name : sequence.name,
   };
   yield* renameSequence(editor, sequence, after);
@@ -251,7 +256,7 @@ function* writeSequence(editor: SchemaEditor, sequence: NewSequence): Steps<Sequ
     usedBy,
     version: 1,
     ownedBy: sequence.ownedBy,
-    id: yield* editor.newObjectId(),
+    id: yield* editor.newObjectId(schema),
     stateId: editor.newStateId(),
     ...numbers,
     ...(first === undefined ? {} : { first }),

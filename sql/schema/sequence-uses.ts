@@ -17,6 +17,8 @@ import type {
 import type { Dependent } from './dependents.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
+import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { mustNotNeed } from '../catalog/temporary/kept-apart.ts';
 
 type Text = Extract<Expr, { kind: 'string' }>;
 
@@ -81,7 +83,8 @@ export function* usersOf(
     return users;
   }
   // NB: a column whose type has changed is another one.
-  for (const tableId of new Set(sequence.usedBy.map((column) => column.tableId))) {
+  const own = catalog.temporary?.tables().map(({ id }) => id) ?? [];
+  for (const tableId of new Set([...sequence.usedBy.map((column) => column.tableId), ...own])) {
     const table = yield* catalog.descriptorInTxn(tableId);
     if (table?.kind !== 'table') continue;
     for (const column of table.columns) {
@@ -118,6 +121,9 @@ export function* addUse(
   sequenceId: number,
   column: { readonly tableId: number; readonly columnId: number },
 ): Steps<void> {
+  mustNotNeed(column.tableId, sequenceId);
+  // Other sessions know nothing of a temporary table.
+  if (isTemporaryId(column.tableId) && !isTemporaryId(sequenceId)) return;
   const sequence = yield* editor.ports.catalog.descriptorInTxn(sequenceId);
   if (sequence?.kind !== 'sequence') return;
   const { tableId, columnId } = column;
@@ -125,7 +131,9 @@ export function* addUse(
   const here = (sequence.usedBy ?? []).filter((other) => other.tableId === tableId);
   if (here.some((other) => other.columnId === columnId)) return;
   const elsewhere = (yield* usersOf(editor, sequence))
-    .filter(({ table }) => table.id !== tableId)
+    .filter(
+      ({ table }) => table.id !== tableId && isTemporaryId(table.id) === isTemporaryId(tableId),
+    )
     .map((user) => ({ tableId: user.table.id, columnId: user.column.id }));
   yield* editor.changeSequence(sequence, { usedBy: [...elsewhere, ...here, column] });
 }

@@ -8,7 +8,7 @@ import { formatType, hasFields } from '../types/sql-type.ts';
 import { beginTable, keepTable } from './create-table.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { refuse, shownName } from './schema-change.ts';
+import { refuse } from './schema-change.ts';
 import { checkTableParameters } from './storage-parameters.ts';
 
 export interface TableOfQuery {
@@ -22,11 +22,6 @@ export interface TableOfQuery {
 
 export function* createTableOf(editor: SchemaEditor, made: TableOfQuery): Steps<void> {
   const { statement, columns, onCreated } = made;
-  refuse(
-    statement.persistence === 'temporary',
-    'a temporary table',
-    `Create "${shownName(statement.name)}" without TEMP.`,
-  );
   refuse(statement.isMaterialized === true, 'a materialized view');
   checkTableParameters(statement.storage);
   const builder = yield* beginTable(editor, statement);

@@ -15,6 +15,7 @@ import { displayName } from '../types/sql-type.ts';
 import { referencesTo } from './foreign-keys.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { checkIndexParameters, checkTablespace } from './storage-parameters.ts';
+import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 
 const STATISTICS_TARGET_MAX = 10_000;
 const STORAGES: ReadonlyMap<string, string> = new Map([
@@ -75,6 +76,10 @@ function checkAccessMethod(name: string): void {
 /** No logged table refers to an unlogged one. */
 function* setLogged(editor: SchemaEditor, builder: TableBuilder, isLogged: boolean): Steps<void> {
   const table = builder.finish();
+  if (isTemporary(table)) {
+    const message = `cannot change logged status of table "${table.name}" because it is temporary`;
+    throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+  }
   const ids = isLogged
     ? table.foreignKeys.map((key) => key.referencedTableId)
     : (yield* referencesTo(editor, table)).map(({ from }) => from.id);

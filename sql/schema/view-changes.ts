@@ -31,7 +31,7 @@ export function* alterView(
         yield* moveView(editor, view, { schema: view.schema, name: action.name.name });
         break;
       case 'set schema': {
-        const schema = yield* editor.schemaToMoveTo(action.name.name);
+        const schema = yield* editor.schemaToMoveTo(action.name.name, view.schema);
         if (schema !== view.schema) yield* moveView(editor, view, { schema, name: view.name });
         break;
       }

@@ -60,10 +60,19 @@ export class SequenceAllocator {
   readonly #keys: DatabaseKeys;
   readonly #queues = new Map<string, Request[]>();
 
-  constructor(kv: KvClient, env: SessionEnv, keys: DatabaseKeys) {
+  /** By `stateId`, where they are not in the cluster. */
+  readonly #states: Map<string, Uint8Array> | undefined;
+
+  constructor(kv: KvClient, env: SessionEnv, keys: DatabaseKeys, states?: Map<string, Uint8Array>) {
+    this.#states = states;
     this.#keys = keys;
     this.#kv = kv;
     this.#env = env;
+  }
+
+  /** One for a session's temporary sequences. */
+  keptIn(states: Map<string, Uint8Array>): SequenceAllocator {
+    return new SequenceAllocator(this.#kv, this.#env, this.#keys, states);
   }
 
   /** Up to `count` numbers, at least one. Rejects with 2200H at the end of the sequence. */
@@ -97,6 +106,8 @@ export class SequenceAllocator {
 
   /** The last number taken or set, as it is now. */
   async read(sequence: SequenceDescriptor): Promise<SequenceValue> {
+    if (this.#states !== undefined)
+      return decodeState(sequence, this.#states.get(sequence.stateId));
     const { signal } = new AbortController();
     const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
     try {
@@ -153,6 +164,13 @@ export class SequenceAllocator {
     { descriptor, isOwn }: KnownSequence,
     change: (state: State) => { readonly next: State; readonly result: T },
   ): Promise<T> {
+    if (this.#states !== undefined) {
+      const { next, result } = change(
+        decodeState(descriptor, this.#states.get(descriptor.stateId)),
+      );
+      this.#states.set(descriptor.stateId, encodeState(next));
+      return result;
+    }
     for (let tries = 1; ; tries++) {
       const signal = new AbortController().signal;
       const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });

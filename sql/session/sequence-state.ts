@@ -40,7 +40,7 @@ const TAKE_MAX = 1024;
 const LOOKUPS_MAX = 100;
 
 export class SequenceState implements SequenceHooks {
-  readonly #allocator: SequenceAllocator;
+  readonly #allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator;
   /** By id: the last number that this session was given, or has set. */
   readonly #current = new Map<number, bigint>();
   /** The sequence that nextval was last called for. */
@@ -53,8 +53,8 @@ export class SequenceState implements SequenceHooks {
   /** Sequences that were seen to exist in this statement. */
   readonly #there = new Map<number, SequenceDescriptor>();
 
-  constructor(allocator: SequenceAllocator) {
-    this.#allocator = allocator;
+  constructor(allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator) {
+    this.#allocatorOf = allocatorOf;
   }
 
   /** A statement begins: its names are looked up afresh. */
@@ -80,7 +80,7 @@ export class SequenceState implements SequenceHooks {
       const lastUsed = taken?.values[next - 1];
       if (taken === undefined || lastUsed === undefined || next >= taken.values.length) continue;
       try {
-        yield* wait(this.#allocator.giveBack(sequence, taken, lastUsed));
+        yield* wait(this.#allocatorOf(sequence.descriptor).giveBack(sequence, taken, lastUsed));
       } catch (error) {
         // Changed, or out of reach: what is not given back is a gap, and nothing worse.
         if (!(error instanceof SequenceChanged) && !(error instanceof KvError)) throw error;
@@ -191,7 +191,7 @@ export class SequenceState implements SequenceHooks {
 
   *#findRow(name: string): Steps<void> {
     const { descriptor } = this.#pool(name, undefined).sequence;
-    this.#rows.set(descriptor.id, yield* wait(this.#allocator.read(descriptor)));
+    this.#rows.set(descriptor.id, yield* wait(this.#allocatorOf(descriptor).read(descriptor)));
   }
 
   *#findSerial(table: string, column: string, id: string): Steps<void> {
@@ -202,7 +202,7 @@ export class SequenceState implements SequenceHooks {
   *#take(name: string, pool: Pool, rows: number | undefined): Steps<void> {
     const count = Math.min(rows ?? Math.max(pool.takenCount, 1), TAKE_MAX);
     pool.taken = yield* this.#asItIs(name, pool, () =>
-      this.#allocator.allocate(pool.sequence, count),
+      this.#allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count),
     );
     pool.next = 0;
     pool.takenCount += pool.taken.values.length;
@@ -213,7 +213,9 @@ export class SequenceState implements SequenceHooks {
     pool: Pool,
     { value, isCalled, action }: { value: bigint; isCalled: boolean; action: string },
   ): Steps<void> {
-    yield* this.#asItIs(name, pool, () => this.#allocator.setValue(pool.sequence, value, isCalled));
+    yield* this.#asItIs(name, pool, () =>
+      this.#allocatorOf(pool.sequence.descriptor).setValue(pool.sequence, value, isCalled),
+    );
     // What was taken before is not to come after.
     pool.taken = undefined;
     pool.next = 0;

@@ -54,6 +54,11 @@ import { TimeSlice } from '../exec/time-slice.ts';
 import type { ChangeCounts } from '../statistics/change-counts.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
 import type { StatementCounts } from './counted/statement-counts.ts';
+import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import type { SequenceDescriptor } from '../catalog/descriptors.ts';
+import { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
+import type { KeptPlans } from './run/temporary-plans.ts';
+import { temporaryPlans } from './run/temporary-plans.ts';
 
 /** See `NodeDatabases`. */
 export interface KnownDatabases {
@@ -86,6 +91,8 @@ export interface SharedState {
   readonly scratch: ScratchFiles | undefined;
   /** Of the operators of all statements. */
   readonly memory: NodeMemory;
+  /** Of the temporary tables of all sessions. */
+  readonly temporaryMemory: NodeMemory;
   /** By process id. */
   readonly sessions: Map<number, KnownSession>;
 }
@@ -157,6 +164,9 @@ export class SessionContext {
   readonly sequences: SequenceState;
   readonly advisory: AdvisoryLocks;
   readonly notifications: Notifications;
+  readonly temporary: TemporaryStore;
+  /** The node's, until the session has temporary objects. */
+  kept: KeptPlans;
   block: TransactionBlock | undefined;
   /** Of the running message. */
   sink: ResultSink | undefined;
@@ -178,6 +188,7 @@ export class SessionContext {
   readonly slice: TimeSlice;
   /** The node's; behind a meter while a statement is measured. */
   scratch: ScratchFiles | undefined;
+  #ownSequences: SequenceAllocator | undefined;
   #abort = new AbortController();
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The last that were known. */
@@ -198,10 +209,21 @@ export class SessionContext {
     this.slice = new TimeSlice(shared.env);
     this.scratch = shared.scratch;
     this.startedMs = this.time.statementMs;
-    this.sequences = new SequenceState(shared.sequences);
+    this.kept = shared;
+    this.temporary = new TemporaryStore(shared.temporaryMemory, () => {
+      this.kept = temporaryPlans(shared.catalogCache, this.temporary);
+      this.settings.useTemporary();
+    });
+    this.sequences = new SequenceState((sequence) => this.allocatorOf(sequence));
     this.related = relatedTables(this);
     this.advisory = new AdvisoryLocks(this);
     this.notifications = new Notifications(this);
+  }
+
+  allocatorOf(sequence: SequenceDescriptor): SequenceAllocator {
+    const { sequences } = this.shared;
+    if (!isTemporary(sequence)) return sequences;
+    return (this.#ownSequences ??= sequences.keptIn(this.temporary.sequenceStates));
   }
 
   /** For what a node does without a client. */
@@ -249,7 +271,7 @@ export class SessionContext {
     const { group } = this.advisory;
     const txn = kv.begin({ txnMaxBytes, signal: this.signal, hasLostLately, group, asOf });
     const catalog = new TxnCatalog(txn, kv, catalogCache, this);
-    return new TransactionBlock(
+    const block = new TransactionBlock(
       {
         txn,
         catalog,
@@ -261,6 +283,8 @@ export class SessionContext {
       insteadOf?.settingsAtBegin ?? this.settings.mark(),
       { isExplicit, isReadOnly, asOf },
     );
+    if (this.temporary.isInUse) block.useTemporary(this.temporary);
+    return block;
   }
 
   /** The newest time at which this node reads by itself, microseconds since 2000-01-01 UTC: one for a message. */

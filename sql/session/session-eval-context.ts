@@ -37,6 +37,9 @@ import { SERVER_VERSION } from './settings/setting-definitions.ts';
 import { changeSetting } from './statements/setting-statements.ts';
 import { systemCatalog } from './system-rows.ts';
 import { withCatalog } from './table-lookup.ts';
+import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { bytesIn } from '../catalog/temporary/temporary-rows.ts';
+import { tableIdOf } from '../../src/kv/keyspace.ts';
 
 const COMPUTED_MAX = 1000;
 /** Longer is as good as for ever, and more than a timer takes. */
@@ -156,7 +159,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get currentSchemas(): readonly string[] {
-    return this.#ctx.settings.config.searchPath.filter((name) => {
+    return this.#ctx.settings.config.namedPath.filter((name) => {
       const isThere = this.#schemas.get(name);
       if (isThere === undefined) throw new EvaluationWait(() => this.#findSchema(name));
       return isThere;
@@ -190,8 +193,12 @@ export class SessionEvalContext implements EvalContext {
   }
 
   *#measure(spans: readonly Span[]): Steps<void> {
-    const { kv } = this.#ctx.shared;
-    const sizes = yield* wait(Promise.all(spans.map((span) => kv.sizeOf(span))));
+    const { shared, temporary } = this.#ctx;
+    const sizeOf = (span: Span): Promise<number> =>
+      isTemporaryId(tableIdOf(span.start) ?? 0)
+        ? Promise.resolve(bytesIn(temporary.rows.state(), span))
+        : shared.kv.sizeOf(span);
+    const sizes = yield* wait(Promise.all(spans.map(sizeOf)));
     spans.forEach(({ start }, i) => this.#sizes.set(start, sizes[i] ?? 0));
   }
 

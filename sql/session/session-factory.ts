@@ -76,6 +76,7 @@ export class SqlSessionFactory implements SessionFactory {
       clientRules: options.clientRules,
       scratch: options.scratch,
       memory: options.memory ?? new NodeMemory(),
+      temporaryMemory: new NodeMemory((options.memory?.bytesMax ?? Infinity) / 2),
       startedMs: env.clock.wallMs(),
       statements: new StatementCache(),
       statementCounts: new StatementCounts(env.clock),

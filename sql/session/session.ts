@@ -276,6 +276,7 @@ export class QuorateSession implements Session {
     this.#ctx.advisory.dropSession();
     this.#ctx.notifications.close();
     this.#ctx.prepared.clear();
+    this.#ctx.temporary.close();
   }
 
   // -- messages -----------------------------------------------------------------------------------------------

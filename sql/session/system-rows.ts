@@ -23,6 +23,8 @@ import type { SessionContext } from './session-context.ts';
 import { withCatalog } from './table-lookup.ts';
 import type { CatalogCache } from '../catalog/catalog-cache.ts';
 import { seenFrom } from '../catalog/catalog-cache.ts';
+import { SHOWN_TEMPORARY_SCHEMA, TEMPORARY_IDS } from '../catalog/temporary/temporary-ids.ts';
+import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 
 /** The newest, and those that transactions with older snapshots or changes of their own still see. */
 const STATES_MAX = 3;
@@ -45,8 +47,8 @@ export class SystemCatalogs {
   readonly #cache: CatalogCache;
   readonly #tables: SystemTables;
   readonly #states = new LruCache<string, SystemCatalog>(STATES_MAX);
-  /** Of transactions that have changed the schema: nobody else sees these. */
-  readonly #own = new WeakMap<TxnCatalog, OwnState>();
+  /** Of transactions that have changed the schema, and sessions with temporary objects: nobody else sees these. */
+  readonly #own = new WeakMap<TxnCatalog | TemporaryStore, OwnState>();
   #decoded: ReadonlyMap<Key, Decoded> = new Map();
 
   /** `tables`: the node's, with the rows that are the same in all databases. */
@@ -59,7 +61,10 @@ export class SystemCatalogs {
   *seenBy(catalog: TxnCatalog): Steps<SystemCatalog> {
     const version = `${yield* catalog.aside(catalog.version())} ${this.#cache.statisticsVersion}`;
     // NB: what others change meanwhile may be committed before this transaction, and its version is then that of all.
-    if (catalog.hasChanged) return yield* this.#ownState(catalog, version);
+    const { hasChanged, temporary } = catalog;
+    const owner = hasChanged ? catalog : temporary?.isInUse === true ? temporary : undefined;
+    if (owner !== undefined)
+      return yield* this.#ownState(catalog, owner, `${version} ${temporary?.version}`);
     const known = this.#states.get(version);
     if (known !== undefined) return known;
     const schema = yield* this.#read(catalog);
@@ -69,11 +74,15 @@ export class SystemCatalogs {
     return found;
   }
 
-  *#ownState(catalog: TxnCatalog, version: string): Steps<SystemCatalog> {
-    const known = this.#own.get(catalog);
+  *#ownState(
+    catalog: TxnCatalog,
+    owner: TxnCatalog | TemporaryStore,
+    version: string,
+  ): Steps<SystemCatalog> {
+    const known = this.#own.get(owner);
     if (known?.version === version) return known.found;
     const found = new SystemCatalog(yield* this.#read(catalog), this.#tables);
-    this.#own.set(catalog, { version, found });
+    this.#own.set(owner, { version, found });
     return found;
   }
 
@@ -82,7 +91,11 @@ export class SystemCatalogs {
     const rows = yield* catalog.aside(catalog.rows());
     const extensions = yield* catalog.aside(catalog.extensions());
     const comments = yield* catalog.aside(catalog.comments());
-    return new SchemaSnapshot(schemas, yield* this.#decode(rows), extensions, comments);
+    const { temporary } = catalog;
+    const descriptors = [...(yield* this.#decode(rows)), ...(temporary?.all() ?? [])];
+    if (temporary?.isInUse === true)
+      schemas.push({ name: SHOWN_TEMPORARY_SCHEMA, oid: TEMPORARY_IDS.first });
+    return new SchemaSnapshot(schemas, descriptors, extensions, comments);
   }
 
   /** Descriptors that are as they were stay the same objects, with all that is made of them. */

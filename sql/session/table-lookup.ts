@@ -36,6 +36,7 @@ import { parseExpression } from '../parser/parse.ts';
 import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import { tablesBelow } from '../catalog/family-tree.ts';
+import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 
@@ -347,6 +348,7 @@ export class StatementNames implements CatalogNames, RightsPort {
   #cached(schema: string | undefined, name: string): Descriptor | undefined {
     const { catalogCache } = this.#ctx.shared;
     if (schema !== undefined) return catalogCache.byName(schema, name);
+    if (this.#ctx.temporary.byName(name) !== undefined) return undefined;
     return catalogCache.inPath(this.#ctx.settings.config.searchPath, name);
   }
 }
@@ -364,6 +366,10 @@ export function sequenceNames(ctx: SessionContext): SequenceNames {
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${relation}" is not a sequence`);
     },
     mustHave(descriptor, letters): void {
+      if (ctx.block?.isReadOnly === true && letters.includes('w') && !isTemporary(descriptor)) {
+        const message = `cannot execute ${letters === 'w' ? 'setval' : 'nextval'}() in a read-only transaction`;
+        throw new SqlError(SQLSTATE.READ_ONLY_SQL_TRANSACTION, message);
+      }
       const { oid, isSuperuser } = ctx.settings.config.user;
       if (isSuperuser) return;
       const rights = rightsOf(ctx.roles, oid);

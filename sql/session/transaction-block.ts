@@ -22,6 +22,8 @@ import type { SeenTransaction } from './session-context.ts';
 import type { Settings, SettingsMark } from './settings/settings.ts';
 import { ChangeCounts } from '../statistics/change-counts.ts';
 import type { TransactionModes } from '../parser/ast-statement.ts';
+import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
+import { TemporaryTxn } from './temporary-txn.ts';
 
 interface SavepointRecord {
   readonly name: string;
@@ -59,7 +61,8 @@ export class TransactionBlock {
   readonly startMs: number;
   /** The time that it reads; undefined: the newest. */
   readonly asOf: Timestamp | undefined;
-  readonly txn: SessionTxn;
+  /** Not to be kept beyond a statement: see `useTemporary`. */
+  txn: SessionTxn;
   readonly catalog: TxnCatalog;
   /** With those that a savepoint has taken back. */
   readonly changes = new ChangeCounts();
@@ -101,6 +104,13 @@ export class TransactionBlock {
     this.isExplicit = modes.isExplicit;
     this.isReadOnly = modes.isReadOnly;
     this.asOf = modes.asOf;
+  }
+
+  /** Before anything temporary is used or made: its transaction has these too from now on. */
+  useTemporary(store: TemporaryStore): void {
+    if (this.txn instanceof TemporaryTxn) return;
+    this.txn = new TemporaryTxn(this.txn, store);
+    this.catalog.goOnWith(this.txn);
   }
 
   /** As other sessions see it. */

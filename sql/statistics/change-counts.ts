@@ -1,4 +1,5 @@
 /** How many rows of which tables have been changed: by a transaction, or by all that a node has committed lately. */
+import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 
 /** Changes of further tables are not counted. */
 const TABLES_MAX = 20_000;
@@ -14,7 +15,7 @@ export class ChangeCounts {
   }
 
   add(tableId: number, rows: number): void {
-    if (rows === 0) return;
+    if (rows === 0 || isTemporaryId(tableId)) return;
     const counts = (this.#counts ??= new Map<number, number>());
     const known = counts.get(tableId);
     if (known !== undefined || counts.size < TABLES_MAX) counts.set(tableId, (known ?? 0) + rows);

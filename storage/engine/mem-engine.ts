@@ -12,8 +12,14 @@ import type {
   IterateOptions,
 } from './engine.ts';
 import { EngineError } from './engine.ts';
-import { entryAt, moveNext, movePrevious, positionOf, SortedMap } from './sorted-map.ts';
-import type { SortedMapPosition, SortedMapState } from './sorted-map.ts';
+import {
+  entryAt,
+  moveNext,
+  movePrevious,
+  positionOf,
+  SortedMap,
+} from '../../src/base/sorted-map.ts';
+import type { SortedMapPosition, SortedMapState } from '../../src/base/sorted-map.ts';
 
 export class MemEngine implements Engine {
   readonly #map = new SortedMap<Buffer>();

@@ -14,6 +14,7 @@ import {
   READ_ALL_DATA,
   WRITE_ALL_DATA,
 } from './roles-descriptor.ts';
+import { TEMPORARY_SCHEMA } from '../temporary/temporary-ids.ts';
 
 /** As descriptors have it. Missing: of the bootstrap superuser, with default privileges. */
 export interface Owned {
@@ -127,6 +128,7 @@ export class Rights {
 
   /** Whether names in a schema mean anything to it. */
   canUse(schema: string): boolean {
+    if (schema === TEMPORARY_SCHEMA) return true;
     return (
       this.isSuperuser || this.privileges('n', ownedObject(this.#roles, 'n', schema)).includes('U')
     );

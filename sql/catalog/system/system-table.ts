@@ -15,6 +15,7 @@ import { INFORMATION_QUERIES } from './information-queries.ts';
 import { INFORMATION_SCHEMA } from './information-schema.ts';
 import type { ViewQuery } from './view-query.ts';
 import { viewSql } from './view-query.ts';
+import { TEMPORARY_SCHEMA } from '../temporary/temporary-ids.ts';
 
 export type SystemRelation = TableDescriptor | ViewDescriptor;
 
@@ -66,7 +67,8 @@ export function systemRelationInPath(
   name: string,
 ): SystemRelation | undefined {
   if (schema !== undefined) return systemRelation(schema, name);
-  return path.indexOf('pg_catalog') > 0 ? undefined : systemRelation('pg_catalog', name);
+  const first = path[0] === TEMPORARY_SCHEMA ? 1 : 0;
+  return path.indexOf('pg_catalog') > first ? undefined : systemRelation('pg_catalog', name);
 }
 
 export function systemRelations(): readonly SystemRelation[] {

@@ -21,6 +21,7 @@ import type {
   RolesDescriptor,
 } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
+import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 
 export const DEFAULT_KINDS: Readonly<Record<DefaultPrivileges['kind'], AclKind>> = {
   r: 'r',
@@ -48,7 +49,7 @@ export function* ownedBy(
   const known = yield* editor.ports.catalog.roles();
   if (owner === BOOTSTRAP && known.defaults.length === 0) return {};
   // NB: read in the transaction: the role may not be dropped meanwhile.
-  const roles = yield* editor.rolesInTxn();
+  const roles = schema === TEMPORARY_SCHEMA ? known : yield* editor.rolesInTxn();
   const acl = firstAcl(roles, { owner, kind, schema });
   return owned(owner, acl);
 }

@@ -17,17 +17,20 @@ const SHORT_TEXT_MAX = 2048;
 const LONG_PLANS_MAX = 32;
 const LONG_TEXT_MAX = 256 * 1024;
 
+/** What says whether plans still hold. */
+export type PlanBasis = Pick<CatalogCache, 'generation' | 'byId' | 'statisticsOf'>;
+
 /** A plan that holds as long as all that it was made with is the newest that the node knows. */
 export class KnownPlan {
   readonly plan: Plan;
-  readonly #catalog: CatalogCache;
+  readonly #catalog: PlanBasis;
   readonly #madeWith: readonly Descriptor[];
   /** Of its tables. */
   readonly #statistics: readonly (TableStatistics | undefined)[];
   /** Of the catalog cache, when the plan was last seen to hold. */
   #generation: number | undefined;
 
-  constructor(plan: Plan, madeWith: readonly Descriptor[], catalog: CatalogCache) {
+  constructor(plan: Plan, madeWith: readonly Descriptor[], catalog: PlanBasis) {
     this.plan = plan;
     this.#madeWith = madeWith;
     this.#catalog = catalog;
@@ -71,11 +74,12 @@ export interface PlanKey {
 }
 
 export class PlanCache {
-  readonly #short = new LruCache<string, KnownPlan>(PLANS_MAX);
+  readonly #short: LruCache<string, KnownPlan>;
   readonly #long = new LruCache<string, KnownPlan>(LONG_PLANS_MAX);
-  readonly #catalog: CatalogCache;
+  readonly #catalog: PlanBasis;
 
-  constructor(catalog: CatalogCache) {
+  constructor(catalog: PlanBasis, plansMax = PLANS_MAX) {
+    this.#short = new LruCache(plansMax);
     this.#catalog = catalog;
   }
 

@@ -140,7 +140,8 @@ export class PlannedRunner {
   /** The tag. */
   *runPart(job: Job, statement: PlannedStatement, mode: RunMode): Steps<string> {
     const past = this.pastOf(job);
-    const plan = (): Steps<Plan> => this.plan(partOf(job), statement, past);
+    // NB: not by the cache, where the text stands for its query.
+    const plan = (): Steps<Plan> => this.plan(partOf(job), statement, past, {});
     const { parameters } = job;
     const { rows } = yield* this.start({ plan, parameters, past }, { ...mode, maxRows: 0 });
     const tag = rows.tag(0);
@@ -170,9 +171,9 @@ export class PlannedRunner {
 
   /** Of a statement that has just been planned; undefined: its plan is not kept. */
   #readyPlanOf({ key }: Source): ReadyPlan | undefined {
-    const { shared, block } = this.#ctx;
+    const { kept, block } = this.#ctx;
     if (key === undefined || block?.catalog.isPrivate === true) return undefined;
-    const known = shared.plans.get(key.text);
+    const known = kept.plans.get(key.text);
     return known && { known, searchPath: key.searchPath, planKey: key.shared };
   }
 
@@ -195,7 +196,7 @@ export class PlannedRunner {
       once !== undefined ||
       block?.catalog.isPrivate === true ||
       then.some(({ catalog }) => catalog.isPrivate);
-    const known = isPrivate() ? undefined : shared.plans.get(key);
+    const known = isPrivate() ? undefined : this.#ctx.kept.plans.get(key);
     if (known !== undefined) return known.plan;
     const back = then.map(({ catalog }) => catalog);
     if (block?.asOf !== undefined) back.push(block.catalog);
@@ -216,7 +217,7 @@ export class PlannedRunner {
           ...once,
         });
         const plan = yield* inStages(this.#ctx, source.text, planning);
-        if (!isPrivate() && names.isCurrent) shared.plans.set(key, plan, names.others);
+        if (!isPrivate() && names.isCurrent) this.#ctx.kept.plans.set(key, plan, names.others);
         return plan;
       } catch (error) {
         if (lookups >= LOOKUPS_MAX) throw error;
@@ -298,7 +299,7 @@ export class PlannedRunner {
       const parameters = liftedValues(lifted, plan.parameterTypes, evalContext);
       const ready = this.#readyPlanOf(source);
       if (ready !== undefined && parsed?.cutNames === undefined) {
-        this.#ctx.shared.pointTexts.note(lifted, ready);
+        this.#ctx.kept.pointTexts.note(lifted, ready);
       }
       return { plan: () => this.plan(source, statement, past), parameters };
     } catch (error) {
@@ -388,6 +389,8 @@ function partOf(job: Job): Source {
 
 function checkReadOnly(ctx: SessionContext, plan: Plan): void {
   if (plan.isReadOnly || ctx.block?.isReadOnly !== true) return;
+  // Sequences are asked for when their numbers are taken.
+  if (plan.changesOnlyOwn && ctx.temporary.isInUse) return;
   throw new SqlError(
     SQLSTATE.READ_ONLY_SQL_TRANSACTION,
     `cannot execute ${plan.command} in a read-only transaction`,

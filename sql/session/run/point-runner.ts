@@ -64,7 +64,7 @@ export class PointRunner {
   callOfText(text: string): PointCall | undefined {
     const ctx = this.#ctx;
     const lifted = liftLiterals(text.endsWith(';') ? text.slice(0, -1) : text);
-    const ready = lifted === undefined ? undefined : ctx.shared.pointTexts.find(lifted, ctx);
+    const ready = lifted === undefined ? undefined : ctx.kept.pointTexts.find(lifted, ctx);
     if (lifted === undefined || ready === undefined) return undefined;
     const { planKey, known } = ready;
     const { plan } = known;

@@ -13,7 +13,11 @@ const TEXTS_MAX = 1024;
 const TEXT_LENGTH_MAX = 2048;
 
 export class PointTexts {
-  readonly #plans = new LruCache<string, ReadyPlan>(TEXTS_MAX);
+  readonly #plans: LruCache<string, ReadyPlan>;
+
+  constructor(textsMax = TEXTS_MAX) {
+    this.#plans = new LruCache(textsMax);
+  }
 
   find(lifted: LiftedStatement, ctx: SessionContext): ReadyPlan | undefined {
     const ready = this.#plans.get(keyOf(lifted));

@@ -18,6 +18,7 @@ import type { CurrentUser } from '../session-user.ts';
 import { SessionUser, USER_SETTINGS, isUserSetting } from '../session-user.ts';
 import { HIDDEN_SETTINGS, SUPERUSER_SETTINGS } from './superuser-settings.ts';
 import { timeFormat } from './time-settings.ts';
+import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 
 type Values = ReadonlyMap<string, string>;
 
@@ -41,6 +42,8 @@ export interface SessionConfig {
   readonly encoding: TextEncoding;
   /** One object for all sessions that may do the same by it: plans are kept with it. */
   readonly searchPath: readonly string[];
+  /** The same without the temporary schema, unless the setting names it. */
+  readonly namedPath: readonly string[];
   readonly user: CurrentUser;
   /** The same but for SET ROLE. */
   readonly sessionUser: CurrentUser;
@@ -64,6 +67,7 @@ export class Settings {
   #current: Values = new Map();
   #session: Values = new Map();
   #config: SessionConfig | undefined;
+  #hasTemporary = false;
   /** Settings of the client's own that have had a value: then they are empty, not unknown. */
   readonly #customNames = new Set<string>();
   /** Told of every change of a reported setting. */
@@ -163,6 +167,12 @@ export class Settings {
     this.#config = undefined;
   }
 
+  /** The session has temporary objects: names are looked for among them first, unless the path says where. */
+  useTemporary(): void {
+    this.#hasTemporary = true;
+    this.#config = undefined;
+  }
+
   /** Throws if `set` would. */
   check(name: string, text: string): void {
     this.#mustLetSet(name);
@@ -238,6 +248,9 @@ export class Settings {
     const authorization = this.show('session_authorization');
     const user = this.#user.current(authorization, this.show('role'));
     const path = parseSearchPath(this.show('search_path'), user.name);
+    const namedPath = this.#user.usable(user, path);
+    const isImplied = this.#hasTemporary && !path.includes(TEMPORARY_SCHEMA);
+    const searchPath = isImplied ? [TEMPORARY_SCHEMA, ...namedPath] : namedPath;
     const isRowSecurityOn = this.show('row_security') === 'on';
     return {
       user,
@@ -259,7 +272,8 @@ export class Settings {
         byteaOutput: this.show('bytea_output') === 'escape' ? 'escape' : 'hex',
       }),
       encoding: textEncoding(this.show('client_encoding')) ?? UTF8,
-      searchPath: sharedPath(this.#user.usable(user, path), { user, isRowSecurityOn }),
+      searchPath: sharedPath(searchPath, { user, isRowSecurityOn }, this.#hasTemporary),
+      namedPath,
       minMessageLevel: this.show('client_min_messages'),
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
       isRowSecurityOn,
@@ -292,9 +306,16 @@ export function rightsKey({ user, isRowSecurityOn }: Reader): string {
 const SHARED_PATHS_MAX = 1000;
 const sharedPaths = new Map<string, readonly string[]>();
 
-/** One object for equal paths of users with equal rights: plans that sessions share are kept with it. */
-function sharedPath(path: readonly string[], reader: Reader): readonly string[] {
-  const key = [rightsKey(reader), ...path].join('\0');
+/**
+ * One object for equal paths of users with equal rights: plans that sessions share are kept with it. Those
+ * of sessions with temporary objects are others, so that no plan from before the first is taken for ready.
+ */
+function sharedPath(
+  path: readonly string[],
+  reader: Reader,
+  hasTemporary: boolean,
+): readonly string[] {
+  const key = [rightsKey(reader), hasTemporary, ...path].join('\0');
   const known = sharedPaths.get(key);
   if (known !== undefined) return known;
   if (sharedPaths.size >= SHARED_PATHS_MAX) sharedPaths.clear();

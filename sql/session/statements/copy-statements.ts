@@ -43,6 +43,7 @@ import { isPartitioned, tablesOf } from '../../catalog/family-tree.ts';
 import { treeInForce } from '../../exec/family-references.ts';
 import { FamilyWriter } from '../../exec/family-writer.ts';
 import type { RowWriter } from '../../exec/table-writer.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -137,7 +138,7 @@ function* copyIn(
   const { table, tree, references } = into;
   const { block, shared } = ctx;
   if (block === undefined) return 'COPY 0';
-  if (block.isReadOnly) {
+  if (block.isReadOnly && !isTemporary(table)) {
     throw new SqlError(
       SQLSTATE.READ_ONLY_SQL_TRANSACTION,
       'cannot execute COPY FROM in a read-only transaction',

@@ -26,6 +26,7 @@ import { BOOL, INT4, INT8, TEXT } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import type { ResultColumn, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
+import { mustBeInRanges } from '../../catalog/temporary/kept-apart.ts';
 
 export const RANGE_COLUMNS: readonly ResultColumn[] = [
   { name: 'range_id', type: INT8, tableId: 0, columnNumber: 0 },
@@ -58,6 +59,7 @@ export function* showRanges(
   table: TableDescriptor | undefined,
   sink: ResultSink,
 ): Steps<string> {
+  if (table !== undefined) mustBeInRanges(table);
   const span: Span = table === undefined ? { start: KEY_MIN, end: KEY_MAX } : tableSpan(table.id);
   const ranges = yield* wait(ctx.shared.kv.listRanges(span, ctx.signal));
   const preferences = yield* leaderPreferences(ctx);
@@ -119,6 +121,7 @@ export function* splitTable(
   table: TableDescriptor,
   rows: readonly (readonly Datum[])[],
 ): Steps<string> {
+  mustBeInRanges(table);
   const codec = codecOf(table);
   const columns = keyColumnsOf(table, table.primary);
   const starts = rows.map((values) => {

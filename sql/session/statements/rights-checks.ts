@@ -9,6 +9,7 @@ import { isHeldByPolicies, showsSome } from '../../catalog/held-by-policies.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SessionContext } from '../session-context.ts';
+import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 
 /** Of a user who may not do everything. */
 function limitedRights({ settings, roles }: SessionContext): Rights | undefined {
@@ -85,7 +86,8 @@ export function withoutSecrets(ctx: SessionContext, error: SqlError): SqlError {
   const { schema = '', table: name = '', detail = '' } = error;
   if (!/^(Failing row contains|Key) \(/.test(detail)) return error;
   const rights = limitedRights(ctx);
-  const table = ctx.shared.catalogCache.byName(schema, name);
+  const isOwn = schema === TEMPORARY_SCHEMA;
+  const table = isOwn ? ctx.temporary.byName(name) : ctx.shared.catalogCache.byName(schema, name);
   if (rights === undefined) return error;
   // NB: through a view that checks its rows the table is not named.
   if (table?.kind === 'table') {

@@ -161,20 +161,22 @@ interface EditorHooks {
   readonly buildLater: ((build: NamedBuild) => void) | undefined;
 }
 
-function makeEditor(
+export function makeEditor(
   ctx: SessionContext,
   block: TransactionBlock,
-  job: Job,
+  job: Pick<Job, 'text'>,
   { note, buildLater }: EditorHooks,
 ): SchemaEditor {
   const { planner, kv } = ctx.shared;
+  block.useTemporary(ctx.temporary);
   const { txn, catalog } = block;
   const evalContext = new SessionEvalContext(ctx);
-  const { searchPath, user, sessionUser } = ctx.settings.config;
+  const { searchPath, namedPath, user, sessionUser } = ctx.settings.config;
   return new SchemaEditor({
     catalog,
     txn,
     searchPath,
+    namedPath,
     notice: (sqlState, message, detail) =>
       note({
         severity: 'NOTICE',
@@ -189,7 +191,7 @@ function makeEditor(
     timestampOf: (text) => parseTimestamptz(text, evalContext),
     randomBytes: (count) => ctx.shared.env.random.bytes(count),
     pause: ctx.pause,
-    lastNumber: (sequence) => wait(ctx.shared.sequences.read(sequence)),
+    lastNumber: (sequence) => wait(ctx.allocatorOf(sequence).read(sequence)),
     lock: schemaLockOptions(ctx),
     rows: new TableRewrite({
       ...execPorts(ctx),

@@ -17,6 +17,7 @@ import { settingDefinition } from '../settings/setting-definitions.ts';
 import { isUserSetting } from '../session-user.ts';
 import { timeZoneValue } from '../settings/time-settings.ts';
 import { isTransactionMode, setMode } from '../settings/transaction-modes.ts';
+import { discardTemporary } from './temporary-statements.ts';
 
 /** Lists of names: their values are quoted where need be. */
 const NAME_LISTS = new Set(['search_path', 'temp_tablespaces']);
@@ -122,6 +123,7 @@ export function* discard(ctx: SessionContext, statement: Discard): Steps<string>
     ctx.notifications.close();
     yield* wait(ctx.advisory.whenReleased());
   }
+  if (statement.what === 'all' || statement.what === 'temp') discardTemporary(ctx);
   if (statement.what === 'all' || statement.what === 'sequences') ctx.sequences.discard();
   return `DISCARD ${statement.what.toUpperCase()}`;
 }

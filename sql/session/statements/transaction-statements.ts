@@ -23,6 +23,7 @@ import type { Job } from './statement-runner.ts';
 import { changeSetting } from './setting-statements.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
+import { dropAtCommit } from './temporary-statements.ts';
 
 export function begin(
   ctx: SessionContext,
@@ -172,6 +173,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
   try {
     if (block.hasUnchecked) yield* checkDeferred(ctx, block, true);
     if (ctx.portals.size > 0) yield* ctx.portals.finishHeld();
+    if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     // NB: last, for others wait for it.
     if (ctx.notifications.count > 0) yield* ctx.notifications.beforeCommit(block.txn);
     yield* wait(block.txn.commit());

@@ -1,5 +1,5 @@
 /**
- * An ordered map from strings whose past states stay readable: the content of `MemEngine`. Taking a state is free; the first
+ * An ordered map from strings whose past states stay readable. Taking a state is free; the first
  * change after it copies the list of leaves, and each leaf is copied before its first change. Synchronous.
  */
 const LEAF_MAX = 128;
@@ -7,8 +7,8 @@ const LEAF_MAX = 128;
 interface Leaf<V> {
   readonly keys: string[];
   readonly values: V[];
-  /** How many states had been taken when it was made: by now it may be part of later ones. */
-  readonly states: number;
+  /** That of its map when it was made: in another one it may be part of states. */
+  readonly era: object;
 }
 
 /** A state of a map: never changes. */
@@ -27,12 +27,20 @@ export class SortedMap<V> {
   #leaves: Leaf<V>[] = [];
   /** Someone may hold `#leaves`: the next change copies it first. */
   #isShared = false;
-  /** How many states were taken. */
-  #states = 0;
+  /** Another one after each state that was taken. */
+  #era = {};
+
+  /** One that goes on from a state, without a copy. */
+  static from<V>(state: SortedMapState<V>): SortedMap<V> {
+    const map = new SortedMap<V>();
+    map.#leaves = state as Leaf<V>[];
+    map.#isShared = true;
+    return map;
+  }
 
   /** The present state, readable for as long as it is held. */
   state(): SortedMapState<V> {
-    if (!this.#isShared) this.#states++;
+    if (!this.#isShared) this.#era = {};
     this.#isShared = true;
     return this.#leaves;
   }
@@ -44,7 +52,7 @@ export class SortedMap<V> {
   set(key: string, value: V): void {
     const leaves = this.#own();
     if (leaves.length === 0) {
-      leaves.push({ keys: [key], values: [value], states: this.#states });
+      leaves.push({ keys: [key], values: [value], era: this.#era });
       return;
     }
     const at = leafFor(leaves, key);
@@ -65,7 +73,7 @@ export class SortedMap<V> {
     }
     if (keys.length <= LEAF_MAX) return;
     const half = keys.length >>> 1;
-    const upper = { keys: keys.splice(half), values: values.splice(half), states: this.#states };
+    const upper = { keys: keys.splice(half), values: values.splice(half), era: this.#era };
     leaves.splice(at + 1, 0, upper);
   }
 
@@ -84,8 +92,8 @@ export class SortedMap<V> {
   /** One that no state has: to be changed. */
   #ownLeaf(leaves: Leaf<V>[], at: number): Leaf<V> | undefined {
     const leaf = leaves[at];
-    if (leaf === undefined || leaf.states === this.#states) return leaf;
-    const own = { keys: leaf.keys.slice(), values: leaf.values.slice(), states: this.#states };
+    if (leaf === undefined || leaf.era === this.#era) return leaf;
+    const own = { keys: leaf.keys.slice(), values: leaf.values.slice(), era: this.#era };
     leaves[at] = own;
     return own;
   }

@@ -1,0 +1,47 @@
+/** Nothing that outlives a session may need what is temporary: checked where the catalog is written. */
+import { notSupported } from '../../errors/sql-error.ts';
+import { enumOidOf } from '../../types/enumeration.ts';
+import { typeOid } from '../../types/sql-type.ts';
+import type { Descriptor } from '../descriptors.ts';
+import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from './temporary-ids.ts';
+
+export function mustKeepApart(descriptor: Descriptor): void {
+  if (isTemporary(descriptor)) return;
+  if (descriptor.schema === TEMPORARY_SCHEMA) {
+    throw notSupported(
+      `a temporary ${descriptor.kind} is not supported`,
+      'Tables, views and sequences can be temporary.',
+    );
+  }
+  for (const { type } of 'columns' in descriptor ? descriptor.columns : []) {
+    mustNotNeed(descriptor.id, enumOidOf(typeOid(type)));
+  }
+}
+
+export function mustNotNeed(id: number, neededId: number): void {
+  if (isTemporaryId(id) || !isTemporaryId(neededId)) return;
+  throw notSupported(
+    'what is not temporary cannot depend on what is',
+    'Make both temporary, or neither.',
+  );
+}
+
+/** Of SET SCHEMA. */
+export function mustStay(from: string, to: string): void {
+  if (from !== TEMPORARY_SCHEMA && to !== TEMPORARY_SCHEMA) return;
+  throw notSupported('cannot move objects into or out of temporary schemas');
+}
+
+/** Of statements on a schema itself. */
+export function mustBeStored(schema: string): void {
+  if (schema !== TEMPORARY_SCHEMA) return;
+  throw notSupported(
+    'the temporary schema cannot be changed',
+    'DISCARD TEMP drops all that is in it.',
+  );
+}
+
+/** Of statements on a table's ranges. */
+export function mustBeInRanges(table: Descriptor): void {
+  if (isTemporary(table)) throw notSupported(`temporary table "${table.name}" lies in no range`);
+}

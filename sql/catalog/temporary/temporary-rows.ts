@@ -1,0 +1,131 @@
+/**
+ * Rows and index entries of a session's temporary tables, in memory. A state of them never changes, and is taken and
+ * brought back without a copy of the rows. Values are kept as binary strings, which take a third of a buffer's room.
+ */
+import type { SortedMapState } from '../../../src/base/sorted-map.ts';
+import {
+  SortedMap,
+  entryAt,
+  getIn,
+  moveNext,
+  movePrevious,
+  positionOf,
+} from '../../../src/base/sorted-map.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { indexPrefixOf } from '../../../src/kv/keyspace.ts';
+import type { KvCursor, KvRow, ScanOptions } from '../../../src/kv/kv-client.ts';
+
+/** What an entry takes beside its key and value. */
+const ENTRY_BYTES = 64;
+const BATCH_ROWS = 500;
+
+/** By the prefix of each index that has had entries. */
+export type RowsState = ReadonlyMap<
+  Key,
+  { readonly entries: SortedMapState<string>; readonly bytes: number }
+>;
+
+export const NO_ROWS: RowsState = new Map();
+
+export class TemporaryRows {
+  #state = NO_ROWS;
+  /** The indexes that have changed since. */
+  readonly #changed = new Map<Key, { readonly entries: SortedMap<string>; bytes: number }>();
+
+  state(): RowsState {
+    if (this.#changed.size === 0) return this.#state;
+    const state = new Map(this.#state);
+    for (const [prefix, { entries, bytes }] of this.#changed) {
+      state.set(prefix, { entries: entries.state(), bytes });
+    }
+    this.restore(state);
+    return state;
+  }
+
+  restore(state: RowsState): void {
+    this.#state = state;
+    this.#changed.clear();
+  }
+
+  /** Only the indexes with these prefixes stay. */
+  keep(isKept: (prefix: Key) => boolean): void {
+    this.restore(new Map([...this.state()].filter(([prefix]) => isKept(prefix))));
+  }
+
+  get(key: Key): Uint8Array | undefined {
+    const changed = this.#changed.get(prefixOf(key));
+    return changed === undefined ? valueIn(this.#state, key) : bytesOf(changed.entries.get(key));
+  }
+
+  /** Without a value it goes. */
+  set(key: Key, value: Uint8Array | undefined): void {
+    const prefix = prefixOf(key);
+    let index = this.#changed.get(prefix);
+    if (index === undefined) {
+      const { entries = [], bytes = 0 } = this.#state.get(prefix) ?? {};
+      index = { entries: SortedMap.from(entries), bytes };
+      this.#changed.set(prefix, index);
+    }
+    index.bytes += entryBytes(key, value) - entryBytes(key, index.entries.get(key));
+    if (value === undefined) index.entries.delete(key);
+    else index.entries.set(flat(key), textOf(value));
+  }
+}
+
+export function entryBytes(key: Key, value: { readonly length: number } | undefined): number {
+  return value === undefined ? 0 : ENTRY_BYTES + key.length + value.length;
+}
+
+/** Of the indexes that begin within the span; of all without one. */
+export function bytesIn(state: RowsState, span?: Span): number {
+  let sum = 0;
+  for (const [prefix, { bytes }] of state) {
+    if (span === undefined || (prefix >= span.start && prefix < span.end)) sum += bytes;
+  }
+  return sum;
+}
+
+export function valueIn(state: RowsState, key: Key): Uint8Array | undefined {
+  return bytesOf(getIn(state.get(prefixOf(key))?.entries ?? [], key));
+}
+
+/** The span lies within one index. */
+export function scanIn(
+  state: RowsState,
+  { start, end }: Span,
+  options: ScanOptions = {},
+): KvCursor {
+  const { reverse = false, limit = Infinity } = options;
+  const entries = state.get(prefixOf(start))?.entries ?? [];
+  const position = positionOf(entries, reverse ? end : start);
+  const move = reverse ? movePrevious : moveNext;
+  if (reverse) move(entries, position);
+  const next = (): readonly KvRow[] | undefined => {
+    const rows: KvRow[] = [];
+    while (rows.length < Math.min(limit, BATCH_ROWS)) {
+      const entry = entryAt(entries, position);
+      if (entry === undefined || entry[0] < start || entry[0] >= end) break;
+      rows.push({ key: entry[0] as Key, value: Buffer.from(entry[1], 'latin1') });
+      move(entries, position);
+    }
+    return rows.length === 0 ? undefined : rows;
+  };
+  return { next, close: () => undefined };
+}
+
+function prefixOf(key: Key): Key {
+  return indexPrefixOf(key) ?? key;
+}
+
+function bytesOf(text: string | undefined): Uint8Array | undefined {
+  return text === undefined ? undefined : Buffer.from(text, 'latin1');
+}
+
+function textOf({ buffer, byteOffset, byteLength }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, byteLength).latin1Slice();
+}
+
+/** A key may be made of pieces, or be a piece of much more, which it would keep alive. */
+function flat(key: Key): string {
+  return Buffer.from(key, 'latin1').latin1Slice();
+}

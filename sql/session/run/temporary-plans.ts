@@ -1,0 +1,34 @@
+/**
+ * The plans of a session that has temporary objects. They are its own, since a name may mean another table to it than
+ * to others; what it makes and drops ends no plan of theirs, and of its own only those that have to do with the name.
+ */
+import type { CatalogCache } from '../../catalog/catalog-cache.ts';
+import type { Descriptor } from '../../catalog/descriptors.ts';
+import { keyNameOf } from '../../catalog/descriptors.ts';
+import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+import type { PlanBasis } from './plan-cache.ts';
+import { PlanCache } from './plan-cache.ts';
+import { PointTexts } from './point-texts.ts';
+
+const PLANS_MAX = 256;
+
+export interface KeptPlans {
+  readonly plans: PlanCache;
+  readonly pointTexts: PointTexts;
+}
+
+export function temporaryPlans(cache: CatalogCache, store: TemporaryStore): KeptPlans {
+  const basis: PlanBasis = {
+    get generation(): number {
+      return cache.generation + store.version;
+    },
+    statisticsOf: cache.statisticsOf,
+    byId(id: number): Descriptor | undefined {
+      if (isTemporaryId(id)) return store.byId(id);
+      const known = cache.byId(id);
+      return known === undefined || store.byName(keyNameOf(known)) ? undefined : known;
+    },
+  };
+  return { plans: new PlanCache(basis, PLANS_MAX), pointTexts: new PointTexts(PLANS_MAX) };
+}

@@ -1,0 +1,218 @@
+/**
+ * The transaction of a session that may have temporary tables. What is asked of these is answered by the session's own
+ * store, at once and without locks; all else by the cluster's transaction. The two commit and roll back together: the
+ * store cannot fail, so it follows the other.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../src/base/maybe-promise.ts';
+import type { PackedPart } from '../../src/base/packed-rows.ts';
+import { unpacked } from '../../src/base/packed-rows.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { tableIdOf } from '../../src/kv/keyspace.ts';
+import type {
+  FreeRowOptions,
+  FreeRows,
+  KvCursor,
+  KvMark,
+  KvReads,
+  LeaderReads,
+  LockOptions,
+  LockedRow,
+  NewFence,
+  RowProgram,
+  ScanOptions,
+  SessionTxn,
+  TableFence,
+} from '../../src/kv/kv-client.ts';
+import type { TableUse } from '../../src/kv/lock-queue.ts';
+import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { scanIn, valueIn } from '../catalog/temporary/temporary-rows.ts';
+import type { TemporaryMark, TemporaryStore } from '../catalog/temporary/temporary-store.ts';
+import { queryCanceled } from '../errors/sql-error.ts';
+
+type Fence = TableFence | undefined;
+type Value = Uint8Array | undefined;
+
+/** One without `own` is from before anything temporary was changed. */
+interface BothMarks extends KvMark {
+  readonly own?: TemporaryMark;
+}
+
+function isOwn(table: Fence): boolean {
+  return table !== undefined && isTemporaryId(table.tableId);
+}
+
+export class TemporaryTxn implements SessionTxn {
+  readonly atLeaders: LeaderReads;
+  readonly #txn: SessionTxn;
+  readonly #store: TemporaryStore;
+  /** The store may be another transaction's by now. */
+  #hasEnded = false;
+
+  constructor(txn: SessionTxn, store: TemporaryStore) {
+    this.#txn = txn;
+    this.#store = store;
+    const { atLeaders } = txn;
+    this.atLeaders = {
+      maySpread: (span) =>
+        !isTemporaryId(tableIdOf(span.start) ?? 0) && atLeaders?.maySpread(span) === true,
+      scan: (spans, table, program) => must(atLeaders).scan(spans, table, program),
+    };
+  }
+
+  // -- rows ---------------------------------------------------------------------------------------------------
+
+  get(key: Key, table: Fence): MaybePromise<Value> {
+    return isOwn(table) ? this.#store.rows.get(key) : this.#txn.get(key, table);
+  }
+
+  getMany(keys: readonly Key[], table: Fence): MaybePromise<readonly Value[]> {
+    if (!isOwn(table)) return this.#txn.getMany(keys, table);
+    return keys.map((key) => this.#store.rows.get(key));
+  }
+
+  haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
+    if (!isOwn(table)) return this.#txn.haveRows(keys, table);
+    return keys.map((key) => this.#store.rows.get(key) !== undefined);
+  }
+
+  scan(span: Span, table: Fence, options?: ScanOptions): KvCursor {
+    if (!isOwn(table)) return this.#txn.scan(span, table, options);
+    return scanIn(this.#store.rows.state(), span, options);
+  }
+
+  view(): KvReads {
+    const reads = this.#txn.view();
+    const state = this.#store.rows.state();
+    return {
+      get: (key, table) => (isOwn(table) ? valueIn(state, key) : reads.get(key, table)),
+      getMany: (keys, table) =>
+        isOwn(table) ? keys.map((key) => valueIn(state, key)) : reads.getMany(keys, table),
+      scan: (span, table, options) =>
+        isOwn(table) ? scanIn(state, span, options) : reads.scan(span, table, options),
+    };
+  }
+
+  lock(keys: readonly Key[], table: Fence, options: LockOptions): MaybePromise<LockedRow[]> {
+    if (!isOwn(table)) return this.#txn.lock(keys, table, options);
+    const all = [...keys, ...(options.alsoRead ?? [])];
+    return all.map((key) => ({ key, value: this.#store.rows.get(key) }));
+  }
+
+  lockFree(keys: readonly Key[], table: Fence, options: FreeRowOptions): MaybePromise<FreeRows> {
+    if (!isOwn(table)) return this.#txn.lockFree(keys, table, options);
+    const taken: number[] = [];
+    let tried = 0;
+    for (; tried < keys.length && taken.length < options.limit; tried++) {
+      const value = this.#store.rows.get(must(keys[tried]));
+      if (value !== undefined && options.accepts?.(tried, value) !== false) taken.push(tried);
+    }
+    return { taken, tried };
+  }
+
+  put(key: Key, value: Uint8Array, table: Fence): MaybePromise<void> {
+    return isOwn(table) ? this.#write(key, value) : this.#txn.put(key, value, table);
+  }
+
+  delete(key: Key, table: Fence): MaybePromise<void> {
+    return isOwn(table) ? this.#write(key, undefined) : this.#txn.delete(key, table);
+  }
+
+  putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
+    if (!isOwn(table)) return this.#txn.putPacked(part, table);
+    for (const { key, value } of unpacked(part)) this.#write(key, value);
+    return undefined;
+  }
+
+  #write(key: Key, value: Value): undefined {
+    if (this.#hasEnded) throw queryCanceled();
+    this.#store.put(key, value);
+    return undefined;
+  }
+
+  async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
+    if (!isOwn(fence)) await this.#txn.bumpFence(fence, options);
+  }
+
+  async lockTable(tableId: number, options: LockOptions): Promise<void> {
+    if (!isTemporaryId(tableId)) await this.#txn.lockTable(tableId, options);
+  }
+
+  // -- marks and ends -----------------------------------------------------------------------------------------
+
+  mark(): BothMarks {
+    return { ...this.#txn.mark(), own: this.#store.mark() };
+  }
+
+  rollbackTo(mark: BothMarks): void {
+    this.#txn.rollbackTo(mark);
+    if (!this.#hasEnded) this.#store.rollbackTo(mark.own);
+  }
+
+  restart(mark: BothMarks): Promise<void> {
+    if (!this.#hasEnded) this.#store.rollbackTo(mark.own);
+    return this.#txn.restart(mark);
+  }
+
+  commit(): MaybePromise<Timestamp> {
+    return thenMaybe(this.#txn.commit(), (timestamp) => {
+      if (!this.#hasEnded) this.#store.commit();
+      this.#hasEnded = true;
+      return timestamp;
+    });
+  }
+
+  rollback(): void {
+    this.#txn.rollback();
+    if (!this.#hasEnded) this.#store.rollback();
+    this.#hasEnded = true;
+  }
+
+  // -- what only the cluster has ------------------------------------------------------------------------------
+
+  get txnId(): string {
+    return this.#txn.txnId;
+  }
+
+  get hasWrites(): boolean {
+    return this.#txn.hasWrites;
+  }
+
+  get snapshotTs(): Timestamp | undefined {
+    return this.#txn.snapshotTs;
+  }
+
+  get readCount(): number {
+    return this.#txn.readCount;
+  }
+
+  tableUses(): readonly TableUse[] {
+    return this.#txn.tableUses();
+  }
+
+  putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean> {
+    return this.#txn.putUnchanged(parts, table);
+  }
+
+  mayDefer(table: TableFence): boolean {
+    return this.#txn.mayDefer(table);
+  }
+
+  tryDefer(program: RowProgram): boolean {
+    return this.#txn.tryDefer(program);
+  }
+
+  whenUnlocked(): MaybePromise<void> {
+    return this.#txn.whenUnlocked();
+  }
+
+  forgetReads(mark: Pick<KvMark, 'readCount'>, tableId?: number): void {
+    this.#txn.forgetReads(mark, tableId);
+  }
+
+  listenTo(signal: AbortSignal): void {
+    this.#txn.listenTo(signal);
+  }
+}
