@@ -15,6 +15,7 @@ import type { Compared, Side } from './beside-postgres.ts';
 import { SIDES, barOf, cellName, targetOf } from './beside-postgres.ts';
 import { loadFacts } from './facts.ts';
 import { SHAPES, loadShapes } from './shapes.ts';
+import { DOCUMENT_LOOK_UP, loadDocuments } from './documents.ts';
 
 const SCALE = tpchScale(0.1);
 const SEED = 12;
@@ -89,6 +90,14 @@ const SHAPE_QUESTIONS: readonly Question[] = Object.entries(SHAPES).map(([name, 
   limits: { bar: 5, aim: 2 },
   data: SMALL,
 }));
+
+const GIN_LOOK_UP: Question = {
+  name: 'gin-look-up',
+  title: 'a GIN look-up in 1 M documents',
+  sql: DOCUMENT_LOOK_UP,
+  limits: { bar: 3, aim: 1.5 },
+  data: { name: 'documents', load: loadDocuments },
+};
 
 const TPCH_QUESTIONS: readonly Question[] = tpchQueries(SCALE).map(({ number, sql }) => ({
   name: `analytics-tpch-q${number}`,
@@ -196,6 +205,7 @@ function spreadGroup(): Group {
 export const ANALYTICS_GROUPS: readonly Group[] = [
   groupOf(FACT_QUESTIONS, { bars: [] }),
   spreadGroup(),
+  groupOf([GIN_LOOK_UP], { bars: [] }),
   groupOf(SHAPE_QUESTIONS, { bars: [] }),
   groupOf(TPCH_QUESTIONS, {
     means: SIDES.map((side) => ({

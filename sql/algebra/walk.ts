@@ -8,6 +8,7 @@ import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } 
 import { outputColumns } from './rel.ts';
 import { namesObjects } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
+import { isOfTextSearch } from '../types/search/shipped.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -190,7 +191,8 @@ export function asksForNames(scalar: Scalar): boolean {
     if (s.kind === 'call') return s.fn.asksForNames === true;
     return (
       s.kind === 'cast' &&
-      (namesObjects(s.type) || namesObjects(s.operand.type)) &&
+      // The configurations of text search that are mostly meant need no catalog.
+      ((namesObjects(s.type) && !isOfTextSearch(s.type.oid)) || namesObjects(s.operand.type)) &&
       !s.cast.isImmutable
     );
   });

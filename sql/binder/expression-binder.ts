@@ -53,6 +53,7 @@ import { startOf } from './start-of.ts';
 import { bindColumnRef, bindField } from './fields.ts';
 import { checkedAs } from './domain-values.ts';
 import { BIT } from '../types/modules/bit-string.ts';
+import { isExtensionOperator } from '../functions/extension-functions.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -238,7 +239,8 @@ export class ExpressionBinder implements ExprBinder {
     const chain: BinaryOperation[] = [];
     let first: Expr = expr;
     for (; first.kind === 'binary'; first = first.left) {
-      if (first.schema !== undefined && first.schema !== 'pg_catalog') {
+      const isOfSystem = first.schema === undefined || first.schema === 'pg_catalog';
+      if (!isOfSystem && !isExtensionOperator(first.operator)) {
         throw this.ctx.refused('operators of other schemas are not supported', first.position);
       }
       chain.push(first);

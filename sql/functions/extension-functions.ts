@@ -15,6 +15,7 @@ import { sha1 } from './sha1.ts';
 import { sha2 } from './sha2.ts';
 import { ARMOR_HEADERS, ENCRYPTION_FUNCTIONS } from './crypto/encryption-functions.ts';
 import type { SetEntry } from './set-functions.ts';
+import { TRIGRAM_FAMILY } from './families/trigrams.ts';
 
 const VOLATILE = { volatility: 'volatile' } as const;
 /** From 1582-10-15 to 2000-01-01, in units of 100 ns. */
@@ -140,9 +141,21 @@ export const EXTENSION_FUNCTIONS: readonly FunctionEntry[] = [
   ...RESETS,
 ];
 export const EXTENSION_SETS: readonly SetEntry[] = [ARMOR_HEADERS];
-const NAMES = new Set([...EXTENSION_FUNCTIONS, ...EXTENSION_SETS].map(({ name }) => name));
+const NAMES = new Set(
+  [...EXTENSION_FUNCTIONS, ...EXTENSION_SETS, ...(TRIGRAM_FAMILY.functions ?? [])]
+    .map(({ name }) => name)
+    .concat('unaccent'),
+);
 
 /** Such a function may be called by the schema that its extension is said to be in. */
 export function isExtensionFunction(name: string): boolean {
   return NAMES.has(name) || name.startsWith('pg_stat_statements');
+}
+
+/** Those of pg_trgm, citext and hstore. */
+const SYMBOLS = /^(<*%[>%#]*|<*<->+|[<>]=?|=|<>|!?~~?\*?|->?|\?[&|]?|@>|<@|\|\||#=)$/;
+
+/** The same of an operator. */
+export function isExtensionOperator(symbol: string): boolean {
+  return SYMBOLS.test(symbol);
 }

@@ -21,6 +21,7 @@ import type { SchemaEditor } from './schema-change.ts';
 import { COUNTING, beginCounting, endCounting, viewsOfExtension } from './counting-extension.ts';
 import type { Dependent } from './dependents.ts';
 import { readersAsDependents } from './view-changes.ts';
+import { indexesOfExtension } from './extension-indexes.ts';
 
 interface Extension {
   /** Of PostgreSQL's that it answers to. */
@@ -34,8 +35,16 @@ export const EXTENSIONS: ReadonlyMap<string, Extension> = new Map([
   ['btree_gist', { version: '1.7', comment: 'support for indexing common datatypes in GiST' }],
   [CITEXT, { version: '1.6', comment: 'data type for case-insensitive character strings' }],
   [COUNTING, { version: '1.10', comment: 'how often statements run, and how long they take' }],
+  [
+    'pg_trgm',
+    {
+      version: '1.6',
+      comment: 'text similarity measurement and index searching based on trigrams',
+    },
+  ],
   ['pgcrypto', { version: '1.3', comment: 'cryptographic functions' }],
   ['plpgsql', { version: '1.0', comment: 'PL/pgSQL procedural language' }],
+  ['unaccent', { version: '1.1', comment: 'text search dictionary that removes accents' }],
   ['uuid-ossp', { version: '1.1', comment: 'generate universally unique identifiers (UUIDs)' }],
 ]);
 /** Always there in Postgres; here it stands for no language. */
@@ -114,13 +123,13 @@ function* typeOfExtension(
   return found?.kind === 'type' ? found : undefined;
 }
 
-/** What reads its views, and is not `gone`. */
+/** What reads its views or has its operator classes, and is not `gone`. */
 export function* readersOfExtension(
   editor: SchemaEditor,
   extension: ExtensionEntry,
   gone: ReadonlySet<number> = new Set(),
 ): Steps<readonly Dependent[]> {
-  const readers: Dependent[] = [];
+  const readers = yield* indexesOfExtension(editor, extension.name, gone);
   for (const view of yield* viewsOfExtension(editor, extension)) {
     readers.push(...(yield* readersAsDependents(editor, view, `view ${editor.shown(view)}`, gone)));
   }

@@ -1,7 +1,7 @@
 /** The order in which PostgreSQL has values of tsquery, and the operands of those that it has rewritten. */
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import type { Query } from './tsquery.ts';
-import { nodeCount, operandsIn } from './tsquery.ts';
+import { formatQuery, nodeCount, operandsIn } from './tsquery.ts';
 
 const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
@@ -38,5 +38,7 @@ export function querySortKey(query: Query | undefined): Uint8Array {
   writer.u32(nodeCount(query));
   writer.u32(operandsIn(query).reduce((sum, { bytes }) => sum + bytes.length, 0));
   if (query !== undefined) writeQueryKey(query, writer);
+  // NB: PostgreSQL takes queries for equal that differ in weights or prefixes. Here one would be answered for the other.
+  writer.utf8(formatQuery(query));
   return writer.copy();
 }

@@ -1,0 +1,31 @@
+/** Indexes that need an extension for their operator classes. */
+import type { Steps } from '../../src/base/steps.ts';
+import { classOfColumn, isOfDefaultOrder } from '../catalog/index-classes.ts';
+import type { Dependent } from './dependents.ts';
+import { dropOneIndex } from './drop-index.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+/** `gone`: tables that are dropped themselves. Where the extension brings the type, the index goes with its column. */
+export function* indexesOfExtension(
+  editor: SchemaEditor,
+  extension: string,
+  gone: ReadonlySet<number>,
+): Steps<Dependent[]> {
+  const dependents: Dependent[] = [];
+  for (const table of yield* editor.ports.catalog.all()) {
+    if (table.kind !== 'table' || gone.has(table.id)) continue;
+    for (const index of table.indexes) {
+      const needed = index.columns
+        .filter((column) => !isOfDefaultOrder(index, column) && column.operatorClass !== undefined)
+        .map((column) => classOfColumn(table, index, column))
+        .find((each) => each.extension === extension && each.type !== extension);
+      if (needed === undefined) continue;
+      dependents.push({
+        what: `index ${editor.shown({ schema: table.schema, name: index.name })}`,
+        on: `operator class ${needed.name} for access method ${needed.method}`,
+        drop: () => dropOneIndex(editor, table, index, true),
+      });
+    }
+  }
+  return dependents;
+}

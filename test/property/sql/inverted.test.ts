@@ -1,0 +1,104 @@
+/** Searches by inverted indexes, against the same over a table that has none. And that they read little of a common key. */
+import fc from 'fast-check';
+import { afterEach, expect, it, vi } from 'vitest';
+import type { Session } from '../../../sql/session/session-api.ts';
+import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { LocalTxn } from '../../support/local-kv-txn.ts';
+import { makeHarness } from '../../support/sql-harness.ts';
+
+async function ask(session: Session, sql: string): Promise<string[]> {
+  const sink = new CollectingSink(() => session.format());
+  await session.simpleQuery(sql, sink);
+  return sink.results.flatMap(({ rows }) => rows.map((row) => row.join('|')));
+}
+
+const ROWS = 1200;
+/** Of all densities, spread evenly or lying together. */
+const WORDS = {
+  all: 'true',
+  m2: 'i % 2 = 0',
+  m3: 'i % 3 = 0',
+  m17: 'i % 17 = 0',
+  m400: 'i % 400 = 0',
+  early: 'i < 150',
+  ending: 'i > 1000',
+  never: 'false',
+};
+
+async function filled(isAsync: boolean): Promise<Session> {
+  const session = await makeHarness({ isAsync }).open();
+  const words = Object.entries(WORDS).map(
+    ([word, where]) => `case when ${where} then '${word}' end`,
+  );
+  await ask(
+    session,
+    `create table plain (g int, id int, n int, v tsvector);
+     create table indexed (like plain, primary key (g, id));
+     create index on indexed using gin (v); create index on indexed (n);
+     insert into plain select i / 500, i, i % 11, concat_ws(' ', ${words.join()})::tsvector from generate_series(1, ${ROWS}) i;
+     insert into indexed select * from plain`,
+  );
+  return session;
+}
+
+const { query } = fc.letrec<{ query: string }>((tie) => ({
+  query: fc.oneof(
+    { maxDepth: 3 },
+    fc.constantFrom(...Object.keys(WORDS), 'm:*', 'e:*', '!m2'),
+    fc
+      .tuple(fc.array(tie('query'), { minLength: 2, maxLength: 3 }), fc.constantFrom(' & ', ' | '))
+      .map(([operands, operator]) => `(${operands.join(operator)})`),
+  ),
+}));
+
+const BESIDE = [
+  '',
+  'and g = 1',
+  'and g = 0 and id < 300',
+  'and n = 3',
+  'and n > 8',
+  'or n = 3',
+  'or g = 2',
+];
+const ORDERS = [
+  'id',
+  'g, id limit 7',
+  'g desc, id desc limit 7',
+  'n desc, g desc, id desc limit 7',
+];
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+it('finds what reading all rows finds', async () => {
+  const session = await filled(true);
+  const parts = [
+    query,
+    fc.constantFrom(...BESIDE),
+    fc.constantFrom(...ORDERS),
+    fc.constantFrom('64kB', '4MB'),
+  ] as const;
+  await fc.assert(
+    fc.asyncProperty(...parts, async (sought, beside, order, memory) => {
+      const from = (table: string): Promise<string[]> =>
+        ask(
+          session,
+          `set work_mem = '${memory}'; select id from ${table} where v @@ '${sought}' ${beside} order by ${order}`,
+        );
+      expect(await from('indexed')).toEqual(await from('plain'));
+    }),
+    { seed: 3, numRuns: 100 },
+  );
+  session.close();
+});
+
+it('reads few entries of a common key beside a rare one', async () => {
+  const session = await filled(false);
+  const scan = vi.spyOn(LocalTxn.prototype, 'scan');
+  expect(await ask(session, `select id from indexed where v @@ 'all & m400'`)).toHaveLength(3);
+  const asked = scan.mock.calls.map(([, , options]) => options?.limit ?? Infinity);
+  expect(asked).toHaveLength(2);
+  expect(Math.max(...asked)).toBeLessThan(ROWS / 20);
+  session.close();
+});

@@ -1,0 +1,37 @@
+/** The binary forms of tsvector and tsquery, and texts that are made to take long. */
+import { expect, it } from 'vitest';
+import { tokensOf } from '../../../../sql/functions/search/tokens.ts';
+import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';
+import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
+import { TSQUERY, TSVECTOR } from '../../../../sql/types/modules/text-search.ts';
+import { parseQuery } from '../../../../sql/types/search/tsquery-parser.ts';
+import { encodeText } from '../../../../sql/types/text-format.ts';
+import { ByteWriter } from '../../../../src/base/bytes.ts';
+
+it.each([
+  [TSVECTOR, `'a':1,3B 'b':16383A 'é'`, '00000003610000020001800362000001ffffc3a9000000'],
+  [
+    TSQUERY,
+    `'a':*AB & !( 'b' | 'é' ) & 'c' <-> 'd' <3> 'e'`,
+    '0000000c02020204000301000065000204000101000064000100006300020202010203010000c3a9000100006200010c016100',
+  ],
+])('reads and writes the bytes that PostgreSQL sends (%#)', (type, text, hex) => {
+  const value = decodeBinary(type, Buffer.from(hex, 'hex')) ?? '';
+  expect(encodeText(type, value, DEFAULT_FORMAT)).toBe(text);
+  const writer = new ByteWriter();
+  encodeBinary(type, value, writer);
+  expect(writer.copy().toString('hex')).toBe(hex);
+});
+
+it('takes queries of any length, and refuses those that are too deep', () => {
+  expect(parseQuery(Array(5000).fill('a <-> b').join(' | '))?.kind).toBe('or');
+  expect(() => parseQuery('!('.repeat(5000))).toThrow('stack depth limit exceeded');
+});
+
+it.each(['a_', '<a "', '<!--', '/.', '~/', '&a', '1.'])(
+  'loses nothing of a long run of %s',
+  (part) => {
+    const text = part.repeat(3000);
+    expect(Array.from(tokensOf(text), (token) => token.text).join('')).toBe(text);
+  },
+);
