@@ -29,6 +29,7 @@ import type { ChangeKind } from './view-writes.ts';
 import { changeableQuery } from './view-writes.ts';
 import { inView } from './views.ts';
 import { isPartitioned } from '../catalog/family-tree.ts';
+import { hiddenOfTarget } from './families.ts';
 
 export interface ChangeTarget extends Target {
   /** By which the statement knows it. */
@@ -82,7 +83,18 @@ function tableTarget(
   // New rows go down to partitions, and never to other children.
   const target = bindTarget(ctx, table, alias, kind === 'insert' ? !isPartitioned(table) : only);
   const levels = [{ ctx, relation: table, columns: target.columns }];
-  return { ...target, kind, name: table.name, isView: false, conditions: [], checks: [], levels };
+  const hidden = hiddenOfTarget(ctx, target);
+  const tables = target.tables.map((each) => ({ ...each, hidden }));
+  return {
+    ...target,
+    tables,
+    kind,
+    name: table.name,
+    isView: false,
+    conditions: [],
+    checks: [],
+    levels,
+  };
 }
 
 interface How {

@@ -19,6 +19,7 @@ export const FOLD_CONTEXT: EvalContext = {
     oidOf: () => 0,
     find: noSession,
     isVisible: noSession,
+    partitions: { key: noSession, bound: noSession, constraint: noSession, node: noSession },
     isTypeVisible: noSession,
     updatableEvents: noSession,
     isUpdatableColumn: noSession,

@@ -122,7 +122,7 @@ export class FamilyWriter implements RowWriter {
     }
     if (failure === undefined) return;
     this.failedRow = failure.place;
-    throw failure.error;
+    throw this.#asOfParent(failure.error, must(rows[failure.place]));
   }
 
   /** Its rows that stand before `end`. */
@@ -180,10 +180,20 @@ export class FamilyWriter implements RowWriter {
     const from = yield* this.#stored(key, before);
     const { member, writer, row } = from;
     const isStaying = !isPartitioned(this.table) || leafFor(this.#tree, after) === member;
-    if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, row, after)));
-    else yield* this.#move(key, from, after);
+    try {
+      if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, row, after)));
+      else yield* this.#move(key, from, after);
+    } catch (error) {
+      throw this.#asOfParent(error, after);
+    }
     this.checkRow(after);
     this.#ports.count(member.table.id, 1);
+  }
+
+  /** A row that fails is shown as the parent has it: its user may know no other columns. */
+  #asOfParent(error: unknown, row: Row): unknown {
+    if (!(error instanceof SqlError) || !error.detail?.startsWith('Failing row')) return error;
+    return error.with({ detail: rowDetail(this.table, row, this.#ports.format) });
   }
 
   *#move(key: Key, from: Routed, after: Row): Steps<void> {

@@ -37,8 +37,10 @@ import { columnOfText } from '../types/column-text.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { quoteIdentifier } from '../parser/print.ts';
+import type { FormatContext } from '../types/format-context.ts';
+import { PARTITION_FUNCTIONS } from './partition-functions.ts';
 
-type Answer = (names: CatalogAnswers, args: readonly Datum[]) => Datum;
+type Answer = (names: CatalogAnswers, args: readonly Datum[], format: FormatContext) => Datum;
 
 function asking(
   name: string,
@@ -46,7 +48,7 @@ function asking(
   resultType: SqlType,
   answer: Answer,
 ): FunctionEntry {
-  return entry(name, argTypes, resultType, (args, ctx) => answer(ctx.objectNames, args), {
+  return entry(name, argTypes, resultType, (args, ctx) => answer(ctx.objectNames, args, ctx), {
     volatility: 'stable',
     asksForNames: true,
   });
@@ -79,8 +81,10 @@ const DEFINITIONS: readonly FunctionEntry[] = [
     [PG_NODE_TREE, OID],
     [PG_NODE_TREE, OID, BOOL],
   ].map((argTypes) =>
-    asking('pg_get_expr', argTypes, TEXT, (names, [sql, , isPretty]) =>
-      names.shownSql(shownExpression(parseExpression(text(sql)), isPretty === true)),
+    asking('pg_get_expr', argTypes, TEXT, (names, [sql, table, isPretty], format) =>
+      /^(FOR VALUES |DEFAULT$)/.test(text(sql))
+        ? names.partitions.bound(oid(table), format)
+        : names.shownSql(shownExpression(parseExpression(text(sql)), isPretty === true)),
     ),
   ),
   asking('pg_get_indexdef', [OID], TEXT, (names, [index]) =>
@@ -114,9 +118,7 @@ const DEFINITIONS: readonly FunctionEntry[] = [
     always(`pg_get_${what}`, [OID, BOOL], TEXT, null),
   ]),
   asking('pg_get_functiondef', [OID], TEXT, (names, [fn]) => names.functionDefinition(oid(fn))),
-  ...['function_sqlbody', 'partkeydef', 'partition_constraintdef'].map((what) =>
-    always(`pg_get_${what}`, [OID], TEXT, null),
-  ),
+  always('pg_get_function_sqlbody', [OID], TEXT, null),
   always('pg_get_statisticsobjdef', [OID], TEXT, null),
   always('pg_get_statisticsobjdef_columns', [OID], TEXT, null),
   always('pg_get_function_arg_default', [OID, INT4], TEXT, null),
@@ -337,6 +339,7 @@ const PROPERTIES: readonly FunctionEntry[] = [
 
 export const CATALOG_FUNCTIONS: readonly FunctionEntry[] = [
   ...DEFINITIONS,
+  ...PARTITION_FUNCTIONS,
   ...IDENTITIES,
   ...COMMENTS,
   ...VISIBILITY,

@@ -19,6 +19,7 @@ import type { EvalContext } from './eval-context.ts';
 import type { SetEntry } from './set-functions.ts';
 import { CATALOG_REFERENCES } from './catalog-references.ts';
 import { aclItemsOf } from '../types/acl-item.ts';
+import { PARTITION_SETS } from './partition-functions.ts';
 
 const KEYWORD_KINDS = {
   unreserved: ['U', 'unreserved'],
@@ -67,6 +68,7 @@ const ARRAYS: readonly (readonly [SqlType, SqlType])[] = [
 
 export const CATALOG_SETS: readonly SetEntry[] = [
   CATALOG_REFERENCES,
+  ...PARTITION_SETS,
   {
     name: 'pg_get_keywords',
     argTypes: [],

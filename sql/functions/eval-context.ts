@@ -7,6 +7,7 @@ import type { Span } from '../../src/base/span.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { ObjectNames, ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './socket-address.ts';
+import type { PartitionHooks } from './partition-functions.ts';
 
 /** Sequences, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {
@@ -102,6 +103,7 @@ export interface CatalogAnswers extends ObjectNames {
   /** `column`: 0 for the object itself. `catalog` undefined: of an object of any. */
   comment(catalog: string | undefined, object: number, column: number): string | null;
   readonly privileges: PrivilegeHooks;
+  readonly partitions: PartitionHooks;
 }
 
 export interface NamedTable {

@@ -13,7 +13,6 @@ import {
   INT8,
   INTERVAL,
   NUMERIC,
-  REGCLASS,
   TEXT,
   TIMESTAMP,
   TIMESTAMPTZ,
@@ -173,14 +172,6 @@ export const SET_FUNCTIONS: readonly SetEntry[] = [
     resultType: 'anyelement',
     volatility: 'immutable',
     rows: ([array]) => (array as ArrayValue).elements,
-  },
-  {
-    name: 'pg_partition_ancestors',
-    argTypes: [REGCLASS],
-    resultType: REGCLASS,
-    volatility: 'immutable',
-    // No table is a partition of another.
-    rows: () => [],
   },
   ...[['anyarray', INT4] as const, ['anyarray', INT4, BOOL] as const].map((argTypes): SetEntry => ({
     name: 'generate_subscripts',

@@ -14,6 +14,7 @@ import { allColumnsOf, isPrimary } from './table-parts.ts';
 import { shownColumn } from '../catalog/index-parts.ts';
 import type { SchemaSnapshot, TableConstraint, TableIndex } from './schema-snapshot.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
+import { isPartitioned } from '../catalog/family-tree.ts';
 
 export function indexText(
   { table, index }: TableIndex,
@@ -35,7 +36,7 @@ export function indexText(
   const name = quoteIdentifier(index.name);
   const where = index.where === undefined ? '' : ` WHERE ${conditionText(index.where, isPretty)}`;
   const using = usingText(table, index, how, () => '');
-  return `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${name} ON ${tableName} ${using}${where}`;
+  return `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${name} ON ${isPartitioned(table) ? 'ONLY ' : ''}${tableName} ${using}${where}`;
 }
 
 interface Naming {
@@ -131,7 +132,8 @@ export function constraintText(
 ): string {
   const list = (owner: TableDescriptor, ids: readonly number[]): string =>
     `(${ids.map((id) => columnName(owner, id)).join(', ')})`;
-  if (check !== undefined) return `CHECK (${conditionText(check.sql, how.isPretty)})`;
+  if (check !== undefined)
+    return `CHECK (${conditionText(check.sql, how.isPretty)})${check.noInherit ? ' NO INHERIT' : ''}`;
   if (key !== undefined && isExclusion(key)) {
     const using = usingText(
       table,

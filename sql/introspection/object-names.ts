@@ -51,6 +51,7 @@ import { SYSTEM_COLLATIONS } from '../catalog/collations.ts';
 import { identify } from './object-identities.ts';
 import { addressOf } from './object-addresses.ts';
 import { searchNaming } from './search-names.ts';
+import { PartitionAnswers } from './partition-answers.ts';
 
 export interface Naming {
   nameOf(oid: number): string | undefined;
@@ -63,12 +64,14 @@ export class CatalogObjectNames implements CatalogAnswers {
   readonly #path: readonly string[];
   readonly #namings: ReadonlyMap<number, Naming>;
   readonly privileges: PrivilegeAnswers;
+  readonly partitions: PartitionAnswers;
   readonly #user: AskingUser;
 
   /** `searchPath`: schemas that names without one are looked for in. */
   constructor(schema: SchemaSnapshot, searchPath: readonly string[], user: AskingUser) {
     this.#schema = schema;
     this.#user = user;
+    this.partitions = new PartitionAnswers(schema, (oid) => this.nameOf(REGCOLLATION.oid, oid));
     this.privileges = new PrivilegeAnswers(schema, user, (...name) => this.oidOf(...name));
     this.#path = searchPath.includes('pg_catalog') ? searchPath : ['pg_catalog', ...searchPath];
     this.#namings = new Map([

@@ -67,6 +67,7 @@ function* idsOfOthers(relation: RelationDescriptor): Iterable<number> {
   }
   if (relation.kind !== 'table') return;
   for (const { referencedTableId } of relation.foreignKeys) yield referencedTableId;
+  yield* relation.family?.parentIds ?? [];
   yield* readByPolicies(relation);
   yield* relation.indexes.flatMap(collationIdsOf);
   for (const column of relation.columns) {

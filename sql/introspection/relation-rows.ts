@@ -44,6 +44,8 @@ import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
 import { rowTypeOf } from '../catalog/row-types.ts';
 import { namedPart } from '../types/made-types.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
+import { isPartition } from '../catalog/family-tree.ts';
+import { familyFacts, inheritedCheck, inheritedColumn, inheritedKey } from './family-rows.ts';
 
 const HEAP = 2;
 /** pg_index.indoption: bits. */
@@ -65,6 +67,7 @@ export function* classRows(facts: RelationFacts): Iterable<SystemRow> {
       relpersistence: persistenceOf(relation).charAt(0),
       relispopulated: each.kind === 'index' || materializedOf(each)?.isPopulated !== false,
       ...classFacts(each, facts),
+      ...familyFacts(each),
     };
   }
 }
@@ -152,11 +155,15 @@ export function* statisticRows({ relation }: RelationFacts): Iterable<SystemRow>
   }
 }
 
-export function columnRows({ relation, roles }: RelationFacts): Iterable<SystemRow> {
-  return withIndexes(relation).flatMap((each) => columnsOf(each, roles));
+export function columnRows({ relation, roles, others }: RelationFacts): Iterable<SystemRow> {
+  return withIndexes(relation).flatMap((each) => columnsOf(each, others, roles));
 }
 
-function columnsOf(relation: Relation, roles = FIRST_ROLES): readonly SystemRow[] {
+function columnsOf(
+  relation: Relation,
+  others: RelationFacts['others'],
+  roles = FIRST_ROLES,
+): readonly SystemRow[] {
   const aclOf = ({ acl }: { readonly acl?: Acl | undefined }): SystemRow =>
     acl === undefined ? {} : { attacl: aclTexts(roles, acl) };
   switch (relation.kind) {
@@ -175,6 +182,7 @@ function columnsOf(relation: Relation, roles = FIRST_ROLES): readonly SystemRow[
           attidentity: identityOf(column),
           attgenerated: column.generatedSql === undefined ? '' : 's',
           ...tuningColumns(column),
+          ...inheritedColumn(relation, column, others),
           ...aclOf(column),
         }));
     case 'index':
@@ -267,7 +275,7 @@ export function* indexRows({ relation: table }: RelationFacts): Iterable<SystemR
       indisexclusion: isExclusion(index),
       indisprimary: isPrimary(table, index),
       indimmediate: index.timing === undefined,
-      indisvalid: index.isBuilding !== true,
+      indisvalid: index.isBuilding !== true && index.lacksParts !== true,
       indisready: true,
       indislive: true,
       indnullsnotdistinct: index.areNullsEqual === true,
@@ -296,11 +304,17 @@ export function* constraintRows(facts: RelationFacts): Iterable<SystemRow> {
   const { relation: table, namespace } = facts;
   if (table.kind !== 'table') return;
   const all = [
-    ...table.checks.map((check) => checkRow(table, check)),
+    ...table.checks.map((check) => ({
+      ...checkRow(table, check),
+      ...inheritedCheck(table, check, facts.others),
+    })),
     ...indexesOf(table)
       .filter((index) => index.isConstraint)
-      .map((index) => keyRow(table, index)),
-    ...table.foreignKeys.map((key) => foreignKeyRow(facts, table, key)),
+      .map((index) => ({ ...keyRow(table, index), ...inheritedKey(table, index, facts.others) })),
+    ...table.foreignKeys.map((key) => ({
+      ...foreignKeyRow(facts, table, key),
+      ...inheritedKey(table, key, facts.others),
+    })),
   ];
   for (const row of all) {
     yield {
@@ -466,6 +480,9 @@ function* dependenciesOfRowType(relation: TableDescriptor | ViewDescriptor): Ite
 function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Iterable<SystemRow> {
   const numbers = columnNumbers(table);
   const place = (columnId: number): Place => [CLASS.relation, table.id, numbers.get(columnId) ?? 0];
+  for (const id of table.family?.parentIds ?? []) {
+    yield depends([CLASS.relation, table.id], [CLASS.relation, id], isPartition(table) ? 'a' : 'n');
+  }
   for (const index of indexesOf(table)) {
     const own: Place = [CLASS.relation, must(index.oid)];
     const used = table.columns.filter((column) => needsColumn(index, column));

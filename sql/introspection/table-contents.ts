@@ -65,6 +65,7 @@ import {
   rowTypeParts,
   typeDependencyRows,
 } from './own-type-rows.ts';
+import { inheritanceRows, partitionedTableRows } from './family-rows.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -122,11 +123,13 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_extension: [ofSchema(extensionRows)],
   pg_range: [ofServer(builtInRangeRows)],
   pg_index: [ofRelations(indexRows)],
+  pg_inherits: [ofRelations(inheritanceRows)],
   pg_init_privs: [ofSchema(firstPrivilegeRows)],
   pg_language: [ofServer(languageRows)],
   pg_namespace: [ofSchema(schemaRows)],
   pg_opclass: [ofServer(operatorClassRows), ofSchema(otherClassRows)],
   pg_opfamily: [ofServer(operatorFamilyRows), ofSchema(otherFamilyRows)],
+  pg_partitioned_table: [ofRelations(partitionedTableRows)],
   pg_policy: [ofRelations(policyRows)],
   pg_proc: [ofRoles(functionRows)],
   pg_rewrite: [ofRelations(ruleRows)],

@@ -256,7 +256,7 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     'tables',
     { ...TABLE_IDENTITY, ...TABLE_SCANS, ...TABLE_CHANGES, ...TABLE_UPKEEP },
     `${NAMED_CLASS} LEFT JOIN pg_catalog.pg_stat_get_table_upkeep() s ON s.relid = c.oid
-      WHERE c.relkind = 'r'`,
+      WHERE c.relkind IN ('r', 'p')`,
   ),
   ...families(
     'pg_stat_xact',

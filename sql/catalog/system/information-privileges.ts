@@ -47,7 +47,7 @@ const TABLES: ViewQuery = {
     with_hierarchy: yesNo(`x.privilege_type = 'SELECT'`),
   },
   from: `${RELATIONS} ${grantedIn(`COALESCE(c.relacl, acldefault('r', c.relowner))`)}
-    AND c.relkind IN ('r', 'v')`,
+    AND c.relkind IN ('r', 'v', 'p')`,
 };
 
 /** What is granted on a table is so on each of its columns. */
@@ -55,7 +55,7 @@ const COLUMNS: ViewQuery = {
   columns: { ...grantColumns('c.relowner'), ...TABLE_NAME, column_name: 'a.attname' },
   from: `${RELATIONS} JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0
     ${grantedIn(`COALESCE(c.relacl, acldefault('r', c.relowner)) || COALESCE(a.attacl, '{}')`)}
-    AND c.relkind IN ('r', 'v')
+    AND c.relkind IN ('r', 'v', 'p')
     AND x.privilege_type IN ('INSERT', 'SELECT', 'UPDATE', 'REFERENCES')`,
 };
 

@@ -67,7 +67,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       ...TABLE_NAME,
       table_type: `CASE WHEN c.relpersistence = 't' THEN 'LOCAL TEMPORARY' WHEN c.relkind = 'v' THEN 'VIEW'
         ELSE 'BASE TABLE' END`,
-      is_insertable_into: yesNo(`c.relkind = 'r' OR ${CAN_INSERT}`),
+      is_insertable_into: yesNo(`c.relkind IN ('r', 'p') OR ${CAN_INSERT}`),
       is_typed: yesNo('c.reloftype <> 0'),
       user_defined_type_catalog: `CASE WHEN c.reloftype <> 0 THEN ${DATABASE} END`,
       user_defined_type_schema: 'yn.nspname',
@@ -117,7 +117,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       is_generated: `CASE a.attgenerated WHEN '' THEN 'NEVER' ELSE 'ALWAYS' END`,
       generation_expression: `CASE a.attgenerated WHEN 's' THEN pg_get_expr(d.adbin, d.adrelid) END`,
       is_updatable: yesNo(
-        `c.relkind = 'r' OR (c.relkind = 'v' AND pg_column_is_updatable(c.oid, a.attnum, false))`,
+        `c.relkind IN ('r', 'p') OR (c.relkind = 'v' AND pg_column_is_updatable(c.oid, a.attnum, false))`,
       ),
     },
     from: `${RELATIONS}
@@ -148,7 +148,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       JOIN pg_catalog.pg_type l ON l.oid = a.atttypid AND l.typelem <> 0 AND l.typlen = -1
       JOIN pg_catalog.pg_type t ON t.oid = l.typelem
       JOIN pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace
-      WHERE c.relkind IN ('r', 'v') AND ${SEEN_RELATION}`,
+      WHERE c.relkind IN ('r', 'v', 'p') AND ${SEEN_RELATION}`,
   },
   sequences: {
     columns: {

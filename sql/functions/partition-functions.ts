@@ -1,0 +1,96 @@
+/** Functions that say how tables and indexes are partitioned. */
+import { listArray } from '../types/array.ts';
+import type { Datum } from '../types/datum.ts';
+import type { FormatContext } from '../types/format-context.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { BOOL, INT4, OID, REGCLASS, TEXT, recordOf } from '../types/sql-type.ts';
+import type { EvalContext } from './eval-context.ts';
+import type { FunctionEntry } from './function-entry.ts';
+import { entry } from './function-entry.ts';
+import type { SetEntry } from './set-functions.ts';
+
+/** A table or index that is partitioned, or a partition. */
+export interface PartitionNode {
+  readonly parent: number | undefined;
+  readonly children: readonly number[];
+  readonly isLeaf: boolean;
+}
+
+/** By OIDs; null and undefined for relations that have no such thing. */
+export interface PartitionHooks {
+  key(table: number): string | null;
+  bound(table: number, format: FormatContext): string | null;
+  constraint(table: number, format: FormatContext): string | null;
+  node(relation: number): PartitionNode | undefined;
+}
+
+/** It, its parent, and so on. */
+function* ancestors(hooks: PartitionHooks, relation: number): Iterable<number> {
+  let oid: number | undefined = relation;
+  while (oid !== undefined) {
+    const node = hooks.node(oid);
+    if (node !== undefined) yield oid;
+    oid = node?.parent;
+  }
+}
+
+/** Level by level. */
+function* tree(hooks: PartitionHooks, root: number): Iterable<Datum> {
+  // NB: grows on the way.
+  const levels = new Map([[root, 0]]);
+  for (const [oid, level] of levels) {
+    const node = hooks.node(oid);
+    if (node === undefined) continue;
+    yield listArray([oid, node.parent ?? null, node.isLeaf, level]);
+    for (const child of node.children.toSorted((a, b) => a - b)) levels.set(child, level + 1);
+  }
+}
+
+function asking(
+  name: string,
+  [argType, resultType]: readonly [SqlType, SqlType],
+  answer: (hooks: PartitionHooks, oid: number, ctx: EvalContext) => Datum,
+): FunctionEntry {
+  return entry(
+    name,
+    [argType],
+    resultType,
+    ([oid], ctx) => answer(ctx.objectNames.partitions, oid as number, ctx),
+    { volatility: 'stable', asksForNames: true },
+  );
+}
+
+export const PARTITION_FUNCTIONS: readonly FunctionEntry[] = [
+  asking('pg_get_partkeydef', [OID, TEXT], (hooks, oid) => hooks.key(oid)),
+  asking('pg_get_partition_constraintdef', [OID, TEXT], (hooks, oid, ctx) =>
+    hooks.constraint(oid, ctx),
+  ),
+  asking(
+    'pg_partition_root',
+    [REGCLASS, REGCLASS],
+    (hooks, oid) => [...ancestors(hooks, oid)].at(-1) ?? null,
+  ),
+];
+
+export const PARTITION_SETS: readonly SetEntry[] = [
+  {
+    name: 'pg_partition_ancestors',
+    argTypes: [REGCLASS],
+    resultType: REGCLASS,
+    columnName: 'relid',
+    volatility: 'stable',
+    rows: ([oid], ctx) => [...ancestors(ctx.objectNames.partitions, oid as number)],
+  },
+  {
+    name: 'pg_partition_tree',
+    argTypes: [REGCLASS],
+    resultType: recordOf([
+      { name: 'relid', type: REGCLASS },
+      { name: 'parentrelid', type: REGCLASS },
+      { name: 'isleaf', type: BOOL },
+      { name: 'level', type: INT4 },
+    ]),
+    volatility: 'stable',
+    rows: ([oid], ctx) => [...tree(ctx.objectNames.partitions, oid as number)],
+  },
+];
