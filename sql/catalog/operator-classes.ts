@@ -7,6 +7,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { KeyKind } from '../functions/inverted/key-kinds.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { displayName } from '../types/sql-type.ts';
+import { HSTORE_OID } from '../types/enumeration.ts';
 
 export const METHOD_OIDS = {
   btree: 403,
@@ -114,12 +115,14 @@ export const OPERATOR_CLASS_LIST: readonly OperatorClass[] = [
   ...(['gin', 'gist'] as const).flatMap((method) => [
     ...classes(method, ['tsvector'], plain, { keys: 'lexemes' }),
     ...classes(method, ['text'], `${method}_trgm_ops`, TRIGRAMS),
+    ...classes(method, ['hstore'], `${method}_hstore_ops`, { keys: 'hstore' }),
   ]),
 ].map((each, i) => ({ ...each, oid: FIRST_OID + i }));
 
 const TYPES_BY_OID: ReadonlyMap<number, ClassType> = new Map([
   ...Object.entries(CLASS_TYPES).map(([name, oid]) => [oid, name as ClassType] as const),
   [650, 'inet'],
+  [HSTORE_OID, 'hstore'],
 ]);
 
 function classTypeOf({ name, oid }: SqlType): string {

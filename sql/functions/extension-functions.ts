@@ -16,6 +16,7 @@ import { sha2 } from './sha2.ts';
 import { ARMOR_HEADERS, ENCRYPTION_FUNCTIONS } from './crypto/encryption-functions.ts';
 import type { SetEntry } from './set-functions.ts';
 import { TRIGRAM_FAMILY } from './families/trigrams.ts';
+import { isHstoreFunction } from './families/hstore.ts';
 
 const VOLATILE = { volatility: 'volatile' } as const;
 /** From 1582-10-15 to 2000-01-01, in units of 100 ns. */
@@ -149,7 +150,7 @@ const NAMES = new Set(
 
 /** Such a function may be called by the schema that its extension is said to be in. */
 export function isExtensionFunction(name: string): boolean {
-  return NAMES.has(name) || name.startsWith('pg_stat_statements');
+  return NAMES.has(name) || isHstoreFunction(name) || name.startsWith('pg_stat_statements');
 }
 
 /** Those of pg_trgm, citext and hstore. */

@@ -7,7 +7,7 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { commonType } from '../types/casts.ts';
-import { hasOwnParts } from '../types/enumeration.ts';
+import { hasOwnParts, isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import {
   RECORD,
@@ -90,9 +90,9 @@ export function closeResult(
 }
 
 function withOwnParts(result: DeclaredType, argTypes: readonly SqlType[]): DeclaredType {
-  if (typeof result === 'string' || result.name !== 'citext') return result;
+  if (typeof result === 'string' || !isFixedOid(result.oid)) return result;
   if (result.domain !== undefined) return result;
-  return withoutDomain(argTypes.find(({ name }) => name === result.name) ?? result);
+  return withoutDomain(argTypes.find(({ oid }) => oid === result.oid) ?? result);
 }
 
 /** Arrays have no arrays of their own. */

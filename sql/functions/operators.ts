@@ -5,7 +5,7 @@
 import { SqlError, notSupported, undefinedOperator } from '../errors/sql-error.ts';
 import { findCast } from '../types/casts.ts';
 import type { Cast } from '../types/casts.ts';
-import { hasOwnParts } from '../types/enumeration.ts';
+import { HSTORE_OID, hasOwnParts } from '../types/enumeration.ts';
 import { BOOL, RECORD, displayName, withoutDomain } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BinaryOperator, UnaryOperator } from './function-types.ts';
@@ -120,7 +120,13 @@ function findBinary(symbol: string, left: SqlType, right: SqlType): BinaryOperat
     const comparison = compareRows(symbol, asRow(left), asRow(right));
     if (comparison !== undefined) return comparison;
   }
-  const entries = BINARY.get(symbol) ?? [];
+  // Operands without types mean what they do where there is no hstore.
+  const hasHstore = left.oid === HSTORE_OID || right.oid === HSTORE_OID || symbol === '#=';
+  const entries = (BINARY.get(symbol) ?? []).filter(({ argTypes }) => {
+    return (
+      hasHstore || !argTypes.some((type) => typeof type !== 'string' && type.oid === HSTORE_OID)
+    );
+  });
   const signature = `${displayName(left)} ${symbol} ${displayName(right)}`;
   const entry = exactEntry(entries, left, right);
   if (entry !== undefined) return operatorOf(entry, entry.argTypes, [left, right]);

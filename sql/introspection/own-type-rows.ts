@@ -7,7 +7,7 @@ import { ownedColumns } from '../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { typeRow } from '../catalog/system/type-rows.ts';
 import { must } from '../../src/base/assert.ts';
-import { CITEXT_OID } from '../types/enumeration.ts';
+import { isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { arrayOf, arrayOidOf, typeOid } from '../types/sql-type.ts';
 import { relationFacts } from './relation-facts.ts';
@@ -127,7 +127,7 @@ export function* typeDependencyRows(type: TypeDescriptor, namespace: number): It
   const { id, domain, attributes } = type;
   const own: Place = [CLASS.type, id];
   yield depends([CLASS.type, arrayOidOf(typeOf(type))], own, 'i');
-  if (id === CITEXT_OID) return;
+  if (isFixedOid(id)) return;
   yield depends(own, [CLASS.schema, namespace], 'n');
   if (attributes !== undefined) yield depends([CLASS.relation, id], own, 'i');
   for (const [i, each] of (attributes ?? []).entries()) {

@@ -20,7 +20,7 @@ import type {
 import { listArray } from '../types/array.ts';
 import { encodeArray } from '../types/array-text.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { CITEXT_OID, enumOidOf } from '../types/enumeration.ts';
+import { TYPES_OF_EXTENSIONS, enumOidOf } from '../types/enumeration.ts';
 import { BOOL, INT8, arrayOidOf, typeOid } from '../types/sql-type.ts';
 import { collationIdsOf, needsColumn } from '../catalog/index-parts.ts';
 import type { Acl } from '../catalog/roles/acl.ts';
@@ -440,9 +440,10 @@ export function* dependencyRows(facts: RelationFacts): Iterable<SystemRow> {
 }
 
 export function* extensionDependencyRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
-  const extension = extensions.find(({ name }) => name === 'citext');
-  if (extension === undefined) return;
-  yield depends([CLASS.type, CITEXT_OID], [CLASS.extension, extension.oid], 'e');
+  for (const { name, oid } of extensions) {
+    const type = TYPES_OF_EXTENSIONS.get(name);
+    if (type !== undefined) yield depends([CLASS.type, type], [CLASS.extension, oid], 'e');
+  }
 }
 
 export type Place = readonly [classId: number, oid: number, column?: number];

@@ -1,7 +1,7 @@
 /** DROP and TRUNCATE. */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import { CITEXT_OID } from '../types/enumeration.ts';
+import { isFixedOid } from '../types/enumeration.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Truncate } from '../parser/ast-change.ts';
@@ -211,7 +211,7 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
   const extensions = (yield* catalog.extensions()).filter((each) => each.schema === name);
   const dependents = objects
     .filter((object) => object.kind !== 'sequence' || object.ownedBy === undefined)
-    .filter(({ id }) => id !== CITEXT_OID)
+    .filter(({ id }) => !isFixedOid(id))
     .filter(
       (object) => object.kind !== 'table' || !gone.has(object.family?.places?.[0]?.parentId ?? 0),
     )

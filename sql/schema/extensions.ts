@@ -3,13 +3,13 @@
  * Only types and views come and go with their extension.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { CITEXT_OID } from '../types/enumeration.ts';
+import { TYPES_OF_EXTENSIONS } from '../types/enumeration.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { CreateExtension, DropExtension } from '../parser/ast-schema.ts';
 import type { TypeDescriptor } from '../catalog/descriptors.ts';
 import { dropDependents } from './dependents.ts';
-import { createCitext } from './own-types.ts';
+import { createTypeOfExtension } from './own-types.ts';
 import { dependentsOf, dropType } from './type-dependents.ts';
 import { notOwner } from '../catalog/roles/denials.ts';
 import { withObject, withoutObject } from './roles/owners.ts';
@@ -29,11 +29,11 @@ interface Extension {
   readonly comment: string;
 }
 
-const CITEXT = 'citext';
 export const EXTENSIONS: ReadonlyMap<string, Extension> = new Map([
   ['btree_gin', { version: '1.3', comment: 'support for indexing common datatypes in GIN' }],
   ['btree_gist', { version: '1.7', comment: 'support for indexing common datatypes in GiST' }],
-  [CITEXT, { version: '1.6', comment: 'data type for case-insensitive character strings' }],
+  ['citext', { version: '1.6', comment: 'data type for case-insensitive character strings' }],
+  ['hstore', { version: '1.8', comment: 'a type for pairs of keys and values' }],
   [COUNTING, { version: '1.10', comment: 'how often statements run, and how long they take' }],
   [
     'pg_trgm',
@@ -80,7 +80,7 @@ export function* createExtension(
   }
   const wanted = { name, schema, catalog: undefined, position: 0 };
   const home = yield* editor.schemaFor(wanted);
-  if (name === CITEXT) yield* createCitext(editor, home);
+  yield* createTypeOfExtension(editor, home, name);
   const oid = yield* editor.newObjectId();
   yield* catalog.writeExtension({ name, schema: home, oid });
   if (name === COUNTING) yield* beginCounting(editor, { name, schema: home, oid });
@@ -118,8 +118,9 @@ function* typeOfExtension(
   editor: SchemaEditor,
   { name }: ExtensionEntry,
 ): Steps<TypeDescriptor | undefined> {
-  if (name !== CITEXT) return undefined;
-  const found = yield* editor.ports.catalog.descriptorInTxn(CITEXT_OID);
+  const id = TYPES_OF_EXTENSIONS.get(name);
+  if (id === undefined) return undefined;
+  const found = yield* editor.ports.catalog.descriptorInTxn(id);
   return found?.kind === 'type' ? found : undefined;
 }
 

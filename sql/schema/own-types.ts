@@ -1,5 +1,5 @@
 /**
- * CREATE, ALTER, COMMENT ON and DROP of types and domains, and the type citext, which comes with its extension: what all
+ * CREATE, ALTER, COMMENT ON and DROP of types and domains, and the types that come with extensions: what all
  * kinds share. Whoever has a type within it changes with it, see type-holders.ts.
  */
 import type { Steps } from '../../src/base/steps.ts';
@@ -11,7 +11,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterType, CreateType, Drop, ObjectMove } from '../parser/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast.ts';
-import { CITEXT_OID } from '../types/enumeration.ts';
+import { TYPES_OF_EXTENSIONS, isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { displayName, typeByName } from '../types/sql-type.ts';
 import { alterAttributes, defineAttributes } from './composite-types.ts';
@@ -60,12 +60,17 @@ function* defined(
 }
 
 /** No other type is ever told from it by its id, so its versions go on where others end. */
-export function* createCitext(editor: SchemaEditor, schema: string): Steps<void> {
-  const name = 'citext';
+export function* createTypeOfExtension(
+  editor: SchemaEditor,
+  schema: string,
+  name: string,
+): Steps<void> {
+  const id = TYPES_OF_EXTENSIONS.get(name);
+  if (id === undefined) return;
   yield* mustBeFree(editor, schema, name);
   const version = yield* editor.newObjectId();
-  yield* editor.takeName(schema, typeKeyName(name), { kind: 'type', id: CITEXT_OID });
-  yield* editor.writeType({ kind: 'type', id: CITEXT_OID, schema, name, version, labels: [] });
+  yield* editor.takeName(schema, typeKeyName(name), { kind: 'type', id });
+  yield* editor.writeType({ kind: 'type', id, schema, name, version, labels: [] });
 }
 
 /** Tables have types of their names. */
@@ -89,7 +94,7 @@ export function* alterType(editor: SchemaEditor, statement: AlterType): Steps<vo
   switch (change.kind) {
     case 'add value':
     case 'rename value':
-      if ((domain ?? attributes) !== undefined || type.id === CITEXT_OID) throw wrongKind();
+      if ((domain ?? attributes) !== undefined || isFixedOid(type.id)) throw wrongKind();
       return yield* alterLabels(editor, type, change);
     case 'attributes':
       if (attributes === undefined) throw wrongKind();
@@ -144,7 +149,7 @@ function* moveType(editor: SchemaEditor, type: TypeDescriptor, move: ObjectMove)
   if (move.kind === 'owner to') return yield* changeOwner(editor, type, move.name);
   const isRenamed = move.kind === 'rename';
   // Only a schema that is renamed takes the type of an extension along.
-  if (isRenamed && type.id === CITEXT_OID) {
+  if (isRenamed && isFixedOid(type.id)) {
     throw notSupported(`renaming type ${type.name} is not supported`);
   }
   const name = isRenamed ? move.name.name : type.name;
@@ -226,7 +231,7 @@ export function* dropTypes(editor: SchemaEditor, statement: Drop): Steps<void> {
     if (type === undefined || found.includes(type)) continue;
     if (statement.objectType === 'domain' && type.domain === undefined) throw notDomain(name);
     yield* editor.mustLetDrop(type);
-    if (type.id === CITEXT_OID) throw belongsToExtension(type);
+    if (isFixedOid(type.id)) throw belongsToExtension(type);
     found.push(type);
   }
   const [only] = found;

@@ -31,6 +31,14 @@ export const ENUM_ARRAYS = 0x4000_0000;
 /** Always the same, as operators and functions are declared with it: the last that an enum type could have. */
 export const CITEXT_OID = ENUM_ARRAYS - 1;
 
+export const HSTORE_OID = ENUM_ARRAYS - 2;
+
+/** By their names, which are those of their extensions. */
+export const TYPES_OF_EXTENSIONS: ReadonlyMap<string, number> = new Map([
+  ['citext', CITEXT_OID],
+  ['hstore', HSTORE_OID],
+]);
+
 /** Types of extensions have the same OID in all databases that have them, which no other descriptors do. */
 export function isFixedOid(oid: number): boolean {
   return oid > ENUM_ARRAYS - 256 && oid < ENUM_ARRAYS;
@@ -41,16 +49,18 @@ export function enumOidOf(oid: number): number {
   return oid >= ENUM_ARRAYS && oid < 2 * ENUM_ARRAYS ? oid - ENUM_ARRAYS : oid;
 }
 
-/** Enum types, and citext. */
-export function isOfCatalog({ name }: Pick<SqlType, 'name'>): boolean {
-  return name === 'enum' || name === 'citext';
+/** Enum types, and those of extensions. */
+export function isOfCatalog({ name, oid }: Pick<SqlType, 'name' | 'oid'>): boolean {
+  return name === 'enum' || isFixedOid(oid);
 }
 
 /** Types that say more than their OID: rows, enum types, domains, and arrays of them. Nothing is remembered by their OIDs. */
-export function hasOwnParts({ name, element, domain }: SqlType): boolean {
+export function hasOwnParts({ name, oid, element, domain }: SqlType): boolean {
   if (domain !== undefined) return true;
   return (
-    isOfCatalog({ name }) || name === 'record' || (element !== undefined && hasOwnParts(element))
+    isOfCatalog({ name, oid }) ||
+    name === 'record' ||
+    (element !== undefined && hasOwnParts(element))
   );
 }
 

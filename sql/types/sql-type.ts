@@ -7,7 +7,7 @@ import { assert, must } from '../../src/base/assert.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { quoteIdentifier } from '../parser/print.ts';
 import type { TypeCollation } from './collation.ts';
-import { CITEXT_OID, ENUM_ARRAYS, isOfCatalog } from './enumeration.ts';
+import { CITEXT_OID, ENUM_ARRAYS, isFixedOid, isOfCatalog } from './enumeration.ts';
 import type { Enumeration } from './enumeration.ts';
 import { intervalModifier, showIntervalModifier } from './interval-fields.ts';
 import { FACTS } from './type-facts.ts';
@@ -303,7 +303,9 @@ function factsOf(type: SqlType): TypeFacts {
   return facts;
 }
 
-const BASE_TYPES: readonly SqlType[] = [...SIMPLE_TYPES, ...CATALOG_FACTS.keys()];
+const BASE_TYPES: readonly SqlType[] = [...SIMPLE_TYPES, ...CATALOG_FACTS.keys()].filter(
+  (type) => !isOfCatalog(type),
+);
 
 /** By the oid of the element. */
 const ARRAYS = new Map(
@@ -437,7 +439,8 @@ export function recordOf(fields: readonly RecordField[]): SqlType {
 
 /** What the catalog keeps as a type. */
 export function typeOfCatalog(oid: number, enumeration: Enumeration): SqlType {
-  return { name: oid === CITEXT_OID ? 'citext' : 'enum', oid, modifier: -1, enumeration };
+  const name = oid === CITEXT_OID ? 'citext' : isFixedOid(oid) ? 'module' : 'enum';
+  return { name, oid, modifier: -1, enumeration };
 }
 
 /** Of a type that the catalog keeps. */

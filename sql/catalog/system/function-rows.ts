@@ -18,6 +18,7 @@ import {
 import { functionOid } from './function-oids.ts';
 import type { SystemRow } from './system-row.ts';
 import { WITH_MODIFIER, typeFunctions } from './type-rows.ts';
+import { HSTORE } from '../../types/modules/hstore.ts';
 
 /** The OIDs of types of arguments and results that no value has. */
 const PSEUDO_TYPES = new Map(
@@ -83,9 +84,10 @@ function distinct(all: readonly NamedFunction[]): readonly NamedFunction[] {
   return [...new Map(all.map((each) => [each.oid, each])).values()];
 }
 
-/** Without the overloads for citext, whose type is not always there. */
+/** Without the overloads for citext and hstore, whose types are not always there. */
 function* signatures(): Iterable<NamedFunction> {
-  const isAlwaysThere = ({ argTypes }: Signature): boolean => !argTypes.includes(CITEXT);
+  const isAlwaysThere = ({ argTypes, resultType }: Signature): boolean =>
+    ![...argTypes, resultType].some((type) => type === CITEXT || type === HSTORE);
   for (const signature of functionSignatures()) {
     if (isAlwaysThere(signature)) yield named(signature, signature.isSet ? 's' : 'f');
   }
@@ -149,7 +151,7 @@ function code(letter: string): number {
 function* typeInputAndOutput(): Iterable<NamedFunction> {
   const cstring = pseudoType('cstring');
   const internal = pseudoType('internal');
-  for (const type of [...allTypes(), CITEXT]) {
+  for (const type of [...allTypes(), CITEXT, HSTORE]) {
     for (const [i, name] of typeFunctions(type).entries()) {
       const isIn = i % 2 === 0;
       // Of arrays and of what has a length, the element and modifier come along.

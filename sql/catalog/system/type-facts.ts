@@ -2,6 +2,7 @@
 import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf, elementOf, typeLength } from '../../types/sql-type.ts';
 import { MODULES, moduleOf } from '../../types/modules/all-modules.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
 
 export interface TypeLayout {
   readonly length: number;
@@ -45,7 +46,7 @@ export function collationOf(type: SqlType): number {
   return categoryOf(type) === 'S' ? DEFAULT_COLLATION : 0;
 }
 
-const FIRST_CLASS_OF_MODULES = 10200;
+const FIRST_CLASS_OF_MODULES = 10100;
 
 /** B-tree operator classes: OID, name, and the type they are the default for. */
 export const OPERATOR_CLASSES: readonly (readonly [oid: number, name: string, type: number])[] = [
@@ -74,7 +75,7 @@ export const OPERATOR_CLASSES: readonly (readonly [oid: number, name: string, ty
   [3127, 'timestamptz_ops', 1184],
   [10041, 'timetz_ops', 1266],
   [10065, 'uuid_ops', 2950],
-  ...MODULES.filter(({ order }) => order !== 'none').map(
+  ...MODULES.filter(({ order, oid }) => order !== 'none' && !isFixedOid(oid)).map(
     ({ name, oid }, i) => [FIRST_CLASS_OF_MODULES + i, `${name}_ops`, oid] as const,
   ),
 ];

@@ -10,6 +10,7 @@ import { XML_FAMILY } from './xml.ts';
 import { TEXT_PARSING_FAMILY } from './text-parsing.ts';
 import { TEXT_SEARCH_FAMILY } from './text-search.ts';
 import { TRIGRAM_FAMILY } from './trigrams.ts';
+import { HSTORE_FAMILY } from './hstore.ts';
 
 // prettier-ignore
 export const FAMILIES: readonly Family[] = [
@@ -23,4 +24,5 @@ export const FAMILIES: readonly Family[] = [
   XML_FAMILY,
   GEOMETRY_FAMILY,
   LSN_FAMILY,
+  HSTORE_FAMILY,
 ];

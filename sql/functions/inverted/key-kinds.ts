@@ -1,5 +1,6 @@
 /** All kinds of keys that inverted indexes have. */
 import { ELEMENT_KEYS } from './element-keys.ts';
+import { HSTORE_KEYS } from './hstore-keys.ts';
 import { JSONB_KEYS, JSONB_PATH_KEYS } from './jsonb-keys.ts';
 import type { KeyRules } from './key-query.ts';
 import { LEXEME_KEYS, TRIGRAM_KEYS } from './text-keys.ts';
@@ -8,6 +9,7 @@ export type KeyKind = keyof typeof KEY_RULES;
 
 export const KEY_RULES = {
   elements: ELEMENT_KEYS,
+  hstore: HSTORE_KEYS,
   jsonb: JSONB_KEYS,
   'jsonb paths': JSONB_PATH_KEYS,
   lexemes: LEXEME_KEYS,

@@ -9,9 +9,10 @@ import type { FormatContext } from '../../types/format-context.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import type { JsonbEntry, JsonbWriter, WriteJsonb } from '../../types/json/jsonb-writer.ts';
 import { writeJson } from '../../types/json/jsonb-writer.ts';
-import { elementOf, fieldsOf, isArrayType } from '../../types/sql-type.ts';
+import { JSON_TYPE, elementOf, fieldsOf, isArrayType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
+import { moduleCast } from '../../types/modules/all-modules.ts';
 
 type Category = 'boolean' | 'number' | 'time' | 'json' | 'jsonb' | 'array' | 'record' | 'text';
 
@@ -21,6 +22,7 @@ export type ToJsonb = (datum: Datum, ctx: FormatContext) => WriteJsonb;
 
 function categoryOf(type: SqlType): Category {
   if (isArrayType(type)) return 'array';
+  if (moduleCast(type, JSON_TYPE) !== undefined) return 'json';
   switch (type.name) {
     case 'bool':
       return 'boolean';
@@ -53,6 +55,13 @@ function wordsOf(type: SqlType, category: Category): ToJson {
   return (datum, ctx) => isoText(encodeText(type, datum, { ...ctx, dateStyle: 'ISO' }));
 }
 
+/** Of what is JSON, or has a cast to it. */
+function jsonTextOf(type: SqlType): ToJson {
+  const convert = moduleCast(type, JSON_TYPE)?.convert;
+  if (convert === undefined) return (datum, ctx) => encodeText(type, datum, ctx);
+  return (datum) => convert(datum, -1) as string;
+}
+
 /** With a T before the time, and minutes in the zone. */
 export function isoText(text: string): string {
   return text.replace(/^(\S+) (?=\d)/, '$1T').replace(/([+-]\d\d)(?=$| BC)(?<=:.*)/, '$1:00');
@@ -68,7 +77,7 @@ export function toJsonFor(type: SqlType, between = ','): ToJson {
   switch (category) {
     case 'json':
     case 'jsonb':
-      return orNull((datum, ctx) => encodeText(type, datum, ctx));
+      return orNull(jsonTextOf(type));
     case 'array': {
       const write = toJsonFor(elementOf(type));
       return orNull((datum, ctx) => {
@@ -114,8 +123,10 @@ export function toJsonbFor(type: SqlType): ToJsonb {
     (datum, ctx) =>
       datum === null ? (out) => out.scalar('null') : write(datum, ctx);
   switch (category) {
-    case 'json':
-      return orNull((datum) => writeJson(datum as string));
+    case 'json': {
+      const textOf = jsonTextOf(type);
+      return orNull((datum, ctx) => writeJson(textOf(datum, ctx)));
+    }
     case 'jsonb':
       return orNull((datum) => {
         const node = JsonbNode.of(datum);

@@ -11,6 +11,7 @@ import { MONEY_TYPE } from './money.ts';
 import { POSITION_TYPES } from './positions.ts';
 import { XML_TYPE } from './xml.ts';
 import { TEXT_SEARCH_TYPES } from './text-search.ts';
+import { HSTORE_TYPE } from './hstore.ts';
 
 // prettier-ignore
 export const MODULES: readonly TypeModule[] = [
@@ -22,6 +23,7 @@ export const MODULES: readonly TypeModule[] = [
   XML_TYPE,
   ...GEOMETRIC_TYPES,
   ...POSITION_TYPES,
+  HSTORE_TYPE,
 ];
 
 const BY_OID = new Map(MODULES.map((module) => [module.oid, module]));
@@ -38,8 +40,12 @@ export function moduleOf({ oid }: SqlType): TypeModule {
 /** Undefined: no module lists it. */
 export function moduleCast(from: SqlType, to: SqlType): ModuleCast | undefined {
   if (from.name !== 'module' && to.name !== 'module') return undefined;
-  const nameOf = (type: SqlType): string => (type.name === 'module' ? moduleOf(type) : type).name;
   return CASTS.get(`${nameOf(from)} ${nameOf(to)}`);
+}
+
+function nameOf(type: SqlType): string {
+  if (type.name === 'array') return `_${nameOf(must(type.element))}`;
+  return (type.name === 'module' ? moduleOf(type) : type).name;
 }
 
 /** What stands between the elements in the text of an array of the type. */
