@@ -12,7 +12,7 @@ import {
 } from '../types/search/shipped.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 
-const TEMPLATE_OIDS = { simple: 3727, snowball: 13_150, unaccent: 13_299 } as const;
+export const TEMPLATE_OIDS = { simple: 3727, snowball: 13_150, unaccent: 13_299 } as const;
 
 /** Of a dictionary or template that is always there, or comes with the extension of its name; undefined: it has not. */
 function namespaceOf(schema: SchemaSnapshot, name: string): number | undefined {

@@ -66,6 +66,7 @@ import {
   typeDependencyRows,
 } from './own-type-rows.ts';
 import { inheritanceRows, partitionedTableRows } from './family-rows.ts';
+import { extensionMemberRows } from './extension-members.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -114,6 +115,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_db_role_setting: [ofRoles(roleSettingRows)],
   pg_default_acl: [ofSchema(defaultPrivilegeRows)],
   pg_depend: [
+    ofSchema(extensionMemberRows),
     ofSchema(extensionDependencyRows),
     ofRelations(dependencyRows),
     ofTypes(typeDependencyRows),

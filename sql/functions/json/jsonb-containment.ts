@@ -9,7 +9,7 @@ import { StepCounter } from './step-counter.ts';
 export function containsJsonb(whole: JsonbNode, part: JsonbNode): boolean {
   const isElement = whole.kind === 'array' && !part.isContainer;
   if (isElement) return new Contents(whole).scalars.has(jsonbKey(part));
-  return new Search().contains(new Contents(whole), new Contents(part));
+  return new Search().containsInPlace(whole, part);
 }
 
 /** What is in a value, found when it is first asked for: arrays within arrays are compared each with each. */
@@ -65,6 +65,34 @@ const FEW = 16;
 
 class Search {
   readonly #steps = new StepCounter('@>');
+
+  /** Without making anything of the values, as long as their arrays are short. */
+  containsInPlace(whole: JsonbNode, part: JsonbNode): boolean {
+    this.#steps.next();
+    const { kind, count } = part;
+    if (whole.kind !== kind) return false;
+    if (kind === 'number') return whole.compareNumber(part) === 0;
+    if (kind === 'string') return whole.content === part.content;
+    if (kind === 'array' && count * whole.count > FEW * FEW) {
+      return this.contains(new Contents(whole), new Contents(part));
+    }
+    for (let i = 0; i < count; i++) {
+      if (kind === 'array') {
+        if (!this.#hasElement(whole, part.elementAt(i))) return false;
+        continue;
+      }
+      const member = whole.findKeyOf(part, i);
+      if (member === undefined || !this.containsInPlace(member, part.valueAt(i))) return false;
+    }
+    return true;
+  }
+
+  #hasElement(array: JsonbNode, part: JsonbNode): boolean {
+    for (let i = 0; i < array.count; i++) {
+      if (this.containsInPlace(array.elementAt(i), part)) return true;
+    }
+    return false;
+  }
 
   contains(whole: Contents, part: Contents): boolean {
     this.#steps.next();

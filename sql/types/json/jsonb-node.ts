@@ -166,14 +166,26 @@ export class JsonbNode implements JsonValue {
   placeOf(key: string): number {
     if (this.kind !== 'object') return -1;
     const wanted = Buffer.from(key, 'utf8');
+    return this.#placeOf(wanted, 0, wanted.length);
+  }
+
+  /** Of two objects: as `find` with a key of the other. */
+  findKeyOf(other: JsonbNode, i: number): JsonbNode | undefined {
+    const at = this.#placeOf(other.#bytes, other.#startOf(i * 2), other.#endOf(i * 2));
+    return at < 0 ? undefined : this.valueAt(at);
+  }
+
+  #placeOf(wanted: Buffer, from: number, to: number): number {
     let low = 0;
     let high = this.count - 1;
     while (low <= high) {
       const middle = (low + high) >> 1;
       const start = this.#startOf(middle * 2);
       const end = this.#endOf(middle * 2);
-      const order =
-        end - start - wanted.length || this.#bytes.compare(wanted, 0, wanted.length, start, end);
+      let order = end - start - (to - from);
+      for (let i = 0; order === 0 && start + i < end; i++) {
+        order = (this.#bytes[start + i] ?? 0) - (wanted[from + i] ?? 0);
+      }
       if (order === 0) return middle;
       if (order < 0) low = middle + 1;
       else high = middle - 1;
