@@ -93,7 +93,13 @@ export function tryCoerce(
     return given.scalar.type.name === 'record' ? given.scalar : converted(ctx, given, to, context);
   }
   const value = asNamedRow(ctx, given, base, context) ?? converted(ctx, given, base, context);
-  return value === undefined || isKnown ? value : checkedAs(ctx, value, to);
+  if (value === undefined || isKnown) return value;
+  const check = scalar.type.name === 'unknown' ? ctx.checkerOf(base) : undefined;
+  // Elements and fields are checked where they are read.
+  if (check?.isImmutable === true && value.kind === 'constant') {
+    ctx.at(position, () => check.run(value.value, ctx.evalContext));
+  }
+  return checkedAs(ctx, value, to);
 }
 
 /** ROW(...) field by field, where texts that were given no type are read as literals are. Undefined: not so. */

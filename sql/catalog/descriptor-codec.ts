@@ -134,7 +134,7 @@ function isOfMoreTypes(type: SqlType): boolean {
 }
 
 function hasOwnTypes(relation: TableDescriptor | ViewDescriptor): boolean {
-  if (relation.kind === 'table' && relation.ofTypeId !== undefined) return true;
+  if (relation.kind === 'table' && relation.traits?.ofTypeId !== undefined) return true;
   const isOfColumn = ({ oid }: SqlType): boolean =>
     relation.columns.some(({ type }) => holdsType(type, oid));
   return madeTypesIn(typesHeldBy(relation)).some((type) => {

@@ -209,6 +209,8 @@ export interface TableTraits {
   readonly isUnlogged?: boolean | undefined;
   /** Of a temporary table; missing: its rows stay. */
   readonly onCommit?: 'delete rows' | 'drop' | undefined;
+  /** Of CREATE TABLE OF: the composite type whose attributes are its columns. */
+  readonly ofTypeId?: number | undefined;
   /** Missing: the default. */
   readonly replicaIdentity?: 'full' | 'nothing' | 'index' | undefined;
   readonly columnGroups?: readonly ColumnGroup[] | undefined;
@@ -243,8 +245,6 @@ export interface TableDescriptor extends Owned {
   readonly referencedBy?: readonly Referrer[] | undefined;
   /** Missing: it is not partitioned, and has neither parents nor children. */
   readonly family?: Family | undefined;
-  /** Of CREATE TABLE OF: the composite type whose attributes are its columns. */
-  readonly ofTypeId?: number | undefined;
   readonly nextColumnId: number;
   readonly nextIndexId: number;
   readonly traits?: TableTraits | undefined;

@@ -2,7 +2,7 @@
  * A table being defined or changed: the mutable form of a descriptor, in which ids are handed out and names chosen.
  * Knows the rules that concern one table only; what exists besides it is asked through `isNameTaken`.
  */
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { INT8 } from '../types/sql-type.ts';
@@ -26,6 +26,7 @@ import type { Owned } from './roles/rights.ts';
 import { columnsGivenTo, givenTo, ownerOf } from './roles/rights.ts';
 import type { TableStatistics } from './statistics.ts';
 import { mustHaveClass } from './index-classes.ts';
+import { hasCollatedFields } from '../types/made-types.ts';
 
 /** The hidden column that holds the row id of a table without primary key. */
 export const ROW_ID_NAME = 'rowid';
@@ -391,6 +392,9 @@ export class TableBuilder {
       if (type === undefined) continue;
       if (collationId !== undefined) mustBeCollatable(type);
       mustHaveClass(index, key, type);
+      if (hasCollatedFields(type)) {
+        throw notSupported('an index over fields that are collated by a language is not supported');
+      }
     }
   }
 }

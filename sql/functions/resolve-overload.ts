@@ -40,7 +40,12 @@ export function chooseOverload<T extends Overload>(
     if (declared === undefined || argTypes === undefined) continue;
     candidates.push({ overload, argTypes, declared });
   }
-  const exact = candidates.find((candidate) => countExact(candidate, given) === given.length);
+  const exacts = candidates.filter((candidate) => countExact(candidate, given) === given.length);
+  // A domain itself comes before its base type.
+  const [exact] = keepBest(
+    exacts,
+    ({ argTypes }) => argTypes.filter(({ domain }) => domain).length,
+  );
   if (exact !== undefined) return { kind: 'found', ...exact };
 
   candidates = candidates.filter(({ argTypes }) =>
@@ -73,9 +78,10 @@ function keepBest<T>(candidates: T[], score: (candidate: T) => number): T[] {
 
 /** An argument that is taken as it is, whatever it is, matches nothing exactly. */
 function countExact<T>({ declared }: Candidate<T>, given: readonly SqlType[]): number {
-  return declared.filter(
-    (type, i) => typeof type !== 'string' && type.oid === given[i]?.oid && type.name !== 'unknown',
-  ).length;
+  return declared.filter((type, i) => {
+    if (typeof type === 'string' || type.name === 'unknown') return false;
+    return type.domain ? type.domain.oid === given[i]?.domain?.oid : type.oid === given[i]?.oid;
+  }).length;
 }
 
 function countPreferred<T>({ declared }: Candidate<T>, given: readonly SqlType[]): number {

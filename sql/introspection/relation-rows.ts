@@ -61,7 +61,7 @@ export function* classRows(facts: RelationFacts): Iterable<SystemRow> {
       relname: each.name,
       relnamespace: namespace,
       reltype: each.kind === 'table' || each.kind === 'view' ? each.id : 0,
-      reloftype: each.kind === 'table' ? each.ofTypeId : 0,
+      reloftype: each.kind === 'table' ? each.traits?.ofTypeId : 0,
       ...ownedColumns(roles, { owner: 'relowner', acl: 'relacl' }, owned),
       relfilenode: each.id,
       relpersistence: persistenceOf(relation).charAt(0),
@@ -472,7 +472,7 @@ function* dependenciesOfRowType(relation: TableDescriptor | ViewDescriptor): Ite
   yield depends([CLASS.type, id], [CLASS.relation, id], 'i');
   yield depends([CLASS.type, arrayOidOf(rowTypeOf(relation))], [CLASS.type, id], 'i');
   if (relation.kind === 'view') return;
-  const { ofTypeId, checks } = relation;
+  const { traits: { ofTypeId } = {}, checks } = relation;
   if (ofTypeId !== undefined) yield depends([CLASS.relation, id], [CLASS.type, ofTypeId], 'n');
   for (const { oid = 0, types = [] } of checks)
     yield* dependsOnTypes([CLASS.constraint, oid], types);

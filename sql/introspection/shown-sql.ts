@@ -30,7 +30,7 @@ const defaults = new WeakMap<ColumnDescriptor, string>();
 export function shownDefault(column: ColumnDescriptor): string {
   let shown = defaults.get(column);
   if (shown === undefined) {
-    shown = show(parseExpression(column.defaultSql ?? column.generatedSql ?? 'NULL'), column.type);
+    shown = shownDefaultSql(column.defaultSql ?? column.generatedSql ?? 'NULL', column.type);
     defaults.set(column, shown);
   }
   return shown;

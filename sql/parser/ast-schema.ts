@@ -8,13 +8,14 @@ import type { Execute, Statement } from './ast-statement.ts';
 import type { Expr, Identifier, QualifiedName, Query, TypeName } from './ast.ts';
 import type { FamilyAction, PartitionBy, PartitionOf } from './ast-partition.ts';
 import type { Tuning } from './ast-upkeep.ts';
-import type { AttributeChange, DomainChange, TypeDefinition } from './ast-types.ts';
+import type { AttributeChange, DomainChange, OfType, TypeDefinition } from './ast-types.ts';
 
 // ---------------------------------------------------------------------------------------------------------------
 // CREATE, DROP
 
 export interface CreateTable {
   readonly kind: 'create table';
+  readonly ofType?: OfType | undefined;
   readonly name: QualifiedName;
   readonly ifNotExists: boolean;
   readonly persistence: 'permanent' | 'temporary' | 'unlogged';
@@ -461,6 +462,12 @@ export type AlterTableAction =
       readonly kind: 'drop expression';
       readonly column: Identifier;
       readonly ifExists: boolean;
+      readonly position: number;
+    }
+  /** `type` undefined: NOT OF. */
+  | {
+      readonly kind: 'of type';
+      readonly type: QualifiedName | undefined;
       readonly position: number;
     }
   | { readonly kind: 'tuning'; readonly tuning: Tuning; readonly position: number }

@@ -1,6 +1,7 @@
 /** The syntax trees of domains and composite types. The conventions are those of `ast.ts`. */
 import type { CheckConstraint, ColumnConstraint } from './ast-schema.ts';
 import type { Expr, QualifiedName, TypeName } from './ast.ts';
+import type { ColumnOptions } from './ast-partition.ts';
 
 /** What CREATE TYPE or CREATE DOMAIN says behind the name. */
 export type TypeDefinition =
@@ -29,6 +30,12 @@ export type AttributeChange = { readonly cascade: boolean } & (
   | { readonly kind: 'drop'; readonly name: string; readonly ifExists: boolean }
   | { readonly kind: 'rename'; readonly name: string; readonly to: string }
 );
+
+/** `CREATE TABLE t OF type (...)` */
+export interface OfType {
+  readonly type: QualifiedName;
+  readonly columns: readonly ColumnOptions[];
+}
 
 export type DomainChange =
   | { readonly kind: 'set default'; readonly expr: Expr | undefined }

@@ -149,6 +149,7 @@ export abstract class AlterGrammar extends CreateGrammar {
           },
         },
         { GATE: () => this.isFamilyActionNext(), ALT: () => this.SUBRULE(this.familyAction) },
+        { ALT: () => ({ kind: 'of type', type: this.SUBRULE(this.typeOfTable), position }) },
         { ALT: () => this.SUBRULE(this.refusedAction, { ARGS: [position] }) },
       ]);
     },
@@ -273,8 +274,6 @@ export abstract class AlterGrammar extends CreateGrammar {
         { ALT: () => this.CONSUME(K.enable) },
         { ALT: () => this.CONSUME(K.force) },
         { ALT: () => this.CONSUME(K.no) },
-        { ALT: () => this.CONSUME(K.not) },
-        { ALT: () => this.CONSUME(K.of) },
       ]);
       const second = this.OPTION(() => valueOf(this.CONSUME(T.ColumnLabel)));
       this.SUBRULE(this.skipRest);

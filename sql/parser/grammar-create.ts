@@ -101,7 +101,7 @@ export abstract class CreateGrammar extends TuningGrammar {
 
   /** Whether `AS query` is to come, perhaps behind names without types. */
   #isColumnNamesNext(): boolean {
-    if (!this.isNext(T.LeftParen)) return !this.isNext(K.partition);
+    if (!this.isNext(T.LeftParen)) return !this.isNext(K.partition) && !this.isNext(K.of);
     const third = this.LA(3).tokenType;
     return third === T.Comma || (third === T.RightParen && !this.isSecond(T.RightParen));
   }
@@ -112,9 +112,19 @@ export abstract class CreateGrammar extends TuningGrammar {
   > = this.RULE(
     'createTableColumns',
     (opening: Opening = NO_OPENING, ifNotExists: boolean, name: QualifiedName): Statement => {
+      let ofType: CreateTable['ofType'];
       let partitionOf: CreateTable['partitionOf'];
       const elements = this.OR<TableElements>([
         { ALT: () => this.SUBRULE(this.tableElements) },
+        {
+          ALT: () => {
+            this.CONSUME(K.of);
+            const type = this.SUBRULE(this.qualifiedName);
+            const { columns, constraints } = this.SUBRULE(this.optionElements);
+            ofType = { type, columns };
+            return { columns: [], constraints, like: [] };
+          },
+        },
         {
           ALT: () => {
             partitionOf = this.SUBRULE(this.partitionOf);
@@ -124,7 +134,8 @@ export abstract class CreateGrammar extends TuningGrammar {
       ]);
       const inherits = this.OPTION(() => {
         const token = this.CONSUME(K.inherits);
-        if (!this.RECORDING_PHASE && partitionOf !== undefined) throw this.syntaxErrorAt(token);
+        if (!this.RECORDING_PHASE && (partitionOf ?? ofType) !== undefined)
+          throw this.syntaxErrorAt(token);
         this.CONSUME(T.LeftParen);
         const parents = this.SUBRULE(this.qualifiedNameList);
         this.CONSUME(T.RightParen);
@@ -149,6 +160,7 @@ export abstract class CreateGrammar extends TuningGrammar {
         like: elements.like,
         inherits: inherits ?? [],
         partitionOf,
+        ofType,
         partitionBy,
         storage: storage ?? [],
         onCommit,

@@ -318,8 +318,11 @@ export abstract class OperandGrammar extends CallGrammar {
       }
       const subscripted = this.OPTION2({
         GATE: () => !isStar,
-        DEF: () =>
-          this.SUBRULE(this.subscripts, { ARGS: [{ kind: 'column ref', parts, position }] }),
+        DEF: () => {
+          const ref: Expr = { kind: 'column ref', parts, position };
+          const part = this.SUBRULE(this.subscripts, { ARGS: [ref] });
+          return this.SUBRULE(this.indirection, { ARGS: [part] });
+        },
       });
       if (subscripted !== undefined) return subscripted;
       if (isStar) return { kind: 'star ref', qualifier: parts, position };

@@ -110,6 +110,16 @@ export abstract class OwnTypeGrammar extends PartitionGrammar {
       ]),
   );
 
+  /** `OF type`; undefined: `NOT OF`. */
+  protected readonly typeOfTable: Rule<QualifiedName | undefined> = this.RULE(
+    'typeOfTable',
+    (): QualifiedName | undefined =>
+      this.OR<QualifiedName | undefined>([
+        { ALT: () => (this.CONSUME(K.of), this.SUBRULE(this.qualifiedName)) },
+        { ALT: () => (this.CONSUME(K.not), this.CONSUME1(K.of), undefined) },
+      ]),
+  );
+
   protected readonly domainDefinition: Rule<WrittenDomain> = this.RULE(
     'domainDefinition',
     (): WrittenDomain => {

@@ -8,6 +8,11 @@ import { TableGrammar } from './grammar-table.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 
+interface OptionElements {
+  readonly columns: ColumnOptions[];
+  readonly constraints: TableConstraint[];
+}
+
 export abstract class PartitionGrammar extends TableGrammar {
   protected readonly partitionBy: Rule<PartitionBy> = this.RULE('partitionBy', (): PartitionBy => {
     this.CONSUME(K.partition);
@@ -20,26 +25,35 @@ export abstract class PartitionGrammar extends TableGrammar {
     this.CONSUME(K.partition);
     this.CONSUME(K.of);
     const parent = this.SUBRULE(this.qualifiedName);
-    const columns: ColumnOptions[] = [];
-    const constraints: TableConstraint[] = [];
-    this.OPTION(() => {
-      this.CONSUME(T.LeftParen);
-      this.AT_LEAST_ONE_SEP({
-        SEP: T.Comma,
-        DEF: () => {
-          this.OR([
-            {
-              GATE: () => this.isConstraintNext(),
-              ALT: () => constraints.push(this.SUBRULE(this.tableConstraint)),
-            },
-            { ALT: () => columns.push(this.SUBRULE(this.columnOptions)) },
-          ]);
-        },
-      });
-      this.CONSUME(T.RightParen);
-    });
+    const { columns, constraints } = this.SUBRULE(this.optionElements);
     return { parent, columns, constraints, bound: this.SUBRULE(this.partitionBound) };
   });
+
+  /** What may be said of a table whose columns are given. */
+  protected readonly optionElements: Rule<OptionElements> = this.RULE(
+    'optionElements',
+    (): OptionElements => {
+      const columns: ColumnOptions[] = [];
+      const constraints: TableConstraint[] = [];
+      this.OPTION(() => {
+        this.CONSUME(T.LeftParen);
+        this.AT_LEAST_ONE_SEP({
+          SEP: T.Comma,
+          DEF: () => {
+            this.OR([
+              {
+                GATE: () => this.isConstraintNext(),
+                ALT: () => constraints.push(this.SUBRULE(this.tableConstraint)),
+              },
+              { ALT: () => columns.push(this.SUBRULE(this.columnOptions)) },
+            ]);
+          },
+        });
+        this.CONSUME(T.RightParen);
+      });
+      return { columns, constraints };
+    },
+  );
 
   protected readonly columnOptions: Rule<ColumnOptions> = this.RULE(
     'columnOptions',

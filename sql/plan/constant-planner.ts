@@ -51,7 +51,8 @@ import { NO_ROW } from '../compile/frame.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeRenamed, withTypeSchemas } from './renamed-types.ts';
 import { typesHeldBy } from '../catalog/held-types.ts';
-import { typesWith, valueAsNow, withTypeNow } from '../types/made-types.ts';
+import { valueAsNow } from '../types/made-types.ts';
+import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
 
 export class ConstantPlanner {
@@ -221,11 +222,12 @@ function withType(
   before: SqlType,
   after: SqlType,
 ): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes'> {
+  const typeAfter = typesAfter(before, after);
   const columns = table.columns.map((column) => {
     const { defaultSql: sql, defaultTypes: named, generatedSql } = column;
-    const type = withTypeNow(column.type, after);
+    const type = typeAfter(column.type);
     const missing = valueAsNow(column.missing, column.type, type);
-    const changed = { ...column, type, missing, defaultTypes: typesWith(named, after) };
+    const changed = { ...column, type, missing, defaultTypes: named?.map(typeAfter) };
     if (generatedSql !== undefined) {
       const { ctx } = bindGenerated(table, column, parseExpression(generatedSql), generatedSql);
       return { ...changed, generatedSql: withTypeRenamed(generatedSql, ctx.labels, before, after) };
@@ -238,12 +240,12 @@ function withType(
   const checks = table.checks.map((check) => {
     const { ctx } = bindRow(table, parseExpression(check.sql), check.sql, 'check constraints');
     const sql = withTypeRenamed(check.sql, ctx.labels, before, after);
-    return { ...check, sql, types: typesWith(check.types, after) };
+    return { ...check, sql, types: check.types?.map(typeAfter) };
   });
   const expressionAfter = ({ sql, type }: IndexExpression): IndexExpression => {
     const { ctx } = bindValue(table, parseExpression(sql), sql, 'index expressions');
     const now = withTypeRenamed(sql, ctx.labels, before, after);
-    return { sql: now, type: withTypeNow(type, after) };
+    return { sql: now, type: typeAfter(type) };
   };
   const conditionAfter = (sql: string): string => {
     const { ctx } = bindRow(table, parseExpression(sql), sql, 'index predicates');

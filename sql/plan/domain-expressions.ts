@@ -7,8 +7,8 @@ import { SqlError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print.ts';
-import type { DomainCheck, DomainDefinition } from '../types/made-types.ts';
-import { definitionWith } from '../types/made-types.ts';
+import type { Domain, DomainCheck, TypeMap } from '../types/made-types.ts';
+import { withTypeNow } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { withTypeRenamed, withTypeSchemas } from './renamed-types.ts';
 
@@ -22,22 +22,22 @@ export function domainCheckSql(expr: Expr, base: SqlType, types: readonly SqlTyp
   return printExpression(withTypeSchemas(expr, [base, ...types]));
 }
 
-/** The domain once a type within it is another, with expressions that say the same as before. */
-export function domainWithType(
-  domain: DomainDefinition,
-  before: SqlType,
-  after: SqlType,
-): DomainDefinition {
+/** Types once one within them is another: the expressions of their domains say the same as before. */
+export function typesAfter(before: SqlType, after: SqlType): TypeMap {
+  return withTypeNow(after, (domain) => retold(domain, before, after));
+}
+
+function retold(domain: Domain, before: SqlType, after: SqlType): Domain {
   const { base, defaultSql, defaultTypes = [] } = domain;
   const checks = domain.checks.map((check): DomainCheck => {
     const { sql, types } = check;
     const { ctx } = bindDomainCondition(base, parseExpression(sql), sql, types);
     return { ...check, sql: withTypeRenamed(sql, ctx.labels, before, after) };
   });
-  if (defaultSql === undefined) return definitionWith({ ...domain, checks }, after);
+  if (defaultSql === undefined) return { ...domain, checks };
   const ctx = contextOf(defaultSql, [base, ...defaultTypes]);
   const binder = new ExpressionBinder(ctx, new Scope().in('DEFAULT expressions'));
   tryCoerce(ctx, binder.placed(parseExpression(defaultSql)), base, 'assignment');
   const sql = withTypeRenamed(defaultSql, ctx.labels, before, after);
-  return definitionWith({ ...domain, checks, defaultSql: sql }, after);
+  return { ...domain, checks, defaultSql: sql };
 }

@@ -49,7 +49,7 @@ export function withTypeRenamed(
       return Object.fromEntries(Object.entries(node).map(([key, part]) => [key, change(part)]));
     }
     if (keepsTexts || !holdsType(type, old.oid)) return node;
-    const to = withTypeNow(type, after);
+    const to = withTypeNow(after)(type);
     const datum = valueAsNow(decodeText(type, value, FOLD_CONTEXT), type, to);
     return { ...node, value: encodeText(to, datum, FOLD_CONTEXT) };
   };

@@ -76,6 +76,7 @@ import { checkGenerated, dropExpression, mustLetConvert } from './generated-colu
 import { takeOverIndex } from './index-options.ts';
 import { descendantsOf } from './family-links.ts';
 import { mustBeInRanges } from '../catalog/temporary/kept-apart.ts';
+import { refuseForTypedTable, setTableType } from './typed-tables.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -164,7 +165,11 @@ function isMove(action: AlterTableAction): action is Action<'rename table'> {
 /** False when the action has nothing to do. */
 export function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<boolean> {
   const { builder } = alteration;
+  refuseForTypedTable(builder, action);
   switch (action.kind) {
+    case 'of type':
+      yield* setTableType(alteration.editor, builder, action.type);
+      return true;
     case 'add column':
       return yield* addColumnAction(alteration, action);
     case 'drop column':

@@ -1,24 +1,31 @@
-/** Columns that go with what their type is made of. */
+/** Columns that go, or change, with what their type is made of. */
 import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { alterTable } from './alter-table.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import type { AlterTableAction } from '../parser/ast-schema.ts';
+import { withItsType } from './typed-tables.ts';
 
 export function dropColumn(
   editor: SchemaEditor,
   table: TableDescriptor,
   name: string,
 ): Steps<void> {
-  const { schema, name: tableName } = table;
   const position = 0;
   const column = { name, position };
-  return alterTable(editor, {
-    kind: 'alter table',
-    objectType: 'table',
-    ifExists: false,
-    only: false,
-    position,
-    table: { catalog: undefined, schema, name: tableName, position },
-    actions: [{ kind: 'drop column', ifExists: true, column, cascade: true, position }],
-  });
+  return alterColumns(editor, table, [
+    { kind: 'drop column', ifExists: true, column, cascade: true, position },
+  ]);
+}
+
+/** Also those of a typed table. */
+export function alterColumns(
+  editor: SchemaEditor,
+  { id, schema, name }: TableDescriptor,
+  actions: readonly AlterTableAction[],
+): Steps<void> {
+  const position = 0;
+  const table = { catalog: undefined, schema, name, position };
+  const how = { kind: 'alter table', objectType: 'table', ifExists: false, only: false } as const;
+  return withItsType(editor, id, () => alterTable(editor, { ...how, table, actions, position }));
 }

@@ -10,6 +10,8 @@ import { categoryOf, displayName } from '../types/sql-type.ts';
 import { collatedType } from './create-table.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { alterColumns } from './columns-gone.ts';
+import { actionFor, tablesOfType } from './typed-tables.ts';
 
 const ATTRIBUTES_MAX = 1600;
 
@@ -67,7 +69,15 @@ export function* alterAttributes(
   const { attributes = [], nextAttributeId = 1 } = type;
   let all: Attributes = { attributes, nextAttributeId };
   for (const change of changes) all = yield* changed(editor, type.name, all, change);
+  const tables = yield* tablesOfType(editor, type.id);
+  if (tables.length > 0 && changes.some(({ cascade }) => !cascade)) {
+    const message = `cannot alter type "${type.name}" because it is the type of a typed table`;
+    throw new SqlError(SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST, message, {
+      hint: 'Use ALTER ... CASCADE to alter the typed tables too.',
+    });
+  }
   yield* editor.writeType({ ...type, ...all, version: type.version + 1 });
+  for (const table of tables) yield* alterColumns(editor, table, changes.map(actionFor));
 }
 
 function* changed(

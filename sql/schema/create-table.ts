@@ -38,6 +38,7 @@ import { indexOptionsOf } from './index-options.ts';
 import { exclusionIndexOf } from './exclusion.ts';
 import { namesOfElements } from './index-columns.ts';
 import { onCommitOf, schemaOfNew } from './temporary-objects.ts';
+import { columnsOfType } from './typed-tables.ts';
 
 /** Undefined: it is there already. `inherit` gives it the columns of its parents, and leaves what is still to be done. */
 export function* createTable(
@@ -52,6 +53,11 @@ export function* createTable(
   const statement = yield* inherit(builder);
   const { schema } = builder;
   const constraints: TableConstraint[] = [];
+  for (const column of statement.ofType
+    ? yield* columnsOfType(editor, builder, statement.ofType)
+    : []) {
+    yield* addColumn(editor, builder, { schema, constraints, ...column });
+  }
   const likes = new Map<LikeClause, TableDescriptor | undefined>();
   const elements = [...statement.columns, ...statement.like];
   for (const column of elements.sort((a, b) => a.position - b.position)) {
@@ -130,6 +136,8 @@ function* placed<T>(editor: SchemaEditor, position: number, steps: Steps<T>): St
 interface ColumnToAdd {
   readonly schema: string;
   readonly definition: ColumnDefinition;
+  /** In place of the one that the definition names. */
+  readonly type?: SqlType;
   /** Receives the constraints that concern the table. */
   readonly constraints: TableConstraint[];
 }
@@ -138,13 +146,13 @@ interface ColumnToAdd {
 export function* addColumn(
   editor: SchemaEditor,
   builder: TableBuilder,
-  { schema, definition, constraints }: ColumnToAdd,
+  { schema, definition, constraints, type: given }: ColumnToAdd,
 ): Steps<ColumnDescriptor> {
   const serial = serialType(definition.type);
   const { at } = editor.ports;
   const types = yield* editor.typesFor(definition.type);
   const named =
-    serial ?? at(definition.type.position, () => resolveTypeName(definition.type, types));
+    given ?? serial ?? at(definition.type.position, () => resolveTypeName(definition.type, types));
   const type = yield* collatedType(editor, named, definition.collation);
   if (type.name === 'unknown' || type.name === 'void') {
     throw new SqlError(

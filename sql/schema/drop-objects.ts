@@ -7,7 +7,11 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Truncate } from '../parser/ast-change.ts';
 import type { QualifiedName } from '../parser/ast.ts';
 import type { Drop } from '../parser/ast-schema.ts';
-import type { SequenceDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type {
+  SequenceDescriptor,
+  TableDescriptor,
+  TypeDescriptor,
+} from '../catalog/descriptors.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
 import { dependentsOfCollation, dropCollation, dropCollations } from './collations.ts';
@@ -31,6 +35,7 @@ import { defaultOf, usersOf } from './sequence-uses.ts';
 import { dropOneView, readersAsDependents } from './view-changes.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { SYSTEM_SCHEMAS } from '../catalog/txn-catalog.ts';
+import { tablesOfType } from './typed-tables.ts';
 
 export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void> {
   if (statement.objectType === 'schema') {
@@ -38,7 +43,7 @@ export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void>
     return;
   }
   if (statement.objectType === 'type' || statement.objectType === 'domain') {
-    yield* dropTypes(editor, statement);
+    yield* dropTypes(editor, statement, (type) => typedTablesOf(editor, type, new Set()));
     return;
   }
   if (statement.objectType === 'collation') {
@@ -165,6 +170,21 @@ function* dropAlone(editor: SchemaEditor, id: number, gone: ReadonlySet<number>)
   }
 }
 
+function* typedTablesOf(
+  editor: SchemaEditor,
+  type: TypeDescriptor,
+  gone: ReadonlySet<number>,
+): Steps<readonly Dependent[]> {
+  const tables = type.attributes === undefined ? [] : yield* tablesOfType(editor, type.id);
+  return tables
+    .filter(({ id }) => !gone.has(id))
+    .map((table) => ({
+      what: `table ${editor.shown(table)}`,
+      on: `type ${editor.shown(type)}`,
+      drop: () => dropOneTable(editor, table, { cascade: true, gone }),
+    }));
+}
+
 function* dropOneSequence(
   editor: SchemaEditor,
   sequence: SequenceDescriptor,
@@ -234,7 +254,10 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
     dependents.push(...(yield* readersOfExtension(editor, extension, gone)));
   }
   for (const object of objects) {
-    if (object.kind === 'type') dependents.push(...(yield* dependentsOf(editor, object, gone)));
+    if (object.kind === 'type') {
+      dependents.push(...(yield* dependentsOf(editor, object, gone)));
+      dependents.push(...(yield* typedTablesOf(editor, object, gone)));
+    }
     if (object.kind === 'collation') {
       dependents.push(...(yield* dependentsOfCollation(editor, object, gone)));
     }

@@ -224,7 +224,12 @@ function notDomain(name: QualifiedName): SqlError {
   return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${shownName(name)}" is not a domain`);
 }
 
-export function* dropTypes(editor: SchemaEditor, statement: Drop): Steps<void> {
+/** `typedTables`: those that are OF a type. */
+export function* dropTypes(
+  editor: SchemaEditor,
+  statement: Drop,
+  typedTables: (type: TypeDescriptor) => Steps<readonly Dependent[]>,
+): Steps<void> {
   const found: TypeDescriptor[] = [];
   for (const name of statement.names) {
     const type = yield* findToDrop(editor, name, statement.ifExists);
@@ -239,7 +244,9 @@ export function* dropTypes(editor: SchemaEditor, statement: Drop): Steps<void> {
   const target = found.length === 1 ? `type ${shownType(editor, typeOf(only))}` : undefined;
   const dependents: Dependent[] = [];
   const gone = new Set(found.map(({ id }) => id));
-  for (const type of found) dependents.push(...(yield* dependentsOf(editor, type, gone)));
+  for (const type of found) {
+    dependents.push(...(yield* dependentsOf(editor, type, gone)), ...(yield* typedTables(type)));
+  }
   yield* dropDependents(editor, target, dependents, statement.cascade);
   for (const type of found) yield* dropType(editor, type);
 }

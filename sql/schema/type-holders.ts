@@ -6,7 +6,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { NamesThen, queryOf } from '../binder/views.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
-import { typeKeyName } from '../catalog/descriptors.ts';
+import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
 import { conditionsIn } from '../catalog/held-by-policies.ts';
 import { rowTypesHeldBy, typesHeldBy } from '../catalog/held-types.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
@@ -14,11 +14,11 @@ import { TableBuilder } from '../catalog/table-builder.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { domainWithType } from '../plan/domain-expressions.ts';
+import { typesAfter } from '../plan/domain-expressions.ts';
 import { ENUM_ARRAYS, keepsLabels } from '../types/enumeration.ts';
-import { fieldsWith, holdsType, madeName, partsOf } from '../types/made-types.ts';
+import { hasCollatedFields, holdsType, madeName, mapFields, partsOf } from '../types/made-types.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
-import { displayName, typeOid } from '../types/sql-type.ts';
+import { displayName, recordOf, typeOid } from '../types/sql-type.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
@@ -105,14 +105,16 @@ function refuseForStoredValues(
     held.kind === 'table' &&
     held.columns.some((each) => each.id === id && each.defaultSql !== undefined);
   const isConverted = has.some(({ id, name, type }) => {
-    const was = had.find((field) => field.id === id) ?? had.find((field) => field.name === name);
+    // A column that has been converted has another id.
+    const before = held.kind === 'table' ? had.find((field) => field.name === name) : undefined;
+    const was = had.find((field) => field.id === id) ?? before;
     return was === undefined ? isFilled(id) : was.id !== id || !isSameType(was.type, type);
   });
   const isGone = ({ id }: RecordField): boolean => has.every((field) => field.id !== id);
-  const hasCollation = has.some(({ type }) => type.collation?.locale !== undefined);
+  const hasCollation = hasCollatedFields(recordOf(has));
   for (const table of holders) {
     if (table.kind !== 'table') continue;
-    const column = table.columns.find(({ type }) => holdsType(type, held.id));
+    const column = table.columns.findLast(({ type }) => holdsType(type, held.id));
     if (column !== undefined && isConverted) {
       const uses = held.kind === 'type' ? 'it' : 'its row type';
       const place = `column "${table.name}.${column.name}" uses ${uses}`;
@@ -147,12 +149,14 @@ function* renew(editor: SchemaEditor, holder: Descriptor, old: SqlType, now: Sql
     stillMeant(editor, holder, old, () => expressions.withType(changed, now, now));
     yield* editor.writeTable(changed);
   } else if (holder.kind === 'view') {
-    const columns = fieldsWith(holder.columns, now);
+    const columns = mapFields(holder.columns, typesAfter(old, now));
     yield* editor.writeView({ ...holder, columns, version }, holder);
   } else if (holder.kind === 'type') {
-    const domain = holder.domain && domainWithType(holder.domain, old, now);
-    stillMeant(editor, holder, old, () => domain && domainWithType(domain, now, now));
-    const attributes = holder.attributes && fieldsWith(holder.attributes, now);
+    const typeAfter = typesAfter(old, now);
+    const changed = typeAfter(typeOf(holder));
+    stillMeant(editor, holder, old, () => typesAfter(now, now)(changed));
+    const { domain } = changed;
+    const attributes = holder.attributes && mapFields(holder.attributes, typeAfter);
     yield* editor.writeType({ ...holder, domain, attributes, version });
   }
 }

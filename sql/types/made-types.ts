@@ -103,40 +103,47 @@ export function hasDomains({ domain, element, fields }: SqlType): boolean {
   return fields?.some((field) => hasDomains(field.type)) === true;
 }
 
-/** The type with `now` wherever it has an earlier state of that; the same object where it has none. */
-export function withTypeNow(type: SqlType, now: SqlType): SqlType {
-  const oid = madeName(now)?.oid ?? 0;
-  if (!holdsType(type, oid)) return type;
-  const { domain, element, fields = [], collation } = type;
-  const collated = (made: SqlType): SqlType =>
-    collation === undefined ? made : { ...made, collation };
-  if (madeName(type)?.oid === oid) return collated(now);
-  if (domain !== undefined) return collated(domainType(definitionWith(domain, now)));
-  if (element !== undefined) return collated(arrayOf(withTypeNow(element, now)) ?? type);
-  return { ...type, fields: fieldsWith(fields, now) };
+/** Rows compare by the collations of their fields, whereas keys are in the order of code points. */
+export function hasCollatedFields({ element, fields = [] }: SqlType): boolean {
+  if (element !== undefined) return hasCollatedFields(element);
+  return fields.some(({ type }) => type.collation?.locale !== undefined || hasCollatedFields(type));
 }
 
-export function definitionWith<T extends DomainDefinition>(domain: T, now: SqlType): T {
+export type TypeMap = (type: SqlType) => SqlType;
+
+/**
+ * Gives a type with `now` wherever it has an earlier state of that; the same object where it has none. `retold`: a domain
+ * on the way, with expressions that fit.
+ */
+export function withTypeNow(now: SqlType, retold = (domain: Domain): Domain => domain): TypeMap {
+  const oid = madeName(now)?.oid ?? 0;
+  const map: TypeMap = (type) => {
+    if (!holdsType(type, oid)) return type;
+    const { domain, element, fields = [], collation } = type;
+    const collated = (made: SqlType): SqlType =>
+      collation === undefined ? made : { ...made, collation };
+    if (madeName(type)?.oid === oid) return collated(now);
+    if (domain !== undefined) return collated(domainType(mapDomain(retold(domain), map)));
+    if (element !== undefined) return collated(arrayOf(map(element)) ?? type);
+    return { ...type, fields: mapFields(fields, map) };
+  };
+  return map;
+}
+
+function mapDomain(domain: Domain, map: TypeMap): Domain {
   return {
     ...domain,
-    base: withTypeNow(domain.base, now),
-    defaultTypes: typesWith(domain.defaultTypes, now),
-    checks: domain.checks.map((check) => ({ ...check, types: typesWith(check.types, now) })),
+    base: map(domain.base),
+    defaultTypes: domain.defaultTypes?.map(map),
+    checks: domain.checks.map((check) => ({ ...check, types: check.types?.map(map) })),
   };
 }
 
-export function typesWith(
-  types: readonly SqlType[] | undefined,
-  now: SqlType,
-): readonly SqlType[] | undefined {
-  return types?.map((type) => withTypeNow(type, now));
-}
-
-export function fieldsWith<T extends { readonly type: SqlType }>(
+export function mapFields<T extends { readonly type: SqlType }>(
   fields: readonly T[],
-  now: SqlType,
+  map: TypeMap,
 ): T[] {
-  return fields.map((field) => ({ ...field, type: withTypeNow(field.type, now) }));
+  return fields.map((field) => ({ ...field, type: map(field.type) }));
 }
 
 /** A value of a type as one of another state of it: fields that have come are NULL. */

@@ -151,6 +151,8 @@ function code(letter: string): number {
 function* typeInputAndOutput(): Iterable<NamedFunction> {
   const cstring = pseudoType('cstring');
   const internal = pseudoType('internal');
+  yield plain('domain_in', [cstring, 26, 23], pseudoType('any'));
+  yield plain('domain_recv', [internal, 26, 23], pseudoType('any'));
   for (const type of [...allTypes(), CITEXT, HSTORE]) {
     for (const [i, name] of typeFunctions(type).entries()) {
       const isIn = i % 2 === 0;

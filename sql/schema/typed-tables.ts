@@ -1,0 +1,160 @@
+/** Tables that are OF a composite type: their columns are its attributes, and change only with these. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { Attribute, TableDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
+import { columnsByName, typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
+import { resolveTypeName } from '../catalog/type-names.ts';
+import { SqlError, datatypeMismatch, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { AlterTableAction, ColumnDefinition } from '../parser/ast-schema.ts';
+import type { AttributeChange, OfType } from '../parser/ast-types.ts';
+import type { QualifiedName, TypeName } from '../parser/ast.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName, typeOid } from '../types/sql-type.ts';
+import { mustUseType } from './roles/type-usage.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+interface TypedColumn {
+  readonly definition: ColumnDefinition;
+  readonly type: SqlType;
+}
+
+/** Makes the table one of the type, and says which columns it is to have. */
+export function* columnsOfType(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  { type: name, columns }: OfType,
+): Steps<readonly TypedColumn[]> {
+  const { id, attributes = [] } = yield* mustComposite(editor, name);
+  builder.setTraits({ ofTypeId: id });
+  for (const column of columns) {
+    if (attributes.every((each) => each.name !== column.name)) {
+      throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${column.name}" does not exist`);
+    }
+    if (column.constraints.some(({ kind }) => kind === 'identity' || kind === 'generated')) {
+      throw notSupported('identity and generated columns are not supported on typed tables');
+    }
+    if (columns.some((other) => other !== column && other.name === column.name)) {
+      const message = `column "${column.name}" specified more than once`;
+      throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, message);
+    }
+  }
+  return attributes.map(({ name: column, type }) => {
+    const { constraints = [], position = 0 } = columns.find((each) => each.name === column) ?? {};
+    const written = { name: column, type: asTypeName(name), collation: undefined };
+    return { definition: { ...written, constraints, position }, type };
+  });
+}
+
+function asTypeName(name: QualifiedName): TypeName {
+  return { ...name, modifiers: [], arrayDimensions: 0, intervalFields: undefined };
+}
+
+function* mustComposite(editor: SchemaEditor, name: QualifiedName): Steps<TypeDescriptor> {
+  const found = yield* editor.findType(name.schema, typeKeyName(name.name));
+  if (found?.attributes !== undefined) {
+    yield* mustUseType(editor, typeOf(found));
+    return found;
+  }
+  const type = resolveTypeName(asTypeName(name), yield* editor.typesFor(asTypeName(name)));
+  const message = `type ${displayName(type)} is not a composite type`;
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
+}
+
+/** ALTER TABLE ... OF; `name` undefined: NOT OF. */
+export function* setTableType(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  name: QualifiedName | undefined,
+): Steps<void> {
+  if (name === undefined && builder.traits?.ofTypeId === undefined) {
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${builder.name}" is not a typed table`);
+  }
+  const type = name && (yield* mustComposite(editor, name));
+  if (type !== undefined) mustFit(builder.finish(), type.attributes ?? []);
+  builder.setTraits({ ofTypeId: type?.id });
+}
+
+function mustFit(table: TableDescriptor, attributes: readonly Attribute[]): void {
+  const columns = columnsByName(table);
+  const keyOf = (type: SqlType): string =>
+    `${typeOid(type)} ${type.modifier} ${type.collation?.oid}`;
+  for (const [i, { name, type }] of attributes.entries()) {
+    const column = columns[i];
+    if (column === undefined) throw datatypeMismatch(`table is missing column "${name}"`);
+    if (column.name !== name) {
+      throw datatypeMismatch(`table has column "${column.name}" where type requires "${name}"`);
+    }
+    if (keyOf(column.type) !== keyOf(type)) {
+      throw datatypeMismatch(`table "${table.name}" has different type for column "${name}"`);
+    }
+  }
+  const extra = columns[attributes.length];
+  if (extra !== undefined) throw datatypeMismatch(`table has extra column "${extra.name}"`);
+}
+
+const OF_THE_TYPE: Partial<Record<AlterTableAction['kind'], string>> = {
+  'add column': 'add column to',
+  'drop column': 'drop column from',
+  'rename column': 'rename column of',
+  'set type': 'alter column type of',
+};
+
+export function refuseForTypedTable({ traits }: TableBuilder, { kind }: AlterTableAction): void {
+  const what = traits?.ofTypeId === undefined ? undefined : OF_THE_TYPE[kind];
+  if (what === undefined) return;
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `cannot ${what} typed table`);
+}
+
+export function* tablesOfType(editor: SchemaEditor, id: number): Steps<readonly TableDescriptor[]> {
+  const all = yield* editor.ports.catalog.all();
+  return all
+    .filter((each) => each.kind === 'table')
+    .filter(({ traits }) => traits?.ofTypeId === id);
+}
+
+/** `work` changes the columns of the table as the attributes of its type change. */
+export function* withItsType(
+  editor: SchemaEditor,
+  id: number,
+  work: () => Steps<void>,
+): Steps<void> {
+  const ofTypeId = yield* replaceType(editor, id, undefined);
+  yield* work();
+  yield* replaceType(editor, id, ofTypeId);
+}
+
+/** Gives the one that it had. */
+function* replaceType(
+  editor: SchemaEditor,
+  id: number,
+  ofTypeId: number | undefined,
+): Steps<number | undefined> {
+  const table = yield* editor.ports.catalog.descriptorInTxn(id);
+  if (table?.kind !== 'table' || table.traits?.ofTypeId === ofTypeId) return ofTypeId;
+  const builder = TableBuilder.change(table);
+  builder.setTraits({ ofTypeId });
+  yield* editor.writeTable(builder.finish());
+  return table.traits?.ofTypeId;
+}
+
+/** What the change of an attribute is for a table of the type. */
+export function actionFor(change: AttributeChange): AlterTableAction {
+  const position = 0;
+  const column = { name: change.name, position };
+  switch (change.kind) {
+    case 'add': {
+      const { type, collation } = change;
+      const definition = { ...column, type, collation, constraints: [] };
+      return { kind: 'add column', ifNotExists: false, column: definition, position };
+    }
+    case 'set type': {
+      const { type, collation } = change;
+      return { kind: 'set type', column, type, collation, using: undefined, position };
+    }
+    case 'drop':
+      return { kind: 'drop column', ifExists: change.ifExists, column, cascade: true, position };
+    case 'rename':
+      return { kind: 'rename column', from: column, to: { name: change.to, position }, position };
+  }
+}
