@@ -38,6 +38,8 @@ import type { ArrayValue } from '../types/datum.ts';
 import type { SqlType, TypeName } from '../types/sql-type.ts';
 import { TEXT, isIntegerType } from '../types/sql-type.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
+import { CIDR, INET } from '../types/modules/inet.ts';
+import { endsOfNetwork, networksAround } from './network-bounds.ts';
 
 export interface Bound {
   readonly expr: Scalar;
@@ -385,6 +387,8 @@ function comparison(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): Found[]
   const { left, right, operator } = conjunct;
   const prefixOf = PREFIXES[operator.symbol];
   if (prefixOf !== undefined) return prefixRange(conjunct, own, prefixOf);
+  if (operator.leftType.oid === INET.oid && /^(<<|>>)=?$/.test(operator.symbol))
+    return containment(conjunct, own);
   const onLeft = keyColumn(left, own);
   const onRight = keyColumn(right, own);
   if (onLeft !== undefined && isOutside(right, own) && fits(onLeft.type, right.type)) {
@@ -450,6 +454,23 @@ function prefixRange(
     found.push({ column, condition: { ...base, kind: 'high', values, isInclusive: false } });
   }
   return found;
+}
+
+/** `address << network` and its kin, where one of the two is a column. */
+function containment(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): Found[] {
+  const { left, right, operator } = conjunct;
+  const [inner, outer] = operator.symbol.startsWith('<') ? [left, right] : [right, left];
+  const [address, network] = [keyColumn(inner, own), keyColumn(outer, own)];
+  const base = { conjunct, isArray: false, isInclusive: true, isExact: false };
+  if (address !== undefined && isOutside(outer, own)) {
+    const ends = endsOfNetwork(outer);
+    return (['low', 'high'] as const).map((kind) => {
+      return { column: address, condition: { ...base, kind, values: [ends[kind]] } };
+    });
+  }
+  if (network?.type.oid !== CIDR.oid || !isOutside(inner, own)) return [];
+  const values = [networksAround(inner)];
+  return [{ column: network, condition: { ...base, kind: 'equal', values, isArray: true } }];
 }
 
 const LAST_CODE_POINT = 0x10ffff;

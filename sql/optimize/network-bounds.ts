@@ -1,0 +1,33 @@
+/** Where an index has the addresses that lie in a network, and the networks that an address lies in. */
+import type { Scalar } from '../algebra/scalar.ts';
+import { callOf } from '../binder/call-of.ts';
+import { listArray } from '../types/array.ts';
+import type { Datum } from '../types/datum.ts';
+import { INET, packIp, unpackIp } from '../types/modules/inet.ts';
+import { hostMask, networkOf } from '../types/modules/ip-address.ts';
+import type { IpAddress } from '../types/modules/ip-address.ts';
+import { arrayOf } from '../types/sql-type.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { must } from '../../src/base/assert.ts';
+
+function derived(name: string, type: SqlType, of: Scalar, make: (ip: IpAddress) => Datum): Scalar {
+  return callOf(name, type, [of], ([ip = null]) => make(unpackIp(ip)));
+}
+
+/** The least and the greatest value of `inet` within a network. */
+export function endsOfNetwork(network: Scalar): { readonly low: Scalar; readonly high: Scalar } {
+  return {
+    low: derived('first address', INET, network, (ip) => packIp(networkOf(ip))),
+    high: derived('last address', INET, network, (ip) => {
+      return packIp({ width: ip.width, address: ip.address | hostMask(ip), bits: ip.width });
+    }),
+  };
+}
+
+/** An array of all values of `cidr` that have the address within them. */
+export function networksAround(address: Scalar): Scalar {
+  return derived('networks around', must(arrayOf(INET)), address, (ip) => {
+    const length = ip.bits + 1;
+    return listArray(Array.from({ length }, (_, bits) => packIp(networkOf({ ...ip, bits }))));
+  });
+}
