@@ -10,6 +10,7 @@ import { run } from '../../src/base/steps.ts';
 import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { CollectingSink } from '../../src/sim/collecting-sink.ts';
 
 const TABLE = `CREATE EXTENSION citext; CREATE TABLE t (k int PRIMARY KEY, v int, w citext);
   INSERT INTO t SELECT i, 0, 'A' FROM generate_series(1, 100) i`;
@@ -62,6 +63,19 @@ it('a session that is not told makes nothing in a dropped database', async () =>
   expect(await at.all(admin, ['DROP DATABASE shop'])).toEqual(['DROP DATABASE']);
   const changes = ['INSERT INTO t VALUES (0)', 'CREATE TABLE u ()'];
   expect(await at.all(user, changes)).toEqual(['42P01', '3D000']);
+});
+
+it('a portal makes a database at once, also before its Sync', async () => {
+  const { at, admin } = await start();
+  const { session } = admin;
+  const create = async (): Promise<void> => {
+    await session.parse('', 'CREATE DATABASE early', []);
+    await session.bind('', '', []);
+    await session.execute('', 0, false, new CollectingSink(() => session.format()));
+  };
+  await at.world.settle(create());
+  session.fail();
+  expect(await at.all(admin, ['DROP DATABASE early'])).toEqual(['DROP DATABASE']);
 });
 
 it('who connects is held to what the database allows', async () => {

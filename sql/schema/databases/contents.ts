@@ -23,6 +23,7 @@ import type { Renumbering } from './renumbering.ts';
 import { renumbered, renumberedDescriptor } from './renumbering.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
 import type { NewFence } from '../../../src/kv/kv-client.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 
 /** Others have a turn after so many descriptors, or rows. */
 const DESCRIPTORS_AT_ONCE = 32;
@@ -136,8 +137,13 @@ function* copyIndex(
   }
 }
 
+function holdsIds({ oid, element, fields = [] }: SqlType): boolean {
+  const parts = [...(element === undefined ? [] : [element]), ...fields.map(({ type }) => type)];
+  return NAMES_OF_OBJECTS.has(oid) || parts.some(holdsIds);
+}
+
 function refuseNamesOfObjects({ schema, name, columns }: TableDescriptor): void {
-  const column = columns.find(({ type }) => NAMES_OF_OBJECTS.has((type.element ?? type).oid));
+  const column = columns.find(({ type }) => holdsIds(type));
   if (column === undefined) return;
   throw notSupported(
     `rows of table "${schema}.${name}" cannot be copied: column "${column.name}" holds OIDs`,

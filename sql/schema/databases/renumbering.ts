@@ -11,8 +11,8 @@ export type Renumbering = ReadonlyMap<number, number>;
 
 const OF_OBJECT = /^(id|oid)$|(Id|Oid)s?$/;
 const WITHIN_TABLE = /^next|([cC]olumn|[iI]ndex)Ids?$/;
-/** Fields whose values have an `id` that counts within their table. */
-const PARTS = new Set(['columns', 'primary', 'indexes']);
+/** Fields whose values have an `id` that counts within their table or type. */
+const PARTS = new Set(['columns', 'fields', 'primary', 'indexes']);
 
 /** Of an object, or of the type of its arrays. */
 export function renumbered(ids: Renumbering, id: number): number {

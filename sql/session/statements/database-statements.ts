@@ -15,20 +15,22 @@ import type { SeenSession } from '../peer-sessions.ts';
 import { allNodes, signalElsewhere, signalHere } from '../peer-sessions.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
+import type { RunMode } from './statement-runner.ts';
+import { commitBlock } from './transaction-statements.ts';
 
 /** A client that has just said goodbye may still be there: it is looked for again, less and less often. */
 const LEAVING_MS_MAX = 5000;
 const FIRST_PAUSE_MS = 1;
 const PAUSE_MS_MAX = 100;
 
-/** `isAlone`: it is a transaction by itself. */
+/** `isFirst`: it has begun the block, and no message has other statements beside it. */
 export function runDatabaseStatement(
   ctx: SessionContext,
   { editor, block }: { readonly editor: SchemaEditor; readonly block: TransactionBlock },
   statement: DatabaseStatement,
-  isAlone: boolean,
+  isFirst: boolean,
 ): Steps<void> {
-  if (!isAlone && statement.kind !== 'alter database') {
+  if (!isFirst && statement.kind !== 'alter database') {
     const message = `${statement.kind.toUpperCase()} cannot run inside a transaction block`;
     throw new SqlError(SQLSTATE.ACTIVE_SQL_TRANSACTION, message);
   }
@@ -37,6 +39,17 @@ export function runDatabaseStatement(
     lockRoles: () => wait(block.txn.lockTable(ROLES_ID, editor.ports.lock)),
   };
   return changeDatabase(editor, ports, statement);
+}
+
+/** Those that cannot run in a block commit at once, whatever comes before the next Sync. */
+export function* endDatabaseStatement(
+  ctx: SessionContext,
+  { kind }: DatabaseStatement,
+  mode: RunMode,
+): Steps<void> {
+  if (kind === 'alter database') return;
+  yield* commitBlock(ctx);
+  mode.pin();
 }
 
 function* othersLeft(ctx: SessionContext, database: number, isForced: boolean): Steps<number> {

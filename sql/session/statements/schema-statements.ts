@@ -48,7 +48,7 @@ import type { Job, RunMode } from './statement-runner.ts';
 import { findTable, sequenceNames } from '../table-lookup.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import type { DatabaseStatement } from '../../parser/ast-databases.ts';
-import { runDatabaseStatement } from './database-statements.ts';
+import { endDatabaseStatement, runDatabaseStatement } from './database-statements.ts';
 
 export type SchemaStatement =
   | RoleStatement
@@ -89,6 +89,8 @@ export function* runSchemaStatement(
 ): Steps<string> {
   const { sink } = mode;
   const isAlone = ctx.block === undefined && mode.isAlone;
+  // NB: the Sync behind a portal may not have come yet.
+  const isFirst = isAlone || (ctx.block === undefined && job.portal !== undefined);
   const isConcurrent = 'concurrently' in statement && statement.concurrently;
   if (isConcurrent && ctx.block?.isExplicit === true) {
     throw new SqlError(
@@ -117,9 +119,8 @@ export function* runSchemaStatement(
       buildLater: isAlone ? (build) => builds.push(build) : undefined,
     });
     yield* isAboutDatabase(statement)
-      ? runDatabaseStatement(ctx, { editor, block }, statement, isAlone)
+      ? runDatabaseStatement(ctx, { editor, block }, statement, isFirst)
       : apply(editor, statement);
-    yield* settleFamilies(editor);
     yield* settleFamilies(editor);
     for (const notice of notices) ctx.notice(sink, notice);
     return tagOf(statement);
@@ -127,6 +128,7 @@ export function* runSchemaStatement(
   const tag = yield* restarting(ctx, attempt);
   if (block.catalog.ownRoles !== undefined) ctx.settings.renewUser();
   for (const build of builds) yield* completeIndex(ctx, build, mode);
+  if (isAboutDatabase(statement)) yield* endDatabaseStatement(ctx, statement, mode);
   return tag;
 }
 
