@@ -4,6 +4,8 @@ import { serializationFailure } from '../errors/sql-error.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { sameType } from '../types/sql-type.ts';
 import type { Descriptor, TableDescriptor } from './descriptors.ts';
+import { must } from '../../src/base/assert.ts';
+import type { Place } from './family.ts';
 
 export interface Member {
   readonly table: TableDescriptor;
@@ -56,13 +58,33 @@ export function treeOf(
   return tree;
 }
 
+/** Where a partition is, and what lies beside it, is the same to it as to its parent. */
+function isInPlace({ id, family }: TableDescriptor, parent: TableDescriptor): boolean {
+  if (!isPartitioned(parent)) return true;
+  const textOf = (places: readonly Place[] = []): string =>
+    JSON.stringify(places.map(({ parentId, bound, beside }) => [parentId, bound, beside]));
+  return textOf(family?.places) === textOf([placeIn(parent, id), ...(parent.family?.places ?? [])]);
+}
+
+/** What the descriptor of a partitioned table says of one of its partitions. */
+export function placeIn({ id, family, referencedBy }: TableDescriptor, childId: number): Place {
+  const { key, children } = must(family);
+  const bound = must(children.find(({ tableId }) => tableId === childId)?.bound);
+  const others =
+    bound.kind === 'default' ? children.filter(({ tableId }) => tableId !== childId) : undefined;
+  const beside = others?.map((child) => must(child.bound));
+  return { parentId: id, key: must(key), bound, beside, referrers: referencedBy };
+}
+
 function fits(child: TableDescriptor, parent: TableDescriptor): boolean {
   const ordinals = ordinalsIn(child, parent);
   const hasColumns = parent.columns.every(({ isHidden, type }, i) => {
     const column = child.columns[ordinals[i] ?? -1];
     return isHidden || (column !== undefined && sameType(column.type, type));
   });
-  return hasColumns && child.family?.parentIds.includes(parent.id) === true;
+  return (
+    hasColumns && child.family?.parentIds.includes(parent.id) === true && isInPlace(child, parent)
+  );
 }
 
 /** All tables below one, by their ids, each behind a parent of it. Those that are gone are left out. */

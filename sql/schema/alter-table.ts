@@ -518,7 +518,7 @@ function* addConstraintAction(alteration: Alteration, constraint: TableConstrain
 }
 
 /** That the rows refer to others, once both tables are what they are to be. */
-export function verifyLater({ editor, verify }: Alteration, reference: Reference): void {
+function verifyLater({ editor, verify }: Alteration, reference: Reference): void {
   verify.push(() => verifyReference(editor, reference));
 }
 

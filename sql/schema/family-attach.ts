@@ -15,6 +15,7 @@ import { boundOf } from './partition-bounds.ts';
 import type { IndexOf } from './partition-parts.ts';
 import { indexesIn, isSameIndex } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { settleFamilies } from './family-passing.ts';
 
 export function* changeRelatives(
   editor: SchemaEditor,
@@ -98,6 +99,7 @@ function* detach(
   editor.mustBeChecked(child, 'ALTER TABLE');
   const references = yield* referencesAbove(editor, child);
   yield* unlink(editor, parent.id, child.id);
+  yield* settleFamilies(editor);
   for (const { from, key } of references) {
     try {
       yield* verifyPartsOf(editor, from.id, key.oid);

@@ -3,11 +3,10 @@
  * keys and their places. So no statement has to know of families to change these: it changes one table, and the others
  * follow here, in the same transaction. Columns are passed on by ALTER TABLE itself (family-alter.ts).
  */
-import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import { childIdsOf, columnIdIn, isPartitioned } from '../catalog/family-tree.ts';
-import type { PartitionKey, Place } from '../catalog/family.ts';
+import { childIdsOf, columnIdIn, isPartitioned, placeIn } from '../catalog/family-tree.ts';
+import type { PartitionKey } from '../catalog/family.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { testOfPlace } from '../exec/partition-routes.ts';
@@ -18,9 +17,12 @@ import { changeFamily, parentsOf, tableWithId } from './family-links.ts';
 import { checkKept, checkPartitioned, conditionOf, passedChecks } from './family-rules.ts';
 import { indexesIn, passForeignKeys, passIndexes } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import type { Reference } from './foreign-keys.ts';
+import { verifyReference } from './foreign-keys.ts';
 
 export function* settleFamilies(editor: SchemaEditor): Steps<void> {
   const { catalog, unsettled } = editor.ports;
+  const unverified: Reference[] = [];
   // NB: grows on the way.
   for (const [id, before] of unsettled) {
     unsettled.delete(id);
@@ -30,8 +32,10 @@ export function* settleFamilies(editor: SchemaEditor): Steps<void> {
     for (const parent of yield* parentsOf(editor, table)) {
       if (before?.family?.parentIds.includes(parent.id) === true) checkKept(parent, before, table);
     }
-    for (const child of concerned(table, before)) yield* passDown(editor, table, child);
+    for (const child of concerned(table, before)) yield* passDown(editor, table, child, unverified);
   }
+  // What they refer to may be of the same family.
+  for (const reference of unverified) yield* verifyReference(editor, reference);
 }
 
 /** The children that a change means something to: where only partitions have come or gone, these and the default. */
@@ -54,7 +58,12 @@ function concerned(table: TableDescriptor, before: TableDescriptor | undefined):
     .map(({ tableId }) => tableId);
 }
 
-function* passDown(editor: SchemaEditor, parent: TableDescriptor, childId: number): Steps<void> {
+function* passDown(
+  editor: SchemaEditor,
+  parent: TableDescriptor,
+  childId: number,
+  unverified: Reference[],
+): Steps<void> {
   const child = yield* tableWithId(editor, childId);
   yield* alterWith(editor, child, function* (alteration): Steps<boolean> {
     const changes = [yield* passChecks(alteration, false)];
@@ -62,7 +71,7 @@ function* passDown(editor: SchemaEditor, parent: TableDescriptor, childId: numbe
       changes.push(
         passPlaces(alteration, parent),
         yield* passIndexes(alteration, parent, child.family?.places === undefined),
-        passForeignKeys(alteration, parent),
+        passForeignKeys(alteration, parent, unverified),
       );
     }
     return changes.includes(true);
@@ -127,12 +136,4 @@ function passPlaces(alteration: Alteration, parent: TableDescriptor): boolean {
     });
   }
   return true;
-}
-
-function placeIn({ id, family, referencedBy }: TableDescriptor, childId: number): Place {
-  const { key, children } = must(family);
-  const bound = must(children.find(({ tableId }) => tableId === childId)?.bound);
-  const others = children.filter(({ tableId }) => tableId !== childId);
-  const beside = bound.kind === 'default' ? others.map((child) => must(child.bound)) : undefined;
-  return { parentId: id, key: must(key), bound, beside, referrers: referencedBy };
 }

@@ -10,8 +10,9 @@ import type {
 } from '../catalog/descriptors.ts';
 import { columnIdIn } from '../catalog/family-tree.ts';
 import type { Alteration } from './alter-table.ts';
-import { applyAction, verifyLater } from './alter-table.ts';
+import { applyAction } from './alter-table.ts';
 import { copyIndex } from './copy-table.ts';
+import type { Reference } from './foreign-keys.ts';
 
 export function indexesIn(
   table: Pick<TableDescriptor, 'hasPrimaryKey' | 'primary' | 'indexes'>,
@@ -107,8 +108,12 @@ function* makePart(
   return part;
 }
 
-/** True: something has changed. */
-export function passForeignKeys(alteration: Alteration, parent: TableDescriptor): boolean {
+/** True: something has changed. `unverified` gets the keys that are new. */
+export function passForeignKeys(
+  alteration: Alteration,
+  parent: TableDescriptor,
+  unverified: Reference[],
+): boolean {
   const { before, builder } = alteration;
   builder.foreignKeys = builder.foreignKeys.flatMap((own) => {
     if (own.parentOid === undefined) return own;
@@ -123,7 +128,7 @@ export function passForeignKeys(alteration: Alteration, parent: TableDescriptor)
     });
     const part = { ...(same ?? newKey(alteration, parent, key)), parentOid: key.oid };
     builder.foreignKeys = [...builder.foreignKeys.filter((own) => own !== same), part];
-    if (same === undefined) verifyLater(alteration, { from: before, key: part });
+    if (same === undefined) unverified.push({ from: before, key: part });
   }
   const { foreignKeys: had } = before;
   const { foreignKeys: has } = builder;

@@ -283,12 +283,19 @@ export class StatementNames implements CatalogNames, RightsPort {
   *renew(): Steps<boolean> {
     const { catalogCache } = this.#ctx.shared;
     let isOld = false;
-    for (const known of this.#taken) {
+    // Tables of one family have to fit each other, and were looked up one after the other.
+    const relatives = [...this.#found.values()].filter(
+      (each) => each?.kind === 'table' && each.family,
+    );
+    const asked =
+      this.#catalog?.isPrivate === true ? [] : relatives.filter((each) => each !== undefined);
+    for (const known of new Set([...this.#taken, ...asked])) {
       const { schema } = known;
       const name = keyNameOf(known);
       const now = yield* this.#with((catalog) => catalog.newestByName(schema, name));
       if (now?.descriptor.id === known.id && now.descriptor.version === known.version) continue;
       isOld = true;
+      for (const [key, each] of this.#found) if (each === known) this.#found.delete(key);
       catalogCache.forget(known.id);
       if (now !== undefined) catalogCache.put(now.descriptor);
     }
