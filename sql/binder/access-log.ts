@@ -9,6 +9,7 @@ import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
 import { systemPrivileges } from '../catalog/system/system-privileges.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
+import { kindOf } from '../catalog/table-kinds.ts';
 
 /** The rights that roles have now; whoever keeps a plan that was made by them has to see that they stay so. */
 export interface RightsPort {
@@ -107,7 +108,8 @@ export function mustHave(
   letter: string,
   names: readonly string[],
 ): void {
-  if (!has(rights, relation, letter, names)) throw permissionDenied(relation.kind, relation.name);
+  if (!has(rights, relation, letter, names))
+    throw permissionDenied(kindOf(relation), relation.name);
 }
 
 export function relationPrivileges(rights: Rights, relation: RelationDescriptor): string {

@@ -26,6 +26,7 @@ import type { QueryNotes } from './query-notes.ts';
 import type { TablePolicies } from './row-security.ts';
 import type { Scope } from './scope.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
+import { materializedOf } from '../catalog/table-kinds.ts';
 
 /** A query as another part of the statement sees it. */
 export interface BoundQuery {
@@ -339,6 +340,12 @@ export class BindContext {
         SQLSTATE.INSUFFICIENT_PRIVILEGE,
         `permission denied: "${found.name}" is a system catalog`,
         name.position,
+      );
+    }
+    if (materializedOf(found) !== undefined) {
+      throw new SqlError(
+        SQLSTATE.WRONG_OBJECT_TYPE,
+        `cannot change materialized view "${found.name}"`,
       );
     }
     if (found.kind === 'table') return found;

@@ -30,6 +30,8 @@ import { changeableQuery } from './view-writes.ts';
 import { inView } from './views.ts';
 import { isPartitioned } from '../catalog/family-tree.ts';
 import { hiddenOfTarget } from './families.ts';
+import { must } from '../../src/base/assert.ts';
+import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 
 export interface ChangeTarget extends Target {
   /** By which the statement knows it. */
@@ -175,6 +177,19 @@ function columnsOf(
     if (value.kind === 'column') return { ...place, column: { ...value, name } };
     return { ...place, column: ctx.newColumn(name, value.type), value };
   });
+}
+
+/** A column of the table, with the default of the first view on the way to it that has one for it. */
+export function writtenColumn({ levels, scan }: ChangeTarget, ordinal: number): ColumnDescriptor {
+  const own = must(scan.table.columns[ordinal]);
+  if (own.generatedSql !== undefined) return own;
+  for (const { relation, columns } of levels) {
+    if (relation.kind !== 'view') continue;
+    const at = columns.findIndex(({ column }) => column.id === scan.columns[ordinal]?.id);
+    const defaultSql = relation.columns[at]?.defaultSql;
+    if (defaultSql !== undefined) return { ...own, defaultSql, defaultTypes: undefined };
+  }
+  return own;
 }
 
 /** Where a column that the statement names stands in the table. */

@@ -43,6 +43,7 @@ import { Mentions, withPresence } from './presence.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { tableOidOf, withTree } from './families.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import { definitionOf } from '../catalog/table-kinds.ts';
 
 /** A relation and what it is called. */
 export interface BoundFrom {
@@ -187,7 +188,8 @@ function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Sc
   const { name, alias } = item;
   const cte = name.schema === undefined ? outer.ctes.get(name.name) : undefined;
   if (cte === undefined) {
-    const table = ctx.relation(name);
+    const found = ctx.relation(name);
+    const table = (item.isDefinition === true ? definitionOf(found) : undefined) ?? found;
     const shown = alias?.name ?? name.name;
     const schema = alias === undefined ? table.schema : undefined;
     const names = { alias: shown, schema, relation: table };

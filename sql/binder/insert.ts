@@ -13,7 +13,7 @@ import { withPartWritten, withPartsChecked } from './written-parts.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
-import { asksToChange, bindChangeTarget, writtenOrdinal } from './change-targets.ts';
+import { asksToChange, bindChangeTarget, writtenColumn, writtenOrdinal } from './change-targets.ts';
 import type { Bound } from './changes.ts';
 import { bindReturning, bindSet, policyChecks } from './changes.ts';
 import { constant, wrongValueType } from './coerce.ts';
@@ -113,7 +113,7 @@ function wholeRow(
   return changed.scan.table.columns.map((column, ordinal): Scalar | undefined => {
     const value = given.get(ordinal);
     if (value !== undefined && !isOverridden(statement, column)) return value;
-    return column.isHidden ? undefined : bindDefault(binder.ctx, column);
+    return column.isHidden ? undefined : bindDefault(binder.ctx, writtenColumn(changed, ordinal));
   });
 }
 

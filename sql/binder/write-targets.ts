@@ -1,5 +1,4 @@
 /** What INSERT and UPDATE write to: columns, and parts of them (`a[2]`, `a[1:3]`, `c.f`), and the values for them. */
-import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 import type { TargetColumn } from '../parser/ast-change.ts';
@@ -8,7 +7,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { isPartOfColumn, writtenField, writtenPartType } from './written-parts.ts';
 import type { BindContext } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
-import { writtenOrdinal } from './change-targets.ts';
+import { writtenColumn, writtenOrdinal } from './change-targets.ts';
 import type { Placed } from './coerce.ts';
 import { coerceToColumn } from './coerce.ts';
 import { bindDefault } from './defaults.ts';
@@ -34,7 +33,7 @@ export function bindWriteTarget(
 ): WriteTarget {
   const { name, position } = written;
   const ordinal = writtenOrdinal(ctx, target, written);
-  const column = must(target.scan.table.columns[ordinal]);
+  const column = writtenColumn(target, ordinal);
   const isPart = isPartOfColumn(written);
   const type = writtenPartType(ctx, column.type, written);
   const partPosition = isPart ? position : undefined;

@@ -1,5 +1,13 @@
 /** What kind of relation a descriptor is to its users: how long it lasts, and whether a table is a materialized view. */
-import type { Descriptor, MaterializedQuery } from './descriptors.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type {
+  Descriptor,
+  MaterializedQuery,
+  TableDescriptor,
+  ViewDescriptor,
+} from './descriptors.ts';
+import { columnsByName } from './descriptors.ts';
 import { isTemporary } from './temporary/temporary-ids.ts';
 
 export function persistenceOf(relation: Descriptor): 'permanent' | 'unlogged' | 'temporary' {
@@ -12,4 +20,29 @@ export function persistenceOf(relation: Descriptor): 'permanent' | 'unlogged' | 
 /** Undefined: it is no materialized view. */
 export function materializedOf(relation: Descriptor | undefined): MaterializedQuery | undefined {
   return relation?.kind === 'table' ? relation.traits?.materialized : undefined;
+}
+
+/** As statements and messages call it. */
+export function kindOf(object: Descriptor): string {
+  return materializedOf(object) === undefined ? object.kind : 'materialized view';
+}
+
+/** A view itself, or the view that a materialized one would be otherwise. Undefined for all else. */
+export function definitionOf(relation: Descriptor | undefined): ViewDescriptor | undefined {
+  if (relation?.kind === 'view') return relation;
+  if (relation?.kind !== 'table' || relation.traits?.materialized === undefined) return undefined;
+  const { id, schema, name, version, owner, acl } = relation;
+  const { sql, uses, ruleOid } = relation.traits.materialized;
+  const columns = columnsByName(relation);
+  return { kind: 'view', id, schema, name, version, owner, acl, columns, sql, uses, ruleOid };
+}
+
+/** Before its rows are read. */
+export function mustBePopulated(table: TableDescriptor): void {
+  if (materializedOf(table)?.isPopulated !== false) return;
+  throw new SqlError(
+    SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
+    `materialized view "${table.name}" has not been populated`,
+    { hint: 'Use the REFRESH MATERIALIZED VIEW command.' },
+  );
 }

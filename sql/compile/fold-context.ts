@@ -29,6 +29,7 @@ export const FOLD_CONTEXT: EvalContext = {
     spansOf: noSession,
     constraintDefinition: noSession,
     viewDefinition: noSession,
+    statisticsDefinition: noSession,
     argumentsOf: noSession,
     identify: noSession,
     addressOf: noSession,

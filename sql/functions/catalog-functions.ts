@@ -119,8 +119,12 @@ const DEFINITIONS: readonly FunctionEntry[] = [
   ]),
   asking('pg_get_functiondef', [OID], TEXT, (names, [fn]) => names.functionDefinition(oid(fn))),
   always('pg_get_function_sqlbody', [OID], TEXT, null),
-  always('pg_get_statisticsobjdef', [OID], TEXT, null),
-  always('pg_get_statisticsobjdef_columns', [OID], TEXT, null),
+  asking('pg_get_statisticsobjdef', [OID], TEXT, (names, [id]) =>
+    names.statisticsDefinition(oid(id), true),
+  ),
+  asking('pg_get_statisticsobjdef_columns', [OID], TEXT, (names, [id]) =>
+    names.statisticsDefinition(oid(id), false),
+  ),
   always('pg_get_function_arg_default', [OID, INT4], TEXT, null),
   always('pg_get_replica_identity_index', [REGCLASS], REGCLASS, null),
 ];

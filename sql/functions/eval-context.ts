@@ -91,6 +91,8 @@ export interface CatalogAnswers extends ObjectNames {
   indexColumnHas(index: number, column: number, property: string): boolean | null;
   spansOf(relation: number): StoredSpans | null;
   viewDefinition(view: number): string | null;
+  /** Of CREATE STATISTICS: the statement, or only its columns. */
+  statisticsDefinition(statistics: number, isWhole: boolean): string | null;
   constraintDefinition(constraint: number, isPretty: boolean): string | null;
   identify(address: ObjectAddress): ObjectIdentity | undefined;
   /** The reverse; 42704 and its kin for what is not there. */

@@ -60,6 +60,8 @@ function addPartsOf(
   for (const { oid, comment } of [...table.checks, ...table.foreignKeys]) {
     add(CLASS.constraint, oid, comment);
   }
+  for (const { oid, comment } of table.traits?.columnGroups ?? [])
+    add(CLASS.statistics, oid, comment);
   for (const { oid, comment } of policiesOf(table)) add(CLASS.policy, oid, comment);
 }
 

@@ -10,6 +10,7 @@ import type { ObjectNames } from '../types/format-context.ts';
 import { REGCLASS, REGCOLLATION, REGPROCEDURE, REGTYPE } from '../types/sql-type.ts';
 import { GLOBAL_KINDS, PART_KINDS } from './object-identities.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
+import { kindOf } from '../catalog/table-kinds.ts';
 
 type Wanted = Pick<ObjectIdentity, 'kind' | 'names' | 'args'>;
 
@@ -25,10 +26,12 @@ export function addressOf(
   switch (kind) {
     case 'table':
     case 'view':
+    case 'materialized view':
     case 'index':
     case 'sequence': {
       const relation = relationOf(schema, known, names);
-      if (relation.kind === kind) return at(CLASS.relation, relation.id);
+      if ((relation.kind === 'index' ? 'index' : kindOf(relation)) === kind)
+        return at(CLASS.relation, relation.id);
       const message = `"${relation.name}" is not ${kind === 'index' ? 'an' : 'a'} ${kind}`;
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
     }

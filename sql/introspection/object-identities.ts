@@ -26,6 +26,7 @@ import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { accessMethodRows, databaseRows, languageRows, tablespaceRows } from './server-rows.ts';
 import { indexesOf } from './table-parts.ts';
 import { madeName, namedPart } from '../types/made-types.ts';
+import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
 
 interface Named {
   readonly oid: number | undefined;
@@ -89,7 +90,10 @@ export const PART_KINDS: readonly (Kind<Relation> & { readonly word: string })[]
     kind: 'rule',
     word: 'rule',
     catalog: CLASS.rule,
-    all: (of) => (of.kind === 'view' ? [{ oid: of.ruleOid, name: '_RETURN' }] : []),
+    all: (of) => {
+      const view = of.kind === 'index' ? undefined : definitionOf(of);
+      return view === undefined ? [] : [{ oid: view.ruleOid, name: '_RETURN' }];
+    },
   },
 ];
 
@@ -154,7 +158,11 @@ function inSchema(
 }
 
 function ofRelation(shown: ObjectNames, relation: Relation): ObjectIdentity {
-  return inSchema(relation.kind, relation, shown.nameOf(REGCLASS.oid, relation.id));
+  return inSchema(
+    relation.kind === 'index' ? 'index' : kindOf(relation),
+    relation,
+    shown.nameOf(REGCLASS.oid, relation.id),
+  );
 }
 
 function ofComposite(

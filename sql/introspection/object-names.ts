@@ -52,6 +52,8 @@ import { identify } from './object-identities.ts';
 import { addressOf } from './object-addresses.ts';
 import { searchNaming } from './search-names.ts';
 import { PartitionAnswers } from './partition-answers.ts';
+import { definitionOf } from '../catalog/table-kinds.ts';
+import { columnGroupText } from './statistics-rows.ts';
 
 export interface Naming {
   nameOf(oid: number): string | undefined;
@@ -244,10 +246,22 @@ export class CatalogObjectNames implements CatalogAnswers {
     return this.shownSql(constraintText(this.#schema, found, how));
   }
 
+  statisticsDefinition(oid: number, isWhole: boolean): string | null {
+    for (const table of this.#schema.tables) {
+      const group = table.traits?.columnGroups?.find((each) => each.oid === oid);
+      if (group === undefined) continue;
+      return columnGroupText(
+        table,
+        group,
+        isWhole ? this.nameOf(REGCLASS.oid, table.id) : undefined,
+      );
+    }
+    return null;
+  }
+
   viewDefinition(oid: number): string | null {
-    const schema = this.#schema;
-    const view = schema.relation(oid);
-    if (view?.kind !== 'view') return null;
+    const view = definitionOf(this.#descriptor(oid));
+    if (view === undefined) return null;
     return ` ${shownView(view, (id) => this.#descriptor(id))};`;
   }
 

@@ -8,6 +8,7 @@ import { readByPolicies } from '../catalog/held-by-policies.ts';
 import { collationIdsOf } from '../catalog/index-parts.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
+import { definitionOf } from '../catalog/table-kinds.ts';
 
 export interface RelationFacts {
   readonly relation: RelationDescriptor;
@@ -62,9 +63,7 @@ function hasPrivileges(relation: RelationDescriptor): boolean {
 }
 
 function* idsOfOthers(relation: RelationDescriptor): Iterable<number> {
-  if (relation.kind === 'view') {
-    for (const { relationId } of relation.uses ?? []) yield relationId;
-  }
+  for (const { relationId } of definitionOf(relation)?.uses ?? []) yield relationId;
   if (relation.kind !== 'table') return;
   for (const { referencedTableId } of relation.foreignKeys) yield referencedTableId;
   yield* relation.family?.parentIds ?? [];

@@ -39,7 +39,7 @@ import { isSystemRelation, isSystemView } from '../catalog/system/system-table.t
 import { collationOf, typeLayout } from '../catalog/system/type-facts.ts';
 import { METHOD_OIDS } from '../catalog/operator-classes.ts';
 import { classOidOf } from './class-rows.ts';
-import { materializedOf, persistenceOf } from '../catalog/table-kinds.ts';
+import { definitionOf, materializedOf, persistenceOf } from '../catalog/table-kinds.ts';
 import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
 import { rowTypeOf } from '../catalog/row-types.ts';
 import { namedPart } from '../types/made-types.ts';
@@ -93,7 +93,8 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         return { relkind: 'v', relnatts, relhasrules: true, relreplident: 'n' };
       }
       return {
-        relkind: 'r',
+        relkind: materializedOf(relation) === undefined ? 'r' : 'm',
+        relhasrules: materializedOf(relation) !== undefined,
         relam: HEAP,
         reltuples: relation.statistics?.rows ?? -1,
         reloptions:
@@ -170,6 +171,7 @@ function columnsOf(
     case 'view':
       return relation.columns.map((column, i) => ({
         ...attribute(relation.id, { ...column, number: i + 1 }),
+        atthasdef: column.defaultSql !== undefined,
         ...aclOf(column),
       }));
     case 'table':
@@ -245,6 +247,11 @@ function hasDefault({ defaultSql, generatedSql, identity }: ColumnDescriptor): b
 }
 
 export function* defaultRows({ relation: table }: RelationFacts): Iterable<SystemRow> {
+  for (const [i, column] of table.kind === 'view' ? table.columns.entries() : []) {
+    const { defaultOid: oid } = column;
+    if (oid !== undefined)
+      yield { oid, adrelid: table.id, adnum: i + 1, adbin: shownDefault(column) };
+  }
   if (table.kind !== 'table') return;
   const numbers = columnNumbers(table);
   for (const column of table.columns) {
@@ -412,8 +419,9 @@ export function* sequenceRows({ relation: sequence }: RelationFacts): Iterable<S
 }
 
 /** A view is a rule that says what is read in its place. */
-export function* ruleRows({ relation: view }: RelationFacts): Iterable<SystemRow> {
-  if (view.kind !== 'view' || view.ruleOid === undefined) return;
+export function* ruleRows({ relation }: RelationFacts): Iterable<SystemRow> {
+  const view = definitionOf(relation);
+  if (view?.ruleOid === undefined) return;
   yield {
     oid: view.ruleOid,
     rulename: '_RETURN',
@@ -435,7 +443,8 @@ export function* dependencyRows(facts: RelationFacts): Iterable<SystemRow> {
     yield* dependenciesOf(relation, facts);
     yield* dependenciesOfPolicies(relation, facts);
   }
-  if (relation.kind === 'view') yield* dependenciesOfView(relation, facts);
+  const view = definitionOf(relation);
+  if (view !== undefined) yield* dependenciesOfView(view, facts);
   if (relation.kind !== 'sequence') yield* dependenciesOfRowType(relation);
 }
 

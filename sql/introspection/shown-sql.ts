@@ -24,10 +24,13 @@ export function columnsOfSql(sql: string): ReadonlySet<string> {
   return found;
 }
 
-const defaults = new WeakMap<ColumnDescriptor, string>();
+type Defaulted = Pick<ColumnDescriptor, 'type'> &
+  Partial<Pick<ColumnDescriptor, 'defaultSql' | 'generatedSql'>>;
+
+const defaults = new WeakMap<Defaulted, string>();
 
 /** `'x'::text`, `nextval('public.t_a_seq'::regclass)`, `'-1'::integer`. */
-export function shownDefault(column: ColumnDescriptor): string {
+export function shownDefault(column: Defaulted): string {
   let shown = defaults.get(column);
   if (shown === undefined) {
     shown = shownDefaultSql(column.defaultSql ?? column.generatedSql ?? 'NULL', column.type);

@@ -67,6 +67,7 @@ import {
 } from './own-type-rows.ts';
 import { inheritanceRows, partitionedTableRows } from './family-rows.ts';
 import { extensionMemberRows } from './extension-members.ts';
+import { columnGroupRows } from './statistics-rows.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -139,6 +140,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_shdepend: [ofSchema(roleDependencyRows)],
   pg_shdescription: [ofSchema(sharedDescriptionRows)],
   pg_statistic: [ofRelations(statisticRows)],
+  pg_statistic_ext: [ofRelations(columnGroupRows)],
   pg_tablespace: [ofServer(tablespaceRows)],
   pg_ts_config: [ofSchema(configurationRows)],
   pg_ts_config_map: [ofSchema(mappingRows)],

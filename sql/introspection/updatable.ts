@@ -5,6 +5,7 @@ import { queryOf } from '../binder/views.ts';
 import type { RelationDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
+import { kindOf } from '../catalog/table-kinds.ts';
 
 /** Bits, as PostgreSQL numbers its commands. */
 const DELETE = 16;
@@ -13,7 +14,7 @@ const ALL = 4 + 8 + DELETE;
 type Find = (id: number) => RelationDescriptor | undefined;
 
 export function updatableEvents(relation: RelationDescriptor, find: Find): number {
-  if (relation.kind === 'table') return ALL;
+  if (relation.kind === 'table') return kindOf(relation) === 'table' ? ALL : 0;
   if (relation.kind === 'sequence' || isSystemRelation(relation)) return 0;
   const base = baseOf(relation, find);
   if (base === undefined) return 0;
@@ -29,7 +30,7 @@ export function isUpdatableColumn(
   number: number,
   find: Find,
 ): boolean {
-  if (relation.kind !== 'view' || isSystemRelation(relation)) return relation.kind === 'table';
+  if (relation.kind !== 'view' || isSystemRelation(relation)) return kindOf(relation) === 'table';
   const query = changeable(queryOf(relation));
   const base = baseOf(relation, find);
   if (typeof query === 'string' || base === undefined) return false;

@@ -561,6 +561,8 @@ export interface TableRef {
   readonly only: boolean;
   readonly alias: TableAlias | undefined;
   readonly sample?: TableSample;
+  /** Of REFRESH, never of a text: a materialized view stands for its query. */
+  readonly isDefinition?: boolean;
   readonly position: number;
 }
 /** `TABLESAMPLE method (args) REPEATABLE (seed)` */

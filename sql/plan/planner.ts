@@ -24,7 +24,7 @@ import { bindQuery, bindTopQuery } from '../binder/query.ts';
 import type { Scope, ScopeColumn } from '../binder/scope.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import type { TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
-import { notSupported } from '../errors/sql-error.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
 import type { Operator } from '../exec/operator.ts';
 import { ProjectOperator, ResumedOperator } from '../exec/operators/row-operators.ts';
 import { NeedsSnapshot } from '../exec/operators/latest-source.ts';
@@ -64,6 +64,8 @@ import { checkerOf } from '../compile/row-expressions.ts';
 import { tablesOf } from '../catalog/family-tree.ts';
 import { treeOfChange } from './family-writing.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import { materializedOf, mustBePopulated } from '../catalog/table-kinds.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
@@ -439,8 +441,19 @@ function changesOnlyOwn(rel: Rel): boolean {
   });
 }
 
+function mustLetLock(table: TableDescriptor): void {
+  if (materializedOf(table) === undefined) return;
+  throw new SqlError(
+    SQLSTATE.WRONG_OBJECT_TYPE,
+    `cannot lock rows in materialized view "${table.name}"`,
+  );
+}
+
+/** Throws for a materialized view that cannot be used so. */
 function tablesIn(rel: Rel): TableDescriptor[] {
+  for (const { table } of scansIn(rel)) mustBePopulated(table);
   const changed = relsIn(rel).flatMap((part) => {
+    for (const { table } of part.kind === 'lock' ? part.targets : []) mustLetLock(table);
     return part.kind === 'change'
       ? tablesOf({ table: tableOf(part.change), tree: treeOfChange(part.change) })
       : [];

@@ -14,6 +14,9 @@ import { renameSequence } from './sequence-change.ts';
 import { renamedDefault } from './sequence-uses.ts';
 import { TableBuilder, checkColumnName } from '../catalog/table-builder.ts';
 import { generatedFrom } from '../catalog/generated.ts';
+import { definitionOf } from '../catalog/table-kinds.ts';
+import { columnsByName } from '../catalog/descriptors.ts';
+import { sqlWithNames } from './create-view.ts';
 
 interface Alteration {
   readonly editor: SchemaEditor;
@@ -113,7 +116,12 @@ export function renameColumn(alteration: Alteration, from: string, to: string): 
     });
     builder.family = { ...family, key: { ...family.key, columns } };
   }
+  const view = definitionOf(alteration.before);
   builder.replaceColumn({ ...column, name: to });
+  const { materialized } = builder.traits ?? {};
+  if (view === undefined || materialized === undefined) return;
+  const sql = sqlWithNames(view, columnsByName(builder.finish()));
+  builder.setTraits({ materialized: { ...materialized, sql } });
 }
 
 /** Of one table, so that a column's name is the last part of whatever names it. */

@@ -77,6 +77,8 @@ import { takeOverIndex } from './index-options.ts';
 import { descendantsOf } from './family-links.ts';
 import { mustBeInRanges } from '../catalog/temporary/kept-apart.ts';
 import { refuseForTypedTable, setTableType } from './typed-tables.ts';
+import { kindOf } from '../catalog/table-kinds.ts';
+import { mustLetAlter } from './materialized-views.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -116,13 +118,17 @@ export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<
   if (found !== undefined && statement.objectType === 'index' && only?.kind !== 'rename table') {
     throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${statement.table.name}" is not an index`);
   }
-  if (found !== undefined && statement.objectType.endsWith('view')) {
+  if (
+    found !== undefined &&
+    statement.objectType.endsWith('view') &&
+    found.kind !== statement.objectType
+  ) {
     throw new SqlError(
       SQLSTATE.WRONG_OBJECT_TYPE,
       `"${statement.table.name}" is not a ${statement.objectType}`,
     );
   }
-  const before = yield* editor.findTable(statement.table);
+  const before = found && (yield* editor.mustHaveRows(statement.table));
   if (before === undefined) {
     const message = `relation "${statement.table.name}" does not exist`;
     if (!statement.ifExists) throw yield* editor.missing(statement.table);
@@ -130,6 +136,9 @@ export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<
     return;
   }
   yield* editor.mustOwn(before);
+  if (found?.kind === 'materialized view') {
+    for (const action of statement.actions) mustLetAlter(before, action);
+  }
   editor.mustBeChecked(before, 'ALTER TABLE');
   yield* alterWith(editor, before, function* (alteration): Steps<boolean> {
     let isChanged = false;
@@ -644,7 +653,7 @@ function* refuseUsed(
   const [view] = yield* viewsOf(editor, table.id, column.id);
   if (view === undefined) return;
   throw notSupported('cannot alter type of a column used by a view or rule').with({
-    detail: `rule _RETURN on view ${editor.shown(view)} depends on column "${column.name}"`,
+    detail: `rule _RETURN on ${kindOf(view)} ${editor.shown(view)} depends on column "${column.name}"`,
   });
 }
 

@@ -5,15 +5,24 @@ import { alterTable } from './alter-table.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import type { AlterTableAction } from '../parser/ast-schema.ts';
 import { withItsType } from './typed-tables.ts';
+import { materializedOf } from '../catalog/table-kinds.ts';
+import { dropReader, readersAsDependents } from './view-changes.ts';
 
-export function dropColumn(
+/** A materialized view goes as a whole. */
+export function* dropColumn(
   editor: SchemaEditor,
   table: TableDescriptor,
   name: string,
 ): Steps<void> {
+  if (materializedOf(table) !== undefined) {
+    for (const reader of yield* readersAsDependents(editor, table, '', new Set()))
+      yield* reader.drop();
+    yield* dropReader(editor, table.id);
+    return;
+  }
   const position = 0;
   const column = { name, position };
-  return alterColumns(editor, table, [
+  yield* alterColumns(editor, table, [
     { kind: 'drop column', ifExists: true, column, cascade: true, position },
   ]);
 }

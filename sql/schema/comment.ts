@@ -23,6 +23,7 @@ import { CLASS } from '../catalog/system/oids.ts';
 import { namedObject } from '../introspection/named-objects.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
+import { commentOnStatistics } from './column-groups.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const { objectType, name, position } = statement;
@@ -44,6 +45,9 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
       return;
     case 'column':
       yield* commentOnColumn(editor, { ...statement, text });
+      return;
+    case 'statistics':
+      yield* commentOnStatistics(editor, named, text);
       return;
     case 'policy':
       yield* commentOnPolicy(editor, nameOf(statement.on ?? [], position), named.name, text);
@@ -158,7 +162,7 @@ function* commentOnRelation(
         index.name === name.name ? { ...index, comment } : index;
       const indexes = table.indexes.map(commented);
       const ofIndex = { indexes, primary: commented(table.primary) };
-      yield* editor.writeTable({ ...table, ...(kind === 'table' ? { comment } : ofIndex) });
+      yield* editor.writeTable({ ...table, ...(kind === 'index' ? ofIndex : { comment }) });
     }
   }
 }

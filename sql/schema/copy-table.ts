@@ -24,6 +24,7 @@ import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-change.ts';
 import { asWritten, isExclusion } from '../catalog/exclusion.ts';
+import { copyStatistics } from './column-groups.ts';
 
 /** What is copied besides names, types and NOT NULL. */
 export type Copied = readonly LikeOption[];
@@ -136,6 +137,9 @@ export function* copyLikeParts(
       isInherited: undefined,
       comment: commentIf(copied, check.comment),
     });
+  }
+  if (copied.includes('statistics')) {
+    yield* copyStatistics(editor, builder, source, copied.includes('comments'));
   }
   if (!copied.includes('indexes')) return;
   const indexes = source.hasPrimaryKey ? [source.primary, ...source.indexes] : source.indexes;

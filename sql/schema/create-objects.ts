@@ -8,7 +8,6 @@ import { mustBeFreeSchema } from './rename-schema.ts';
 import { newOwner } from './roles/role-names.ts';
 import { ownedBy, withObject } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { refuse } from './schema-change.ts';
 import { checkTablespace } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { methodOf, methodParts } from './index-methods.ts';
@@ -18,7 +17,7 @@ import { notSupported } from '../errors/sql-error.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
   if (statement.tablespace !== undefined) checkTablespace(statement.tablespace);
-  const table = yield* editor.mustTable(statement.table);
+  const table = yield* editor.mustHaveRows(statement.table);
   const method = methodOf(statement);
   yield* editor.mustOwn(table);
   editor.mustBeChecked(table, 'CREATE INDEX');
@@ -67,23 +66,28 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   }
 }
 
-export function* createSchema(editor: SchemaEditor, statement: CreateSchema): Steps<void> {
-  refuse(statement.elements.length > 0, 'CREATE SCHEMA with elements');
+/** Without its elements. */
+export function* createSchema(
+  editor: SchemaEditor,
+  statement: CreateSchema,
+): Steps<{ readonly name: string; readonly owner: number }> {
   const { authorization } = statement;
   const owner = authorization === undefined ? undefined : yield* newOwner(editor, authorization);
   const isNamed = authorization !== undefined && authorization.who === undefined;
   const name = statement.name ?? (isNamed ? authorization.name : owner?.name) ?? '';
   const { catalog } = editor.ports;
+  const made = { name, owner: owner?.oid ?? editor.ports.user.oid };
   yield* editor.mustLetCreateSchemas();
   if (statement.ifNotExists && (yield* catalog.hasSchema(name))) {
     editor.ports.notice('42P06', `schema "${name}" already exists, skipping`);
-    return;
+    return made;
   }
   yield* mustBeFreeSchema(editor, name);
   yield* catalog.writeSchema({ name, oid: yield* editor.newObjectId() });
-  const kept = yield* ownedBy(editor, owner?.oid ?? editor.ports.user.oid, 'n', undefined);
-  if (kept.owner === undefined && kept.acl === undefined) return;
+  const kept = yield* ownedBy(editor, made.owner, 'n', undefined);
+  if (kept.owner === undefined && kept.acl === undefined) return made;
   yield* editor.writeRoles(
     withObject(yield* editor.rolesInTxn(), { kind: 'n', of: name, ...kept }),
   );
+  return made;
 }

@@ -17,12 +17,10 @@ import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { schemaOfNew } from './temporary-objects.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { queryOf } from '../binder/views.ts';
 
 export function* createView(editor: SchemaEditor, statement: CreateView): Steps<void> {
-  const checkOption = checkOptionOf(statement);
-  const options = statement.options
-    .filter(({ name }) => name !== 'check_option')
-    .map(({ name, value = 'true' }) => `${name}=${value}`);
+  const options = viewOptionsOf(statement);
   const { name } = statement;
   const query = statement.isRecursive ? recursive(statement) : statement.query;
   const { expressions } = editor.ports;
@@ -58,8 +56,7 @@ export function* createView(editor: SchemaEditor, statement: CreateView): Steps<
     columns: columns.map((column, i) => ({ ...before?.columns[i], ...column })),
     sql: printQuery(withNames(bound.query, bound.columns, columns)),
     uses: bound.uses,
-    checkOption,
-    ...(options.length === 0 ? {} : { options }),
+    ...options,
     comment: before?.comment,
   };
   if (before === undefined) {
@@ -68,7 +65,19 @@ export function* createView(editor: SchemaEditor, statement: CreateView): Steps<
   yield* editor.writeView(view, before);
 }
 
-function checkOptionOf({ checkOption, options, query }: CreateView): CheckOption | undefined {
+/** Of WITH (...), and of what follows the query. */
+export function viewOptionsOf(
+  given: GivenOptions,
+): Pick<ViewDescriptor, 'checkOption' | 'options'> {
+  const options = given.options
+    .filter(({ name }) => name !== 'check_option')
+    .map(({ name, value = 'true' }) => `${name}=${value}`);
+  return { checkOption: checkOptionOf(given), options: options.length === 0 ? undefined : options };
+}
+
+type GivenOptions = Pick<CreateView, 'checkOption' | 'options' | 'query'>;
+
+function checkOptionOf({ checkOption, options, query }: GivenOptions): CheckOption | undefined {
   let found = checkOption;
   for (const { name, value } of options) {
     if (['security_barrier', 'security_invoker'].includes(name)) continue;
@@ -103,7 +112,7 @@ function recursive({ name, columns, query, position }: CreateView): Query {
 }
 
 /** `SELECT columns FROM item` */
-function selectOf(columns: readonly string[], item: FromItem, position: number): Query {
+export function selectOf(columns: readonly string[], item: FromItem, position: number): Query {
   return {
     kind: 'query',
     with: undefined,
@@ -204,6 +213,11 @@ function* checkRecursion(
 
 function invalid(message: string): SqlError {
   return new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+}
+
+/** The query of a view once its columns have these names. */
+export function sqlWithNames(view: ViewDescriptor, columns: readonly ViewColumn[]): string {
+  return printQuery(withNames(queryOf(view), view.columns, columns));
 }
 
 /** The query with other names for its columns: in its select list, unless another clause may mean these. */

@@ -36,6 +36,8 @@ import { dropOneView, readersAsDependents } from './view-changes.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { SYSTEM_SCHEMAS } from '../catalog/txn-catalog.ts';
 import { tablesOfType } from './typed-tables.ts';
+import { kindOf } from '../catalog/table-kinds.ts';
+import { dropStatistics } from './column-groups.ts';
 
 export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void> {
   if (statement.objectType === 'schema') {
@@ -44,6 +46,10 @@ export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void>
   }
   if (statement.objectType === 'type' || statement.objectType === 'domain') {
     yield* dropTypes(editor, statement, (type) => typedTablesOf(editor, type, new Set()));
+    return;
+  }
+  if (statement.objectType === 'statistics') {
+    yield* dropStatistics(editor, statement);
     return;
   }
   if (statement.objectType === 'collation') {
@@ -99,7 +105,7 @@ function* dropFound(editor: SchemaEditor, found: Found, name: string, how: HowTo
   const { descriptor } = found;
   if (descriptor.kind === 'sequence') yield* dropOneSequence(editor, descriptor, how);
   else if (descriptor.kind === 'view') yield* dropOneView(editor, descriptor, how);
-  else if (found.kind === 'table') yield* dropOneTable(editor, descriptor, how);
+  else if (found.kind !== 'index') yield* dropOneTable(editor, descriptor, how);
   else {
     const index = descriptor.indexes.find((other) => other.name === name);
     if (index === undefined || index.isConstraint) {
@@ -128,7 +134,7 @@ function* dropOneTable(editor: SchemaEditor, { id }: TableDescriptor, how: HowTo
     const [what, on] = [`table ${editor.shown(each)}`, `table ${editor.shown(parent)}`];
     dependents.push({ what, on, drop: () => dropAlone(editor, each.id, gone) });
   }
-  const target = `table ${editor.shown(table)}`;
+  const target = `${kindOf(table)} ${editor.shown(table)}`;
   for (const { from, key } of yield* referencesAbove(editor, table)) {
     if (gone.has(from.id) || gone.has(key.referencedTableId)) continue;
     const drop = (): Steps<void> => dropForeignKey(editor, { from, key });
@@ -150,7 +156,7 @@ function* dependentsOfTable(
       if (!gone.has(user.table.id)) dependents.push(defaultOf(editor, user, sequence));
     }
   }
-  const target = `table ${editor.shown(table)}`;
+  const target = `${kindOf(table)} ${editor.shown(table)}`;
   for (const reference of yield* referencesTo(editor, table)) {
     if (gone.has(reference.from.id)) continue;
     dependents.push(referenceAsDependent(editor, reference, target, undefined));
@@ -237,7 +243,7 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
     )
     .filter((object) => object.kind !== 'view' || object.extensionOid === undefined)
     .map((object): Dependent => {
-      const what = `${object.kind} ${editor.shown(object)}`;
+      const what = `${kindOf(object)} ${editor.shown(object)}`;
       if (object.kind === 'type') {
         return { what, on, drop: () => dropType(editor, object) };
       }

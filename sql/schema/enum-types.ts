@@ -11,6 +11,7 @@ import { rankBehind, rankBetween } from '../types/enumeration.ts';
 import { policiesNaming } from './policies.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { viewsOf } from './view-changes.ts';
+import { definitionOf } from '../catalog/table-kinds.ts';
 
 const LABEL_BYTES = 63;
 
@@ -85,7 +86,7 @@ function renamed(labels: readonly EnumLabel[], from: string, to: string): readon
 /** Views and policies keep its labels as they were written. */
 function* refuseNamed(editor: SchemaEditor, { id }: TypeDescriptor, label: string): Steps<void> {
   for (const view of yield* viewsOf(editor, id)) {
-    if (!view.sql.includes(quoteLiteral(label))) continue;
+    if (definitionOf(view)?.sql.includes(quoteLiteral(label)) !== true) continue;
     const message = `renaming a value that a view names is not supported: ${editor.shown(view)}`;
     throw notSupported(message, 'Drop the view, and make it again afterwards.');
   }

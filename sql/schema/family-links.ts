@@ -9,6 +9,8 @@ import { TableBuilder } from '../catalog/table-builder.ts';
 import { SqlError, internalError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 export const NO_FAMILY: Family = { parentIds: [], children: [] };
 
@@ -62,6 +64,11 @@ export function* link(
   bound?: Bound,
 ): Steps<void> {
   const parent = yield* tableWithId(editor, parentId);
+  if (isTemporaryId(parentId) !== isTemporaryId(childId)) {
+    throw notSupported(
+      'a table and its children or partitions are all temporary, or none of them is',
+    );
+  }
   const { children } = parent.family ?? NO_FAMILY;
   if (children.length >= MEMBERS_MAX) throw tooLarge(`more than ${MEMBERS_MAX} children`);
   const above = yield* generations(editor, parentId, (family) => family.parentIds);

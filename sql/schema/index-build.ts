@@ -7,7 +7,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { run, wait } from '../../src/base/steps.ts';
-import type { KvClient, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import { internalError } from '../errors/sql-error.ts';
 import { CatalogCache } from '../catalog/catalog-cache.ts';
@@ -167,7 +167,7 @@ async function changeIndex(
 async function inTxn<T>(
   kv: KvClient,
   signal: AbortSignal,
-  work: (txn: KvTxn) => Steps<T>,
+  work: (txn: SessionTxn) => Steps<T>,
 ): Promise<T> {
   const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
   try {
@@ -180,7 +180,12 @@ async function inTxn<T>(
 }
 
 /** For changes that touch no rows and take no expressions. */
-function editorOf(kv: KvClient, txn: KvTxn, signal: AbortSignal, database: number): SchemaEditor {
+function editorOf(
+  kv: KvClient,
+  txn: SessionTxn,
+  signal: AbortSignal,
+  database: number,
+): SchemaEditor {
   const none = (): never => {
     throw internalError('a schema change without a session needs one');
   };

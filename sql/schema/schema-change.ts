@@ -6,7 +6,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn, LockOptions, NewFence, NodeInfo } from '../../src/kv/kv-client.ts';
+import type { SessionTxn, LockOptions, NewFence, NodeInfo } from '../../src/kv/kv-client.ts';
 import { SqlError, notSupported, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
@@ -67,6 +67,7 @@ import { tellHolders } from './type-holders.ts';
 import type { Member } from '../catalog/family-tree.ts';
 import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { mustStay } from '../catalog/temporary/kept-apart.ts';
+import { definitionOf, kindOf, materializedOf } from '../catalog/table-kinds.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -167,7 +168,7 @@ export interface ActingUser {
 
 export interface SchemaPorts {
   readonly catalog: TxnCatalog;
-  readonly txn: KvTxn;
+  readonly txn: SessionTxn;
   readonly lock: LockOptions;
   /** Schemas in which an unqualified name is looked for; the first is where objects are created. */
   readonly searchPath: readonly string[];
@@ -241,7 +242,10 @@ export class SchemaEditor {
   }
 
   /** 42501 for what belongs to somebody else. `shown`: the index of a table that is meant. */
-  *mustOwn(object: Ownable, shown: Shown = object): Steps<void> {
+  *mustOwn(
+    object: Ownable,
+    shown: Shown = { kind: kindOf(object), name: object.name },
+  ): Steps<void> {
     if ((yield* this.rights()).owns(object)) return;
     throw notOwner(shown.kind, shown.name);
   }
@@ -376,6 +380,21 @@ export class SchemaEditor {
     return table;
   }
 
+  /** A table or a materialized view. */
+  *mustHaveRows(name: QualifiedName): Steps<TableDescriptor> {
+    const found = yield* this.find(name);
+    const isMaterialized = found?.kind === 'materialized view';
+    return isMaterialized && found.descriptor.kind === 'table'
+      ? found.descriptor
+      : yield* this.mustTable(name);
+  }
+
+  /** Until the transaction ends; those who only read are not in the way. */
+  *keepOutWriters({ id }: TableDescriptor): Steps<void> {
+    const { txn, lock } = this.ports;
+    yield* wait(txn.lockTable(id, { ...lock, strength: 'no key update' }));
+  }
+
   /** Why there is no such relation: its schema may be missing already. */
   *missing(name: QualifiedName, error = undefinedTable(shownName(name))): Steps<SqlError> {
     const { schema } = name;
@@ -441,7 +460,8 @@ export class SchemaEditor {
       if (entry.kind === 'type' || entry.kind === 'collation') continue;
       const descriptor = asRelation(yield* catalog.descriptorInTxn(entry.id));
       if (descriptor === undefined) continue;
-      return { kind: entry.kind, schema, descriptor };
+      const isMaterialized = entry.kind === 'table' && materializedOf(descriptor) !== undefined;
+      return { kind: isMaterialized ? 'materialized view' : entry.kind, schema, descriptor };
     }
     return undefined;
   }
@@ -458,7 +478,7 @@ export class SchemaEditor {
     yield* catalog.write(table);
     const { unsettled } = this.ports;
     if (table.family !== undefined && !unsettled.has(table.id)) unsettled.set(table.id, known);
-    yield* this.#writeUses(table.id, known && readByPolicies(known), readByPolicies(table));
+    yield* this.#writeUses(table.id, known && readByTable(known), readByTable(table));
     yield* tellHolders(this, known, table);
   }
 
@@ -470,7 +490,7 @@ export class SchemaEditor {
     for (const sequence of yield* this.sequencesOf(table.columns))
       yield* this.dropSequence(sequence);
     yield* catalog.remove(table.id);
-    yield* this.#writeUses(table.id, readByPolicies(table), []);
+    yield* this.#writeUses(table.id, readByTable(table), []);
     yield* tellHolders(this, table, undefined);
     yield* this.discard(table, [table.primary, ...table.indexes]);
   }
@@ -608,7 +628,7 @@ export class SchemaEditor {
 type SequenceChanges = Partial<Omit<SequenceDescriptor, 'kind' | 'id' | 'version'>>;
 
 export interface Found {
-  readonly kind: NameEntry['kind'];
+  readonly kind: NameEntry['kind'] | 'materialized view';
   readonly schema: string;
   /** Of an index, that of its table. */
   readonly descriptor: RelationDescriptor;
@@ -616,6 +636,11 @@ export interface Found {
 
 function readByView({ uses = [] }: ViewDescriptor): readonly number[] {
   return uses.map(({ relationId }) => relationId);
+}
+
+function readByTable(table: TableDescriptor): readonly number[] {
+  const view = definitionOf(table);
+  return view === undefined ? readByPolicies(table) : readByView(view);
 }
 
 function droppedFence(tableId: number): NewFence {

@@ -8,7 +8,7 @@ import { formatType, hasFields } from '../types/sql-type.ts';
 import { beginTable, keepTable } from './create-table.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { refuse } from './schema-change.ts';
+import type { TableBuilder } from '../catalog/table-builder.ts';
 import { checkTableParameters } from './storage-parameters.ts';
 
 export interface TableOfQuery {
@@ -22,17 +22,29 @@ export interface TableOfQuery {
 
 export function* createTableOf(editor: SchemaEditor, made: TableOfQuery): Steps<void> {
   const { statement, columns, onCreated } = made;
-  refuse(statement.isMaterialized === true, 'a materialized view');
   checkTableParameters(statement.storage);
   const builder = yield* beginTable(editor, statement);
   if (builder === undefined) return;
-  if (statement.columns.length > columns.length) {
+  yield* addColumnsOfQuery(editor, builder, statement.columns, columns);
+  const table = builder.finish();
+  yield* keepTable(editor, table);
+  onCreated(table);
+}
+
+/** `given`: other names for the first of them. */
+export function* addColumnsOfQuery(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  given: readonly string[],
+  columns: readonly ViewColumn[],
+): Steps<void> {
+  if (given.length > columns.length) {
     throw syntaxError('too many column names were specified');
   }
   const names = new Set<string>();
   for (const [i, column] of columns.entries()) {
     const { type } = column;
-    const name = statement.columns[i] ?? column.name;
+    const name = given[i] ?? column.name;
     if (names.has(name)) {
       const message = `column "${name}" specified more than once`;
       throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, message);
@@ -48,7 +60,4 @@ export function* createTableOf(editor: SchemaEditor, made: TableOfQuery): Steps<
     yield* mustUseType(editor, type);
     builder.addColumn({ name, type, isNotNull: false });
   }
-  const table = builder.finish();
-  yield* keepTable(editor, table);
-  onCreated(table);
 }

@@ -21,6 +21,7 @@ import type { RecordField, SqlType } from '../types/sql-type.ts';
 import { displayName, recordOf, typeOid } from '../types/sql-type.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { definitionOf } from '../catalog/table-kinds.ts';
 
 /** Of types within types, and of all that one has within it: each is written out wherever it is held. */
 const DEPTH_MAX = 32;
@@ -192,8 +193,9 @@ function* bindReadersAgain(
   for (const id of ids) {
     const reader = yield* catalog.descriptorInTxn(id);
     if (type === undefined || (reader?.kind !== 'view' && reader?.kind !== 'table')) continue;
-    if (holders.length === 0 && !namesTypes(reader)) continue;
-    yield* bindAgain(editor, reader, type);
+    const texts = definitionOf(reader) ?? reader;
+    if (holders.length === 0 && !namesTypes(texts)) continue;
+    yield* bindAgain(editor, texts, type);
   }
 }
 

@@ -1,11 +1,9 @@
 /** ALTER VIEW and DROP VIEW, and what views and policies say to those who change or drop what they read. */
 import type { Steps } from '../../src/base/steps.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction } from '../parser/ast-schema.ts';
-import { parseStatements } from '../parser/parse.ts';
-import { printQuery } from '../parser/print.ts';
-import { withNames } from './create-view.ts';
+import { sqlWithNames } from './create-view.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
 import type { Descriptor, ViewDescriptor } from '../catalog/descriptors.ts';
@@ -14,15 +12,18 @@ import { changeOwner } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { checkColumnName } from '../catalog/table-builder.ts';
 import { cannotAlter } from './table-tuning.ts';
+import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
+import { setViewDefault, setViewOptions } from './view-settings.ts';
 
 /** ALTER VIEW, which ALTER TABLE does too. */
 export function* alterView(
   editor: SchemaEditor,
-  view: ViewDescriptor,
+  before: ViewDescriptor,
   actions: readonly AlterTableAction[],
 ): Steps<void> {
-  yield* editor.mustOwn(view);
+  yield* editor.mustOwn(before);
   for (const action of actions) {
+    const view = definitionOf(yield* editor.ports.catalog.descriptorInTxn(before.id)) ?? before;
     switch (action.kind) {
       case 'owner to':
         yield* changeOwner(editor, view, action.name);
@@ -39,8 +40,11 @@ export function* alterView(
         yield* renameColumn(editor, view, action.from.name, action.to.name);
         break;
       case 'set default':
+        yield* setViewDefault(editor, view, action);
+        break;
       case 'set storage':
-        throw notSupported('changing defaults and options of a view is not supported');
+        yield* setViewOptions(editor, view, action);
+        break;
       default:
         throw cannotAlter(action, view.name, 'views');
     }
@@ -73,9 +77,7 @@ function* renameColumn(
   }
   checkColumnName(to);
   const columns = view.columns.map((each) => (each.name === from ? { ...each, name: to } : each));
-  const [parsed] = parseStatements(view.sql);
-  if (parsed?.statement.kind !== 'query') return;
-  const sql = printQuery(withNames(parsed.statement, view.columns, columns));
+  const sql = sqlWithNames(view, columns);
   yield* editor.writeView({ ...view, columns, sql, version: view.version + 1 }, view);
 }
 
@@ -114,8 +116,8 @@ export function* readersAsDependents(
     for (const view of yield* viewsOf(editor, id, needed)) {
       if (seen.has(view.id)) continue;
       seen.add(view.id);
-      const what = `view ${editor.shown(view)}`;
-      found.push({ what, on: name, drop: () => editor.dropView(view) });
+      const what = `${kindOf(view)} ${editor.shown(view)}`;
+      found.push({ what, on: name, drop: () => dropReader(editor, view.id) });
       yield* gather(view.id, what);
     }
     for (const place of yield* policiesNaming(editor, id, needed)) {
@@ -126,18 +128,26 @@ export function* readersAsDependents(
   return found;
 }
 
-/** Views that read a relation, or need a column of it. */
+/** A view, materialized or not, unless it has gone already. */
+export function* dropReader(editor: SchemaEditor, id: number): Steps<void> {
+  const view = yield* editor.ports.catalog.descriptorInTxn(id);
+  if (view?.kind === 'view') yield* editor.dropView(view);
+  if (view?.kind === 'table') yield* editor.dropTable(view);
+}
+
+/** Views, materialized ones too, that read a relation, or need a column of it. */
 export function* viewsOf(
   editor: SchemaEditor,
   relationId: number,
   columnId?: number,
-): Steps<ViewDescriptor[]> {
+): Steps<Descriptor[]> {
   const { catalog } = editor.ports;
-  const views: ViewDescriptor[] = [];
+  const views: Descriptor[] = [];
   for (const id of yield* catalog.readersOf(relationId)) {
     const view = yield* catalog.descriptorInTxn(id);
-    if (view?.kind !== 'view') continue;
-    const use = view.uses?.find((each) => each.relationId === relationId);
+    const definition = definitionOf(view);
+    if (view === undefined || definition === undefined) continue;
+    const use = definition.uses?.find((each) => each.relationId === relationId);
     const needs = use?.columns.some((column) => column.id === columnId && column.isNeeded);
     if (columnId === undefined || needs === true) views.push(view);
   }

@@ -6,7 +6,7 @@ import type { KvTxn } from '../../src/kv/kv-client.ts';
 import { CatalogCache } from '../../sql/catalog/catalog-cache.ts';
 import { alterTable } from '../../sql/schema/alter-table.ts';
 import { createInFamily } from '../../sql/schema/family-create.ts';
-import { createIndex, createSchema } from '../../sql/schema/create-objects.ts';
+import { createIndex } from '../../sql/schema/create-objects.ts';
 import { dropObjects, truncate } from '../../sql/schema/drop-objects.ts';
 import { BOOTSTRAP } from '../../sql/catalog/roles/roles-descriptor.ts';
 import { SchemaEditor } from '../../sql/schema/schema-change.ts';
@@ -19,6 +19,7 @@ import { parseStatements } from '../../sql/parser/parse.ts';
 import { printExpression } from '../../sql/parser/print.ts';
 import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';
 import type { LocalKv } from './local-kv.ts';
+import { createSchemaWith } from '../../sql/schema/schema-elements.ts';
 
 export interface SchemaBench {
   readonly txn: KvTxn;
@@ -95,7 +96,9 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
       case 'create index':
         return createIndex(editor, statement);
       case 'create schema':
-        return createSchema(editor, statement);
+        return createSchemaWith(editor, statement, () => {
+          throw new Error('no elements here');
+        });
       case 'create sequence':
         return createSequence(editor, statement);
       case 'drop':

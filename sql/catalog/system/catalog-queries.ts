@@ -84,8 +84,8 @@ function families(
   };
 }
 
-const TABLES = `${NAMED_CLASS} WHERE c.relkind = 'r'`;
-const INDEXES = `${NAMED_INDEX} WHERE c.relkind = 'r'`;
+const TABLES = `${NAMED_CLASS} WHERE c.relkind IN ('r', 'm')`;
+const INDEXES = `${NAMED_INDEX} WHERE c.relkind IN ('r', 'm')`;
 const SEQUENCES = `${NAMED_CLASS} WHERE c.relkind = 'S'`;
 
 /** All that a function of sql/functions/server-sets.ts gives. */
@@ -203,6 +203,17 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     },
     from: `${NAMED_CLASS} WHERE c.relkind = 'v'`,
   },
+  pg_matviews: {
+    columns: {
+      schemaname: 'n.nspname',
+      matviewname: 'c.relname',
+      matviewowner: 'pg_get_userbyid(c.relowner)',
+      hasindexes: 'c.relhasindex',
+      ispopulated: 'c.relispopulated',
+      definition: 'pg_get_viewdef(c.oid)',
+    },
+    from: `${NAMED_CLASS} WHERE c.relkind = 'm'`,
+  },
   pg_sequences: {
     columns: {
       schemaname: 'n.nspname',
@@ -256,7 +267,7 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     'tables',
     { ...TABLE_IDENTITY, ...TABLE_SCANS, ...TABLE_CHANGES, ...TABLE_UPKEEP },
     `${NAMED_CLASS} LEFT JOIN pg_catalog.pg_stat_get_table_upkeep() s ON s.relid = c.oid
-      WHERE c.relkind IN ('r', 'p')`,
+      WHERE c.relkind IN ('r', 'm', 'p')`,
   ),
   ...families(
     'pg_stat_xact',

@@ -20,6 +20,7 @@ export const CLASS = {
   dictionary: 3600,
   template: 3764,
   policy: 3256,
+  statistics: 3381,
   defaultAcl: 826,
   role: 1260,
 } as const;

@@ -15,6 +15,7 @@ import { ownerOf } from '../../catalog/roles/rights.ts';
 import type { OwnedObject, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
 import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
+import { kindOf } from '../../catalog/table-kinds.ts';
 
 export interface RoleUse {
   readonly catalog: number;
@@ -79,7 +80,7 @@ function* allUses(sources: UseSources): Iterable<RoleUse> {
   const { roles, descriptors, shown } = sources;
   for (const descriptor of descriptors) {
     if (descriptor.kind === 'roles') continue;
-    const what = `${descriptor.kind} ${shown(descriptor)}`;
+    const what = `${kindOf(descriptor)} ${shown(descriptor)}`;
     const catalog = classOf(descriptor.kind);
     const place = { catalog, object: descriptor.id, column: 0, what };
     yield* usesAt(place, descriptor);

@@ -44,6 +44,7 @@ import { treeInForce } from '../../exec/family-references.ts';
 import { FamilyWriter } from '../../exec/family-writer.ts';
 import type { RowWriter } from '../../exec/table-writer.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import { materializedOf } from '../../catalog/table-kinds.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -119,6 +120,14 @@ function* tableToCopy(
   direction: 'from' | 'to',
 ): Steps<TableDescriptor> {
   const found = yield* findRelation(ctx, name.schema, name.name);
+  if (materializedOf(found) !== undefined) {
+    const more = direction === 'from' ? { hint: 'Try the COPY (SELECT ...) TO variant.' } : {};
+    throw new SqlError(
+      SQLSTATE.WRONG_OBJECT_TYPE,
+      `cannot copy ${direction} materialized view "${name.name}"`,
+      more,
+    );
+  }
   if (found?.kind !== 'view') return yield* findTable(ctx, name);
   const message = `cannot copy ${direction} view "${name.name}"`;
   const hint =

@@ -18,7 +18,7 @@ import { alterRole, createRole, dropRole, grantRole } from '../../schema/roles/r
 import { createView } from '../../schema/create-view.ts';
 import { alterCollation, createCollation } from '../../schema/collations.ts';
 import { alterType, createType } from '../../schema/own-types.ts';
-import { createIndex, createSchema } from '../../schema/create-objects.ts';
+import { createIndex } from '../../schema/create-objects.ts';
 import { dropObjects, truncate } from '../../schema/drop-objects.ts';
 import { changePolicies } from '../../schema/policies.ts';
 import type { NamedBuild } from '../../schema/index-build.ts';
@@ -49,6 +49,12 @@ import { findTable, sequenceNames } from '../table-lookup.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import type { DatabaseStatement } from '../../parser/ast-databases.ts';
 import { endDatabaseStatement, runDatabaseStatement } from './database-statements.ts';
+import type { UpkeepStatement } from '../../parser/ast-upkeep.ts';
+import { alterStatistics, createStatistics } from '../../schema/column-groups.ts';
+import type { Materializing } from '../../schema/materialized-views.ts';
+import { materialize } from '../../schema/materialized-views.ts';
+import { cluster, reindex } from '../../schema/reindex.ts';
+import { createSchemaWith } from '../../schema/schema-elements.ts';
 
 export type SchemaStatement =
   | RoleStatement
@@ -56,6 +62,8 @@ export type SchemaStatement =
   | PolicyStatement
   | AnalyzeRelations
   | TableOfQuery
+  | Materializing
+  | Exclude<UpkeepStatement, { kind: 'refresh' }>
   | Extract<
       Statement,
       {
@@ -237,7 +245,18 @@ function apply(
     case 'create index':
       return createIndex(editor, statement);
     case 'create schema':
-      return createSchema(editor, statement);
+      return createSchemaWith(editor, statement, apply);
+    case 'create materialized view':
+    case 'refresh materialized view':
+      return materialize(editor, statement);
+    case 'reindex':
+      return reindex(editor, statement);
+    case 'cluster':
+      return cluster(editor, statement);
+    case 'create statistics':
+      return createStatistics(editor, statement);
+    case 'alter statistics':
+      return alterStatistics(editor, statement);
     case 'create extension':
       return createExtension(editor, statement);
     case 'drop extension':

@@ -54,6 +54,9 @@ import {
   rollbackToSavepoint,
   setTransaction,
 } from './transaction-statements.ts';
+import type { UpkeepStatement } from '../../parser/ast-upkeep.ts';
+import type { Materializing } from '../../schema/materialized-views.ts';
+import { runMaterialized } from './refresh.ts';
 
 /** A statement to run. */
 export interface Job {
@@ -147,7 +150,8 @@ export class StatementRunner {
       case 'create table as':
       case 'declare cursor': {
         const { query } = statement;
-        if (query.kind === 'execute') return { columns: undefined, parameterTypes: [] };
+        const isKept = statement.kind === 'create table as' && statement.isMaterialized === true;
+        if (query.kind === 'execute' || isKept) return { columns: undefined, parameterTypes: [] };
         const { parameterTypes } = yield* this.#planOf(prepared, query);
         return { columns: undefined, parameterTypes };
       }
@@ -230,11 +234,12 @@ export class StatementRunner {
         yield* maintain(ctx, job, statement, mode);
         return 'ANALYZE';
       case 'refresh':
+        return yield* runMaterialized(ctx, this.#planned, { job, statement, mode });
       case 'reindex':
       case 'cluster':
       case 'create statistics':
       case 'alter statistics':
-        throw notSupported(`${statement.kind.toUpperCase()} is not supported`);
+        return yield* runSchemaStatement(ctx, job, statement, mode);
       case 'checkpoint':
         mustCheckpoint(ctx);
         return 'CHECKPOINT';
@@ -264,7 +269,9 @@ export class StatementRunner {
 
   *#runRest(
     job: Job,
-    statement: Exclude<SchemaStatement, AnalyzeRelations | TableOfQuery> | RefusedStatement,
+    statement:
+      | Exclude<SchemaStatement, AnalyzeRelations | TableOfQuery | Materializing | UpkeepStatement>
+      | RefusedStatement,
     mode: RunMode,
   ): Steps<string> {
     switch (statement.kind) {
@@ -302,6 +309,9 @@ export class StatementRunner {
       case 'drop owned':
         return yield* runSchemaStatement(this.#ctx, job, statement, mode);
       case 'create table as':
+        if (statement.isMaterialized === true) {
+          return yield* runMaterialized(this.#ctx, this.#planned, { job, statement, mode });
+        }
         return yield* createTableAs(this.#ctx, this.#planned, this, { job, statement, mode });
       case 'close':
         return closeCursors(this.#ctx, statement);
@@ -326,7 +336,7 @@ export class StatementRunner {
           this.#ctx.notice(mode.sink, { severity: 'NOTICE', sqlState: '00000', message });
           return statement.phrase;
         }
-        throw notSupported(`${statement.phrase} is not supported`);
+        throw notSupported(`${statement.phrase} is not supported`, HINTS.get(statement.phrase));
       default:
         return unreachable(statement);
     }
@@ -379,6 +389,10 @@ type RefusedStatement = Extract<
       | 'unsupported';
   }
 >;
+
+const HINTS: ReadonlyMap<string, string> = new Map([
+  ['CREATE RULE', 'Use a trigger, or for a view an INSTEAD OF trigger.'],
+]);
 
 function inBlock(what: string): SqlError {
   return new SqlError(

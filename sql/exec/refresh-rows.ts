@@ -1,0 +1,148 @@
+/**
+ * The rows of a materialized view, made anew from those of its query: all of them into one that is empty, or only what
+ * differs into one that others go on reading. Rows of the query are as the user sees them, without the hidden row id.
+ */
+import { must } from '../../src/base/assert.ts';
+import { unpacked } from '../../src/base/packed-rows.ts';
+import type { Key } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { IndexDescriptor } from '../catalog/descriptors.ts';
+import { isPlainIndex } from '../catalog/descriptors.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Row } from '../types/datum.ts';
+import type { FormatContext } from '../types/format-context.ts';
+import { rowDetail } from './constraint-details.ts';
+import { KeySet } from './key-map.ts';
+import { MemoryBudget, datumBytes } from './memory-budget.ts';
+import type { ExecPorts } from './operator.ts';
+import { Breather, ROWS_PER_WRITE } from './operator.ts';
+import { eachPart } from './packed-parts.ts';
+import { RowStore } from './spill/row-store.ts';
+import { IndexCodec } from './table-codec.ts';
+import type { TableWriter } from './table-writer.ts';
+
+const BATCH_ROWS = 500;
+
+export interface RefreshPorts extends ExecPorts {
+  readonly txn: KvTxn;
+  readonly writer: TableWriter;
+  readonly format: FormatContext;
+  readonly newRowId: () => bigint;
+}
+
+/** Undefined at the end. */
+type NextRow = () => Steps<Row | undefined>;
+
+/** Whether a row that is there can be found by it. */
+export function isKeyOfRows(index: IndexDescriptor): boolean {
+  return index.isUnique && index.isBuilding !== true && isPlainIndex(index);
+}
+
+/** Gives how many rows it has written. */
+export function* fillRows(next: NextRow, ports: RefreshPorts): Steps<number> {
+  let count = 0;
+  yield* eachBatch(next, ports, function* (rows): Steps<void> {
+    yield* ports.writer.insert(rows, false);
+    count += rows.length;
+  });
+  return count;
+}
+
+/** Rows that are the same byte for byte stay. Gives how many have gone or come. */
+export function* changeRows(next: NextRow, ports: RefreshPorts): Steps<number> {
+  const budget = MemoryBudget.ofNode('REFRESH', ports);
+  const staying = new KeySet();
+  const coming = new RowStore(new MemoryBudget('REFRESH', ports), ports);
+  try {
+    yield* eachBatch(next, ports, function* (rows): Steps<void> {
+      for (const [i, key] of (yield* sameRows(rows, ports)).entries()) {
+        const row = must(rows[i]);
+        if (key === undefined) coming.add(row);
+        else if (staying.has(key)) throw twice(row, ports);
+        else {
+          staying.add(key);
+          budget.add(datumBytes(key));
+        }
+      }
+    });
+    const gone = yield* removeOthers(staying, ports);
+    const breather = new Breather(ports, ROWS_PER_WRITE);
+    for (let from = 0; from < coming.count; from += BATCH_ROWS) {
+      const rows: Row[] = [];
+      const to = Math.min(from + BATCH_ROWS, coming.count);
+      for (let i = from; i < to; i++) rows.push(yield* coming.get(i));
+      yield* ports.writer.insert(rows, false);
+      yield* breather.after(rows.length);
+    }
+    return gone + coming.count;
+  } finally {
+    coming.close();
+    budget.reset();
+  }
+}
+
+function* eachBatch(
+  next: NextRow,
+  ports: RefreshPorts,
+  visit: (rows: readonly Row[]) => Steps<void>,
+): Steps<void> {
+  const hidden = ports.writer.table.columns.findIndex(({ isHidden }) => isHidden);
+  const breather = new Breather(ports, ROWS_PER_WRITE);
+  let rows: Row[] = [];
+  for (let row = yield* next(); row !== undefined; row = yield* next()) {
+    rows.push(row.toSpliced(hidden, 0, ports.newRowId()));
+    if (rows.length < BATCH_ROWS) continue;
+    yield* visit(rows);
+    yield* breather.after(rows.length);
+    rows = [];
+  }
+  if (rows.length > 0) yield* visit(rows);
+}
+
+/** For each row the key of one that is there and has the same values. One with a NULL in the index is not found. */
+function* sameRows(
+  rows: readonly Row[],
+  { txn, writer: { codec } }: RefreshPorts,
+): Steps<readonly (Key | undefined)[]> {
+  const index = must(codec.indexes.find((each) => isKeyOfRows(each.index)));
+  const entryKeys = rows.map((row) => must(index.entry(row, '')).key);
+  const entries = yield* wait(txn.getMany(entryKeys, codec.fence));
+  const keys = entries.map(
+    (value, i) =>
+      value && codec.keyOfPieces(IndexCodec.primaryPieces({ key: must(entryKeys[i]), value })),
+  );
+  const found = keys.filter((key) => key !== undefined);
+  const values = found.length === 0 ? [] : yield* wait(txn.getMany(found, codec.fence));
+  let at = 0;
+  return keys.map((key, i) => {
+    const value = key === undefined ? undefined : values[at++];
+    return value && Buffer.compare(value, codec.encodeValue(must(rows[i]))) === 0 ? key : undefined;
+  });
+}
+
+function* removeOthers(staying: KeySet, ports: RefreshPorts): Steps<number> {
+  const { txn, writer } = ports;
+  const { span, fence, readRow } = writer.codec;
+  const breather = new Breather(ports);
+  let count = 0;
+  yield* eachPart(txn.scan(span, fence), function* (part): Steps<void> {
+    for (const row of unpacked(part)) {
+      if (staying.has(row.key)) continue;
+      yield* wait(writer.remove(row.key, readRow(row)));
+      count++;
+    }
+    yield* breather.after(part.to - part.from);
+  });
+  return count;
+}
+
+function twice(row: Row, { writer: { table }, format }: RefreshPorts): SqlError {
+  return new SqlError(
+    SQLSTATE.CARDINALITY_VIOLATION,
+    `new data for materialized view "${table.name}" contains duplicate rows without any null columns`,
+    { table: table.name, schema: table.schema, detail: rowDetail(table, row, format) },
+  );
+}

@@ -1,0 +1,191 @@
+/**
+ * CREATE, ALTER and DROP STATISTICS. Such an object is a part of its table, in whose schema it is and whose owner it has;
+ * ANALYZE counts the combinations that its columns have.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { chooseName } from '../catalog/constraint-names.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
+import type { ColumnGroup } from '../catalog/tuning.ts';
+import { SqlError, notSupported, syntaxError, undefinedColumn } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Drop } from '../parser/ast-schema.ts';
+import type { AlterStatistics, CreateStatistics } from '../parser/ast-upkeep.ts';
+import type { Expr, QualifiedName } from '../parser/ast.ts';
+import { ownerAfter } from './roles/owners.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { refuse, shownName } from './schema-change.ts';
+import { statisticsTarget } from './table-tuning.ts';
+
+const COLUMNS_MAX = 8;
+const KINDS: ReadonlyMap<string, string> = new Map([
+  ['ndistinct', 'd'],
+  ['dependencies', 'f'],
+  ['mcv', 'm'],
+]);
+
+interface PlacedGroup {
+  readonly table: TableDescriptor;
+  readonly group: ColumnGroup;
+}
+
+export function* createStatistics(editor: SchemaEditor, statement: CreateStatistics): Steps<void> {
+  const table = yield* editor.mustHaveRows(statement.table);
+  yield* editor.mustOwn(table);
+  const { name } = statement.name;
+  mustBeWith(table, statement.name.schema);
+  if ((yield* namesIn(editor, table.schema)).includes(name)) {
+    const message = `statistics object "${name}" already exists`;
+    if (!statement.ifNotExists) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+    editor.ports.notice(SQLSTATE.DUPLICATE_OBJECT, `${message}, skipping`);
+    return;
+  }
+  const unknown = statement.kinds.find((kind) => !KINDS.has(kind));
+  if (unknown !== undefined) throw syntaxError(`unrecognized statistics kind "${unknown}"`);
+  const wanted = [...KINDS].filter(
+    ([kind]) => statement.kinds.length === 0 || statement.kinds.includes(kind),
+  );
+  const kinds = wanted.map(([, letter]) => letter);
+  const columnIds = columnIdsOf(table, statement.expressions);
+  const group = { oid: yield* editor.newObjectId(table.schema), name, kinds, columnIds };
+  yield* replace(editor, { table, group }, group);
+}
+
+function mustBeWith(table: TableDescriptor, schema = table.schema): void {
+  refuse(schema !== table.schema, 'a statistics object in another schema than its table');
+}
+
+/** In the order of the table. */
+function columnIdsOf(
+  { columns }: TableDescriptor,
+  expressions: readonly Expr[],
+): readonly number[] {
+  const names = expressions.map((expr) => {
+    if (expr.kind !== 'column ref')
+      throw notSupported('statistics of expressions are not supported', 'Name columns.');
+    const name = expr.parts.at(-1) ?? '';
+    if (columns.some((column) => column.name === name && !column.isHidden)) return name;
+    throw undefinedColumn(name);
+  });
+  if (names.length > COLUMNS_MAX) {
+    throw new SqlError(
+      SQLSTATE.TOO_MANY_COLUMNS,
+      `cannot have more than ${COLUMNS_MAX} columns in statistics`,
+    );
+  }
+  if (names.length < 2) {
+    throw new SqlError(
+      SQLSTATE.INVALID_OBJECT_DEFINITION,
+      'extended statistics require at least 2 columns',
+    );
+  }
+  if (new Set(names).size < names.length) {
+    throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, 'duplicate column name in statistics definition');
+  }
+  return columns
+    .filter(({ name, isHidden }) => names.includes(name) && !isHidden)
+    .map(({ id }) => id);
+}
+
+export function* alterStatistics(
+  editor: SchemaEditor,
+  { name, ifExists, change }: AlterStatistics,
+): Steps<void> {
+  const found = yield* find(editor, name, ifExists);
+  if (found === undefined) return;
+  const { table, group } = found;
+  if (change.kind === 'set statistics') {
+    yield* replace(editor, found, { ...group, target: statisticsTarget(editor, change.target) });
+  } else if (change.kind === 'owner to') {
+    const owner = yield* ownerAfter(editor, table, change.name);
+    refuse(owner !== undefined, 'a statistics object with another owner than its table');
+  } else if (change.kind === 'set schema') {
+    mustBeWith(table, change.name.name);
+  } else if ((yield* namesIn(editor, table.schema)).includes(change.name.name)) {
+    const message = `statistics object "${change.name.name}" already exists in schema "${table.schema}"`;
+    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+  } else yield* replace(editor, found, { ...group, name: change.name.name });
+}
+
+export function* dropStatistics(editor: SchemaEditor, { names, ifExists }: Drop): Steps<void> {
+  for (const name of names) {
+    const found = yield* find(editor, name, ifExists);
+    if (found !== undefined) yield* replace(editor, found, undefined);
+  }
+}
+
+export function* commentOnStatistics(
+  editor: SchemaEditor,
+  name: QualifiedName,
+  comment: string | undefined,
+): Steps<void> {
+  const found = yield* find(editor, name, false);
+  if (found !== undefined) yield* replace(editor, found, { ...found.group, comment });
+}
+
+/** For LIKE: those of `source`, under names of the server's choice. */
+export function* copyStatistics(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  source: TableDescriptor,
+  hasComments: boolean,
+): Steps<void> {
+  for (const { kinds, columnIds: ids, comment } of source.traits?.columnGroups ?? []) {
+    const own = builder.traits?.columnGroups ?? [];
+    const taken = [...(yield* namesIn(editor, builder.schema)), ...own.map(({ name }) => name)];
+    const columns = source.columns.filter(({ id }) => ids.includes(id)).map(({ name }) => name);
+    const group = {
+      oid: yield* editor.newObjectId(builder.schema),
+      name: chooseName({ table: builder.name, columns, label: 'stat' }, (name) =>
+        taken.includes(name),
+      ),
+      kinds,
+      columnIds: columns.map((name) => builder.mustColumn(name).id),
+      comment: hasComments ? comment : undefined,
+    };
+    builder.setTraits({ columnGroups: [...own, group] });
+  }
+}
+
+function* all({ ports }: SchemaEditor): Steps<readonly PlacedGroup[]> {
+  const tables = (yield* ports.catalog.all()).filter((each) => each.kind === 'table');
+  return tables.flatMap((table) =>
+    (table.traits?.columnGroups ?? []).map((group) => ({ table, group })),
+  );
+}
+
+function* namesIn(editor: SchemaEditor, schema: string): Steps<readonly string[]> {
+  return (yield* all(editor))
+    .filter(({ table }) => table.schema === schema)
+    .map(({ group }) => group.name);
+}
+
+/** To be changed. Undefined: there is none, and there need not be. */
+function* find(
+  editor: SchemaEditor,
+  name: QualifiedName,
+  ifExists: boolean,
+): Steps<PlacedGroup | undefined> {
+  const named = (yield* all(editor)).filter(({ group }) => group.name === name.name);
+  const schemas = name.schema === undefined ? editor.ports.searchPath : [name.schema];
+  const [found] = schemas.flatMap((schema) => named.filter(({ table }) => table.schema === schema));
+  if (found !== undefined) {
+    yield* editor.mustOwn(found.table, { kind: 'statistics object', name: name.name });
+    return found;
+  }
+  const message = `statistics object "${shownName(name)}" does not exist`;
+  if (!ifExists) throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+  editor.ports.notice('00000', `${message}, skipping`);
+  return undefined;
+}
+
+function replace(
+  editor: SchemaEditor,
+  { table, group }: PlacedGroup,
+  by: ColumnGroup | undefined,
+): Steps<void> {
+  const builder = TableBuilder.change(table);
+  const others = (table.traits?.columnGroups ?? []).filter(({ oid }) => oid !== group.oid);
+  builder.setTraits({ columnGroups: by === undefined ? others : [...others, by] });
+  return editor.writeTable(builder.finish());
+}

@@ -1,0 +1,138 @@
+/**
+ * Materialized views in the catalog. One is a table that keeps a query as a view does; nobody changes its rows but
+ * REFRESH (sql/session/statements/refresh.ts).
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { columnsByName } from '../catalog/descriptors.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
+import { materializedOf } from '../catalog/table-kinds.ts';
+import { TEMPORARY_SCHEMA, isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
+import { isKeyOfRows } from '../exec/refresh-rows.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { AlterTableAction, CreateTableAs } from '../parser/ast-schema.ts';
+import type { Refresh } from '../parser/ast-upkeep.ts';
+import { printQuery } from '../parser/print.ts';
+import { beginTable, keepTable } from './create-table.ts';
+import { withNames } from './create-view.ts';
+import { withNamesInTxn } from './names-in-txn.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { checkTableParameters } from './storage-parameters.ts';
+import { addColumnsOfQuery } from './table-of-query.ts';
+import { cannotAlter } from './table-tuning.ts';
+
+/** The part of CREATE or REFRESH that concerns the catalog. */
+export interface Materializing {
+  readonly kind: 'create materialized view' | 'refresh materialized view';
+  readonly statement: CreateTableAs | Refresh;
+  /** Is told of the view if its query is to be run now. */
+  readonly onReady: (view: TableDescriptor) => void;
+}
+
+export function* materialize(
+  editor: SchemaEditor,
+  { statement, onReady }: Materializing,
+): Steps<void> {
+  const view =
+    statement.kind === 'refresh'
+      ? yield* beginRefresh(editor, statement)
+      : yield* create(editor, statement);
+  if (view !== undefined && statement.withData) onReady(view);
+}
+
+function* create(
+  editor: SchemaEditor,
+  statement: CreateTableAs,
+): Steps<TableDescriptor | undefined> {
+  const { query, persistence } = statement;
+  if (query.kind !== 'query') throw syntaxError('a materialized view is made of a query');
+  if (persistence === 'unlogged') throw notSupported('materialized views cannot be unlogged');
+  checkTableParameters(statement.storage);
+  const bound = yield* withNamesInTxn(editor, (names) =>
+    editor.ports.expressions.view(query, names),
+  );
+  const builder = yield* beginTable(editor, statement);
+  if (builder === undefined) return undefined;
+  if (
+    builder.schema === TEMPORARY_SCHEMA ||
+    bound.uses.some((use) => isTemporaryId(use.relationId))
+  ) {
+    throw notSupported('materialized views must not use temporary tables or views');
+  }
+  yield* addColumnsOfQuery(editor, builder, statement.columns, bound.columns);
+  const sql = printQuery(withNames(bound.query, bound.columns, columnsByName(builder.finish())));
+  const ruleOid = yield* editor.newObjectId();
+  builder.setTraits({
+    materialized: { sql, uses: bound.uses, ruleOid, isPopulated: statement.withData },
+  });
+  const view = builder.finish();
+  yield* keepTable(editor, view);
+  return view;
+}
+
+/** Empties it as TRUNCATE does; CONCURRENTLY only keeps out others who refresh it. */
+function* beginRefresh(
+  editor: SchemaEditor,
+  { name, isConcurrent, withData }: Refresh,
+): Steps<TableDescriptor> {
+  const found = yield* editor.find(name);
+  if (found === undefined) throw yield* editor.missing(name);
+  const { descriptor: view } = found;
+  const materialized = found.kind === 'index' ? undefined : materializedOf(view);
+  if (materialized === undefined || view.kind !== 'table') {
+    const message = `"${name.name}" is not a materialized view`;
+    throw found.kind === 'table'
+      ? notSupported(message)
+      : wrongKind(`"${name.name}" is not a table or materialized view`);
+  }
+  yield* editor.mustOwn(view);
+  if (isConcurrent) {
+    mustLetCompare(view, materialized.isPopulated, withData);
+    yield* editor.keepOutWriters(view);
+    return view;
+  }
+  const builder = TableBuilder.change(view);
+  builder.renewIndexes();
+  builder.setTraits({ materialized: { ...materialized, isPopulated: withData } });
+  const emptied = builder.finish();
+  yield* editor.writeTable(emptied);
+  yield* editor.discard(view, [view.primary, ...view.indexes]);
+  return emptied;
+}
+
+function mustLetCompare(view: TableDescriptor, isPopulated: boolean, withData: boolean): void {
+  if (!isPopulated)
+    throw notSupported('CONCURRENTLY cannot be used when the materialized view is not populated');
+  if (!withData) throw syntaxError('CONCURRENTLY and WITH NO DATA options cannot be used together');
+  if (view.indexes.some(isKeyOfRows)) return;
+  throw new SqlError(
+    SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
+    `cannot refresh materialized view "${view.schema}.${view.name}" concurrently`,
+    {
+      hint: 'Create a unique index with no WHERE clause on one or more columns of the materialized view.',
+    },
+  );
+}
+
+const ACTIONS: readonly AlterTableAction['kind'][] = [
+  'rename table',
+  'rename column',
+  'set schema',
+  'owner to',
+  'set storage',
+  'leader preference',
+];
+
+/** Its columns are those of its query, and it has no constraints. */
+export function mustLetAlter({ name }: TableDescriptor, action: AlterTableAction): void {
+  const isAllowed =
+    action.kind === 'tuning'
+      ? !action.tuning.kind.endsWith('logged')
+      : ACTIONS.includes(action.kind);
+  if (!isAllowed) throw cannotAlter(action, name, 'materialized views');
+}
+
+function wrongKind(message: string): SqlError {
+  return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
+}

@@ -1,0 +1,55 @@
+/** What ALTER VIEW changes without its query: defaults of its columns, and its options. */
+import type { Steps } from '../../src/base/steps.ts';
+import { queryOf } from '../binder/views.ts';
+import type { ViewDescriptor } from '../catalog/descriptors.ts';
+import { mustNotNeed } from '../catalog/temporary/kept-apart.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { AlterTableAction } from '../parser/ast-schema.ts';
+import { withModifier } from '../types/sql-type.ts';
+import { viewOptionsOf } from './create-view.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { linkDefault } from './sequence-uses.ts';
+
+type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
+
+export function* setViewDefault(
+  editor: SchemaEditor,
+  view: ViewDescriptor,
+  { column: { name }, expr }: Action<'set default'>,
+): Steps<void> {
+  const column = view.columns.find((each) => each.name === name);
+  if (column === undefined) {
+    const message = `column "${name}" of relation "${view.name}" does not exist`;
+    throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, message);
+  }
+  const linked = expr && (yield* linkDefault(editor, expr));
+  for (const { id } of linked?.sequences ?? []) mustNotNeed(view.id, id);
+  const changed = {
+    ...column,
+    defaultSql:
+      linked &&
+      editor.ports.expressions.defaultSql(linked.expr, name, withModifier(column.type, -1)),
+    defaultOid: linked && (yield* editor.newObjectId(view.schema)),
+  };
+  const columns = view.columns.map((each) => (each === column ? changed : each));
+  yield* editor.writeView({ ...view, columns, version: view.version + 1 }, view);
+}
+
+export function setViewOptions(
+  editor: SchemaEditor,
+  view: ViewDescriptor,
+  { parameters, reset, position }: Action<'set storage'>,
+): Steps<void> {
+  const stays = (name: string): boolean => parameters.every((each) => each.name !== name);
+  const before = (view.options ?? []).map((option) => {
+    const [name = '', value] = option.split('=');
+    return { name, value, position };
+  });
+  const options = viewOptionsOf({
+    query: queryOf(view),
+    checkOption: stays('check_option') ? view.checkOption : undefined,
+    options: [...before.filter(({ name }) => stays(name)), ...(reset ? [] : parameters)],
+  });
+  return editor.writeView({ ...view, ...options, version: view.version + 1 }, view);
+}

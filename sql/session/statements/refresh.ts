@@ -1,0 +1,96 @@
+/**
+ * CREATE and REFRESH MATERIALIZED VIEW: a change of the catalog, and then the view's query with the rights of its
+ * owner, in one transaction. Others read the rows of before until that commits.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { changeRows, fillRows } from '../../exec/refresh-rows.ts';
+import { TableWriter } from '../../exec/table-writer.ts';
+import type { CreateTableAs } from '../../parser/ast-schema.ts';
+import type { Refresh } from '../../parser/ast-upkeep.ts';
+import type { Query } from '../../parser/ast.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import { selectOf } from '../../schema/create-view.ts';
+import { execPorts, lockOptions } from '../run/execution.ts';
+import type { PlannedRunner } from '../run/planned-runner.ts';
+import { restarting } from '../run/statement-restart.ts';
+import type { SessionContext } from '../session-context.ts';
+import { SessionEvalContext } from '../session-eval-context.ts';
+import { runSchemaStatement } from './schema-statements.ts';
+import type { Job, RunMode } from './statement-runner.ts';
+
+export function* runMaterialized(
+  ctx: SessionContext,
+  planned: PlannedRunner,
+  {
+    job,
+    statement,
+    mode,
+  }: { readonly job: Job; readonly statement: CreateTableAs | Refresh; readonly mode: RunMode },
+): Steps<string> {
+  const isRefresh = statement.kind === 'refresh';
+  const kind = isRefresh ? 'refresh materialized view' : 'create materialized view';
+  const ready: TableDescriptor[] = [];
+  const onReady = (view: TableDescriptor): void => void ready.push(view);
+  const tag = yield* runSchemaStatement(ctx, job, { kind, statement, onReady }, mode);
+  const view = ready.at(-1);
+  if (view === undefined) return tag;
+  const write = isRefresh && statement.isConcurrent ? changeRows : fillRows;
+  const count = yield* restarting(
+    ctx,
+    () => writeRows(ctx, planned, { view, mode, write }),
+    () => true,
+  );
+  ctx.block?.changes.add(view.id, count);
+  return isRefresh ? tag : `SELECT ${count}`;
+}
+
+function* writeRows(
+  ctx: SessionContext,
+  planned: PlannedRunner,
+  {
+    view,
+    mode,
+    write,
+  }: { readonly view: TableDescriptor; readonly mode: RunMode; readonly write: typeof fillRows },
+): Steps<number> {
+  const plan = (): Steps<Plan> =>
+    planned.plan({ text: '', declaredTypes: [] }, queryOf(view), undefined, {});
+  const { rows } = yield* planned.start(
+    { plan, parameters: [], past: undefined },
+    { ...mode, maxRows: 0 },
+  );
+  const { txn, isExplicit: isInBlock } = must(ctx.block);
+  const memory = ctx.shared.memory.share();
+  try {
+    const format = new SessionEvalContext(ctx);
+    const writer = new TableWriter(view, {
+      txn,
+      lock: lockOptions(ctx),
+      format,
+      isInBlock,
+      checks: [],
+    });
+    const newRowId = (): bigint => ctx.shared.kv.uniqueInt();
+    return yield* write(() => rows.next(), {
+      ...execPorts(ctx),
+      memory,
+      txn,
+      writer,
+      format,
+      newRowId,
+    });
+  } finally {
+    rows.close();
+    memory.end();
+  }
+}
+
+function queryOf({ schema, name, columns }: TableDescriptor): Query {
+  const names = columns.filter(({ isHidden }) => !isHidden).map((column) => column.name);
+  const position = 0;
+  const named = { catalog: undefined, schema, name, position };
+  const item = { name: named, only: false, alias: undefined, isDefinition: true, position };
+  return selectOf(names, { kind: 'table ref', ...item }, position);
+}
