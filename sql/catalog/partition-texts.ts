@@ -4,7 +4,7 @@ import { parseExpression } from '../parser/parse.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/sql-type.ts';
+import { formatType } from '../types/sql-type.ts';
 import { encodeText } from '../types/text-format.ts';
 import type { IndexColumn, TableDescriptor } from './descriptors.ts';
 import type { Bound, PartitionKey, Place, RangeEnd } from './family.ts';
@@ -104,7 +104,7 @@ function conditionsOf(table: TableDescriptor, place: Place, format: FormatContex
     const type = must(types[i]);
     const literal = (kept: string): string => {
       const shown = shownValue(type, kept, format);
-      return shown.startsWith("'") ? `${shown}::${displayName(type)}` : shown;
+      return shown.startsWith("'") ? `${shown}::${formatType(type)}` : shown;
     };
     return { name: shownPart(table, column), literal };
   });

@@ -64,6 +64,7 @@ function hasPrivileges(relation: RelationDescriptor): boolean {
 
 function* idsOfOthers(relation: RelationDescriptor): Iterable<number> {
   for (const { relationId } of definitionOf(relation)?.uses ?? []) yield relationId;
+  if (relation.kind === 'sequence') for (const { tableId } of relation.usedBy ?? []) yield tableId;
   if (relation.kind !== 'table') return;
   for (const { referencedTableId } of relation.foreignKeys) yield referencedTableId;
   yield* relation.family?.parentIds ?? [];

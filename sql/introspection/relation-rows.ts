@@ -13,6 +13,7 @@ import type {
   ConstraintTiming,
   ForeignKeyDescriptor,
   IndexDescriptor,
+  SequenceDescriptor,
   TableDescriptor,
   ViewDescriptor,
   ViewUse,
@@ -46,6 +47,7 @@ import { namedPart } from '../types/made-types.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
 import { isPartition } from '../catalog/family-tree.ts';
 import { familyFacts, inheritedCheck, inheritedColumn, inheritedKey } from './family-rows.ts';
+import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
 
 const HEAP = 2;
 /** pg_index.indoption: bits. */
@@ -445,7 +447,25 @@ export function* dependencyRows(facts: RelationFacts): Iterable<SystemRow> {
   }
   const view = definitionOf(relation);
   if (view !== undefined) yield* dependenciesOfView(view, facts);
-  if (relation.kind !== 'sequence') yield* dependenciesOfRowType(relation);
+  if (relation.kind === 'sequence') yield* dependenciesOnSequence(relation, facts);
+  else yield* dependenciesOfRowType(relation);
+}
+
+/** Of defaults that take its numbers, other than that of the column which it goes with: a dump makes it before them. */
+function* dependenciesOnSequence(
+  sequence: SequenceDescriptor,
+  { others }: RelationFacts,
+): Iterable<SystemRow> {
+  const literal = quoteLiteral(
+    `${quoteIdentifier(sequence.schema)}.${quoteIdentifier(sequence.name)}`,
+  );
+  for (const table of others.values()) {
+    for (const column of table.kind === 'table' ? table.columns : []) {
+      const isOwn = ownedSequenceIds(column).includes(sequence.id);
+      if (isOwn || column.defaultSql?.includes(literal) !== true) continue;
+      yield depends([CLASS.default, must(column.defaultOid)], [CLASS.relation, sequence.id], 'n');
+    }
+  }
 }
 
 export function* extensionDependencyRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
@@ -457,7 +477,7 @@ export function* extensionDependencyRows({ extensions }: SchemaSnapshot): Iterab
 
 export type Place = readonly [classId: number, oid: number, column?: number];
 
-export function depends(object: Place, on: Place, kind: 'n' | 'a' | 'i' | 'e'): SystemRow {
+export function depends(object: Place, on: Place, kind: 'n' | 'a' | 'i' | 'e' | 'P'): SystemRow {
   const [classid, objid, objsubid = 0] = object;
   const [refclassid, refobjid, refobjsubid = 0] = on;
   return { classid, objid, objsubid, refclassid, refobjid, refobjsubid, deptype: kind };
@@ -495,6 +515,7 @@ function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Ite
   }
   for (const index of indexesOf(table)) {
     const own: Place = [CLASS.relation, must(index.oid)];
+    if (index.parentOid !== undefined) yield depends(own, [CLASS.relation, index.parentOid], 'P');
     const used = table.columns.filter((column) => needsColumn(index, column));
     const columns = used.map(({ id }) => place(id));
     if (index.isConstraint) {

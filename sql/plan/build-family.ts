@@ -11,7 +11,6 @@ import { outputColumns, outputIds } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isActing, isSilent, someScalar } from '../algebra/walk.ts';
 import { and } from '../binder/predicates.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/family-tree.ts';
 import { isPartitioned } from '../catalog/family-tree.ts';
 import type { Frame } from '../compile/frame.ts';
@@ -154,7 +153,7 @@ function appended(
   const merged = turn === undefined ? compileSortKeys(keys, makeEnv(columns)) : [];
   const rows = children.reduce((sum, child) => sum + child.rows, 0);
   function* chosen(frame: Frame): Steps<readonly (() => Operator)[]> {
-    if (isPartitioned(scan.table)) yield* mustBeInForce(scan.table, scan.asOf, frame);
+    if (isPartitioned(scan.table)) yield* mustBeInForce(scan, frame);
     const numbers = choose === undefined ? inputs.keys() : yield* evaluating(() => choose(frame));
     const opens = [...numbers].map((i) => () => must(inputs.get(i)).open(frame));
     return turn === 'backward' ? opens.reverse() : opens;
@@ -192,11 +191,11 @@ function turnFor(
   return first.isDescending ? 'backward' : 'forward';
 }
 
-function* mustBeInForce(
-  table: TableDescriptor,
-  asOf: number | undefined,
-  { execution }: Frame,
-): Steps<void> {
+/** Once for an execution. */
+function* mustBeInForce(scan: ScanRel, { execution, memo }: Frame): Steps<void> {
+  if (memo.has(scan)) return;
+  const { table, asOf } = scan;
   const { reads = execution.txn } = asOf === undefined ? execution : must(execution.past?.[asOf]);
   yield* wait(must(reads, 'a transaction').get(noRowKey(table), codecOf(table).fence));
+  memo.set(scan, true);
 }

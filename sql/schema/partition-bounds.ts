@@ -247,7 +247,10 @@ function* valueOf(
             .replace('subquery in DEFAULT expression', 'subquery in partition bound')
             .replace(/DEFAULT expressions$/, 'partition bound')
             .replace('DEFAULT', 'partition bound');
-    return failAt(editor, expr.position, new SqlError(error.sqlState, message));
+    const { sqlState, position } = error;
+    const isPlaced = position !== undefined || sqlState === SQLSTATE.STRING_DATA_RIGHT_TRUNCATION;
+    if (isPlaced) throw new SqlError(sqlState, message, { position });
+    return failAt(editor, expr.position, new SqlError(sqlState, message));
   }
   const value = yield* evaluating(expressions.valueOf(sql, type));
   return { value, kept: keptValue(type, value) };
