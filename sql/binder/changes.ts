@@ -8,7 +8,8 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Delete, SetItem, TargetColumn, Update } from '../parser/ast-change.ts';
 import type { SelectItem } from '../parser/ast.ts';
-import { withPartWritten, withPartsChecked } from './written-parts.ts';
+import { withPartWritten } from './written-parts.ts';
+import { checkedAs } from './domain-values.ts';
 import { isRead } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
@@ -203,7 +204,7 @@ export function bindSet(
   }
   asksToChange(changed, 'w', [...assignments.keys()]);
   const set = [...assignments.values()].map(({ ordinal, expr, isPart }) => {
-    return { ordinal, expr: isPart ? withPartsChecked(ctx, expr) : expr };
+    return { ordinal, expr: isPart ? checkedAs(ctx, expr, must(columns[ordinal]).type) : expr };
   });
   return [...set, ...generatedWith(ctx, changed.scan.table, set)];
 }

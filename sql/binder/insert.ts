@@ -9,7 +9,8 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { IndexElement, Insert, OnConflict } from '../parser/ast-change.ts';
 import type { Expr, Query, Values } from '../parser/ast.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { withPartWritten, withPartsChecked } from './written-parts.ts';
+import { withPartWritten } from './written-parts.ts';
+import { checkedAs } from './domain-values.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
@@ -35,6 +36,8 @@ import { parseExpression } from '../parser/parse.ts';
 import type { WriteTarget } from './write-targets.ts';
 import { generatedDetail } from '../catalog/generated.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
+import type { Placed } from './coerce.ts';
+import { expandedFields } from './rows.ts';
 
 /** `around`: where it stands in a WITH. */
 export function bindInsert(
@@ -86,10 +89,11 @@ export function bindMergedRow(
   const source = { changed, statement, targets };
   const { body } = statement.source ?? {};
   const [row = []] = body?.kind === 'values' ? body.rows : [];
-  if (body !== undefined) checkCount(ctx, source, row.length, body.position, row);
   const binder = new ExpressionBinder(ctx, scope.in('VALUES'));
-  const values = rowValues(binder, source, row);
-  const written = targets.slice(0, row.length).map(({ ordinal }) => ordinal);
+  const placed = placedRow(binder, row);
+  if (body !== undefined) checkCount(ctx, source, placed.length, body.position, row);
+  const values = rowValues(ctx, source, placed);
+  const written = targets.slice(0, placed.length).map(({ ordinal }) => ordinal);
   asksToChange(changed, 'a', written);
   return wholeRow(binder, source, values);
 }
@@ -107,8 +111,8 @@ function wholeRow(
     given.set(ordinal, isPart ? withPartWritten(binder, whole, written, value) : value);
   });
   for (const [ordinal, value] of given) {
-    const isParted = targets.some((target) => target.ordinal === ordinal && target.isPart);
-    if (isParted) given.set(ordinal, withPartsChecked(binder.ctx, value));
+    const part = targets.find((target) => target.isPart && target.ordinal === ordinal);
+    if (part !== undefined) given.set(ordinal, checkedAs(binder.ctx, value, part.column.type));
   }
   return changed.scan.table.columns.map((column, ordinal): Scalar | undefined => {
     const value = given.get(ordinal);
@@ -192,15 +196,20 @@ function bindRows(
   parts: ScopedSource,
   values: Values,
 ): { readonly rel: Rel; readonly columns: readonly RelColumn[] } {
-  checkWidths(ctx, values);
-  const [first = []] = values.rows;
-  checkCount(ctx, parts, first.length, values.position, first);
-  const targets = parts.targets.slice(0, first.length);
-  const columns = targets.map(({ name, type }) => ctx.newColumn(name, type));
   // One row is like a select list.
   const setCalls = values.rows.length === 1 ? new SetCallCollector() : undefined;
   const binder = new ExpressionBinder(ctx, parts.inner.in('VALUES', { setCalls }));
-  const rows = values.rows.map((row) => rowValues(binder, parts, row));
+  const [written = []] = values.rows;
+  const widths: (readonly unknown[])[] = [];
+  const rows = values.rows.map((row) => {
+    const placed = placedRow(binder, row);
+    widths.push(placed);
+    if (widths.length === 1) checkCount(ctx, parts, placed.length, values.position, written);
+    return placed.length === widths[0]?.length ? rowValues(ctx, parts, placed) : [];
+  });
+  checkWidths(ctx, values, widths);
+  const targets = parts.targets.slice(0, widths[0]?.length);
+  const columns = targets.map(({ name, type }) => ctx.newColumn(name, type));
   const [only = []] = rows;
   if (setCalls === undefined || setCalls.calls.length === 0) {
     return { rel: { kind: 'values', columns, rows }, columns };
@@ -210,10 +219,22 @@ function bindRows(
   return { rel: { kind: 'project', input, items }, columns };
 }
 
-function rowValues(binder: ExpressionBinder, parts: Source, row: readonly Expr[]): Scalar[] {
-  const { ctx } = binder;
-  // NB: first all of them, then their types: a parameter that two columns type differently is a mistake.
-  const placed = row.map((value) => placedValue(binder, value));
+/** NB: first all of them, then their types: a parameter that two columns type differently is a mistake. */
+function placedRow(binder: ExpressionBinder, row: readonly Expr[]): (Placed | undefined)[] {
+  const placed: (Placed | undefined)[] = [];
+  for (const value of row) {
+    const fields = expandedFields(binder, value);
+    if (fields === undefined) placed.push(placedValue(binder, value));
+    else placed.push(...fields);
+  }
+  return placed;
+}
+
+function rowValues(
+  ctx: BindContext,
+  parts: Source,
+  placed: readonly (Placed | undefined)[],
+): Scalar[] {
   return placed.map((value, i) => {
     const target = must(parts.targets[i]);
     const { column } = target;

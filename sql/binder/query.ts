@@ -23,6 +23,7 @@ import { bindSelect } from './select.ts';
 import { Scope } from './scope.ts';
 import { startOf } from './start-of.ts';
 import { bindWith, withQueries } from './with-queries.ts';
+import { expandedFields } from './rows.ts';
 
 /** A query is what a SELECT is to those who use it. */
 export type FullQuery = BoundSelect;
@@ -112,8 +113,10 @@ function bindValues(
   keepsUnknown: boolean,
 ): FullQuery {
   const binder = new ExpressionBinder(ctx, outer.in('VALUES'));
-  checkWidths(ctx, values);
-  const rows = values.rows.map((row) => row.map((expr) => binder.placed(expr)));
+  const rows = values.rows.map((fields) =>
+    fields.flatMap((expr) => expandedFields(binder, expr) ?? binder.placed(expr)),
+  );
+  checkWidths(ctx, values, rows);
   const width = rows[0]?.length ?? 0;
   const columns: RelColumn[] = [];
   const scalars: Scalar[][] = rows.map(() => []);
@@ -132,10 +135,15 @@ function bindValues(
   return { rel, columns, sources: columns.map(() => undefined), positions };
 }
 
-export function checkWidths(ctx: BindContext, values: Values): void {
-  const width = values.rows[0]?.length;
-  for (const row of values.rows) {
-    if (row.length === width) continue;
+/** `bound`: its rows, where `t.*` is several values. */
+export function checkWidths(
+  ctx: BindContext,
+  values: Values,
+  bound: readonly (readonly unknown[])[],
+): void {
+  const width = bound[0]?.length;
+  for (const [i, row] of values.rows.entries()) {
+    if (bound[i]?.length === width) continue;
     throw ctx.error(
       SQLSTATE.SYNTAX_ERROR,
       'VALUES lists must all be the same length',

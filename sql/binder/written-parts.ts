@@ -6,11 +6,10 @@ import type { TargetColumn } from '../parser/ast-change.ts';
 import { listArray } from '../types/array.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName, fieldsOf } from '../types/sql-type.ts';
+import { displayName, fieldsOf, withoutDomain } from '../types/sql-type.ts';
 import { bindPart, partType, subscriptsOf } from './arrays.ts';
 import type { BindContext } from './bind-context.ts';
 import { callOf } from './call-of.ts';
-import { checkedAs } from './domain-values.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { fieldAt } from './rows.ts';
 
@@ -27,7 +26,7 @@ export function writtenField({ field }: TargetColumn): string | undefined {
 /** Of the value that is written into the part of a value of `whole`. */
 export function writtenPartType(ctx: BindContext, whole: SqlType, written: TargetColumn): SqlType {
   const { name, subscripts, field, position } = written;
-  const type = subscripts.length > 0 ? partType(ctx, whole, written) : whole;
+  const type = subscripts.length > 0 ? partType(ctx, withoutDomain(whole), written) : whole;
   if (field === undefined) return type;
   const inner = type.fields?.find((each) => each.name === field.name);
   if (inner !== undefined) return writtenPartType(ctx, inner.type, { ...field, position });
@@ -61,9 +60,4 @@ export function withPartWritten(
   };
   const after = callOf(`write field ${at}`, row.type, [row, value], impl, false);
   return subscripts.length > 0 ? bindPart(binder, whole, written, after) : after;
-}
-
-/** A value all of whose parts have been written. */
-export function withPartsChecked(ctx: BindContext, whole: Scalar): Scalar {
-  return checkedAs(ctx, whole, whole.type);
 }

@@ -60,6 +60,7 @@ export function* createView(editor: SchemaEditor, statement: CreateView): Steps<
     comment: before?.comment,
   };
   if (before === undefined) {
+    yield* editor.mustHaveNoType(schema, view.name);
     yield* editor.takeName(schema, view.name, { kind: 'view', id: view.id });
   }
   yield* editor.writeView(view, before);
