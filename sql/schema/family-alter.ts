@@ -91,6 +91,9 @@ function* checkKeys(
   table: TableDescriptor,
   action: AlterTableAction,
 ): Steps<void> {
+  if (action.kind === 'leader preference' && isPartitioned(table)) {
+    throw notSupported('a partitioned table has no rows to lead', 'Say it of each partition.');
+  }
   if (action.kind === 'drop column') mustBeNoKey(table, action.column.name, 'drop');
   if (action.kind !== 'set type' || !isPartitioned(table)) return;
   const { name } = action.column;

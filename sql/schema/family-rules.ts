@@ -71,7 +71,7 @@ export function mustBeNoKey(table: TableDescriptor | undefined, name: string, ve
 /** Rows with one key have to be in one partition: each sees only its own. */
 function checkIndex(table: TableDescriptor, key: PartitionKey, index: IndexDescriptor): void {
   if (!index.isUnique && !index.isConstraint) return;
-  if (!index.isUnique && index.timing === undefined) {
+  if (index.columns.some(({ exclusion }) => exclusion !== undefined)) {
     throw notSupported('exclusion constraints are not supported on partitioned tables');
   }
   const what = index === table.primary || index.isPrimaryKey === true ? 'PRIMARY KEY' : 'UNIQUE';
