@@ -41,6 +41,17 @@ export function usesColumn(index: IndexDescriptor, column: ColumnDescriptor): bo
   );
 }
 
+/** The columns of INCLUDE that its entries hold: an inverted index holds none. */
+export function heldColumns(
+  { columns }: TableDescriptor,
+  index: IndexDescriptor,
+): readonly ColumnDescriptor[] {
+  const { includedIds, isInverted } = index;
+  return includedIds === undefined || isInverted
+    ? []
+    : columns.filter(({ id }) => includedIds.includes(id));
+}
+
 /** Whether the index goes with the column. */
 export function needsColumn(index: IndexDescriptor, column: ColumnDescriptor): boolean {
   return usesColumn(index, column) || index.includedIds?.includes(column.id) === true;

@@ -16,7 +16,7 @@ import { codecOf, indexSpan } from './table-codec.ts';
 
 /** Whether more than one row has the key of this one. */
 export function* isTaken(txn: KvTxn, index: IndexCodec, row: Row): Steps<boolean> {
-  const values = index.ordinals.map((ordinal) => row[ordinal] ?? null);
+  const values = index.values(row);
   const bound = { values, isInclusive: true };
   const span = indexSpan(index.prefix, index.columns, bound, bound);
   const cursor = txn.scan(span, codecOf(index.table).fence, { limit: 2 });

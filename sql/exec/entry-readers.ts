@@ -7,8 +7,10 @@ import { compileKeyDecoder } from '../rowcodec/row-key.ts';
 import type { Datum } from '../types/datum.ts';
 import type { RowReader, TableCodec } from './table-codec.ts';
 import { IndexCodec, keyColumnsOf, ordinalOf } from './table-codec.ts';
+import { heldColumns } from '../catalog/index-parts.ts';
+import { asBuffer, includedReader, piecesIn } from './entry-values.ts';
 
-/** Of these columns of the table, in this order: each is one of the secondary index, or of the primary key. */
+/** Of these columns of the table, in this order: each is one of the secondary index, its INCLUDE, or the primary key. */
 export function entryReaderOf(
   table: TableDescriptor,
   index: IndexDescriptor,
@@ -23,17 +25,24 @@ export function entryReaderOf(
       : undefined;
   };
   const [decodeOwn, decodePrimary] = [decoderOf(index), decoderOf(table.primary)];
+  const held = heldColumns(table, index);
+  const heldSlots = held.map(({ id }) => ordinals.indexOf(ordinalOf(table, id)));
+  const decodeHeld = heldSlots.some((slot) => slot >= 0)
+    ? includedReader(held, heldSlots)
+    : undefined;
   const start = indexPrefix(table.id, index.id).length;
   const width = ordinals.length;
   const read = (entry: KvRow): Datum[] => {
     const out = new Array<Datum>(width).fill(null);
     decodeOwn?.(entry.key, start, out);
     decodePrimary?.(IndexCodec.primaryPieces(entry), 0, out);
+    decodeHeld?.(asBuffer(entry.value), out);
     return out;
   };
   const readPacked: RowReader['readPacked'] = (rows, row, out) => {
     decodeOwn?.(rows.keys, (rows.keyStarts[row] ?? 0) + start, out);
     decodePrimary?.(piecesAt(rows, row), 0, out);
+    decodeHeld?.(rows.values, out, rows.valueStarts[row], rows.valueStarts[row + 1]);
   };
   return Object.assign(read, { readPacked, width });
 }
@@ -50,5 +59,5 @@ export function piecesReaderOf(codec: TableCodec, isPrimary: boolean): RowReader
 }
 
 function piecesAt({ values, valueStarts }: PackedRows, row: number): string {
-  return values.latin1Slice(valueStarts[row], valueStarts[row + 1]);
+  return piecesIn(values, valueStarts[row], valueStarts[row + 1]);
 }

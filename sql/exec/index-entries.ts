@@ -72,7 +72,8 @@ export function showEntries(
   for (let i = from; i < to; i++) {
     readPacked(rows, i, row);
     const pieces = codec.piecesOfPacked(rows, i);
-    for (const rest of index.restsOfKeys(row, pieces)) visit(rest, pieces);
+    const value = index.entryValue(row, pieces);
+    for (const rest of index.restsOfKeys(row, pieces)) visit(rest, value);
   }
 }
 

@@ -24,6 +24,7 @@ import { eachPart } from './packed-parts.ts';
 import type { FillPorts } from './sorted-fill.ts';
 import { fillSorted, isLoss } from './sorted-fill.ts';
 import { IndexCodec, codecOf } from './table-codec.ts';
+import { asBuffer, piecesIn } from './entry-values.ts';
 
 const BATCH_ROWS_MAX = 4000;
 const TXN_BYTES = 64 << 20;
@@ -169,8 +170,7 @@ function* enter(
   const owners = new Map<Key, string>();
   for (const [i, { key, pieces, row }] of exclusive.entries()) {
     const value = there[i];
-    const owner =
-      owners.get(key) ?? (value === undefined ? pieces : Buffer.from(value).latin1Slice());
+    const owner = owners.get(key) ?? (value === undefined ? pieces : piecesIn(asBuffer(value)));
     if (owner !== pieces) {
       throw couldNotCreate(table, index.index, keyDetail(table, index.index, row, format));
     }

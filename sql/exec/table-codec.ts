@@ -8,7 +8,7 @@
  *   not unique  key: table, index, index columns, primary pieces, end    value: the primary key's pieces
  *
  * Pieces of the primary key are copied between keys as they are, so that nothing has to be decoded to go from an
- * index entry to its row.
+ * index entry to its row. Columns of INCLUDE are in the value, too: see entry-values.ts.
  */
 import type { PackedPart, PackedRows, PackedValues } from '../../src/base/packed-rows.ts';
 import { allOf, keyedValues } from '../../src/base/packed-rows.ts';
@@ -18,7 +18,7 @@ import type { KvRow, TableFence } from '../../src/kv/kv-client.ts';
 import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
 import type { ColumnDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
-import { usedOrdinals } from '../catalog/index-parts.ts';
+import { heldColumns, usedOrdinals } from '../catalog/index-parts.ts';
 import { conditionOfRow, valueOfRow } from '../compile/row-expressions.ts';
 import type { KeyColumn, KeyEncoder } from '../rowcodec/row-key.ts';
 import {
@@ -32,6 +32,7 @@ import { compileRowDecoder, compileRowEncoder } from '../rowcodec/row-value.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { invertedKeysOf } from './inverted-keys.ts';
 import { generatorOf } from '../compile/generated-values.ts';
+import { asBuffer, entryValueMaker, piecesIn } from './entry-values.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -225,6 +226,10 @@ export class IndexCodec {
   /** Of the table's columns that an entry depends on. */
   readonly ordinals: readonly number[];
   readonly columns: readonly KeyColumn[];
+  /** Of a row's entries, as a binary string. */
+  readonly entryValue: (row: Row, primaryPieces: string) => string;
+  /** Its entries hold columns of INCLUDE. */
+  readonly holdsColumns: boolean;
   readonly #encode: KeyEncoder;
   /** Where the values of its columns are: in the row, or in what `#keyOf` makes of it. */
   readonly #places: readonly number[];
@@ -240,7 +245,12 @@ export class IndexCodec {
     this.#places = isOverColumns ? ordinalsOf(table, index) : index.columns.map((_, i) => i);
     this.#keyOf = isOverColumns ? undefined : keyMaker(table, index);
     this.#has = index.where === undefined ? undefined : conditionOfRow(table, index.where);
-    this.ordinals = isPlainIndex(index) ? this.#places : usedOrdinals(table, index);
+    const held = heldColumns(table, index);
+    const heldOrdinals = held.map(({ id }) => ordinalOf(table, id));
+    this.entryValue = entryValueMaker(held, heldOrdinals);
+    this.holdsColumns = held.length > 0;
+    const ofKey = isPlainIndex(index) ? this.#places : usedOrdinals(table, index);
+    this.ordinals = [...ofKey, ...heldOrdinals];
     this.#invertedKeys = index.isInverted && invertedKeysOf(table, index);
     this.columns = index.isInverted ? [] : keyColumnsOf(table, index);
     this.#encode = compileKeyEncoder(this.columns, this.#places);
@@ -259,7 +269,7 @@ export class IndexCodec {
 
   /** Of any index. */
   entries(row: Row, primaryPieces: string): IndexEntry[] {
-    const value = Buffer.from(primaryPieces, 'latin1');
+    const value = Buffer.from(this.entryValue(row, primaryPieces), 'latin1');
     const rests = this.restsOfKeys(row, primaryPieces);
     return rests.map((rest) => ({ key: (this.prefix + rest) as Key, value }));
   }
@@ -278,7 +288,8 @@ export class IndexCodec {
   entry(row: Row, primaryPieces: string): IndexEntry | undefined {
     const rest = this.restOfKey(row, primaryPieces);
     if (rest === undefined) return undefined;
-    return { key: (this.prefix + rest) as Key, value: Buffer.from(primaryPieces, 'latin1') };
+    const value = Buffer.from(this.entryValue(row, primaryPieces), 'latin1');
+    return { key: (this.prefix + rest) as Key, value };
   }
 
   /** What follows the prefix in the key of that entry. */
@@ -309,8 +320,7 @@ export class IndexCodec {
 
   /** Of an index entry. */
   static primaryPieces(entry: KvRow): string {
-    const { value } = entry;
-    return Buffer.from(value.buffer, value.byteOffset, value.byteLength).latin1Slice();
+    return piecesIn(asBuffer(entry.value));
   }
 }
 

@@ -31,6 +31,7 @@ import { codecOf } from './table-codec.ts';
 import { checkOwnRow } from './partition-routes.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
 import { exclusionOf } from './exclusion.ts';
+import { asBuffer, piecesIn } from './entry-values.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -232,7 +233,7 @@ export class TableWriter {
         continue;
       }
       const isPrimary = index.id === this.table.primary.id;
-      const rowKey = isPrimary ? key : this.codec.keyOfPieces(Buffer.from(value).latin1Slice());
+      const rowKey = isPrimary ? key : this.codec.keyOfPieces(piecesIn(asBuffer(value)));
       found ??= { index, key: rowKey, value: isPrimary ? value : undefined };
     }
     return found;
@@ -384,7 +385,9 @@ export class TableWriter {
     const old = index.entry(before, oldPieces);
     const next = index.entry(after, newPieces);
     if (old?.key === next?.key) {
-      if (next !== undefined && oldPieces !== newPieces) {
+      if (old === undefined || next === undefined) return;
+      const hasOtherColumns = index.holdsColumns && Buffer.compare(old.value, next.value) !== 0;
+      if (oldPieces !== newPieces || hasOtherColumns) {
         yield* wait(txn.put(next.key, next.value, fence));
       }
       return;

@@ -40,6 +40,8 @@ import { TEXT, isIntegerType } from '../types/sql-type.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { CIDR, INET } from '../types/modules/inet.ts';
 import { endsOfNetwork, networksAround } from './network-bounds.ts';
+import { heldColumns } from '../catalog/index-parts.ts';
+import { ascending } from '../catalog/table-builder.ts';
 
 export interface Bound {
   readonly expr: Scalar;
@@ -170,8 +172,9 @@ function hasAll(
   const kept = [...index.columns, ...scan.table.primary.columns]
     .filter(({ expression }) => expression === undefined)
     .map((column) => idOf(scan, column));
+  const held = heldColumns(scan.table, index).map(({ id }) => idOf(scan, ascending(id)));
   return [...scan.columns, scan.keyColumn].every(({ id, type }) => {
-    return !used.has(id) || (kept.includes(id) && keyKeepsValue(type));
+    return !used.has(id) || held.includes(id) || (kept.includes(id) && keyKeepsValue(type));
   });
 }
 

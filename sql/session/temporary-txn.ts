@@ -113,11 +113,15 @@ export class TemporaryTxn implements SessionTxn {
   }
 
   put(key: Key, value: Uint8Array, table: Fence): MaybePromise<void> {
-    return isOwn(table) ? this.#write(key, value) : this.#txn.put(key, value, table);
+    if (!isOwn(table)) return this.#txn.put(key, value, table);
+    this.#write(key, value);
+    return undefined;
   }
 
   delete(key: Key, table: Fence): MaybePromise<void> {
-    return isOwn(table) ? this.#write(key, undefined) : this.#txn.delete(key, table);
+    if (!isOwn(table)) return this.#txn.delete(key, table);
+    this.#write(key, undefined);
+    return undefined;
   }
 
   putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
@@ -126,10 +130,9 @@ export class TemporaryTxn implements SessionTxn {
     return undefined;
   }
 
-  #write(key: Key, value: Value): undefined {
+  #write(key: Key, value: Value): void {
     if (this.#hasEnded) throw queryCanceled();
     this.#store.put(key, value);
-    return undefined;
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {

@@ -261,7 +261,6 @@ describe('schema changes', () => {
     ['create table t (a int primary key, primary key (a))', '42P16'],
     ['create table t (a nosuchtype)', '42704'],
     ['create table t (a pg_snapshot)', '0A000'],
-    ['create temp table t (a int)', '0A000'],
     ['create table nosuch.t (a int)', '3F000'],
     ['create table pg_catalog.t (a int)', '42501'],
     ['drop table nosuch', '42P01'],

@@ -1,0 +1,66 @@
+/** Temporary tables ask nothing of the cluster, and what they hold is bounded and given back. */
+import { expect, it } from 'vitest';
+import { NodeMemory } from '../../sql/exec/node-memory.ts';
+import { harnessOver, linesOf, makeHarness } from '../support/sql-harness.ts';
+import { Setting } from './setting.ts';
+
+const LIFE = [
+  'CREATE TEMP TABLE t (k serial PRIMARY KEY, v int UNIQUE)',
+  'INSERT INTO t (v) SELECT i FROM generate_series(1, 100) i',
+  'UPDATE t SET v = 0 WHERE k = 1',
+  'TRUNCATE t',
+  'DROP TABLE t',
+];
+
+it('are made, filled and dropped without a request to any range, and leave the plans of others', async () => {
+  const at = await Setting.start(1);
+  const [node] = at.others;
+  const own = await at.world.settle(at.connect(node));
+  const other = await at.world.settle(at.connect(node));
+  const read = 'SELECT v FROM t WHERE k = 1';
+  await at.all(other, [
+    'CREATE TABLE t (k int PRIMARY KEY, v int)',
+    'INSERT INTO t VALUES (1, 7)',
+    read,
+  ]);
+  const counts = await at.counted(node, async () => {
+    for (const text of LIFE) expect(await own.run(text)).toMatch(/^[A-Z]{4}/);
+  });
+  const requests = Object.entries(counts).filter(
+    ([name, count]) => name.startsWith('range') && count > 0,
+  );
+  expect(requests).toEqual([]);
+  expect(await at.counted(node, () => other.run(read))).toMatchObject({ routeLatestRow: 1 });
+  expect(await at.all(own, [read])).toEqual(['SELECT 1 7']);
+});
+
+it('are undone with a transaction that loses at its commit', async () => {
+  const at = await Setting.start(2);
+  const own = await at.world.settle(at.connect(at.leader));
+  const other = await at.world.settle(at.connect(at.others[0]));
+  await at.all(own, ['CREATE TABLE p (k int PRIMARY KEY); CREATE TEMP TABLE t (n bigint)']);
+  await at.all(own, ['BEGIN', 'INSERT INTO p VALUES (1)', 'INSERT INTO t SELECT count(*) FROM p']);
+  await at.all(other, ['INSERT INTO p SELECT 10 + count(*) FROM generate_series(1, 2)']);
+  expect(await at.all(own, ['COMMIT', 'TABLE t'])).toEqual(['40001', 'SELECT 0']);
+});
+
+it('share a bound with those of other sessions, and give back what they held', async () => {
+  const { kv, time } = makeHarness();
+  const harness = harnessOver(kv, time, new NodeMemory(2 << 20));
+  const [one, two] = [await harness.open(), await harness.open()];
+  const fill = `CREATE TEMP TABLE t AS SELECT repeat('x', 1000) FROM generate_series(1, 600)`;
+  const isFull = {
+    sqlState: '53200',
+    detail: expect.stringContaining('temporary tables') as string,
+  };
+  await linesOf(one, fill);
+  await expect(linesOf(two, fill)).rejects.toMatchObject(isFull);
+  await linesOf(one, 'DELETE FROM t');
+  await linesOf(two, fill);
+  await expect(
+    linesOf(one, 'INSERT INTO t SELECT repeat(i::text, 500) FROM generate_series(100, 500) i'),
+  ).rejects.toMatchObject(isFull);
+  two.close();
+  await linesOf(one, 'DROP TABLE t');
+  expect(await linesOf(one, `${fill}; SELECT count(*) FROM t`)).toEqual(['600']);
+});
