@@ -246,8 +246,9 @@ export class FamilyWriter implements RowWriter {
       member = next;
     }
     const row = rowAt(given, member.ordinals);
-    const rowId = member.ordinals.indexOf(-1);
-    if (rowId >= 0) row[rowId] = this.#ports.newRowId();
+    // The parent may have no row ids, nor the partition that the row comes from.
+    const rowId = member.table.columns.findIndex(({ isHidden }) => isHidden);
+    if (rowId >= 0) row[rowId] ??= this.#ports.newRowId();
     const writer = yield* this.#writerOf(member);
     return { member, writer, row: writer.completed(row) };
   }

@@ -19,7 +19,7 @@ import {
   tableWithId,
 } from './family-links.ts';
 import { passChecks } from './family-passing.ts';
-import { invalidTable, mismatch, mustBeNoKey, wrongTable } from './family-rules.ts';
+import { invalidTable, mismatch, mustBeNoKey, passedChecks, wrongTable } from './family-rules.ts';
 import { referencesTo } from './foreign-keys.ts';
 import { indexesIn } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
@@ -262,6 +262,10 @@ function* forChild(
       if (isSeen) return undefined;
       yield* mustComeFromOne(passing, action);
       return action;
+    case 'rename constraint': {
+      const isPassed = passedChecks(passing.before).some(({ name }) => name === action.from.name);
+      return isPassed && !isSeen ? action : undefined;
+    }
     case 'set default':
     case 'set not null':
     case 'drop expression':
