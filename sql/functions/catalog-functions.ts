@@ -66,13 +66,14 @@ function always(
 const oid = (value: Datum | undefined): number => value as number;
 const text = (value: Datum | undefined): string => value as string;
 
-const BTREE = 403;
-const BTREE_CAN = new Set([
-  'can_order',
-  'can_unique',
-  'can_multi_col',
-  'can_exclude',
-  'can_include',
+/** By the OIDs of btree, hash, gist, gin, brin and spgist. */
+const METHODS_CAN: ReadonlyMap<Datum, readonly string[]> = new Map([
+  [403, ['can_order', 'can_unique', 'can_multi_col', 'can_exclude', 'can_include']],
+  [405, ['can_exclude']],
+  [783, ['can_multi_col', 'can_exclude', 'can_include']],
+  [2742, ['can_multi_col']],
+  [3580, ['can_multi_col']],
+  [4000, ['can_exclude', 'can_include']],
 ]);
 const INDEX_CAN = new Set(['clusterable', 'index_scan', 'bitmap_scan', 'backward_scan']);
 
@@ -322,8 +323,10 @@ const PROPERTIES: readonly FunctionEntry[] = [
     const isThere = names.indexDefinition(oid(index), 0, false) !== null;
     return isThere ? INDEX_CAN.has(text(property).toLowerCase()) || null : null;
   }),
-  entry('pg_indexam_has_property', [OID, TEXT], BOOL, ([method, property]) => {
-    return method === BTREE && BTREE_CAN.has(text(property).toLowerCase()) ? true : null;
+  entry('pg_indexam_has_property', [OID, TEXT], BOOL, ([method = null, property]) => {
+    const asked = text(property).toLowerCase();
+    const isKnown = [...METHODS_CAN.values()].flat().includes(asked);
+    return isKnown ? (METHODS_CAN.get(method)?.includes(asked) ?? null) : null;
   }),
   asking('pg_index_column_has_property', [REGCLASS, INT4, TEXT], BOOL, (names, args) =>
     names.indexColumnHas(oid(args[0]), args[1] as number, text(args[2])),

@@ -211,7 +211,8 @@ export class CatalogObjectNames implements CatalogAnswers {
   indexColumnHas(oid: number, column: number, property: string): boolean | null {
     const relation = this.#schema.relation(oid);
     const key = relation?.kind === 'index' ? relation.index.columns[column - 1] : undefined;
-    return key === undefined ? null : columnProperty(key, property);
+    const has = key === undefined ? null : columnProperty(key, property);
+    return has && relation?.kind === 'index' && relation.index.method === undefined;
   }
 
   /** The table's own rows are those of its primary index. */

@@ -56,7 +56,7 @@ import { decodeAclItem } from './acl-item.ts';
 import { decodeXid8 } from './xid8.ts';
 import { delimiterOf, fitModule, moduleOf } from './modules/all-modules.ts';
 import { decodeRange, encodeRange } from './ranges/range-text.ts';
-import { shippedOid } from './search/shipped.ts';
+import { shippedName, shippedOid } from './search/shipped.ts';
 
 const INT8_MAX = 9223372036854775807n;
 const INT8_MIN = -9223372036854775808n;
@@ -138,6 +138,7 @@ export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum
       return decodeVector(text, (part) => decodeText(element, part, ctx));
     }
     case 'reg':
+      if (/^\d{1,9}$/.test(text)) return Number(text);
       return shippedOid(type.oid, text) ?? ctx.objectNames.oidOf(type.oid, text);
     case 'opaque':
       if (type.oid === ACLITEM.oid) return decodeAclItem(text, ctx.objectNames);
@@ -199,7 +200,8 @@ export function encodeText(type: SqlType, datum: Datum, ctx: FormatContext): str
     case 'jsonb':
       return formatJsonb(JsonbNode.of(datum));
     case 'reg':
-      return datum instanceof NamedOid ? datum.name : (datum as number).toString();
+      if (datum instanceof NamedOid) return datum.name;
+      return shippedName(type.oid, datum as number) ?? (datum as number).toString();
     case 'bool':
       return datum === true ? 't' : 'f';
     case 'numeric':

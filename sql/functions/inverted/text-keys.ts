@@ -15,6 +15,7 @@ import {
   someOf,
   textKey,
 } from './key-query.ts';
+import type { Datum } from '../../types/datum.ts';
 
 function lexemesNeeded(query: Query | undefined): KeyQuery {
   if (query === undefined) return anyOf([]);
@@ -37,8 +38,17 @@ function trigramKeys(trigrams: Iterable<number>): string[] {
   );
 }
 
-const byPattern: QueryMaker = (pattern) =>
+const byPattern = (pattern: Datum): KeyQuery =>
   hasAllKeys(trigramKeys(trigramsOfPattern(pattern as string)));
+
+/** Words, blanks, `.`, `.*` and `.+`, perhaps between `^` and `$`. */
+const PLAIN_REGEX = /^(\^?)((?:[\p{L}\d ]|\.[*+]?){0,1000})(\$?)$/u;
+
+function byRegex(regex: Datum): KeyQuery {
+  const [, start, middle, end] = PLAIN_REGEX.exec(regex as string) ?? [];
+  if (middle === undefined) return ANY_VALUE;
+  return byPattern((start ? '' : '%') + middle.replace(/\.[*+]?/g, '%') + (end ? '' : '%'));
+}
 
 /** More than a likeness gains by being rounded. */
 const ROUNDING = 1e-6;
@@ -57,6 +67,8 @@ function byLikeness(name: Likeness): QueryMaker {
 const BY_TRIGRAMS: Readonly<Record<string, QueryMaker>> = {
   '~~': byPattern,
   '~~*': byPattern,
+  '~': byRegex,
+  '~*': byRegex,
   '=': (text) => hasAllKeys(trigramKeys(trigramsOf(text as string))),
   '%': byLikeness('similarity'),
   '%>': byLikeness('word_similarity'),
