@@ -29,6 +29,8 @@ import { must } from '../../src/base/assert.ts';
 import { mustBeStored, mustKeepApart, mustNotNeed } from './temporary/kept-apart.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from './temporary/temporary-ids.ts';
 import type { TemporaryStore } from './temporary/temporary-store.ts';
+import { mustKeepLayout, sharedTypeIds, withTypesNow } from './temporary/types-now.ts';
+import { enumOidOf } from '../types/enumeration.ts';
 
 /** Schemas that always exist. */
 export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
@@ -170,7 +172,8 @@ export class TxnCatalog {
   *inPath(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
     const own = this.temporary?.byName(name);
     const at = own === undefined ? -1 : schemas.indexOf(TEMPORARY_SCHEMA);
-    if (at >= 0) return (yield* this.inPath(schemas.slice(0, at), name)) ?? own;
+    if (at >= 0)
+      return (yield* this.inPath(schemas.slice(0, at), name)) ?? (yield* this.#caughtUp(own));
     return this.isPrivate
       ? yield* this.#lookingBack(this.#firstNamed(schemas, name))
       : yield* this.newestInPath(schemas, name);
@@ -254,7 +257,22 @@ export class TxnCatalog {
     }
   }
 
+  /** Of what is temporary: see types-now.ts. */
+  *#caughtUp(own: Descriptor | undefined): Steps<Descriptor | undefined> {
+    if (own?.kind !== 'table') return own;
+    const types: (Descriptor | undefined)[] = [];
+    for (const id of sharedTypeIds(own)) {
+      types.push(yield* this.#hasChanged ? this.byId(id) : this.newestById(id));
+    }
+    const now = withTypesNow(own, types);
+    if (now === own) return own;
+    mustKeepLayout(own, now);
+    this.temporary?.write(now.id, now);
+    return now;
+  }
+
   *byId(id: number): Steps<Descriptor | undefined> {
+    if (isTemporaryId(id)) return yield* this.#caughtUp(this.temporary?.byId(id));
     return this.isPrivate
       ? yield* this.#lookingBack(this.#describe(id))
       : yield* this.newestById(id);
@@ -387,7 +405,7 @@ export class TxnCatalog {
   /** Of the views that read a relation, and of the tables whose policies do. */
   *readersOf(relationId: number): Steps<number[]> {
     const own = this.temporary?.readersOf(relationId) ?? [];
-    if (isTemporaryId(relationId)) return [...own];
+    if (isTemporaryId(enumOidOf(relationId))) return [...own];
     const found: number[] = [];
     const cursor = this.#txn.scan(this.keys.usesOf(relationId), undefined);
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {

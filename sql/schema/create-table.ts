@@ -31,7 +31,7 @@ import { copyLikeColumns, copyLikeParts } from './copy-table.ts';
 import { tuneColumn } from './table-tuning.ts';
 import { checkTableParameters, checkTablespace, parametersAfter } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
-import { resolveTypeName, serialType } from '../catalog/type-names.ts';
+import { NO_TYPES, resolveTypeName, serialType } from '../catalog/type-names.ts';
 import { printExpression } from '../parser/print.ts';
 import { checkGenerated } from './generated-columns.ts';
 import { indexOptionsOf } from './index-options.ts';
@@ -150,7 +150,7 @@ export function* addColumn(
 ): Steps<ColumnDescriptor> {
   const serial = serialType(definition.type);
   const { at } = editor.ports;
-  const types = yield* editor.typesFor(definition.type);
+  const types = serial === undefined ? yield* editor.typesFor(definition.type) : NO_TYPES;
   const named =
     given ?? serial ?? at(definition.type.position, () => resolveTypeName(definition.type, types));
   const type = yield* collatedType(editor, named, definition.collation);

@@ -10,6 +10,7 @@ import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts'
 import type { PlanBasis } from './plan-cache.ts';
 import { PlanCache } from './plan-cache.ts';
 import { PointTexts } from './point-texts.ts';
+import { sharedTypeIds, withTypesNow } from '../../catalog/temporary/types-now.ts';
 
 const PLANS_MAX = 256;
 
@@ -25,10 +26,17 @@ export function temporaryPlans(cache: CatalogCache, store: TemporaryStore): Kept
     },
     statisticsOf: cache.statisticsOf,
     byId(id: number): Descriptor | undefined {
-      if (isTemporaryId(id)) return store.byId(id);
+      if (isTemporaryId(id)) return ifCurrent(store.byId(id), cache);
       const known = cache.byId(id);
       return known === undefined || store.byName(keyNameOf(known)) ? undefined : known;
     },
   };
   return { plans: new PlanCache(basis, PLANS_MAX), pointTexts: new PointTexts(PLANS_MAX) };
+}
+
+/** Not a table whose types another session may have changed. */
+function ifCurrent(own: Descriptor | undefined, cache: CatalogCache): Descriptor | undefined {
+  if (own?.kind !== 'table') return own;
+  const types = sharedTypeIds(own).map((id) => cache.byId(id));
+  return types.includes(undefined) || withTypesNow(own, types) !== own ? undefined : own;
 }
