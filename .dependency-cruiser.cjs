@@ -18,6 +18,7 @@ const SQL_LAYERS = [
   'catalog',
   'binder',
   'compile',
+  'routines',
   'optimize',
   'exec',
   'plan',

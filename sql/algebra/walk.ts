@@ -142,11 +142,13 @@ export function hasSubquery(scalar: Scalar): boolean {
   return someScalar(scalar, (s) => s.kind === 'subquery');
 }
 
-/** Its evaluation may ask to wait: a subquery, a sequence, a sleep. */
+/** Its evaluation may ask to wait: a subquery, a routine, a sequence, a sleep. */
 export function mayWait(scalar: Scalar): boolean {
   return someScalar(
     scalar,
-    (s) => s.kind === 'subquery' || (s.kind === 'call' && WAITING_FUNCTIONS.has(s.fn.name)),
+    (s) =>
+      s.kind === 'subquery' ||
+      (s.kind === 'call' && (s.fn.routine !== undefined || WAITING_FUNCTIONS.has(s.fn.name))),
   );
 }
 
@@ -225,6 +227,28 @@ export function isSilent(scalar: Scalar): boolean {
   });
 }
 
+/** The same at all times, and for all sessions. */
+export function isImmutable(scalar: Scalar): boolean {
+  return !someScalar(scalar, (part) => {
+    switch (part.kind) {
+      case 'call':
+        return part.fn.volatility !== 'immutable';
+      case 'unary':
+      case 'binary':
+      case 'quantified':
+        return part.operator.volatility !== 'immutable';
+      case 'chain':
+        return part.steps.some(({ operator, cast }) => {
+          return operator.volatility !== 'immutable' || cast?.isImmutable === false;
+        });
+      case 'cast':
+        return !part.cast.isImmutable;
+      default:
+        return false;
+    }
+  });
+}
+
 export function isVolatile(scalar: Scalar): boolean {
   return someScalar(scalar, (s) => {
     return s.kind === 'subquery' ? isVolatileRel(s.query) : isVolatileCall(s);
@@ -242,7 +266,10 @@ export function isVolatileRel(rel: Rel): boolean {
   let answer = volatileRels.get(rel);
   if (answer === undefined) {
     answer =
-      rel.kind === 'change' || scalarsOf(rel).some(isVolatile) || inputsOf(rel).some(isVolatileRel);
+      rel.kind === 'change' ||
+      callsVolatileSet(rel) ||
+      scalarsOf(rel).some(isVolatile) ||
+      inputsOf(rel).some(isVolatileRel);
     volatileRels.set(rel, answer);
   }
   return answer;
@@ -508,3 +535,8 @@ export function freeColumns(rel: Rel): ReadonlySet<ColumnId> {
 }
 
 const freeByRel = new WeakMap<Rel, ReadonlySet<ColumnId>>();
+
+function callsVolatileSet(rel: Rel): boolean {
+  if (rel.kind !== 'function' && rel.kind !== 'project set') return false;
+  return rel.calls.some(({ fn }) => fn.routine?.volatility === 'volatile');
+}

@@ -27,6 +27,9 @@ import type { TablePolicies } from './row-security.ts';
 import type { Scope } from './scope.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { Volatility } from '../functions/function-types.ts';
+import type { Variables } from './variables.ts';
 
 /** A query as another part of the statement sees it. */
 export interface BoundQuery {
@@ -61,12 +64,18 @@ export interface BindOptions {
   readonly top?: TopWith | undefined;
   /** Where the query is to be kept. */
   readonly notes?: QueryNotes | undefined;
+  /** Of the routine that it stands in. */
+  readonly variables?: Variables | undefined;
   /** Missing: it is not run, or not for a user. */
   readonly rights?: RightsPort | undefined;
 }
 
 /** What all texts of the statement share. */
 interface Statement {
+  /** The names of today, whatever those of a view are. */
+  readonly catalog: CatalogNames;
+  calls: Calls;
+  inlinedCount: number;
   lastId: number;
   relations: number;
   asOf: number | undefined;
@@ -76,6 +85,9 @@ interface Statement {
   /** Of tables whose policies hold the user, by the keys of their scans. */
   readonly policies: Map<ColumnId, TablePolicies>;
 }
+
+/** Of the routines that a statement runs, those that may do the most. */
+export type Calls = 'nothing' | 'stable' | 'volatile';
 
 interface Callee {
   readonly name: string;
@@ -88,10 +100,21 @@ interface Within {
   /** How the view itself is read, or changed. */
   readonly through: ReadAccess | undefined;
   readonly policyTables: readonly number[];
+  readonly inlined?: readonly RoutineDescriptor[];
 }
 
 /** Items of FROM that a statement may have in all. */
 const RELATIONS_MAX = 1000;
+/** Functions that stand in the place of their calls: in all, and within each other. */
+const INLINED_MAX = 1000;
+const INLINED_DEPTH_MAX = 8;
+
+const NO_NAMES: CatalogNames = {
+  relation: () => undefined,
+  byId: () => undefined,
+  type: () => undefined,
+  collation: () => undefined,
+};
 
 export class BindContext {
   readonly text: string;
@@ -100,6 +123,9 @@ export class BindContext {
   readonly checkerOf: CheckerOf;
   readonly notes: QueryNotes | undefined;
   readonly top: TopWith | undefined;
+  readonly variables: Variables | undefined;
+  /** Whose bodies this is part of. */
+  readonly #inlined: readonly RoutineDescriptor[];
   /** Literals that were read as values of enum types. */
   readonly labels: { readonly position: number; readonly type: SqlType }[] = [];
   readonly #catalog: CatalogNames;
@@ -121,6 +147,9 @@ export class BindContext {
     this.rights = within === undefined ? options.rights?.user : within.rights;
     this.policyTables = within?.policyTables ?? [];
     const statement = within?.statement ?? {
+      catalog: options.catalog,
+      calls: 'nothing',
+      inlinedCount: 0,
       lastId: 0,
       relations: 0,
       asOf: undefined,
@@ -133,6 +162,8 @@ export class BindContext {
     this.checkerOf = options.checkerOf;
     this.notes = options.notes;
     this.top = options.top;
+    this.variables = options.variables;
+    this.#inlined = within?.inlined ?? [];
     this.text = options.text;
     this.#catalog = options.catalog;
     this.parameters = options.parameters;
@@ -203,6 +234,53 @@ export class BindContext {
         policyTables: this.policyTables,
       },
     );
+  }
+
+  /** Likewise for an expression that the catalog keeps as a text. */
+  inText(text: string, catalog = this.#statement.catalog): BindContext {
+    return this.#inOther({ text, catalog }, this.#inlined);
+  }
+
+  /** Likewise for the body of a function. `hasNames`: it sees the catalog. Undefined: it is to be called instead. */
+  inRoutine(
+    routine: RoutineDescriptor,
+    variables: Variables,
+    hasNames: boolean,
+  ): BindContext | undefined {
+    const statement = this.#statement;
+    const inlined = [...this.#inlined, routine];
+    const isTooMuch = inlined.length > INLINED_DEPTH_MAX || ++statement.inlinedCount > INLINED_MAX;
+    if (isTooMuch || this.notes !== undefined || this.#inlined.includes(routine)) return undefined;
+    const catalog = hasNames ? statement.catalog : NO_NAMES;
+    return this.#inOther({ text: routine.body, catalog, variables }, inlined);
+  }
+
+  #inOther(
+    own: Pick<BindOptions, 'text' | 'catalog' | 'variables'>,
+    inlined: readonly RoutineDescriptor[],
+  ): BindContext {
+    const { parameters, evalContext, checkerOf, rights, policyTables } = this;
+    const bindQuery = this.#bindQuery;
+    return new BindContext(
+      { ...own, parameters, evalContext, checkerOf, bindQuery, rights: this.#port },
+      { statement: this.#statement, rights, through: undefined, policyTables, inlined },
+    );
+  }
+
+  /** Whose rights count for what is called, also in a view; undefined: all may be. */
+  get caller(): Rights | undefined {
+    return this.#port?.user;
+  }
+
+  /** A routine is called, or a trigger fired. */
+  runs(volatility: Volatility): void {
+    const statement = this.#statement;
+    if (statement.calls !== 'volatile')
+      statement.calls = volatility === 'volatile' ? volatility : 'stable';
+  }
+
+  get routineCalls(): Calls {
+    return this.#statement.calls;
   }
 
   #noteView(view: ViewDescriptor): void {

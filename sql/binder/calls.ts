@@ -49,11 +49,22 @@ import { bindWindowCall } from './windows.ts';
 import { fieldNamed } from './rows.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { namedIfPrinted } from './named-oids.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { bindRoutineCall, withRoutines } from './routine-calls.ts';
 
 export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
+  const ofRoutines = (routines: readonly RoutineDescriptor[]): Scalar => {
+    const bound = bindRoutineCall(binder, call, routines);
+    refuseAggregateSyntax(binder, call);
+    return bound;
+  };
+  return withRoutines(binder.ctx, call, ofRoutines, () => bindSystemCall(binder, call));
+}
+
+function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const { ctx } = binder;
   const { name, position } = call;
-  checkSchema(ctx, call);
+  checkSchema(binder, call);
   const isSet = isSetFunctionName(name);
   const { over } = call;
   if (call.withinGroup.length > 0) return bindOrderedAggregate(binder, call);
@@ -86,15 +97,22 @@ export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   return bound;
 }
 
-/** There are no functions but those of the system. */
-export function checkSchema(ctx: BindContext, { schema, name, position }: FunctionCall): void {
+/** Of a call for which users have made nothing. */
+export function checkSchema(
+  binder: ExprBinder,
+  { schema, name, args, position }: FunctionCall,
+): void {
+  const { ctx } = binder;
   const isOfSystem =
     schema === 'pg_catalog' ||
     isExtensionFunction(name) ||
     (schema === 'information_schema' && name.startsWith('_pg_'));
   if (schema === undefined || isOfSystem) return;
-  if (schema === 'public') throw undefinedFunction(`public.${name}()`).at(ctx.text, position);
-  throw ctx.error(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`, position);
+  if (ctx.catalog.hasSchema?.(schema) === false) {
+    throw ctx.error(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`, position);
+  }
+  const types = args.map((arg) => displayName(binder.bind(arg).type));
+  throw undefinedFunction(`${schema}.${name}(${types.join(', ')})`).at(ctx.text, position);
 }
 
 /** `a(t)` is `t.a`, unless a function of that name takes the row. */

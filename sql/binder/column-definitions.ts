@@ -77,7 +77,10 @@ function difference(
   return undefined;
 }
 
-function rowType(ctx: BindContext, definitions: FunctionTable['columnDefinitions']): SqlType {
+export function rowType(
+  ctx: BindContext,
+  definitions: FunctionTable['columnDefinitions'],
+): SqlType {
   const names = new Set<string>();
   return recordOf(
     definitions.map(({ name, type }) => {

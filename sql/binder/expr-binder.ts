@@ -20,7 +20,7 @@ export interface ExprBinder {
   bind(expr: Expr): Scalar;
   placed(expr: Expr): Placed;
   /** The same binder where other names are known. */
-  within(scope: Scope): ExprBinder;
+  within(scope: Scope, ctx?: BindContext): ExprBinder;
 }
 
 /** `left symbol right`, with the operator for their types. */

@@ -54,6 +54,7 @@ import { bindColumnRef, bindField } from './fields.ts';
 import { checkedAs } from './domain-values.ts';
 import { BIT } from '../types/modules/bit-string.ts';
 import { isExtensionOperator } from '../functions/extension-functions.ts';
+import { rowVariable } from './variables.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -68,8 +69,8 @@ export class ExpressionBinder implements ExprBinder {
     this.scope = scope;
   }
 
-  within(scope: Scope): ExprBinder {
-    return new ExpressionBinder(this.ctx, scope);
+  within(scope: Scope, ctx = this.ctx): ExprBinder {
+    return new ExpressionBinder(ctx, scope);
   }
 
   placed(expr: Expr): Placed {
@@ -97,10 +98,8 @@ export class ExpressionBinder implements ExprBinder {
         return constant(BOOL, expr.value);
       case 'null':
         return constant(UNKNOWN, null);
-      case 'parameter': {
-        const index = expr.index - 1;
-        return { kind: 'parameter', type: ctx.parameters.typeOf(index), index };
-      }
+      case 'parameter':
+        return this.#parameter(expr.index, expr.position);
       case 'column ref':
         return bindColumnRef(this, expr);
       case 'unary':
@@ -178,7 +177,10 @@ export class ExpressionBinder implements ExprBinder {
       case 'subscript':
         return bindSubscripts(this, expr);
       case 'star ref':
-        return bindWholeRow(this.scope.table(ctx, expr.qualifier, expr.position), expr.position);
+        return (
+          rowVariable(ctx, this.scope, expr.qualifier) ??
+          bindWholeRow(this.scope.table(ctx, expr.qualifier, expr.position), expr.position)
+        );
       case 'field':
         return bindField(this, expr);
       case 'row':
@@ -200,6 +202,16 @@ export class ExpressionBinder implements ExprBinder {
       default:
         return unreachable(expr);
     }
+  }
+
+  #parameter(number: number, position: number): Scalar {
+    const { ctx } = this;
+    const index = number - 1;
+    if (ctx.variables === undefined)
+      return { kind: 'parameter', type: ctx.parameters.typeOf(index), index };
+    const found = ctx.variables.named([`$${number}`]);
+    if (found !== undefined) return found;
+    throw ctx.error(SQLSTATE.UNDEFINED_PARAMETER, `there is no parameter $${number}`, position);
   }
 
   /** What the catalog keeps may look at nothing but its own row. */

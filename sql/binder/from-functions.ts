@@ -19,6 +19,8 @@ import { argumentsInOrder } from './named-arguments.ts';
 import { outputName } from './output-name.ts';
 import { fieldAt } from './rows.ts';
 import type { Scope } from './scope.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { bindRoutineRows, withRoutines } from './routine-calls.ts';
 
 /** `isScalar`: the alias stands for plain values, and not for rows. */
 export function bindFunctions(
@@ -33,15 +35,24 @@ export function bindFunctions(
   const alias = item.alias?.name ?? outputName(must(first).call);
   const calls = functions.flatMap((each) => {
     const name = second === undefined ? alias : outputName(each.call);
-    return isSetCall(each.call)
-      ? bindRowCalls(binder, each.call, name, each.columnDefinitions)
-      : [onlyRow(ctx, name, plainValue(binder, each))];
+    const { call, columnDefinitions } = each;
+    const ofSystem = (): readonly SetCallRel[] =>
+      isSetCall(call)
+        ? bindRowCalls(binder, call, name, columnDefinitions)
+        : [onlyRow(ctx, name, plainValue(binder, each))];
+    if (call.kind !== 'function call') return ofSystem();
+    const ofRoutines = (routines: readonly RoutineDescriptor[]): readonly SetCallRel[] => {
+      refuseAggregateSyntax(binder, call);
+      return [bindRoutineRows(binder, { call, columnDefinitions }, routines, name)];
+    };
+    return withRoutines(ctx, call, ofRoutines, ofSystem);
   });
   const ordinality = withOrdinality ? ctx.newColumn('ordinality', INT8) : undefined;
   const rel = withFields(ctx, { kind: 'function', calls, ordinality });
   const isScalar = calls.length === 1 && !withOrdinality && rel.kind === 'function';
-  if (!isScalar || isSetCall(must(first).call)) return { rel, alias, isScalar };
-  const { column, args } = must(calls[0]);
+  const { column, args, fn } = must(calls[0]);
+  if (!isScalar || isSetCall(must(first).call) || fn.routine !== undefined)
+    return { rel, alias, isScalar };
   return { rel: { kind: 'values', columns: [column], rows: [args] }, alias, isScalar };
 }
 
@@ -121,7 +132,7 @@ function bindRowCalls(
 ): readonly SetCallRel[] {
   const { ctx } = binder;
   const { name, position } = call;
-  checkSchema(ctx, call);
+  checkSchema(binder, call);
   refuseAggregateSyntax(binder, call);
   const args = argumentsInOrder(ctx, call);
   const [definition] = definitions;

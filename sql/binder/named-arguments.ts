@@ -11,18 +11,11 @@ export function argumentsInOrder(ctx: BindContext, call: FunctionCall): readonly
   if (parameters === undefined) {
     throw ctx.refused('named arguments of this function are not supported', call.position);
   }
+  checkArgumentNames(ctx, call);
   const { names, missing: value } = parameters;
   const ordered: (Expr | undefined)[] = [];
   for (const [i, arg] of call.args.entries()) {
     const name = call.argNames[i];
-    if (name === undefined && call.argNames.slice(0, i).some((each) => each !== undefined)) {
-      const message = 'positional argument cannot follow named argument';
-      throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, arg.position);
-    }
-    if (name !== undefined && call.argNames.indexOf(name) < i) {
-      const message = `argument name "${name}" used more than once`;
-      throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, arg.position);
-    }
     const place = name === undefined ? i : names.indexOf(name);
     if (place < 0 || ordered[place] !== undefined) throw missing(ctx, call);
     ordered[place] = arg;
@@ -32,6 +25,23 @@ export function argumentsInOrder(ctx: BindContext, call: FunctionCall): readonly
     if (value === undefined) throw missing(ctx, call);
     return { kind: 'string', value, position: call.position };
   });
+}
+
+export function checkArgumentNames(ctx: BindContext, { args, argNames }: FunctionCall): void {
+  for (const [i, { position }] of args.entries()) {
+    const name = argNames[i];
+    if (name === undefined && argNames.slice(0, i).some((each) => each !== undefined)) {
+      const message = 'positional argument cannot follow named argument';
+      throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, position);
+    }
+    if (name !== undefined && argNames.indexOf(name) < i) {
+      throw ctx.error(
+        SQLSTATE.SYNTAX_ERROR,
+        `argument name "${name}" used more than once`,
+        position,
+      );
+    }
+  }
 }
 
 function missing(ctx: BindContext, { name, argNames, position }: FunctionCall): Error {

@@ -12,6 +12,7 @@ import { isSystemRelation } from '../catalog/system/system-table.ts';
 import type {
   ColumnRef,
   Expr,
+  FunctionCall,
   Join,
   QualifiedName,
   Query,
@@ -25,6 +26,8 @@ import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
 import type { MadeName } from '../types/made-types.ts';
 import { madeName, namedPart } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { routineKeyName } from '../catalog/routines.ts';
 
 export class QueryNotes {
   readonly #relations: {
@@ -33,6 +36,7 @@ export class QueryNotes {
   }[] = [];
   readonly #needed = new Set<ColumnId>();
   readonly #types = new Map<number, MadeName>();
+  readonly #routines = new Map<number, RoutineDescriptor>();
   readonly #collations = new Map<number, Collation>();
   /** What is different in a node of the tree. */
   readonly #changes = new Map<unknown, object>();
@@ -62,6 +66,11 @@ export class QueryNotes {
     if (schema === 'pg_catalog') return;
     this.#collations.set(oid, collation);
     this.#changes.set(name, { schema });
+  }
+
+  routine(call: FunctionCall, routine: RoutineDescriptor): void {
+    this.#routines.set(routine.id, routine);
+    this.#changes.set(call, { schema: routine.schema });
   }
 
   needs(column: RelColumn): void {
@@ -99,6 +108,9 @@ export class QueryNotes {
     const uses = new Map<number, ViewUse>();
     for (const [relationId, { schema, name }] of this.#collations) {
       uses.set(relationId, { relationId, schema, name: collationKeyName(name), columns: [] });
+    }
+    for (const [relationId, { schema, name }] of this.#routines) {
+      uses.set(relationId, { relationId, schema, name: routineKeyName(name), columns: [] });
     }
     for (const { relation, columns } of this.#relations) {
       if (isSystemRelation(relation)) continue;

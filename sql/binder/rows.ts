@@ -28,6 +28,7 @@ import { coerceExplicit, finishUnknown } from './coerce.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import type { ScopeTable } from './scope.ts';
 import { startOf } from './start-of.ts';
+import { rowVariable } from './variables.ts';
 
 const ROW_IF_THERE = 'row if there';
 
@@ -72,8 +73,12 @@ export function expandedFields(binder: ExprBinder, expr: Expr): readonly Placed[
     return bindFields(binder, expr).map(({ value }) => ({ scalar: value, position }));
   }
   if (expr.kind !== 'star ref') return undefined;
-  const table = binder.scope.table(binder.ctx, expr.qualifier, position);
-  const row = bindWholeRow({ ...table, relation: undefined, wholeRow: undefined }, position);
+  const { ctx, scope } = binder;
+  const ofTable = (): Scalar => {
+    const table = scope.table(ctx, expr.qualifier, position);
+    return bindWholeRow({ ...table, relation: undefined, wholeRow: undefined }, position);
+  };
+  const row = rowVariable(ctx, scope, expr.qualifier) ?? ofTable();
   if (row.type.name !== 'record') return [{ scalar: row, position }];
   return fieldsOf(row.type).map((_field, i) => ({ scalar: fieldAt(row, i), position }));
 }

@@ -15,6 +15,7 @@ import type { WindowCollector } from './windows.ts';
 import { missingColumn, missingTable } from './missing-name.ts';
 import type { KnownTables } from './missing-name.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
+import { variableColumn } from './variables.ts';
 
 export interface ScopeColumn {
   readonly name: string;
@@ -163,6 +164,12 @@ export class Scope {
 
   /** Undefined where it is about the whole row of a table: its name, or that before what is no column. */
   find(ctx: BindContext, ref: ColumnRef): ScopeColumn | undefined {
+    const { variables } = ctx;
+    const variable = variables && variableColumn(ctx, variables, ref, () => this.#column(ctx, ref));
+    return variable ?? this.#column(ctx, ref);
+  }
+
+  #column(ctx: BindContext, ref: ColumnRef): ScopeColumn | undefined {
     const { parts, position } = ref;
     const name = parts.at(-1) ?? '';
     const found =

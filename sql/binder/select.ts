@@ -24,12 +24,14 @@ import type { Place } from './item-places.ts';
 import { missingItem, placeOf } from './item-places.ts';
 import { outputName } from './output-name.ts';
 import type { QueryNotes } from './query-notes.ts';
-import { bindFields } from './rows.ts';
+import { bindFields, fieldAt } from './rows.ts';
 import type { ScopeColumn } from './scope.ts';
 import { AggregateCollector, Scope } from './scope.ts';
 import { SetCallCollector } from './set-calls.ts';
 import { startOf } from './start-of.ts';
 import { WINDOW_DEFINITION, WindowCollector } from './windows.ts';
+import { rowVariable } from './variables.ts';
+import { fieldsOf } from '../types/sql-type.ts';
 
 export interface SelectClauses {
   readonly orderBy: readonly SortItem[];
@@ -213,6 +215,12 @@ class SelectBinder {
   #star(star: SelectStar): Item[] {
     const { qualifier, position } = star;
     const ctx = this.#ctx;
+    const row = rowVariable(ctx, this.#scope, qualifier);
+    if (row !== undefined) {
+      return fieldsOf(row.type).map(({ name }, i) => {
+        return { name, expr: fieldAt(row, i), position, source: undefined };
+      });
+    }
     const isAll = qualifier.length === 0;
     if (isAll && this.#select.from.length === 0) {
       const message = 'SELECT * with no tables specified is not valid';

@@ -35,7 +35,12 @@ export class SetCallCollector {
     this.positions.push(position);
     const key = `${call.fn.name} ${call.args.map(scalarKey).join()}`;
     const known = this.#byKey.get(key);
-    if (known !== undefined && !known.args.some(isVolatile)) return columnScalar(known.column);
+    if (
+      known !== undefined &&
+      known.fn.routine?.volatility !== 'volatile' &&
+      !known.args.some(isVolatile)
+    )
+      return columnScalar(known.column);
     this.#byKey.set(key, call);
     this.#calls = [...this.#calls, call];
     return columnScalar(call.column);
@@ -85,18 +90,24 @@ function uses(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
 }
 
 export function bindSetCall(binder: ExprBinder, call: FunctionCall): Scalar {
-  const { ctx, scope } = binder;
+  const { ctx } = binder;
   const { name, position } = call;
   const args = argumentsInOrder(ctx, call).map((arg) => binder.placed(arg));
   const types = args.map(({ scalar }) => scalar.type);
   const fn = withOwnRows(ctx, must(ctx.at(position, () => resolveSetFunction(name, types))));
   ctx.calls(fn);
-  if (scope.setCalls === undefined) throw misplaced(ctx, scope.clause, position);
   const bound = args.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type));
-  return scope.setCalls.add(
-    { column: ctx.newColumn(name, fn.resultType), fn, args: bound },
-    position,
-  );
+  return addSetCall(binder, call, fn, bound);
+}
+
+export function addSetCall(
+  { ctx, scope }: ExprBinder,
+  { name, position }: FunctionCall,
+  fn: SetCallRel['fn'],
+  args: readonly Scalar[],
+): Scalar {
+  if (scope.setCalls === undefined) throw misplaced(ctx, scope.clause, position);
+  return scope.setCalls.add({ column: ctx.newColumn(name, fn.resultType), fn, args }, position);
 }
 
 /** Binds operands that are not all evaluated for each row: no call may be among them. */

@@ -20,6 +20,8 @@ import { constant, tryCoerce } from './coerce.ts';
 import { Scope } from './scope.ts';
 import { typeOid, withModifier } from '../types/sql-type.ts';
 import { currentType } from '../catalog/row-types.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { routineKeyName } from '../catalog/routines.ts';
 
 const queries = new WeakMap<ViewDescriptor, Query>();
 
@@ -97,6 +99,17 @@ export class NamesThen implements CatalogNames {
     const found = use === undefined ? undefined : this.byId(use.relationId);
     return found?.kind === 'collation' ? collationOfDescriptor(found) : undefined;
   };
+
+  routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
+    const key = routineKeyName(name);
+    return this.#uses.flatMap((use) => {
+      const found =
+        use.schema === schema && use.name === key ? this.byId(use.relationId) : undefined;
+      if (found?.kind !== 'routine') return [];
+      this.#now.dependOn?.(found);
+      return found;
+    });
+  }
 
   byId(id: number): Descriptor | undefined {
     return this.#now.byId(id);

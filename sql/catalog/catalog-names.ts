@@ -2,6 +2,7 @@
 import type { Collation } from '../types/collation.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Descriptor, RelationDescriptor, ViewUseColumn } from './descriptors.ts';
+import type { RoutineDescriptor } from './routines.ts';
 
 export interface CatalogNames {
   /** The relation of a name: undefined when there is none. Throws `CatalogMiss` when that is not known yet. */
@@ -10,6 +11,10 @@ export interface CatalogNames {
   type: FindType;
   /** Likewise the collation. */
   collation: FindCollation;
+  /** Likewise the routines of a name, those of the first schemas first. Missing: there are none. */
+  routines?(schema: string | undefined, name: string): readonly RoutineDescriptor[];
+  /** Likewise; missing: nobody knows. */
+  hasSchema?(schema: string): boolean;
   /** The same for what a view reads. */
   byId(id: number): Descriptor | undefined;
   /** What is planned holds only as long as this is the newest. */

@@ -40,6 +40,9 @@ const FORMAT_WITH_ROW_SECURITY = 8;
 /** Of what has columns with a collation: who does not know them would sort by code points. */
 const FORMAT_WITH_COLLATIONS = 9;
 
+/** Of routines, and of what has triggers: who does not know them would fire none. */
+const FORMAT_OF_ROUTINES = 10;
+
 /** Of domains and composite types, and of what has them within: who does not know them would check nothing. */
 const FORMAT_WITH_OWN_TYPES = 11;
 
@@ -57,7 +60,7 @@ const FORMAT_OF_FAMILIES = 15;
 
 /** What a name stands for. An index is found through its table. */
 export interface NameEntry {
-  readonly kind: 'table' | 'sequence' | 'index' | 'view' | 'type' | 'collation';
+  readonly kind: 'table' | 'sequence' | 'index' | 'view' | 'type' | 'collation' | 'overloads';
   /** The descriptor's id: of the table for an index. */
   readonly id: number;
 }
@@ -93,6 +96,8 @@ function formatOf(descriptor: Descriptor): number {
   }
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;
   if (descriptor.kind === 'sequence') return FORMAT;
+  if (descriptor.kind === 'routine' || descriptor.kind === 'overloads') return FORMAT_OF_ROUTINES;
+  if (descriptor.triggers !== undefined) return FORMAT_OF_ROUTINES;
   if (descriptor.kind === 'table' && descriptor.family !== undefined) return FORMAT_OF_FAMILIES;
   if (hasDerivedParts(descriptor)) return FORMAT_WITH_DERIVED;
   if (descriptor.kind === 'table' && descriptor.indexes.some((index) => index.isInverted)) {

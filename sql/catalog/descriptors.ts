@@ -22,6 +22,8 @@ import type { DomainDefinition } from '../types/made-types.ts';
 import { domainType, namedRowType } from '../types/made-types.ts';
 import type { ColumnGroup, ColumnTuning } from './tuning.ts';
 import type { IndexMethod } from './operator-classes.ts';
+import type { OverloadsDescriptor, RoutineDescriptor, TriggerDescriptor } from './routines.ts';
+import { routineKeyName } from './routines.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -250,6 +252,8 @@ export interface TableDescriptor extends Owned {
   readonly traits?: TableTraits | undefined;
   /** Missing: there are no policies, and they are not enabled. */
   readonly rowSecurity?: RowSecurity | undefined;
+  /** In the order of their names, in which they fire. Missing: none. */
+  readonly triggers?: readonly TriggerDescriptor[] | undefined;
   readonly comment?: string | undefined;
   /** What the statement ANALYZE has found last; see `CatalogCache.statisticsOf`. */
   readonly statistics?: TableStatistics | undefined;
@@ -331,6 +335,8 @@ export interface ViewDescriptor extends Owned {
   readonly checkOption?: CheckOption | undefined;
   /** The others of WITH (...), as `name=value`. */
   readonly options?: readonly string[] | undefined;
+  /** As of a table. */
+  readonly triggers?: readonly TriggerDescriptor[] | undefined;
   /** Of its row in pg_rewrite. Missing: it is a view of the system. */
   readonly ruleOid?: number | undefined;
   /** Of the extension that it is a part of. */
@@ -438,13 +444,20 @@ export function hasDeferrableKeys({ indexes }: TableDescriptor): boolean {
 /** What can be read by its name. */
 export type RelationDescriptor = TableDescriptor | SequenceDescriptor | ViewDescriptor;
 export type Descriptor =
-  RelationDescriptor | TypeDescriptor | CollationDescriptor | RolesDescriptor;
+  | RelationDescriptor
+  | TypeDescriptor
+  | CollationDescriptor
+  | RoutineDescriptor
+  | OverloadsDescriptor
+  | RolesDescriptor;
 
 /** Undefined for what is none. */
 export function asRelation(found: Descriptor | undefined): RelationDescriptor | undefined {
   switch (found?.kind) {
     case 'type':
     case 'collation':
+    case 'routine':
+    case 'overloads':
     case 'roles':
       return undefined;
     default:
@@ -463,7 +476,10 @@ export function collationKeyName(name: string): string {
 }
 
 /** What the catalog finds it by. */
-export function keyNameOf({ kind, name }: Descriptor): string {
+export function keyNameOf({ kind, name, id }: Descriptor): string {
+  if (kind === 'overloads') return routineKeyName(name);
+  // No name leads to it.
+  if (kind === 'routine') return `${routineKeyName(name)}\0${id}`;
   if (kind === 'collation') return collationKeyName(name);
   return kind === 'type' ? typeKeyName(name) : name;
 }
@@ -486,4 +502,11 @@ export function typeOf(descriptor: TypeDescriptor): SqlType {
     madeTypes.set(descriptor, type);
   }
   return type;
+}
+
+/** What has an owner of its own. */
+export type Ownable = Exclude<Descriptor, RolesDescriptor | OverloadsDescriptor>;
+
+export function isOwnable(descriptor: Descriptor): descriptor is Ownable {
+  return descriptor.kind !== 'roles' && descriptor.kind !== 'overloads';
 }

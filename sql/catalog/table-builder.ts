@@ -60,6 +60,7 @@ export class TableBuilder {
   foreignKeys: ForeignKeyDescriptor[];
   referencedBy: readonly Referrer[];
   rowSecurity: RowSecurity | undefined;
+  triggers: TableDescriptor['triggers'];
   statistics: TableStatistics | undefined;
   analyses: TableDescriptor['analyses'];
   parameters: TableDescriptor['parameters'];
@@ -81,6 +82,7 @@ export class TableBuilder {
     this.foreignKeys = [...table.foreignKeys];
     this.referencedBy = table.referencedBy ?? [];
     this.rowSecurity = table.rowSecurity;
+    this.triggers = table.triggers;
     this.statistics = table.statistics;
     this.analyses = table.analyses;
     this.parameters = table.parameters;
@@ -377,6 +379,7 @@ export class TableBuilder {
       nextColumnId: this.#nextColumnId,
       nextIndexId: this.#nextIndexId,
       rowSecurity: this.rowSecurity,
+      triggers: this.triggers,
       statistics: this.statistics,
       analyses: this.analyses,
       parameters: this.parameters,

@@ -230,35 +230,38 @@ function compileIsDistinct(scalar: IsDistinctScalar, env: CompileEnv): Compiled 
   };
 }
 
-/** `env` for expressions that look at an operand, which is evaluated by `test` before them. */
-function testing(
-  operand: Scalar,
-  env: CompileEnv,
-): { readonly env: CompileEnv; readonly test: Compiled } {
-  const compiled = compileScalar(operand, env);
-  // NB: evaluations are synchronous, so that no other comes between.
-  let value: Datum = null;
+/** `env` for expressions that look at an operand, which is given to them by `show`. */
+function testing(env: CompileEnv): {
+  readonly env: CompileEnv;
+  readonly show: (value: Datum) => void;
+} {
+  let shown: Datum = null;
   return {
     env: {
       slotOf: (id) => env.slotOf(id),
       outerSlotOf: (column) => env.outerSlotOf(column),
       subquery: (scalar) => env.subquery(scalar),
-      tested: () => value,
+      tested: () => shown,
     },
-    test: (row, frame) => (value = compiled(row, frame)),
+    show: (value) => (shown = value),
   };
 }
 
 function compileCase(scalar: CaseScalar, env: CompileEnv): Compiled {
-  const tested = scalar.operand === undefined ? undefined : testing(scalar.operand, env);
+  const operand = scalar.operand && compileScalar(scalar.operand, env);
+  const tested = operand && testing(env);
   const branches = scalar.branches.map(({ when, then }) => ({
     when: compileScalar(when, tested?.env ?? env),
     then: compileScalar(then, env),
   }));
   const otherwise = compileScalar(scalar.otherwise, env);
   return (row, frame) => {
-    tested?.test(row, frame);
-    for (const { when, then } of branches) if (when(row, frame) === true) return then(row, frame);
+    const value = operand?.(row, frame) ?? null;
+    for (const { when, then } of branches) {
+      // NB: each time, since a function in the last condition may have come to this very expression.
+      tested?.show(value);
+      if (when(row, frame) === true) return then(row, frame);
+    }
     return otherwise(row, frame);
   };
 }

@@ -67,6 +67,7 @@ export const FOLD_CONTEXT: EvalContext = {
   currentRow: noSession,
   inSteps: noSession,
   sleep: noSession,
+  callRoutine: noSession,
   notifications: { notify: noSession, channels: [], usage: noSession },
   advisory: { lock: noSession, unlock: noSession, unlockAll: noSession },
   sequences: {

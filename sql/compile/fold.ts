@@ -92,30 +92,8 @@ function fixedParts(scalar: Scalar): readonly Scalar[] {
 
 function differsByRow(scalar: Scalar): boolean {
   return scalar.kind === 'call'
-    ? scalar.fn.volatility !== 'immutable'
+    ? scalar.fn.volatility !== 'immutable' || scalar.fn.routine !== undefined
     : ['column', 'subquery', 'tested'].includes(scalar.kind);
-}
-
-/** The same at all times, and for all sessions. */
-export function isImmutable(scalar: Scalar): boolean {
-  return !someScalar(scalar, (part) => {
-    switch (part.kind) {
-      case 'call':
-        return part.fn.volatility !== 'immutable';
-      case 'unary':
-      case 'binary':
-      case 'quantified':
-        return part.operator.volatility !== 'immutable';
-      case 'chain':
-        return part.steps.some(({ operator, cast }) => {
-          return operator.volatility !== 'immutable' || cast?.isImmutable === false;
-        });
-      case 'cast':
-        return !part.cast.isImmutable;
-      default:
-        return false;
-    }
-  });
 }
 
 function isStrict(scalar: Scalar): boolean {
@@ -155,6 +133,7 @@ function isFoldable(scalar: Scalar): boolean {
     case 'tested':
       return false;
     case 'call':
+      if (scalar.fn.routine !== undefined) return false;
       return scalar.fn.volatility === 'immutable' && hasConstantOperands(scalar);
     case 'unary':
     case 'binary':

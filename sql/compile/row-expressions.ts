@@ -1,5 +1,5 @@
 /** Expressions over a table's row that ask nothing of a session: checks, conditions of COPY, what indexes are made of. */
-import { hasSubquery } from '../algebra/walk.ts';
+import { hasSubquery, isImmutable } from '../algebra/walk.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import type { Target } from '../binder/from.ts';
@@ -15,7 +15,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesOf } from '../catalog/type-names.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import { foldScalar, isImmutable } from './fold.ts';
+import { foldScalar } from './fold.ts';
 import type { Expr } from '../parser/ast.ts';
 import { SYSTEM_ONLY } from '../catalog/collations.ts';
 import { parseExpression } from '../parser/parse.ts';
@@ -65,8 +65,8 @@ export function contextIn(
   });
 }
 
-export function frameOf(ctx: EvalContext): Frame {
-  return { execution: undefined as never, parameters: [], ctx, outer: NO_ROW, memo: new Map() };
+export function frameOf(ctx: EvalContext, parameters: readonly Datum[] = NO_ROW): Frame {
+  return { execution: undefined as never, parameters, ctx, outer: NO_ROW, memo: new Map() };
 }
 
 export interface BoundOverRow {

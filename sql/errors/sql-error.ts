@@ -23,6 +23,8 @@ export interface SqlErrorFields {
   readonly constraint?: string | undefined;
   /** What was being done, for example which line was read. */
   readonly context?: string | undefined;
+  /** A place in a text that the client has not sent: one of a routine. */
+  readonly internal?: { readonly query: string; readonly position: number } | undefined;
   /** The function of Postgres that raises it, where drivers tell cases apart by its name. */
   readonly routine?: string | undefined;
   readonly cause?: unknown;
@@ -40,6 +42,7 @@ export class SqlError extends QuorateError<SqlState> {
   readonly dataType: string | undefined;
   readonly constraint: string | undefined;
   readonly context: string | undefined;
+  readonly internal: SqlErrorFields['internal'];
   readonly routine: string | undefined;
 
   constructor(sqlState: SqlState, message: string, fields: SqlErrorFields = {}) {
@@ -55,6 +58,7 @@ export class SqlError extends QuorateError<SqlState> {
     this.dataType = fields.dataType;
     this.constraint = fields.constraint;
     this.context = fields.context;
+    this.internal = fields.internal;
     this.routine = fields.routine;
   }
 
@@ -91,6 +95,7 @@ export class SqlError extends QuorateError<SqlState> {
       dataType: this.dataType,
       constraint: this.constraint,
       context: this.context,
+      internal: this.internal,
       routine: this.routine,
       cause: this.cause,
       ...fields,

@@ -4,6 +4,8 @@
  * So an evaluation may run several times; what it has done outside itself is recorded, and not done again.
  */
 import type { Steps } from '../../src/base/steps.ts';
+import { resumed } from '../../src/base/steps.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 export class EvaluationWait extends Error {
   override readonly name = 'EvaluationWait';
@@ -20,9 +22,9 @@ export class EvaluationWait extends Error {
   }
 }
 
-/** What one evaluation has done outside itself, in order: numbers taken, sequences set. */
+/** What one evaluation has done outside itself, in order: numbers taken, sequences set, routines run. */
 export class EvaluationRecord {
-  readonly #done: { readonly action: string; readonly result: bigint }[] = [];
+  readonly #done: { readonly action: string; readonly result: unknown }[] = [];
   #at = 0;
 
   /** The evaluation runs again from its start. */
@@ -37,14 +39,14 @@ export class EvaluationRecord {
   }
 
   /** The result of an action that an earlier run has done at this point. */
-  replay(action: string): bigint | undefined {
+  replay(action: string): unknown {
     const done = this.#done[this.#at];
     if (done?.action !== action) return undefined;
     this.#at++;
     return done.result;
   }
 
-  add(action: string, result: bigint): void {
+  add(action: string, result: unknown): void {
     // A run that took another way has no use for the rest.
     this.#done.length = this.#at++;
     this.#done.push({ action, result });
@@ -98,7 +100,58 @@ export function* evaluatingEach<T>(items: readonly T[], evaluate: (item: T) => v
   }
 }
 
-function recorded<T>(record: EvaluationRecord, evaluate: () => T): T {
+/** Calls `step`, each time as an evaluation of its own, until it gives false. */
+export function* evaluatingWhile(
+  step: () => boolean,
+  pace: { isDue(): boolean; giveWay(): Steps<void> },
+): Steps<void> {
+  let waits = 0;
+  const record = new EvaluationRecord();
+  const goesOn = (): boolean => {
+    while (step()) {
+      record.clear();
+      waits = 0;
+      if (pace.isDue()) return true;
+    }
+    return false;
+  };
+  for (;;) {
+    try {
+      if (!recorded(record, goesOn)) return;
+      yield* pace.giveWay();
+    } catch (error) {
+      if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;
+      yield* error.resolve(undefined);
+      record.rewind();
+    }
+  }
+}
+
+/** Within an evaluation: what the steps give. They run once, however often it does. */
+export function once<T>(action: string, steps: () => Steps<T>): T {
+  const record = running;
+  const done = record?.replay(action) as [T] | undefined;
+  if (done !== undefined) return done[0];
+  return waitFor(steps(), (result) => record?.add(action, [result]));
+}
+
+/** Within an evaluation: what the steps give, if they need not wait. `keep` is given it in any case. */
+export function waitFor<T>(steps: Steps<T>, keep?: (result: T) => void): T {
+  if (running === undefined)
+    throw notSupported('a function that a user has made is not supported here');
+  // NB: what they evaluate is no part of this evaluation.
+  const first = recorded(undefined, () => steps.next());
+  if (first.done === true) {
+    keep?.(first.value);
+    return first.value;
+  }
+  throw new EvaluationWait(function* (): Steps<void> {
+    const result = yield* resumed(steps, first.value);
+    keep?.(result);
+  });
+}
+
+function recorded<T>(record: EvaluationRecord | undefined, evaluate: () => T): T {
   const around = running;
   running = record;
   try {

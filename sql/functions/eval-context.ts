@@ -8,6 +8,7 @@ import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { ObjectNames, ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './socket-address.ts';
 import type { PartitionHooks } from './partition-functions.ts';
+import type { RoutineCall } from '../catalog/routines.ts';
 
 /** Sequences, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {
@@ -188,6 +189,8 @@ export interface EvalContext extends ReadContext {
   settingFlags(name: string): readonly string[] | undefined;
   /** set_config(): the new value; null is the default. `isLocal`: until the transaction ends. */
   changeSetting(name: string, value: string | null, isLocal: boolean): string;
+  /** What a function of a user gives; its rows as an array. */
+  callRoutine(call: RoutineCall, args: readonly Datum[]): Datum;
   readonly sequences: SequenceHooks;
   readonly advisory: AdvisoryHooks;
   /**

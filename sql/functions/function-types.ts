@@ -11,6 +11,7 @@ import type { StepFloats, StepNumbers } from './aggregate-steps.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { OfSortedGroup } from './ordered-sets.ts';
 import type { DeclaredType } from './open-types.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
 
 export type Volatility = 'immutable' | 'stable' | 'volatile';
 
@@ -55,6 +56,8 @@ export interface Signature {
 /** A function chosen for a call. `argTypes[i]` is what argument i must be, `argCasts[i]` how it gets there. */
 export interface ResolvedFunction {
   readonly name: string;
+  /** Of one that a user has made: its call may have to wait. */
+  readonly routine?: RoutineDescriptor | undefined;
   /** It uses `EvalContext.objectNames`. */
   readonly asksForNames?: boolean | undefined;
   readonly argTypes: readonly SqlType[];
@@ -68,6 +71,7 @@ export interface ResolvedFunction {
 /** A set-returning function, called in FROM or in a select list: one column. */
 export interface ResolvedSetFunction {
   readonly name: string;
+  readonly routine?: RoutineDescriptor | undefined;
   readonly argTypes: readonly SqlType[];
   readonly argCasts: readonly (Cast | undefined)[];
   /** A row comes apart into columns in FROM. */

@@ -34,6 +34,7 @@ import type {
 } from './ast-schema.ts';
 import type { UpkeepStatement } from './ast-upkeep.ts';
 import type { DatabaseStatement } from './ast-databases.ts';
+import type { Call, Do, RoutineStatement } from './ast-routine.ts';
 
 export type Statement =
   | Query
@@ -91,6 +92,9 @@ export type Statement =
   | Checkpoint
   | UpkeepStatement
   | RoleStatement
+  | RoutineStatement
+  | Do
+  | Call
   | DatabaseStatement
   | Unsupported;
 

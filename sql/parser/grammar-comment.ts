@@ -110,7 +110,7 @@ export abstract class CommentGrammar extends CopyGrammar {
     },
   );
 
-  /** `(a integer, variadic text[])`; undefined: `(*)`. Names and modes say nothing about which function it is. */
+  /** `(a integer, variadic text[])`; undefined: `(*)`. Names, and what only gives, say nothing about which function it is. */
   protected readonly argumentTypes: Rule<readonly TypeName[] | '*'> = this.RULE(
     'argumentTypes',
     (): readonly TypeName[] | '*' => {
@@ -129,7 +129,7 @@ export abstract class CommentGrammar extends CopyGrammar {
             this.MANY_SEP({
               SEP: T.Comma,
               DEF: () => {
-                this.OPTION({
+                const mode = this.OPTION({
                   GATE: () => ARGUMENT_MODES.has(valueOf(this.LA(1))),
                   DEF: () => this.CONSUME(T.ColumnLabel),
                 });
@@ -137,7 +137,8 @@ export abstract class CommentGrammar extends CopyGrammar {
                   GATE: () => this.#isNameNext(),
                   DEF: () => this.CONSUME1(T.ColumnLabel),
                 });
-                types.push(this.SUBRULE(this.typeName));
+                const type = this.SUBRULE(this.typeName);
+                if (mode === undefined || valueOf(mode) !== 'out') types.push(type);
               },
             }),
         },

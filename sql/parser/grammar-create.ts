@@ -540,19 +540,15 @@ export abstract class CreateGrammar extends TuningGrammar {
       { ALT: () => valueOf(this.CONSUME(K.aggregate)) },
       { ALT: () => valueOf(this.CONSUME(K.cast)) },
       { ALT: () => valueOf(this.CONSUME(K.conversion)) },
-      { ALT: () => valueOf(this.CONSUME(K.function)) },
       { ALT: () => valueOf(this.CONSUME(K.language)) },
       { ALT: () => valueOf(this.CONSUME(K.operator)) },
-      { ALT: () => valueOf(this.CONSUME(K.procedure)) },
       { ALT: () => valueOf(this.CONSUME(K.publication)) },
-      { ALT: () => valueOf(this.CONSUME(K.routine)) },
       { ALT: () => valueOf(this.CONSUME(K.rule)) },
       { ALT: () => valueOf(this.CONSUME(K.server)) },
       { ALT: () => valueOf(this.CONSUME(K.subscription)) },
       { ALT: () => valueOf(this.CONSUME(K.system)) },
       { ALT: () => valueOf(this.CONSUME(K.tablespace)) },
       { ALT: () => valueOf(this.CONSUME(K.transform)) },
-      { ALT: () => valueOf(this.CONSUME(K.trigger)) },
       { ALT: () => valueOf(this.CONSUME(K.user)) },
       { ALT: () => this.SUBRULE(this.refusedPair) },
     ]),
@@ -561,7 +557,6 @@ export abstract class CreateGrammar extends TuningGrammar {
   protected readonly refusedPair: Rule<string> = this.RULE('refusedPair', (): string => {
     const first = this.OR([
       { ALT: () => this.CONSUME(K.access) },
-      { ALT: () => this.CONSUME(K.constraint) },
       { ALT: () => this.CONSUME(K.default) },
       { ALT: () => this.CONSUME(K.event) },
       { ALT: () => this.CONSUME(K.foreign) },
@@ -576,19 +571,15 @@ export abstract class CreateGrammar extends TuningGrammar {
 
 /** Kinds of objects of which Quorate never has one: there is nothing to drop. */
 const NEVER_THERE: ReadonlySet<string> = new Set([
-  'function',
-  'procedure',
-  'routine',
   'publication',
   'rule',
   'server',
   'subscription',
-  'trigger',
   'foreign table',
   'event trigger',
 ]);
 
-/** `table`: what a trigger or a rule is one of. */
+/** `table`: what a rule is one of. */
 function missingObject(
   object: string,
   name: readonly string[] | undefined,
@@ -596,7 +587,6 @@ function missingObject(
 ): string | undefined {
   if (name === undefined || !NEVER_THERE.has(object)) return undefined;
   const shown = name.join('.');
-  if (['function', 'procedure', 'routine'].includes(object)) return `${object} ${shown}()`;
   const place = table === undefined ? '' : ` for relation "${table.join('.')}"`;
   return `${object} "${shown}"${place}`;
 }

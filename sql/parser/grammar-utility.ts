@@ -388,8 +388,6 @@ export abstract class UtilityGrammar extends CommentGrammar {
     'refusedStatement',
     (): Statement => {
       const token = this.OR([
-        { ALT: () => this.CONSUME(K.call) },
-        { ALT: () => this.CONSUME(K.do) },
         { ALT: () => this.CONSUME(K.import) },
         { ALT: () => this.CONSUME(K.load) },
         { ALT: () => this.CONSUME(K.security) },

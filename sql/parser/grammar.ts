@@ -7,7 +7,7 @@
  */
 import type { ParsedStatement, Statement } from './ast-statement.ts';
 import type { GrammarOptions, Rule } from './grammar-base.ts';
-import { RoleGrammar } from './grammar-roles.ts';
+import { RoutineGrammar } from './grammar-routine.ts';
 import type { SqlToken } from './tokens.ts';
 import { intoTable } from './into-table.ts';
 import * as T from './tokens.ts';
@@ -15,7 +15,7 @@ import { K } from './tokens.ts';
 import type { Expr } from './ast.ts';
 import { SqlError } from '../errors/sql-error.ts';
 
-export class Grammar extends RoleGrammar {
+export class Grammar extends RoutineGrammar {
   constructor(options: GrammarOptions) {
     super(options);
     this.performSelfAnalysis();
@@ -105,6 +105,9 @@ export class Grammar extends RoleGrammar {
       { GATE: () => this.isSecond(K.database), ALT: () => this.SUBRULE(this.databaseStatement) },
       { GATE: () => this.isSecond(K.owned), ALT: () => this.SUBRULE(this.ownedObjects) },
       { GATE: () => this.isSecond(K.default), ALT: () => this.SUBRULE(this.alterDefaults) },
+      { GATE: () => this.isRoutineSecond(), ALT: () => this.SUBRULE(this.routineStatement) },
+      { ALT: () => this.SUBRULE(this.doBlock) },
+      { ALT: () => this.SUBRULE(this.callStatement) },
       { ALT: () => this.SUBRULE(this.grant) },
       { ALT: () => this.SUBRULE(this.create) },
       { ALT: () => this.SUBRULE(this.drop) },

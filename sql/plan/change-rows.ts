@@ -184,7 +184,7 @@ class Inserter {
     const rows = this.#batch;
     if (rows.length === 0) return;
     this.#batch = [];
-    const isAlone = rows.length === 1 && this.#count === 0;
+    const isAlone = rows.length === 1 && this.#count === 0 && !this.#frame.execution.isOneOfMany;
     yield* this.#writer.insert(rows, isAlone);
     this.#count += rows.length;
     const { returning, isReading } = this.#work;

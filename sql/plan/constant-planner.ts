@@ -4,7 +4,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
-import { hasSubquery, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
+import { hasSubquery, isVolatile, mayWait, someScalar, isImmutable } from '../algebra/walk.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { bindTarget } from '../binder/from.ts';
 import { bindTime } from '../binder/as-of.ts';
@@ -27,7 +27,6 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Predicate } from '../exec/operator.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { mustBeImmutable, textInIndex } from '../catalog/index-parts.ts';
-import { isImmutable } from '../compile/fold.ts';
 import {
   bindRow,
   bindValue,

@@ -82,6 +82,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
       bindQuery,
       checkerOf,
       rights: request.rights,
+      variables: request.variables,
       top: { clause: statement.with, bindChange },
     });
     const checksOf = (table: TableDescriptor): readonly TableCheck[] => this.checksOf(table);
@@ -145,7 +146,11 @@ function* planQuery(
   const needsNames = someInRel(rel, asksForNames);
   const { views } = ctx;
   const tables = tablesIn(query.rel);
-  const isPlain = !needsNames && views.length === 0 && !tables.some(isTemporary);
+  const isPlain =
+    !needsNames &&
+    ctx.routineCalls === 'nothing' &&
+    views.length === 0 &&
+    !tables.some(isTemporary);
   const isSingle =
     scans.length === 0 ||
     (scans.length === 1 && scans.every((scan) => scan.isSingleRequest) && !readsLate(rel));
@@ -158,6 +163,7 @@ function* planQuery(
     views,
     isReadOnly: !changes && !locks && !someInRel(rel, writesState),
     hasChangesWithin: changes,
+    calls: ctx.routineCalls,
     command: changes ? 'SELECT' : locks ? 'SELECT FOR UPDATE' : 'nextval()',
     isLatestRead:
       isSingle &&
@@ -364,7 +370,11 @@ function* planChange(
   const tables = tablesIn(rel);
   // NB: another node would plan a program for a user who sees all rows.
   const isPlain =
-    !needsNames && ctx.views.length === 0 && !ctx.hasPolicies && !tables.some(isTemporary);
+    !needsNames &&
+    ctx.routineCalls === 'nothing' &&
+    ctx.views.length === 0 &&
+    !ctx.hasPolicies &&
+    !tables.some(isTemporary);
   const { shared } = builder.found;
   const { subqueries: subplans } = builder;
   const rows = returning === undefined ? 0 : node.source.rows;
@@ -378,6 +388,7 @@ function* planChange(
     isReadOnly: false,
     hasChangesWithin: changes,
     isLatestRead: false,
+    calls: ctx.routineCalls,
     command: change.kind.toUpperCase(),
     isReversible: false,
     cursorKeys: [],
@@ -424,7 +435,7 @@ function* openChange(
     // Rows that RETURNING gives are counted as they are fetched.
     const isReturning = changed.rows !== undefined;
     const tag = (fetched: number): string => `${word} ${isReturning ? fetched : changed.count}`;
-    return { rows: returnedRows(changed), tag };
+    return { rows: returnedRows(changed), tag, changed: changed.count };
   } finally {
     closeKept(frame);
   }

@@ -25,6 +25,8 @@ import type { Datum, Row } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { ResultColumn } from '../session/session-api.ts';
 import type { StatisticsOf } from '../optimize/optimizer.ts';
+import type { Calls } from '../binder/bind-context.ts';
+import type { Variables } from '../binder/variables.ts';
 
 export type PlannedStatement = Query | RowStatement;
 
@@ -37,6 +39,8 @@ export interface PlanRequest {
   readonly catalog: CatalogNames;
   readonly evalContext: EvalContext;
   readonly rights?: RightsPort | undefined;
+  /** Of the routine that it stands in. */
+  readonly variables?: Variables | undefined;
   /** Missing: nothing is known of any table. */
   readonly statisticsOf?: StatisticsOf | undefined;
   /** A query whose rows are to say which rows of tables they are. */
@@ -89,6 +93,8 @@ export interface Execution extends ExecPorts {
   readonly lock: LockOptions;
   /** Of the client's making: other statements follow before the commit, or the client takes its time. */
   readonly isInBlock: boolean;
+  /** A routine makes many such changes: as of a batch, the rows that it inserts are not locked. */
+  readonly isOneOfMany: boolean;
   readonly related: RelatedTables;
 }
 
@@ -96,6 +102,8 @@ export interface Execution extends ExecPorts {
 export interface Running {
   readonly rows: Operator;
   tag(rowCount: number): string;
+  /** Of a change: how many rows. */
+  readonly changed?: number;
 }
 
 /** A change of at most one row of one table: what `RowProgram`s of it share. */
@@ -131,6 +139,7 @@ export interface Plan {
   readonly changesOnlyOwn: boolean;
   /** It changes rows in its WITH: tables are to be read as they are when it begins. */
   readonly hasChangesWithin: boolean;
+  readonly calls: Calls;
   /** What it is called where it is not allowed: `UPDATE`, `SELECT FOR UPDATE`. */
   readonly command: string;
   /** One point or one span of one table: may run as a latest read (TXN-3). */

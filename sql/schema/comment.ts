@@ -24,6 +24,8 @@ import { namedObject } from '../introspection/named-objects.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { commentOnStatistics } from './column-groups.ts';
+import { findRoutine } from './routines/named-routines.ts';
+import { replaceRoutine } from './routines/stored-routines.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const { objectType, name, position } = statement;
@@ -96,9 +98,17 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
     case 'aggregate':
     case 'function':
     case 'procedure':
-    case 'routine':
-      yield* keep(CLASS.function, yield* findFunction(editor, { ...statement, objectType }));
+    case 'routine': {
+      const word = objectType === 'aggregate' ? undefined : objectType;
+      const own = word && (yield* findRoutine(editor, word, { name: named, args: statement.args }));
+      if (own === undefined) {
+        yield* keep(CLASS.function, yield* findFunction(editor, { ...statement, objectType }));
+        return;
+      }
+      yield* editor.mustOwn(own, { kind: own.word, name: own.name });
+      yield* replaceRoutine(editor, own, { comment: text });
       return;
+    }
     case 'role': {
       const role = mustRole(editor, roles, { name: named.name, position });
       mustRule(yield* editor.rights(), roles, role);

@@ -38,6 +38,9 @@ import { SYSTEM_SCHEMAS } from '../catalog/txn-catalog.ts';
 import { tablesOfType } from './typed-tables.ts';
 import { kindOf } from '../catalog/table-kinds.ts';
 import { dropStatistics } from './column-groups.ts';
+import { dependentsOfRoutine } from './routines/routine-changes.ts';
+import { removeRoutine, shownRoutine } from './routines/stored-routines.ts';
+import { isOwnable } from '../catalog/descriptors.ts';
 
 export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void> {
   if (statement.objectType === 'schema') {
@@ -229,7 +232,7 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
       `cannot drop schema ${name} because it is required by the database system`,
     );
   }
-  const all = (yield* catalog.all()).filter((object) => object.kind !== 'roles');
+  const all = (yield* catalog.all()).filter(isOwnable);
   const objects = all.filter((object) => object.schema === name);
   const gone = new Set(objects.map(({ id }) => id));
   const how = { cascade: true, gone };
@@ -246,6 +249,13 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
       const what = `${kindOf(object)} ${editor.shown(object)}`;
       if (object.kind === 'type') {
         return { what, on, drop: () => dropType(editor, object) };
+      }
+      if (object.kind === 'routine') {
+        return {
+          what: shownRoutine(editor, object),
+          on,
+          drop: () => removeRoutine(editor, object),
+        };
       }
       if (object.kind === 'collation') {
         return { what, on, drop: () => dropCollation(editor, object) };
@@ -264,6 +274,8 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
       dependents.push(...(yield* dependentsOf(editor, object, gone)));
       dependents.push(...(yield* typedTablesOf(editor, object, gone)));
     }
+    if (object.kind === 'routine')
+      dependents.push(...(yield* dependentsOfRoutine(editor, object, gone)));
     if (object.kind === 'collation') {
       dependents.push(...(yield* dependentsOfCollation(editor, object, gone)));
     }

@@ -194,6 +194,9 @@ function editorOf(
     txn,
     lock: LOCK,
     searchPath: [],
+    checkBody: none,
+    isChanging: () => false,
+    currentSetting: none,
     unsettled: new Map(),
     objectIds: new ObjectIds(kv),
     rows: {

@@ -13,6 +13,9 @@ import type { SchemaEditor } from './schema-change.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { routineKeyName } from '../catalog/routines.ts';
+import { routinesNamed } from './routines/stored-routines.ts';
 
 /** Beyond these, a name that is found is missing again the next time. */
 const LOOKUPS_MAX = 10_000;
@@ -35,6 +38,7 @@ export function* withNamesInTxn<T>(
 class NamesInTxn implements CatalogNames {
   readonly #editor: SchemaEditor;
   readonly #found = new Map<string, Descriptor | undefined>();
+  readonly #routines = new Map<string, readonly RoutineDescriptor[]>();
   readonly #roles: RolesDescriptor;
 
   constructor(editor: SchemaEditor, roles: RolesDescriptor) {
@@ -54,6 +58,12 @@ class NamesInTxn implements CatalogNames {
   readonly type: FindType = (schema, name) => {
     return typeOfDescriptor(this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name));
   };
+
+  routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
+    const known = this.#routines.get(`${schema ?? ''}\0${name}`);
+    if (known === undefined) throw new CatalogMiss(schema, routineKeyName(name));
+    return known;
+  }
 
   readonly collation: FindCollation = (schema, name) => {
     const found = this.#named(schema, collationKeyName(name));
@@ -79,6 +89,14 @@ class NamesInTxn implements CatalogNames {
       return;
     }
     const key = `${schema ?? ''}\0${relation}`;
+    if (relation.startsWith(routineKeyName(''))) {
+      const name = relation.slice(routineKeyName('').length);
+      this.#routines.set(
+        `${schema ?? ''}\0${name}`,
+        yield* routinesNamed(this.#editor, schema, name),
+      );
+      return;
+    }
     if (relation.startsWith(collationKeyName(''))) {
       const name = relation.slice(collationKeyName('').length);
       this.#found.set(key, yield* this.#editor.findCollation(schema, name));

@@ -11,6 +11,7 @@ import { alterType } from './own-types.ts';
 import { withSchemaName } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../catalog/txn-catalog.ts';
+import { moveRoutine } from './routines/routine-changes.ts';
 
 /** 42P06 for a name that is taken, 42939 for one that only schemas of the system have. */
 export function* mustBeFreeSchema(editor: SchemaEditor, name: string): Steps<void> {
@@ -63,6 +64,8 @@ function moveObject(editor: SchemaEditor, object: Descriptor, schema: string): S
   const change = { kind: 'set schema', name: { name: schema, position }, position } as const;
   if (object.kind === 'type')
     return alterType(editor, { kind: 'alter type', name, change, position });
+  if (object.kind === 'routine') return moveRoutine(editor, object, { schema });
+  if (object.kind === 'overloads') return nothing();
   if (object.kind === 'collation') {
     return alterCollation(editor, { kind: 'alter collation', name, change, position });
   }
@@ -79,5 +82,5 @@ function moveObject(editor: SchemaEditor, object: Descriptor, schema: string): S
 }
 
 function* nothing(): Steps<void> {
-  // The sequence goes with its table.
+  // A sequence goes with its table, a list of routines with these.
 }

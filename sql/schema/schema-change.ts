@@ -25,11 +25,11 @@ import type {
   CheckDescriptor,
   CollationDescriptor,
   ColumnDescriptor,
-  Descriptor,
   RelationDescriptor,
   ForeignKeyDescriptor,
   IndexDescriptor,
   IndexExpression,
+  Ownable,
   PolicyCondition,
   SequenceDescriptor,
   SequenceValue,
@@ -68,6 +68,7 @@ import type { Member } from '../catalog/family-tree.ts';
 import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { mustStay } from '../catalog/temporary/kept-apart.ts';
 import { definitionOf, kindOf, materializedOf } from '../catalog/table-kinds.ts';
+import type { OverloadsDescriptor, RoutineDescriptor } from '../catalog/routines.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -148,9 +149,6 @@ export interface BoundView {
   readonly uses: readonly ViewUse[];
 }
 
-/** What has an owner of its own. */
-export type Ownable = Exclude<Descriptor, RolesDescriptor>;
-
 /** As messages name it. */
 interface Shown {
   readonly kind: string;
@@ -191,6 +189,11 @@ export interface SchemaPorts {
   notice(sqlState: string, message: string, detail?: string): void;
   warn(sqlState: SqlState, message: string, hint?: string): void;
   readonly user: ActingUser;
+  /** Throws for what is wrong with the body of a routine that has been written. */
+  checkBody(routine: RoutineDescriptor): Steps<void>;
+  /** Whether a statement that has called a routine, which runs this one, is at changing rows of the table. */
+  isChanging(tableId: number): boolean;
+  currentSetting(name: string): string;
   /** A setting as it is to be kept; without value it is back to its default. */
   settingOf(change: SetVariable | ResetVariable): {
     readonly name: string;
@@ -602,7 +605,9 @@ export class SchemaEditor {
   }
 
   /** Its fence tells the other nodes. */
-  *writeType(type: TypeDescriptor | CollationDescriptor): Steps<void> {
+  *writeType(
+    type: TypeDescriptor | CollationDescriptor | RoutineDescriptor | OverloadsDescriptor,
+  ): Steps<void> {
     const { catalog, txn, lock } = this.ports;
     const { id: tableId, version } = type;
     const before = yield* catalog.descriptorInTxn(tableId);

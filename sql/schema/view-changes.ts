@@ -14,6 +14,7 @@ import { checkColumnName } from '../catalog/table-builder.ts';
 import { cannotAlter } from './table-tuning.ts';
 import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
 import { setViewDefault, setViewOptions } from './view-settings.ts';
+import { removeRoutine, routinesTaking, shownRoutine } from './routines/stored-routines.ts';
 
 /** ALTER VIEW, which ALTER TABLE does too. */
 export function* alterView(
@@ -119,6 +120,17 @@ export function* readersAsDependents(
       const what = `${kindOf(view)} ${editor.shown(view)}`;
       found.push({ what, on: name, drop: () => dropReader(editor, view.id) });
       yield* gather(view.id, what);
+    }
+    for (const routine of needed === undefined ? yield* routinesTaking(editor, id) : []) {
+      if (seen.has(routine.id)) continue;
+      seen.add(routine.id);
+      const what = shownRoutine(editor, routine);
+      found.push({
+        what,
+        on: name.replace(/^(table|view) /, 'type '),
+        drop: () => removeRoutine(editor, routine),
+      });
+      yield* gather(routine.id, what);
     }
     for (const place of yield* policiesNaming(editor, id, needed)) {
       if (!seen.has(place.table.id)) found.push(policyAsDependent(editor, place, name));

@@ -114,4 +114,5 @@ export const NO_SESSION: EvalContext = {
   inSteps: noSession,
   blockingPids: noSession,
   sleep: noSession,
+  callRoutine: noSession,
 };

@@ -98,7 +98,7 @@ export class SequenceState implements SequenceHooks {
     const { id } = pool.sequence.descriptor;
     const record = evaluationRecord();
     const action = `nextval ${id}`;
-    const known = record?.replay(action);
+    const known = record?.replay(action) as bigint | undefined;
     const value = known ?? pool.taken?.values[pool.next];
     if (value === undefined) throw new EvaluationWait((rows) => this.#take(name, pool, rows));
     if (known === undefined) {

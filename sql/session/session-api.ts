@@ -24,11 +24,11 @@ export interface ResultColumn {
 export type TransactionStatus = 'I' | 'T' | 'E';
 
 export interface Notice {
-  readonly severity: 'NOTICE' | 'WARNING' | 'INFO';
+  readonly severity: 'DEBUG' | 'LOG' | 'NOTICE' | 'WARNING' | 'INFO';
   readonly sqlState: string;
   readonly message: string;
-  readonly detail?: string;
-  readonly hint?: string;
+  readonly detail?: string | undefined;
+  readonly hint?: string | undefined;
 }
 
 /** What NOTIFY has sent. */

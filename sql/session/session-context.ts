@@ -59,6 +59,8 @@ import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import type { KeptPlans } from './run/temporary-plans.ts';
 import { temporaryPlans } from './run/temporary-plans.ts';
+import type { RoutineRunner } from './routines/routine-runner.ts';
+import { must } from '../../src/base/assert.ts';
 
 /** See `NodeDatabases`. */
 export interface KnownDatabases {
@@ -154,6 +156,9 @@ export interface NewBlock {
   readonly insteadOf?: TransactionBlock;
 }
 
+/** Severities that are called otherwise among the values of `client_min_messages`. */
+const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
+
 export class SessionContext {
   readonly shared: SharedState;
   readonly options: SessionOptions;
@@ -168,6 +173,8 @@ export class SessionContext {
   /** The node's, until the session has temporary objects. */
   kept: KeptPlans;
   block: TransactionBlock | undefined;
+  /** Given by the session, which has what runs their statements. */
+  runner: RoutineRunner | undefined;
   /** Of the running message. */
   sink: ResultSink | undefined;
   /** What is running must not be run a second time: set for each message. */
@@ -235,6 +242,10 @@ export class SessionContext {
       onFatal: () => undefined,
       parameters: new Map(),
     });
+  }
+
+  get routines(): RoutineRunner {
+    return must(this.runner, 'routines run for a client');
   }
 
   /** As this session sees them now. */
@@ -310,7 +321,7 @@ export class SessionContext {
   }
 
   notice(sink: Pick<ResultSink, 'notice'>, notice: Notice): void {
-    const level = notice.severity === 'INFO' ? 'error' : notice.severity.toLowerCase();
+    const level = LEVELS[notice.severity] ?? notice.severity.toLowerCase();
     const min = this.settings.config.minMessageLevel;
     if (MESSAGE_LEVELS.indexOf(level) >= MESSAGE_LEVELS.indexOf(min)) sink.notice(notice);
   }

@@ -40,6 +40,8 @@ import { withCatalog } from './table-lookup.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../catalog/temporary/temporary-rows.ts';
 import { tableIdOf } from '../../src/kv/keyspace.ts';
+import type { KvReads } from '../../src/kv/kv-client.ts';
+import type { RoutineCall } from '../catalog/routines.ts';
 
 const COMPUTED_MAX = 1000;
 /** Longer is as good as for ever, and more than a timer takes. */
@@ -57,6 +59,8 @@ export class SessionEvalContext implements EvalContext {
   readonly extraFloatDigits: number;
   readonly byteaOutput: 'hex' | 'escape';
   readonly versionText = VERSION_TEXT;
+  /** What its statement reads, where that is not the transaction as it is at the time. */
+  reads: KvReads | undefined;
   readonly #ctx: SessionContext;
   readonly #env: SessionEnv;
   #statementMs = 0;
@@ -137,7 +141,7 @@ export class SessionEvalContext implements EvalContext {
 
   sameRandomBytes(count: number): Uint8Array {
     const record = evaluationRecord();
-    const before = record?.replay('random');
+    const before = record?.replay('random') as bigint | undefined;
     if (before !== undefined) {
       return Buffer.from(before.toString(16).padStart(count * 2, '0'), 'hex');
     }
@@ -292,6 +296,10 @@ export class SessionEvalContext implements EvalContext {
     this.#ctx.block.isFresh = false;
     changeSetting(this.#ctx, name, value ?? undefined, isLocal);
     return this.#ctx.settings.show(name);
+  }
+
+  callRoutine(call: RoutineCall, args: readonly Datum[]): Datum {
+    return this.#ctx.routines.call(call, args, this.reads);
   }
 
   get sequences(): SequenceHooks {

@@ -47,19 +47,18 @@ export class SessionUser {
     if (role === 'none') return this.session(authorization);
     const oid = this.#oids.get(`role ${role}`);
     const isLogin = oid === undefined && role === this.#login;
-    return isLogin ? this.session(role) : this.#withOid(role, oid);
+    return isLogin ? this.session(role) : this.withOid(role, oid);
   }
 
   session(authorization: string): CurrentUser {
     const oid = this.#oids.get(`session_authorization ${authorization}`);
-    if (oid !== undefined || authorization !== this.#login)
-      return this.#withOid(authorization, oid);
+    if (oid !== undefined || authorization !== this.#login) return this.withOid(authorization, oid);
     return this.#loginOid === undefined
       ? { oid: BOOTSTRAP, name: this.#login, isSuperuser: true }
-      : this.#withOid(authorization, this.#loginOid);
+      : this.withOid(authorization, this.#loginOid);
   }
 
-  #withOid(name: string, oid = 0): CurrentUser {
+  withOid(name: string, oid = 0): CurrentUser {
     const role = roleWithOid(this.#roles(), oid);
     return { oid, name: role?.name ?? name, isSuperuser: role?.isSuperuser === true };
   }

@@ -61,6 +61,7 @@ import { abandonBlock, commitBlock } from './statements/transaction-statements.t
 import { parsedText } from './run/long-texts.ts';
 import { Breather } from '../exec/operator.ts';
 import { countJob, msSince } from './counted/counted-runs.ts';
+import { RoutineRunner } from './routines/routine-runner.ts';
 
 /** Statements after which a block can still be begun again unseen: they read nothing but settings. */
 const KEEPS_FRESH = new Set<Statement['kind']>([
@@ -90,6 +91,7 @@ export class QuorateSession implements Session {
   constructor(ctx: SessionContext) {
     this.#ctx = ctx;
     this.#runner = new StatementRunner(ctx);
+    ctx.runner = new RoutineRunner(ctx, this.#runner);
     this.#points = new PointRunner(ctx);
     this.#pipelined = new PipelinedPoints(ctx);
     this.#armIdleTimer();

@@ -37,6 +37,8 @@ import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-t
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import { tablesBelow } from '../catalog/family-tree.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { routineKeyName } from '../catalog/routines.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 
@@ -179,7 +181,7 @@ export class StatementNames implements CatalogNames, RightsPort {
 
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
     const { searchPath } = this.#ctx.settings.config;
-    if (schema !== undefined && this.user?.canUse(schema) === false && this.#isThere(schema)) {
+    if (schema !== undefined && this.user?.canUse(schema) === false && this.hasSchema(schema)) {
       throw permissionDenied('schema', schema);
     }
     return systemRelationInPath(searchPath, schema, name) ?? asRelation(this.#named(schema, name));
@@ -230,6 +232,24 @@ export class StatementNames implements CatalogNames, RightsPort {
     return collationOfDescriptor(found);
   };
 
+  routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
+    if (schema !== undefined && this.user?.canUse(schema) === false && this.hasSchema(schema)) {
+      throw permissionDenied('schema', schema);
+    }
+    const schemas = schema === undefined ? this.#ctx.settings.config.searchPath : [schema];
+    return schemas.flatMap((each) => {
+      const overloads = this.#named(each, routineKeyName(name));
+      if (overloads?.kind !== 'overloads') return [];
+      this.dependOn(overloads);
+      return overloads.routineIds.flatMap((id) => {
+        const found = this.byId(id);
+        if (found?.kind !== 'routine') return [];
+        this.dependOn(found);
+        return found;
+      });
+    });
+  }
+
   /** Types that the client has declared, as they are now. */
   *declared(types: readonly (SqlType | undefined)[]): Steps<readonly (SqlType | undefined)[]> {
     const newest: (SqlType | undefined)[] = [];
@@ -247,7 +267,7 @@ export class StatementNames implements CatalogNames, RightsPort {
     return newest;
   }
 
-  #isThere(schema: string): boolean {
+  hasSchema(schema: string): boolean {
     const known = this.#schemas.get(schema);
     if (known === undefined) throw new CatalogMiss(schema, '', this.#asOf);
     return known;
@@ -290,6 +310,8 @@ export class StatementNames implements CatalogNames, RightsPort {
     const asked =
       this.#catalog?.isPrivate === true ? [] : relatives.filter((each) => each !== undefined);
     for (const known of new Set([...this.#taken, ...asked])) {
+      // It has no name to be asked for by; the list that it is in has.
+      if (known.kind === 'routine') continue;
       const { schema } = known;
       const name = keyNameOf(known);
       const now = yield* this.#with((catalog) => catalog.newestByName(schema, name));

@@ -25,9 +25,13 @@ import type { TransactionModes } from '../parser/ast-statement.ts';
 import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import { TemporaryTxn } from './temporary-txn.ts';
 
-interface SavepointRecord {
+interface SavepointRecord extends BlockMark {
   readonly name: string;
   readonly mark: KvMark;
+}
+
+/** What a block has done so far, beside reading and writing. */
+interface BlockMark {
   readonly settings: SettingsMark;
   readonly isReadOnly: boolean;
   readonly catalog: CatalogMark;
@@ -70,6 +74,8 @@ export class TransactionBlock {
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** What pg_current_xact_id() says, from when it is first asked. */
   number: bigint | undefined;
+  /** Statements that routines have run in it. */
+  nestedCount = 0;
   /** What AND CHAIN has begun it with. */
   chainedModes: TransactionModes | undefined;
   #deferred: DeferredConstraints | undefined;
@@ -149,9 +155,11 @@ export class TransactionBlock {
         hint: 'Release savepoints that are no longer needed.',
       });
     }
-    this.#savepoints.push({
-      name,
-      mark: this.txn.mark(),
+    this.#savepoints.push({ name, mark: this.txn.mark(), ...this.mark(settings) });
+  }
+
+  mark(settings: Settings): BlockMark {
+    return {
       settings: settings.mark(),
       isReadOnly: this.isReadOnly,
       catalog: this.catalog.mark(),
@@ -160,7 +168,7 @@ export class TransactionBlock {
       portalCount: this.#portals.count,
       notificationCount: this.#notifications.count,
       tableLocks: this.tableLocks,
-    });
+    };
   }
 
   release(name: string, settings: Settings): void {
@@ -178,16 +186,20 @@ export class TransactionBlock {
     const savepoint = this.#savepoints[index];
     if (savepoint === undefined) return;
     this.txn.rollbackTo(savepoint.mark);
-    this.#advisory.endSince(savepoint.advisoryCount);
-    this.#portals.closeSince(savepoint.portalCount);
-    this.#notifications.undoSince(savepoint.notificationCount);
-    this.tableLocks = savepoint.tableLocks;
-    this.catalog.rollbackTo(savepoint.catalog);
-    this.deferred.rollbackTo(savepoint.deferred);
-    settings.rollbackTo(savepoint.settings);
-    this.isReadOnly = savepoint.isReadOnly;
+    this.undoBesideWrites(savepoint, settings);
     this.#savepoints.length = index + 1;
     this.isFailed = false;
+  }
+
+  undoBesideWrites(mark: BlockMark, settings: Settings): void {
+    this.#advisory.endSince(mark.advisoryCount);
+    this.#portals.closeSince(mark.portalCount);
+    this.#notifications.undoSince(mark.notificationCount);
+    this.tableLocks = mark.tableLocks;
+    this.catalog.rollbackTo(mark.catalog);
+    this.deferred.rollbackTo(mark.deferred);
+    settings.rollbackTo(mark.settings);
+    this.isReadOnly = mark.isReadOnly;
   }
 
   /** A statement has failed. What was done and locked since the last savepoint ends here, and not when the client reacts. */

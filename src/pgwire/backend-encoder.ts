@@ -25,6 +25,7 @@ export interface ErrorFields {
   readonly message: string;
   readonly detail?: string | undefined;
   readonly hint?: string | undefined;
+  readonly internal?: { readonly query: string; readonly position: number } | undefined;
   readonly position?: number | undefined;
   readonly schema?: string | undefined;
   readonly table?: string | undefined;
@@ -379,6 +380,8 @@ export class BackendEncoder {
     this.#field('D', fields.detail);
     this.#field('H', fields.hint);
     this.#field('P', fields.position === undefined ? undefined : String(fields.position));
+    this.#field('p', fields.internal?.position.toString());
+    this.#field('q', fields.internal?.query);
     this.#field('W', fields.context);
     this.#field('s', fields.schema);
     this.#field('t', fields.table);

@@ -22,6 +22,7 @@ export function errorFieldsOf(error: unknown, log: Logger): ErrorFields {
       dataType: error.dataType,
       constraint: error.constraint,
       context: error.context,
+      internal: error.internal,
       routine: error.routine,
     };
   }

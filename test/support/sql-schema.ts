@@ -1,6 +1,6 @@
 /** Schema changes over `LocalKv` without a session: for tests of the catalog and of what writes rows. */
 import { TEXT } from '../../sql/types/sql-type.ts';
-import { run } from '../../src/base/steps.ts';
+import { run, wait } from '../../src/base/steps.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { KvTxn } from '../../src/kv/kv-client.ts';
 import { CatalogCache } from '../../sql/catalog/catalog-cache.ts';
@@ -72,6 +72,9 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     objectIds: new ObjectIds(kv),
     buildLater: undefined,
     hasUnchecked: () => false,
+    isChanging: () => false,
+    checkBody: () => wait(undefined),
+    currentSetting: () => '',
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),
     at: (_position, work) => work(),

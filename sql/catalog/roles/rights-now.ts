@@ -4,10 +4,11 @@
  */
 import type { Descriptor, TableDescriptor } from '../descriptors.ts';
 import type { Owned } from './rights.ts';
+import { isOwnable } from '../descriptors.ts';
 
 /** `then` with what `now` says of who may read it; `now` undefined: it is gone. */
 export function withRightsOf(then: Descriptor, now: Descriptor | undefined): Descriptor {
-  if (then.kind === 'roles') return then;
+  if (!isOwnable(then)) return then;
   if (then.kind === 'table') return tableWithRightsOf(then, now);
   const { owner, acl } = rightsOf(then, now);
   if (then.kind !== 'view') return { ...then, owner, acl };
@@ -19,7 +20,7 @@ export function withRightsOf(then: Descriptor, now: Descriptor | undefined): Des
 }
 
 function rightsOf(then: Owned, now: Descriptor | undefined): Owned {
-  return now === undefined || now.kind === 'roles' ? { owner: then.owner, acl: undefined } : now;
+  return now === undefined || !isOwnable(now) ? { owner: then.owner, acl: undefined } : now;
 }
 
 /** Of a table only its schema is taken from then: whatever else there is may say who sees what. */

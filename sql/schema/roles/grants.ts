@@ -34,6 +34,8 @@ import type { Owned, Rights } from '../../catalog/roles/rights.ts';
 import { aclOf, ownedObject, ownerOf } from '../../catalog/roles/rights.ts';
 import { granteeOid, mustRole } from './role-names.ts';
 import type { ObjectKind, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { findRoutine, routinesIn } from '../routines/named-routines.ts';
+import { replaceRoutine } from '../routines/stored-routines.ts';
 
 /** As messages call what privileges are for. */
 const NOUNS: Readonly<Record<AclKind, string>> = {
@@ -103,8 +105,18 @@ export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<
           throw notSupported(`privileges on all functions of ${name} at once are not supported`);
         }
       }
+      const own = yield* routinesIn(
+        editor,
+        target.names.map(({ name }) => name),
+        target.kind,
+      );
       const functions: (readonly [number, string])[] = [];
       for (const { name, args } of target.functions) {
+        const routine = yield* findRoutine(editor, target.kind, { name, args });
+        if (routine !== undefined) {
+          own.push(routine);
+          continue;
+        }
         const parts = name.schema === undefined ? [name.name] : [name.schema, name.name];
         const found = yield* findFunction(editor, {
           objectType: target.kind,
@@ -114,7 +126,13 @@ export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<
         });
         functions.push([found, name.name]);
       }
-      yield* grantOnObjects(editor, 'f', functions, complete());
+      const change = complete();
+      for (const routine of own) {
+        const granted = { kind: 'f', shown: `"${routine.name}"`, owned: routine } as const;
+        const acl = changedFor(editor, granted, change, lettersOf('f', change.privileges));
+        yield* replaceRoutine(editor, routine, { acl });
+      }
+      yield* grantOnObjects(editor, 'f', functions, change);
       return;
     }
     default:

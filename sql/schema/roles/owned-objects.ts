@@ -5,7 +5,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { OwnedObjects } from '../../parser/ast-roles.ts';
 import { dropObjects } from '../drop-objects.ts';
 import { withoutRoleInPolicies } from '../policies.ts';
-import type { Ownable, SchemaEditor } from '../schema-change.ts';
+import type { SchemaEditor } from '../schema-change.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { mentions, withoutRole } from '../../catalog/roles/acl.ts';
 import { giveTo, withObject, withObjectOwner } from './owners.ts';
@@ -14,6 +14,9 @@ import { ownerOf } from '../../catalog/roles/rights.ts';
 import { mustRole } from './role-names.ts';
 import type { Role } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
+import { dropAll } from '../routines/routine-changes.ts';
+import { isOwnable } from '../../catalog/descriptors.ts';
+import type { Ownable } from '../../catalog/descriptors.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -42,7 +45,7 @@ export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Ste
 }
 
 function* descriptorsOf(editor: SchemaEditor): Steps<readonly Ownable[]> {
-  return (yield* editor.ports.catalog.all()).filter((each) => each.kind !== 'roles');
+  return (yield* editor.ports.catalog.all()).filter(isOwnable);
 }
 
 /** Sequences of columns go where their tables go. */
@@ -76,6 +79,8 @@ function* dropOwned(editor: SchemaEditor, role: Role, cascade: boolean): Steps<v
       .map(({ schema, name }) => ({ catalog: undefined, schema, name, position: 0 }));
     if (names.length > 0) yield* dropObjects(editor, { ...drop, objectType: kind, names });
   }
+  const targets = owned.flatMap((routine) => (routine.kind === 'routine' ? routine : []));
+  yield* dropAll(editor, targets, cascade);
   const names = schemas.map((name) => {
     return { catalog: undefined, schema: undefined, name, position: 0 };
   });

@@ -7,7 +7,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { RoleSpec } from '../../parser/ast-roles.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Ownable, SchemaEditor } from '../schema-change.ts';
+import type { SchemaEditor } from '../schema-change.ts';
 import { TableBuilder } from '../../catalog/table-builder.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
 import { changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
@@ -22,6 +22,7 @@ import type {
 } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
+import type { Ownable } from '../../catalog/descriptors.ts';
 
 export const DEFAULT_KINDS: Readonly<Record<DefaultPrivileges['kind'], AclKind>> = {
   r: 'r',
@@ -147,6 +148,7 @@ export function* giveTo(editor: SchemaEditor, object: Ownable, owner: number): S
     }
     case 'type':
     case 'collation':
+    case 'routine':
       yield* editor.writeType({ ...object, ...after, version: object.version + 1 });
   }
 }

@@ -16,6 +16,7 @@ import type { OwnedObject, RolesDescriptor } from '../../catalog/roles/roles-des
 import { PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
 import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
 import { kindOf } from '../../catalog/table-kinds.ts';
+import { isOwnable } from '../../catalog/descriptors.ts';
 
 export interface RoleUse {
   readonly catalog: number;
@@ -79,7 +80,7 @@ export function* roleUses(sources: UseSources): Iterable<RoleUse> {
 function* allUses(sources: UseSources): Iterable<RoleUse> {
   const { roles, descriptors, shown } = sources;
   for (const descriptor of descriptors) {
-    if (descriptor.kind === 'roles') continue;
+    if (!isOwnable(descriptor)) continue;
     const what = `${kindOf(descriptor)} ${shown(descriptor)}`;
     const catalog = classOf(descriptor.kind);
     const place = { catalog, object: descriptor.id, column: 0, what };

@@ -12,10 +12,14 @@ const DDL_LOCK_TIMEOUT_MS = 10000;
 
 export function executionOf(
   ctx: SessionContext,
-  statement: { readonly parameters: readonly Datum[]; readonly evalContext: EvalContext },
+  statement: {
+    readonly parameters: readonly Datum[];
+    readonly evalContext: EvalContext;
+    readonly isOneOfMany?: boolean;
+  },
   txn: KvTxn | undefined = ctx.block?.txn,
 ): Execution {
-  const { parameters, evalContext } = statement;
+  const { parameters, evalContext, isOneOfMany = false } = statement;
   // NB: spelled out: this is made for every statement, and spreading costs several times as much.
   return {
     signal: ctx.signal,
@@ -31,7 +35,8 @@ export function executionOf(
     txn,
     openSystemRows: ctx.openSystemRows,
     lock: lockOptions(ctx),
-    isInBlock: ctx.block?.isExplicit === true,
+    isInBlock: ctx.block?.isExplicit === true && !isOneOfMany,
+    isOneOfMany,
     related: ctx.related,
   };
 }

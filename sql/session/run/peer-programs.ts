@@ -59,6 +59,7 @@ export class PeerPrograms {
       },
       lock: LOCK,
       isInBlock: false,
+      isOneOfMany: false,
       related: NO_RELATED,
     }));
   }

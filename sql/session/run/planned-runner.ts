@@ -9,8 +9,6 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Query } from '../../parser/ast.ts';
 import type { Statement } from '../../parser/ast-statement.ts';
-import { EvaluationWait } from '../../exec/evaluation-wait.ts';
-import { CatalogMiss } from '../../catalog/catalog-names.ts';
 import { wantsLiterals } from '../../catalog/index-parts.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import type { LiftedStatement } from '../../parser/literals.ts';
@@ -18,12 +16,10 @@ import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { sameType } from '../../types/sql-type.ts';
 import type { CursorRows } from './cursor-rows.ts';
-import { executionOf } from './execution.ts';
 import type { PlanKey, ReadyPlan } from './plan-cache.ts';
 import { planKey } from './plan-cache.ts';
-import { PastReads, fitting, lookBack } from './past-reads.ts';
-import { RowStream } from './portal.ts';
-import type { Portal } from './portal.ts';
+import { PastReads, fitting } from './past-reads.ts';
+import type { Portal, RowStream } from './portal.ts';
 import type { PreparedDescription, ResultColumn } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
@@ -33,10 +29,13 @@ import type { Surroundings } from './statement-route.ts';
 import { countRoute, planRouteOf } from './statement-route.ts';
 import type { Job, RunMode } from '../statements/statement-runner.ts';
 import type { Plan, PlanRequest, PlannedStatement } from '../../plan/statement-planner.ts';
-import { StatementNames, sequenceNames } from '../table-lookup.ts';
+import type { StatementNames } from '../table-lookup.ts';
+import { sequenceNames } from '../table-lookup.ts';
 import { inStages } from './long-texts.ts';
 import { kindType, liftedValues } from './lifted-literals.ts';
-import { Breather } from '../../exec/operator.ts';
+import type { Variables } from '../../binder/variables.ts';
+import { withNames } from './binding.ts';
+import { checkReadOnly, openPlan } from './open-plan.ts';
 
 /** A statement to plan. */
 export interface Source {
@@ -44,6 +43,8 @@ export interface Source {
   readonly declaredTypes: readonly (SqlType | undefined)[];
   /** Where it begins in the text, which may have several statements; missing: at 0. */
   readonly start?: number | undefined;
+  /** Of the routine that it stands in. */
+  readonly variables?: Variables | undefined;
   /** The query of DECLARE. */
   readonly isCursor?: boolean | undefined;
   /** Of its plan: made when it is first looked for, and kept while the search path is the same. */
@@ -75,8 +76,6 @@ export interface Opened {
   readonly columns: readonly ResultColumn[] | undefined;
   readonly plan: Plan;
 }
-
-const LOOKUPS_MAX = 1000;
 
 export class PlannedRunner {
   readonly #ctx: SessionContext;
@@ -194,42 +193,24 @@ export class PlannedRunner {
     const key = source.key.text;
     const isPrivate = (): boolean =>
       once !== undefined ||
+      source.variables !== undefined ||
       block?.catalog.isPrivate === true ||
       then.some(({ catalog }) => catalog.isPrivate);
     const known = isPrivate() ? undefined : this.#ctx.kept.plans.get(key);
     if (known !== undefined) return known.plan;
-    const back = then.map(({ catalog }) => catalog);
-    if (block?.asOf !== undefined) back.push(block.catalog);
-    let names = new StatementNames(this.#ctx, then);
-    const evalContext = new SessionEvalContext(this.#ctx);
-    const parameterTypes = yield* names.declared(source.declaredTypes);
-    for (let lookups = 0; ; lookups++) {
-      try {
-        const planning = shared.planner.plan({
-          text: source.text,
-          statement,
-          parameterTypes,
-          catalog: names,
-          evalContext,
-          isCursor: source.isCursor,
-          rights: names,
-          statisticsOf: shared.catalogCache.statisticsOf,
-          ...once,
-        });
-        const plan = yield* inStages(this.#ctx, source.text, planning);
-        if (!isPrivate() && names.isCurrent) this.#ctx.kept.plans.set(key, plan, names.others);
-        return plan;
-      } catch (error) {
-        if (lookups >= LOOKUPS_MAX) throw error;
-        if (error instanceof CatalogMiss) yield* names.lookUp(error);
-        else if (error instanceof EvaluationWait) yield* error.resolve(undefined);
-        else if (!(error instanceof SqlError)) throw error;
-        else if (!(yield* names.renew())) {
-          lookBack(error, back);
-          names = new StatementNames(this.#ctx, then);
-        }
-      }
-    }
+    const ctx = this.#ctx;
+    const { text, isCursor, variables } = source;
+    const evalContext = new SessionEvalContext(ctx);
+    const { statisticsOf } = shared.catalogCache;
+    const request = { text, statement, evalContext, isCursor, variables, statisticsOf, ...once };
+    const planning = function* (catalog: StatementNames): Steps<Plan> {
+      const parameterTypes = variables?.types ?? (yield* catalog.declared(source.declaredTypes));
+      const work = shared.planner.plan({ ...request, parameterTypes, catalog, rights: catalog });
+      return yield* inStages(ctx, text, work);
+    };
+    const { value: plan, names } = yield* withNames(ctx, planning, then);
+    if (!isPrivate() && names.isCurrent) ctx.kept.plans.set(key, plan, names.others);
+    return plan;
   }
 
   /** A plan that is looked at, and not run. */
@@ -347,54 +328,23 @@ export class PlannedRunner {
     }
   }
 
-  *#open(plan: Plan, { parameters, surroundings, past }: Start): Steps<RowStream | undefined> {
+  #open(plan: Plan, { parameters, surroundings, past }: Start): Steps<RowStream | undefined> {
     const ctx = this.#ctx;
-    const evalContext = new SessionEvalContext(ctx);
-    if (plan.asksForNames) yield* evalContext.findObjects();
     ctx.sequences.begin(sequenceNames(ctx));
     ctx.advisory.beginStatement();
-    const execution = executionOf(ctx, { parameters, evalContext });
-    execution.past = past?.all;
-    const { block } = ctx;
-    if (plan.hasChangesWithin || (surroundings.isSuspending && plan.isReadOnly)) {
-      execution.reads = block?.txn.view();
-    }
-    const memory = ctx.shared.memory.share();
-    execution.memory = memory;
-    let rows: RowStream | undefined;
-    try {
-      const running = yield* plan.open(execution);
-      if (running === undefined) return undefined;
-      const opened = new RowStream(running, memory, new Breather(ctx));
-      // The first batch is fetched before the columns are announced: what can restart the statement shows there.
-      yield* opened.prefetch();
-      rows = opened;
-      return rows;
-    } finally {
-      if (rows === undefined) memory.end();
-    }
+    return openPlan(ctx, plan, { parameters, past, isSuspending: surroundings.isSuspending });
   }
 }
 
 /** A statement of a Query message, as it was written. */
-export function sourceOf({ text, parsed }: Job): Source {
-  return { text, start: parsed.start, declaredTypes: [] };
+export function sourceOf({ text, parsed, variables }: Job): Source {
+  return { text, start: parsed.start, declaredTypes: [], variables };
 }
 
 /** Of a statement that is not the whole text. */
 function partOf(job: Job): Source {
   const { text, start, declaredTypes } = { start: 0, ...(job.prepared ?? sourceOf(job)) };
-  return { text, start, declaredTypes };
-}
-
-function checkReadOnly(ctx: SessionContext, plan: Plan): void {
-  if (plan.isReadOnly || ctx.block?.isReadOnly !== true) return;
-  // Sequences are asked for when their numbers are taken.
-  if (plan.changesOnlyOwn && ctx.temporary.isInUse) return;
-  throw new SqlError(
-    SQLSTATE.READ_ONLY_SQL_TRANSACTION,
-    `cannot execute ${plan.command} in a read-only transaction`,
-  );
+  return { text, start, declaredTypes, variables: job.variables };
 }
 
 export function plannedOf(statement: Statement): PlannedStatement | undefined {

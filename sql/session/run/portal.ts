@@ -77,7 +77,7 @@ export class Portal {
 export class RowStream {
   readonly #running: Running;
   readonly #operator: Operator;
-  readonly #memory: StatementMemory;
+  readonly memory: StatementMemory;
   readonly #breather: Breather;
   #batch: Batch | undefined;
   #at = 0;
@@ -89,7 +89,7 @@ export class RowStream {
   constructor(running: Running, memory: StatementMemory, breather: Breather) {
     this.#breather = breather;
     this.#running = running;
-    this.#memory = memory;
+    this.memory = memory;
     this.#operator = running.rows;
   }
 
@@ -133,6 +133,11 @@ export class RowStream {
     return !this.#isEmpty;
   }
 
+  /** See `Running`. */
+  get changed(): number | undefined {
+    return this.#running.changed;
+  }
+
   tag(count = this.count): string {
     return this.#running.tag(count);
   }
@@ -140,6 +145,6 @@ export class RowStream {
   close(): void {
     this.#operator.close();
     this.onClose?.();
-    this.#memory.end();
+    this.memory.end();
   }
 }

@@ -70,6 +70,13 @@ export class Settings {
   #hasTemporary = false;
   /** Settings of the client's own that have had a value: then they are empty, not unknown. */
   readonly #customNames = new Set<string>();
+  /** As whom a routine runs. */
+  #definer: number | undefined;
+  /** By routine: what was in force in it last, and around it. */
+  readonly #entered = new WeakMap<
+    object,
+    { readonly outer: SessionConfig; readonly current: Values; readonly config: SessionConfig }
+  >();
   /** Told of every change of a reported setting. */
   onReported: (name: string, value: string) => void = () => undefined;
 
@@ -162,6 +169,50 @@ export class Settings {
     if (!isLocal) this.#session = replaced(this.#session);
   }
 
+  /**
+   * A routine begins that has settings of its own, or runs as the role `definer`. Gives what ends that. Nobody is told of
+   * either, and the next call from the same settings costs nothing.
+   */
+  enter(
+    routine: object,
+    values: readonly (readonly [name: string, value: string])[],
+    definer: number | undefined,
+  ): () => void {
+    const outer = { current: this.#current, config: this.config, definer: this.#definer };
+    this.#definer = definer ?? this.#definer;
+    let inner = this.#entered.get(routine);
+    if (inner?.outer !== outer.config) {
+      const withValue = (all: Values, [name, value]: readonly [string, string]): Values =>
+        changed(all, name.toLowerCase(), value);
+      try {
+        this.#current = values
+          .map(([name, text]) => [name, this.#parse(name, text)] as const)
+          .reduce(withValue, outer.current);
+      } catch (error) {
+        this.#definer = outer.definer;
+        throw error;
+      }
+      inner = { outer: outer.config, current: this.#current, config: this.#resolve() };
+      this.#entered.set(routine, inner);
+    }
+    const { current, config } = inner;
+    this.#current = current;
+    this.#config = config;
+    return () => {
+      const isSame = this.#current === current && this.#config === config;
+      this.#definer = outer.definer;
+      this.#config = isSame ? outer.config : undefined;
+      const asBefore = (all: Values, [name]: readonly [string, string]): Values => {
+        const key = name.toLowerCase();
+        // What it has set for the session stays.
+        const isSet = all.get(key) !== current.get(key) && all.get(key) === this.#session.get(key);
+        return isSet ? all : changed(all, key, outer.current.get(key));
+      };
+      if (isSame) this.#current = outer.current;
+      else this.#change(values.reduce(asBefore, this.#current));
+    };
+  }
+
   /** What roles may do has changed. */
   renewUser(): void {
     this.#config = undefined;
@@ -207,6 +258,9 @@ export class Settings {
   }
 
   #mustLetSet(name: string): void {
+    if (this.#definer !== undefined && isUserSetting(name.toLowerCase())) {
+      throw denied(`cannot set parameter "${name}" within security-definer function`);
+    }
     if (!SUPERUSER_SETTINGS.has(name.toLowerCase()) || this.config.user.isSuperuser) return;
     throw denied(`permission denied to set parameter "${name}"`);
   }
@@ -246,7 +300,10 @@ export class Settings {
 
   #resolve(): SessionConfig {
     const authorization = this.show('session_authorization');
-    const user = this.#user.current(authorization, this.show('role'));
+    const user =
+      this.#definer === undefined
+        ? this.#user.current(authorization, this.show('role'))
+        : this.#user.withOid('', this.#definer);
     const path = parseSearchPath(this.show('search_path'), user.name);
     const namedPath = this.#user.usable(user, path);
     const isImplied = this.#hasTemporary && !path.includes(TEMPORARY_SCHEMA);

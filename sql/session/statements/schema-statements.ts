@@ -55,11 +55,16 @@ import type { Materializing } from '../../schema/materialized-views.ts';
 import { materialize } from '../../schema/materialized-views.ts';
 import { cluster, reindex } from '../../schema/reindex.ts';
 import { createSchemaWith } from '../../schema/schema-elements.ts';
+import type { RoutineStatement } from '../../parser/ast-routine.ts';
+import { createRoutine } from '../../schema/routines/create-routine.ts';
+import { alterRoutine, dropRoutines } from '../../schema/routines/routine-changes.ts';
+import { checkBody } from '../routines/routine-statements.ts';
 
 export type SchemaStatement =
   | RoleStatement
   | DatabaseStatement
   | PolicyStatement
+  | RoutineStatement
   | AnalyzeRelations
   | TableOfQuery
   | Materializing
@@ -197,6 +202,9 @@ export function makeEditor(
     warn: (sqlState, message, hint) =>
       note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
     user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
+    checkBody: (routine) => checkBody(ctx, routine, job.text),
+    isChanging: (tableId) => ctx.runner?.isChanging(tableId) === true,
+    currentSetting: (name) => ctx.settings.show(name),
     settingOf: (change) => settingOf(ctx, change),
     timestampOf: (text) => parseTimestamptz(text, evalContext),
     randomBytes: (count) => ctx.shared.env.random.bytes(count),
@@ -287,6 +295,16 @@ function apply(
       return dropObjects(editor, statement);
     case 'truncate':
       return truncate(editor, statement);
+    case 'create routine':
+      return createRoutine(editor, statement);
+    case 'alter routine':
+      return alterRoutine(editor, statement);
+    case 'drop routine':
+      return dropRoutines(editor, statement);
+    case 'create trigger':
+    case 'alter trigger':
+    case 'drop trigger':
+      throw notSupported(`${tagOf(statement)} is not supported`);
     case 'create policy':
     case 'alter policy':
     case 'drop policy':
@@ -326,6 +344,10 @@ function tagOf(statement: SchemaStatement): string {
       return statement.isDomain === true ? 'ALTER DOMAIN' : 'ALTER TYPE';
     case 'truncate':
       return 'TRUNCATE TABLE';
+    case 'create routine':
+    case 'alter routine':
+    case 'drop routine':
+      return statement.kind.replace('routine', statement.word).toUpperCase();
     case 'rename schema':
       return 'ALTER SCHEMA';
     case 'alter table':

@@ -57,6 +57,8 @@ import {
 import type { UpkeepStatement } from '../../parser/ast-upkeep.ts';
 import type { Materializing } from '../../schema/materialized-views.ts';
 import { runMaterialized } from './refresh.ts';
+import type { Variables } from '../../binder/variables.ts';
+import { describeCall, runCall, runDo } from '../routines/routine-statements.ts';
 
 /** A statement to run. */
 export interface Job {
@@ -65,6 +67,8 @@ export interface Job {
   readonly parameters: readonly Datum[];
   readonly prepared?: PreparedStatement;
   readonly portal?: Portal;
+  /** Of the routine that it stands in. */
+  readonly variables?: Variables;
 }
 
 /** How it is run. */
@@ -91,7 +95,11 @@ export class StatementRunner {
 
   *run(job: Job, mode: RunMode): Steps<string | undefined> {
     const { statement, parameterCount } = job.parsed;
-    if (parameterCount > 0 && job.prepared === undefined && statement.kind !== 'prepare') {
+    if (
+      parameterCount > 0 &&
+      (job.prepared ?? job.variables) === undefined &&
+      statement.kind !== 'prepare'
+    ) {
       throw noParameter(job.text, job.parsed);
     }
     switch (statement.kind) {
@@ -111,6 +119,10 @@ export class StatementRunner {
       case 'deallocate':
         mode.pin();
         return deallocate(this.#ctx, statement);
+      case 'call':
+        return yield* runCall(this.#ctx, job, statement, mode);
+      case 'do':
+        return yield* runDo(this.#ctx, job, statement, mode);
       case 'copy':
         return yield* runCopy(this.#ctx, this.#planned, { job, statement, mode });
       default:
@@ -145,6 +157,8 @@ export class StatementRunner {
         const { columns, parameterTypes } = yield* this.#planOf(prepared, statement);
         return { columns, parameterTypes };
       }
+      case 'call':
+        return yield* describeCall(this.#ctx, { text: prepared.text, prepared }, statement);
       case 'show':
         return { columns: showColumns(statement), parameterTypes: [] };
       case 'create table as':
@@ -293,6 +307,12 @@ export class StatementRunner {
       case 'create type':
       case 'drop':
       case 'truncate':
+      case 'create routine':
+      case 'alter routine':
+      case 'drop routine':
+      case 'create trigger':
+      case 'alter trigger':
+      case 'drop trigger':
       case 'create policy':
       case 'alter policy':
       case 'drop policy':
@@ -370,6 +390,8 @@ type PlannedKinds = Extract<
       | 'prepare'
       | 'execute'
       | 'deallocate'
+      | 'call'
+      | 'do'
       | 'copy';
   }
 >;

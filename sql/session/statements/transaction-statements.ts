@@ -134,10 +134,10 @@ function beginChained(ctx: SessionContext, modes: TransactionModes): void {
   must(ctx.block).chainedModes = modesOf(ctx);
 }
 
-/** The explicit block, or 25P01 in the name of the statement that needs one. */
+/** The explicit block, or that which a routine runs in; else 25P01 in the name of the statement that needs one. */
 export function mustBlock(ctx: SessionContext, statement: string): TransactionBlock {
   const { block } = ctx;
-  if (block !== undefined && block.isExplicit) return block;
+  if (block !== undefined && (block.isExplicit || ctx.routines.isRunning)) return block;
   throw new SqlError(
     SQLSTATE.NO_ACTIVE_SQL_TRANSACTION,
     `${statement} can only be used in transaction blocks`,
@@ -198,7 +198,7 @@ export function endCommitted(ctx: SessionContext, block: TransactionBlock): void
 }
 
 /** Rolls back, and waits until what was locked is free: whoever is told of the end may count on that. */
-function* endUndone(ctx: SessionContext): Steps<void> {
+export function* endUndone(ctx: SessionContext): Steps<void> {
   const { block } = ctx;
   abandonBlock(ctx);
   if (block !== undefined) yield* block.whenUnlocked();

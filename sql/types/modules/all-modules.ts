@@ -12,6 +12,7 @@ import { POSITION_TYPES } from './positions.ts';
 import { XML_TYPE } from './xml.ts';
 import { TEXT_SEARCH_TYPES } from './text-search.ts';
 import { HSTORE_TYPE } from './hstore.ts';
+import { REFCURSOR_TYPE } from './refcursor.ts';
 
 // prettier-ignore
 export const MODULES: readonly TypeModule[] = [
@@ -20,6 +21,7 @@ export const MODULES: readonly TypeModule[] = [
   ...MAC_ADDRESS_TYPES,
   ...BIT_TYPES,
   MONEY_TYPE,
+  REFCURSOR_TYPE,
   XML_TYPE,
   ...GEOMETRIC_TYPES,
   ...POSITION_TYPES,

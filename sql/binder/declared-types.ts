@@ -1,0 +1,43 @@
+/** The types of parameters and variables: also `t.a%TYPE`, `t%ROWTYPE`, and those that no value has. */
+import { must } from '../../src/base/assert.ts';
+import { columnsByName } from '../catalog/descriptors.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { QualifiedName, TypeName } from '../parser/ast.ts';
+import type { TypeOfColumn } from '../parser/ast-routine.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { categoryOf, opaqueTypeByName } from '../types/sql-type.ts';
+import type { BindContext } from './bind-context.ts';
+import { bindTypeName } from './rows.ts';
+
+/** `isOfRows`: the name is that of a relation, or of a composite type. */
+export function bindDeclaredType(
+  ctx: BindContext,
+  written: TypeName | TypeOfColumn,
+  isOfRows = false,
+): SqlType {
+  if ('parts' in written) return typeOfColumn(ctx, written);
+  const { schema, name, position } = written;
+  if (isOfRows) {
+    const type = ctx.catalog.type(schema, name);
+    return (
+      type ?? must(typeOfDescriptor(ctx.relation({ catalog: undefined, schema, name, position })))
+    );
+  }
+  const isPlain = (schema ?? 'pg_catalog') === 'pg_catalog' && written.arrayDimensions === 0;
+  const pseudo = isPlain && name !== 'record' ? opaqueTypeByName(name) : undefined;
+  return pseudo !== undefined && categoryOf(pseudo) === 'P' ? pseudo : bindTypeName(ctx, written);
+}
+
+function typeOfColumn(ctx: BindContext, { parts, position }: TypeOfColumn): SqlType {
+  const [column, name, schema, catalog] = parts.toReversed();
+  if (name === undefined) {
+    throw ctx.error(SQLSTATE.SYNTAX_ERROR, `invalid type name "${column}%TYPE"`, position);
+  }
+  const relation: QualifiedName = { catalog, schema, name, position };
+  const fields = ctx.catalog.type(schema, name)?.fields ?? columnsByName(ctx.relation(relation));
+  const found = fields.find((field) => field.name === column);
+  if (found !== undefined) return found.type;
+  const message = `column "${column}" of relation "${name}" does not exist`;
+  throw ctx.error(SQLSTATE.UNDEFINED_COLUMN, message, position);
+}

@@ -1,0 +1,129 @@
+/**
+ * A function in SQL that is one expression stands in the place of its call, where nobody can tell: so its constants are
+ * folded, and indexes serve its conditions.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import { isImmutable, isVolatile, mayWait } from '../algebra/walk.ts';
+import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
+import { isInput } from '../catalog/routines.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import type { Expr } from '../parser/ast.ts';
+import type { ParsedStatement, Statement } from '../parser/ast-statement.ts';
+import { parseStatements } from '../parser/parse.ts';
+import { asStatements } from '../parser/standard-body.ts';
+import { finishUnknown, tryCoerce } from './coerce.ts';
+import type { ExprBinder } from './expr-binder.ts';
+import { fieldNamed } from './rows.ts';
+import { Scope } from './scope.ts';
+import type { Variables } from './variables.ts';
+
+interface BodyStatement {
+  readonly text: string;
+  readonly parsed: ParsedStatement;
+}
+
+const bodies = new WeakMap<RoutineDescriptor, readonly BodyStatement[]>();
+
+/** Of a routine in SQL. */
+export function statementsOf(routine: RoutineDescriptor): readonly BodyStatement[] {
+  let statements = bodies.get(routine);
+  if (statements === undefined) {
+    const text = routine.standardPath === undefined ? routine.body : asStatements(routine.body);
+    statements = parseStatements(text).map((parsed) => ({ text, parsed }));
+    bodies.set(routine, statements);
+  }
+  return statements;
+}
+
+/** Of `SELECT expression`, where that has no query in it. */
+export function onlyExpression(statement: Statement): Expr | undefined {
+  if (statement.kind !== 'query' || statement.body.kind !== 'select') return undefined;
+  const { body, orderBy, limit, offset, locking } = statement;
+  const { items, from, where, groupBy, having, distinct } = body;
+  const clauses = [statement.with, limit, offset, where, groupBy, having, distinct];
+  const isBare = clauses.every((clause) => clause === undefined);
+  const [item, other] = items;
+  if (!isBare || from.length + orderBy.length + locking.length > 0) return undefined;
+  if (item?.kind !== 'select expr' || other !== undefined || hasQuery(item.expr)) return undefined;
+  return item.expr.kind === 'field' && item.expr.name === undefined ? undefined : item.expr;
+}
+
+function hasQuery(node: unknown): boolean {
+  if (typeof node !== 'object' || node === null) return false;
+  return ('kind' in node && node.kind === 'query') || Object.values(node).some(hasQuery);
+}
+
+/** Undefined: it is to be called. */
+export function inlined(
+  binder: ExprBinder,
+  { routine, result }: RoutineCall,
+  args: readonly Scalar[],
+): Scalar | undefined {
+  const { language, returnsSet, isStrict, isSecurityDefiner, settings, standardPath } = routine;
+  const isPlain = !returnsSet && !isStrict && !isSecurityDefiner && settings.length === 0;
+  if (language !== 'sql' || !isPlain || result.fields !== undefined) return undefined;
+  try {
+    const [only, other] = statementsOf(routine);
+    const expr = only && other === undefined ? onlyExpression(only.parsed.statement) : undefined;
+    const uses = args.map(() => 0);
+    const variables = argumentsOf(routine, args, uses);
+    // The names of a standard body are not those of this session's path.
+    const ctx = expr && binder.ctx.inRoutine(routine, variables, standardPath === undefined);
+    if (expr === undefined || ctx === undefined) return undefined;
+    const placed = binder.within(new Scope(), ctx).placed(expr);
+    const value = { ...placed, scalar: finishUnknown(ctx, placed) };
+    const scalar = tryCoerce(ctx, value, result, 'assignment');
+    const isAsOften = args.every((arg, i) => uses[i] === 1 || isFree(arg, must(uses[i])));
+    return scalar !== undefined && isAsOften && isAsSaid(routine, scalar, args)
+      ? scalar
+      : undefined;
+  } catch (error) {
+    // The call says what is wrong.
+    if (error instanceof SqlError) return undefined;
+    throw error;
+  }
+}
+
+/** `uses` counts how often each is named. */
+function argumentsOf(
+  routine: RoutineDescriptor,
+  args: readonly Scalar[],
+  uses: number[],
+): Variables {
+  const names = routine.parameters.filter(isInput).map(({ name }) => name);
+  const placeOf = (name = ''): number =>
+    name.startsWith('$') ? Number(name.slice(1)) - 1 : names.indexOf(name);
+  return {
+    types: [],
+    conflict: 'use_column',
+    named(written) {
+      const isLabelled = written[0] === routine.name && placeOf(written[1]) >= 0;
+      const [name, ...fields] = written.slice(isLabelled ? 1 : 0);
+      const at = placeOf(name);
+      if (args[at] !== undefined) uses[at] = must(uses[at]) + 1;
+      return fields.reduce<Scalar | undefined>(
+        (row, field) => row && fieldNamed(row, field),
+        args[at],
+      );
+    },
+  };
+}
+
+/** Whether nobody can tell that it is evaluated so often, and not once. */
+function isFree(arg: Scalar, times: number): boolean {
+  if (times === 0) return !isVolatile(arg) && !mayWait(arg);
+  if (arg.kind === 'cast' && arg.cast.isImmutable)
+    return arg.operand.kind !== 'cast' && isFree(arg.operand, times);
+  return arg.kind === 'constant' || arg.kind === 'parameter' || arg.kind === 'column';
+}
+
+/** One that promises more than its expression keeps is taken at its word. */
+function isAsSaid(
+  { volatility }: RoutineDescriptor,
+  body: Scalar,
+  args: readonly Scalar[],
+): boolean {
+  if (volatility === 'immutable') return isImmutable(body) || !args.every(isImmutable);
+  return volatility === 'volatile' || !isVolatile(body) || args.some(isVolatile);
+}

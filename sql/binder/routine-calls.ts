@@ -1,0 +1,249 @@
+/**
+ * Calls of the functions and procedures that users have made. A function of the system that takes the arguments comes
+ * first, unless it belongs to an extension: so statements that call no others never look for them.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { SetCallRel } from '../algebra/rel.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import { hasSubquery } from '../algebra/walk.ts';
+import { permissionDenied } from '../catalog/roles/denials.ts';
+import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
+import { isInput, isOutput, isTriggerFunction } from '../catalog/routines.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { isAggregateName } from '../functions/aggregates.ts';
+import { isExtensionFunction } from '../functions/extension-functions.ts';
+import type { ResolvedSetFunction, ScalarImpl } from '../functions/function-types.ts';
+import { isScalarFunctionName, isSetFunctionName } from '../functions/scalar-functions.ts';
+import { isWindowFunctionName } from '../functions/window-functions.ts';
+import type { Expr, FunctionCall, FunctionTable } from '../parser/ast.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { listArray } from '../types/array.ts';
+import type { ArrayValue } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { RECORD, typeByName } from '../types/sql-type.ts';
+import type { BindContext } from './bind-context.ts';
+import { callOf } from './call-of.ts';
+import { coerceArgument, tryCoerce } from './coerce.ts';
+import { definedType, rowType } from './column-definitions.ts';
+import type { ExprBinder } from './expr-binder.ts';
+import { inlined } from './inlining.ts';
+import { checkArgumentNames } from './named-arguments.ts';
+import { chooseRoutine } from './routine-choice.ts';
+import { Scope } from './scope.ts';
+import { addSetCall } from './set-calls.ts';
+
+type Routines = readonly RoutineDescriptor[];
+
+export function isSystemFunctionName(name: string): boolean {
+  const isFunction = isScalarFunctionName(name) || isSetFunctionName(name);
+  return isFunction || isAggregateName(name) || isWindowFunctionName(name);
+}
+
+/** Calls for which no function of the system was there: they are bound once from now on, however deep they lie. */
+const unfitting = new WeakSet<FunctionCall>();
+
+/** What `ofRoutines` makes of the routines that the call may mean, or else what `ofSystem` makes. */
+export function withRoutines<T>(
+  ctx: BindContext,
+  call: FunctionCall,
+  ofRoutines: (routines: Routines) => T,
+  ofSystem: () => T,
+): T {
+  const { schema, name, position } = call;
+  if (schema === 'pg_catalog') return ofSystem();
+  const find = (): Routines => ctx.at(position, () => ctx.catalog.routines?.(schema, name) ?? []);
+  const isKnown = isSystemFunctionName(name) || typeByName(name) !== undefined;
+  const isFirst = schema !== undefined || !isKnown || unfitting.has(call);
+  const [first, second] = isFirst || isExtensionFunction(name) ? [find(), undefined] : [[], find];
+  const isUnfit = (error: unknown): error is SqlError =>
+    error instanceof SqlError &&
+    [SQLSTATE.UNDEFINED_FUNCTION, SQLSTATE.FEATURE_NOT_SUPPORTED].some((s) => s === error.code) &&
+    error.position === error.unplaced().at(ctx.text, position).position;
+  try {
+    return first.length > 0 ? ofRoutines(first) : ofSystem();
+  } catch (error) {
+    if (!isUnfit(error)) throw error;
+    if (first.length > 0 && isKnown && schema === undefined) return ofSystem();
+    const routines = second?.() ?? [];
+    if (routines.length === 0) throw error;
+    unfitting.add(call);
+    return ofRoutines(routines);
+  }
+}
+
+interface BoundCall {
+  readonly call: RoutineCall;
+  /** Of the parameters that take something. */
+  readonly args: readonly Scalar[];
+  /** For each argument its parameter. */
+  readonly places: readonly number[];
+}
+
+function bindArguments(
+  binder: ExprBinder,
+  written: FunctionCall,
+  routines: Routines,
+  word: RoutineDescriptor['word'],
+): BoundCall {
+  const { ctx } = binder;
+  checkArgumentNames(ctx, written);
+  const placed = written.args.map((arg) => binder.placed(arg));
+  const given = placed.map(({ scalar }) => scalar.type);
+  const { call, places, isSpread, argTypes } = ctx.at(written.position, () =>
+    chooseRoutine(ctx, routines, written, { given, word }),
+  );
+  const { routine, types } = call;
+  if (ctx.caller?.privileges('f', routine).includes('X') === false) {
+    throw permissionDenied(word, routine.name);
+  }
+  ctx.notes?.routine(written, routine);
+  const values = placed.map((arg, i) => coerceArgument(ctx, arg, must(argTypes[i])));
+  const args = routine.parameters.flatMap((parameter, at) => {
+    if (!isInput(parameter)) return [];
+    const type = must(types[at]);
+    const own = values.filter((_value, i) => places[i] === at);
+    if (isSpread && parameter.mode === 'variadic') {
+      return callOf('array', type, own, (elements) => listArray(elements), false);
+    }
+    return own[0] ?? bindParameterDefault(binder, must(parameter.defaultSql), type);
+  });
+  return { call, args, places };
+}
+
+function bindParameterDefault(binder: ExprBinder, sql: string, type: SqlType): Scalar {
+  const ctx = binder.ctx.inText(sql);
+  try {
+    const value = binder
+      .within(new Scope().in('DEFAULT expressions'), ctx)
+      .placed(parseExpression(sql));
+    return (
+      tryCoerce(ctx, value, type, 'assignment') ?? must(tryCoerce(ctx, value, type, 'explicit'))
+    );
+  } catch (error) {
+    throw error instanceof SqlError ? error.unplaced() : error;
+  }
+}
+
+/** Within an expression. */
+export function bindRoutineCall(
+  binder: ExprBinder,
+  written: FunctionCall,
+  routines: Routines,
+): Scalar {
+  const { ctx } = binder;
+  const { call, args } = bindArguments(binder, written, routines, 'function');
+  const { routine, result } = call;
+  if (isTriggerFunction(routine)) {
+    throw new SqlError(
+      SQLSTATE.FEATURE_NOT_SUPPORTED,
+      'trigger functions can only be called as triggers',
+    );
+  }
+  if (isOpen(result)) {
+    throw ctx.refused(
+      'function returning record called in context that cannot accept type record',
+      written.position,
+      'Call it in FROM with a list of its columns, or give it OUT parameters.',
+    );
+  }
+  if (routine.returnsSet) return addSetCall(binder, written, setFunctionOf(ctx, call, args), args);
+  return inlined(binder, call, args) ?? routineScalar(ctx, call, args);
+}
+
+function routineScalar(ctx: BindContext, call: RoutineCall, args: readonly Scalar[]): Scalar {
+  const { isStrict, volatility } = call.routine;
+  ctx.runs(volatility);
+  const impl: ScalarImpl = (values, evalContext) => evalContext.callRoutine(call, values);
+  return {
+    kind: 'call',
+    type: call.result,
+    fn: { ...signatureOf(call, args), isStrict, impl },
+    args,
+  };
+}
+
+function isOpen({ oid, fields = [] }: SqlType): boolean {
+  return oid === RECORD.oid && fields.length === 0;
+}
+
+function signatureOf(
+  call: RoutineCall,
+  args: readonly Scalar[],
+): Omit<ResolvedSetFunction, 'rows'> {
+  const { schema, name, volatility } = call.routine;
+  return {
+    // NB: with its schema, so that nobody takes it for one of the system.
+    name: `${schema}.${name}`,
+    routine: call.routine,
+    argTypes: args.map(({ type }) => type),
+    argCasts: args.map(() => undefined),
+    resultType: call.result,
+    volatility,
+  };
+}
+
+/** One that gives a value gives it as its only row. */
+function setFunctionOf(
+  ctx: BindContext,
+  call: RoutineCall,
+  args: readonly Scalar[],
+): ResolvedSetFunction {
+  const { isStrict, returnsSet, volatility } = call.routine;
+  ctx.runs(volatility);
+  return {
+    ...signatureOf(call, args),
+    rows(values, evalContext) {
+      const result =
+        isStrict && values.includes(null) ? null : evalContext.callRoutine(call, values);
+      return returnsSet ? ((result as ArrayValue | null)?.elements ?? []) : [result];
+    },
+  };
+}
+
+/** In FROM. `alias`: the name of its column, unless it has one. */
+export function bindRoutineRows(
+  binder: ExprBinder,
+  {
+    call: written,
+    columnDefinitions,
+  }: { call: FunctionCall } & Pick<FunctionTable, 'columnDefinitions'>,
+  routines: Routines,
+  alias: string,
+): SetCallRel {
+  const { ctx } = binder;
+  const { call, args } = bindArguments(binder, written, routines, 'function');
+  if (isOpen(call.result) && columnDefinitions.length === 0) {
+    const message = 'a column definition list is required for functions returning "record"';
+    throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, written.position);
+  }
+  const result = isOpen(call.result)
+    ? rowType(ctx, columnDefinitions)
+    : definedType(ctx, call.result, columnDefinitions, true);
+  const name = call.routine.parameters.find(isOutput)?.name ?? alias;
+  return {
+    column: ctx.newColumn(name, result),
+    fn: setFunctionOf(ctx, { ...call, result }, args),
+    args,
+  };
+}
+
+export interface BoundProcedure extends Pick<BoundCall, 'call' | 'args'> {
+  /** The parameters that give something, and what stands for each. */
+  readonly outputs: readonly { readonly name: string; readonly expr: Expr | undefined }[];
+}
+
+export function bindProcedureCall(binder: ExprBinder, written: FunctionCall): BoundProcedure {
+  const { ctx } = binder;
+  const routines = ctx.catalog.routines?.(written.schema, written.name) ?? [];
+  const inner = binder.within(new Scope().in('CALL arguments'));
+  const { call, args, places } = bindArguments(inner, written, routines, 'procedure');
+  if (args.some(hasSubquery)) {
+    throw ctx.refused('cannot use subquery in CALL argument', written.position);
+  }
+  const outputs = call.routine.parameters.flatMap((parameter, at) => {
+    const expr = written.args[places.indexOf(at)];
+    return isOutput(parameter) ? [{ name: parameter.name ?? `$${at + 1}`, expr }] : [];
+  });
+  return { call, args, outputs };
+}

@@ -1,0 +1,161 @@
+/** Which of the routines of a name a call means: by the names and the number of its arguments, then by their types. */
+import { must } from '../../src/base/assert.ts';
+import { currentType } from '../catalog/row-types.ts';
+import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
+import { isInput, isOutput, isPolymorphic } from '../catalog/routines.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { DeclaredType } from '../functions/open-types.ts';
+import { closeResult } from '../functions/open-types.ts';
+import { chooseOverload } from '../functions/resolve-overload.ts';
+import type { FunctionCall } from '../parser/ast.ts';
+import { hasOwnParts } from '../types/enumeration.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { RECORD, catalogNameOf, displayName, elementOf } from '../types/sql-type.ts';
+import { recordOf, typeOid } from '../types/sql-type.ts';
+import type { BindContext } from './bind-context.ts';
+
+type Written = Pick<FunctionCall, 'schema' | 'name' | 'argNames' | 'isVariadic' | 'position'>;
+
+/** How the arguments of a call go to the parameters of a routine. */
+interface Fit {
+  readonly routine: RoutineDescriptor;
+  /** For each argument its parameter. */
+  readonly places: readonly number[];
+  /** The last ones are the elements of a variadic parameter. */
+  readonly isSpread: boolean;
+  /** Of all parameters. */
+  readonly declared: readonly DeclaredType[];
+  /** Of each argument. */
+  readonly argTypes: readonly DeclaredType[];
+}
+
+export interface ChosenRoutine extends Pick<Fit, 'places' | 'isSpread'> {
+  readonly call: RoutineCall;
+  /** What each argument has to become. */
+  readonly argTypes: readonly SqlType[];
+}
+
+const ELEMENTS: Readonly<Record<string, DeclaredType>> = {
+  anyarray: 'anyelement',
+  anycompatiblearray: 'anycompatible',
+};
+
+/** `routines`: those that come first in the search path first. 42883 or 42725 where it is not one of them. */
+export function chooseRoutine(
+  ctx: BindContext,
+  routines: readonly RoutineDescriptor[],
+  written: Written,
+  { given, word }: { readonly given: readonly SqlType[]; readonly word: RoutineDescriptor['word'] },
+): ChosenRoutine {
+  const all = routines.flatMap((routine) => fitOf(ctx, routine, written, given.length) ?? []);
+  const fits = all.filter((fit) => !all.some((other) => hides(other, fit, routines)));
+  const choice = chooseOverload(fits, given);
+  const fit = choice.kind === 'found' ? choice.overload : undefined;
+  const hasTwin = fits.some((other) => other !== fit && fit !== undefined && isTwin(other, fit));
+  const shown = `${written.schema === undefined ? '' : `${written.schema}.`}${written.name}`;
+  const list = given.map((type, i) => {
+    const name = written.argNames[i];
+    return name === undefined ? displayName(type) : `${name} => ${displayName(type)}`;
+  });
+  const signature = `${shown}(${list.join(', ')})`;
+  if (choice.kind !== 'found' || hasTwin) throw noChoice(word, signature, choice.kind === 'none');
+  const { routine, declared, places, isSpread } = choice.overload;
+  if (routine.word !== word) throw wrongWord(word, signature);
+  const close = (type: DeclaredType): SqlType =>
+    typeof type === 'string' ? closeResult(type, choice.declared, choice.argTypes) : type;
+  const types = declared.map((type, i) => {
+    const isAnyRow = typeof type !== 'string' && type.oid === RECORD.oid;
+    return (isAnyRow ? choice.argTypes[places.indexOf(i)] : undefined) ?? close(type);
+  });
+  const result = rowOfOutputs(routine, types) ?? close(asDeclared(ctx, routine.result));
+  return { call: { routine, types, result }, places, isSpread, argTypes: choice.argTypes };
+}
+
+/** Undefined: its result is no row of parameters. `types`: of all of them. */
+export function rowOfOutputs(
+  { parameters, word }: RoutineDescriptor,
+  types: readonly SqlType[],
+): SqlType | undefined {
+  const outputs = parameters.flatMap((parameter, i) =>
+    isOutput(parameter) ? [{ name: parameter.name, type: must(types[i]) }] : [],
+  );
+  if (outputs.length < (word === 'procedure' ? 1 : 2)) return undefined;
+  return recordOf(outputs.map(({ name, type }, i) => ({ name: name ?? `column${i + 1}`, type })));
+}
+
+function asDeclared(ctx: BindContext, type: SqlType): DeclaredType {
+  if (isPolymorphic(type))
+    return catalogNameOf(type).replace('compatiblenonarray', 'compatible') as DeclaredType;
+  const isMade = hasOwnParts(type) && type.oid !== RECORD.oid;
+  return (isMade ? currentType(ctx.catalog, typeOid(type)) : undefined) ?? type;
+}
+
+function fitOf(
+  ctx: BindContext,
+  routine: RoutineDescriptor,
+  { argNames, isVariadic }: Written,
+  count: number,
+): Fit | undefined {
+  const { parameters } = routine;
+  // A procedure is given something for those that only give, too.
+  const taking = parameters.flatMap((parameter, i) =>
+    routine.word === 'procedure' || isInput(parameter) ? i : [],
+  );
+  const last = taking.at(-1);
+  const hasList = last !== undefined && parameters[last]?.mode === 'variadic';
+  const isSpread = hasList && !isVariadic && argNames.length === 0 && count >= taking.length;
+  if (hasList && !isVariadic && !isSpread && count >= taking.length) return undefined;
+  const places: number[] = [];
+  for (let i = 0; i < count; i++) {
+    const name = argNames[i];
+    const place =
+      name === undefined
+        ? (taking[i] ?? (isSpread ? last : undefined))
+        : taking.find((at) => parameters[at]?.name === name && !places.includes(at));
+    if (place === undefined) return undefined;
+    places.push(place);
+  }
+  const isGiven = (at: number): boolean =>
+    places.includes(at) || parameters[at]?.defaultSql !== undefined;
+  if (!taking.every(isGiven)) return undefined;
+  const declared = parameters.map(({ type }) => asDeclared(ctx, type));
+  const argTypes = places.map((at) => {
+    const type = must(declared[at]);
+    if (!isSpread || at !== last) return type;
+    return typeof type === 'string' ? must(ELEMENTS[type]) : elementOf(type);
+  });
+  return { routine, places, isSpread, declared, argTypes };
+}
+
+function isTwin(a: Fit, b: Fit): boolean {
+  const keyOf = (type: DeclaredType | undefined): unknown =>
+    typeof type === 'object' ? typeOid(type) : type;
+  return a.argTypes.every((type, i) => keyOf(type) === keyOf(b.argTypes[i]));
+}
+
+/** Of two that take the same, the one of an earlier schema counts, and else the one without a list. */
+function hides(a: Fit, b: Fit, inOrder: readonly RoutineDescriptor[]): boolean {
+  if (!isTwin(a, b)) return false;
+  if (a.routine.schema === b.routine.schema) return b.isSpread && !a.isSpread;
+  return inOrder.indexOf(a.routine) < inOrder.indexOf(b.routine);
+}
+
+function noChoice(word: string, signature: string, isNone: boolean): SqlError {
+  const advice = 'You might need to add explicit type casts.';
+  return isNone
+    ? new SqlError(SQLSTATE.UNDEFINED_FUNCTION, `${word} ${signature} does not exist`, {
+        hint: `No ${word} matches the given name and argument types. ${advice}`,
+      })
+    : new SqlError(SQLSTATE.AMBIGUOUS_FUNCTION, `${word} ${signature} is not unique`, {
+        hint: `Could not choose a best candidate ${word}. ${advice}`,
+      });
+}
+
+function wrongWord(wanted: string, signature: string): SqlError {
+  const [what, hint] =
+    wanted === 'procedure'
+      ? ['is not a procedure', 'To call a function, use SELECT.']
+      : ['is a procedure', 'To call a procedure, use CALL.'];
+  return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${signature} ${what}`, { hint });
+}

@@ -1,0 +1,139 @@
+/**
+ * What the catalog says of functions, procedures and triggers. Each routine has a descriptor of its own, whose id is its
+ * OID. Those of one name in a schema are listed in another one, which the name leads to: a plan that has chosen among them
+ * holds as long as the list is the same.
+ */
+import type { Volatility } from '../functions/function-types.ts';
+import type {
+  ParameterMode,
+  TriggerEvent,
+  TriggerFiring,
+  TriggerTiming,
+} from '../parser/ast-routine.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { catalogNameOf, displayName } from '../types/sql-type.ts';
+import type { ConstraintTiming } from './descriptors.ts';
+import type { Owned } from './roles/rights.ts';
+
+export interface RoutineParameter {
+  readonly name?: string | undefined;
+  readonly mode: ParameterMode;
+  /** As it was then: a type of the catalog may have other labels or fields now. */
+  readonly type: SqlType;
+  readonly defaultSql?: string | undefined;
+}
+
+export interface RoutineDescriptor extends Owned {
+  readonly kind: 'routine';
+  readonly id: number;
+  readonly schema: string;
+  readonly name: string;
+  readonly version: number;
+  readonly word: 'function' | 'procedure';
+  readonly parameters: readonly RoutineParameter[];
+  /** With several parameters that give something, `record`. */
+  readonly result: SqlType;
+  readonly returnsSet: boolean;
+  readonly language: 'sql' | 'plpgsql';
+  readonly body: string;
+  /** Of `RETURN ...` and `BEGIN ATOMIC ... END`: the search path that their names are found by. */
+  readonly standardPath?: string | undefined;
+  readonly volatility: Volatility;
+  readonly isStrict: boolean;
+  readonly isSecurityDefiner: boolean;
+  readonly isLeakproof: boolean;
+  readonly parallel: string;
+  readonly cost: number;
+  readonly rows: number;
+  /** In force while it runs. */
+  readonly settings: readonly (readonly [name: string, value: string])[];
+  readonly comment?: string | undefined;
+}
+
+export interface OverloadsDescriptor {
+  readonly kind: 'overloads';
+  readonly id: number;
+  readonly schema: string;
+  readonly name: string;
+  readonly version: number;
+  readonly routineIds: readonly number[];
+}
+
+/** Part of the descriptor of its table or view. */
+export interface TriggerDescriptor {
+  readonly oid: number;
+  readonly name: string;
+  readonly timing: TriggerTiming;
+  readonly events: readonly TriggerEvent[];
+  /** Of UPDATE OF; empty: all. */
+  readonly columnIds: readonly number[];
+  readonly isForEachRow: boolean;
+  /** SQL of a condition over `old` and `new`. */
+  readonly when?: string | undefined;
+  /** Of a function of the system, its name. */
+  readonly routine: number | string;
+  readonly args: readonly string[];
+  readonly firing: TriggerFiring;
+  /** The names of its transition tables. */
+  readonly oldTable?: string | undefined;
+  readonly newTable?: string | undefined;
+  /** Of a constraint trigger. */
+  readonly constraint?:
+    { readonly oid: number; readonly timing?: ConstraintTiming | undefined } | undefined;
+  readonly comment?: string | undefined;
+}
+
+/** A routine as it is called in one place: what it leaves open is known there. */
+export interface RoutineCall {
+  readonly routine: RoutineDescriptor;
+  /** Of all its parameters. */
+  readonly types: readonly SqlType[];
+  /** Of a value, or of each row. */
+  readonly result: SqlType;
+}
+
+/** Routines have names of their own, as types and collations have. */
+export function routineKeyName(name: string): string {
+  return `\0\0\0${name}`;
+}
+
+export function isInput({ mode }: Pick<RoutineParameter, 'mode'>): boolean {
+  return mode !== 'out' && mode !== 'table';
+}
+
+export function isOutput({ mode }: Pick<RoutineParameter, 'mode'>): boolean {
+  return mode !== 'in' && mode !== 'variadic';
+}
+
+/** What tells it from others of its name. */
+export function inputTypes({ parameters }: Pick<RoutineDescriptor, 'parameters'>): SqlType[] {
+  return parameters.filter(isInput).map(({ type }) => type);
+}
+
+/** As messages have it: `f(integer,text)`. `name`: with its schema, where that is needed. */
+export function routineSignature(routine: RoutineDescriptor, name = routine.name): string {
+  return `${name}(${inputTypes(routine).map(displayName).join(',')})`;
+}
+
+export function isTriggerFunction({ result }: Pick<RoutineDescriptor, 'result'>): boolean {
+  return result.name === 'opaque' && catalogNameOf(result) === 'trigger';
+}
+
+/** `anyelement` and its kin. */
+export function isPolymorphic(type: SqlType): boolean {
+  return type.name === 'opaque' && /^any./.test(catalogNameOf(type));
+}
+
+/** What a new one has where nothing else is said. */
+export const ROUTINE_DEFAULTS = {
+  kind: 'routine',
+  version: 1,
+  volatility: 'volatile',
+  isStrict: false,
+  isSecurityDefiner: false,
+  isLeakproof: false,
+  parallel: 'unsafe',
+  cost: 100,
+  rows: 1000,
+  settings: [],
+} as const;

@@ -1,0 +1,124 @@
+/** What stands behind DECLARE: variables, aliases and cursors. */
+import { must } from '../../../src/base/assert.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { TypeName } from '../ast.ts';
+import type { Declaration, DeclaredType } from './ast-plpgsql.ts';
+import type { BodyReader } from './body-reader.ts';
+import { findVariable, withName } from './names.ts';
+
+const BEHIND_TYPES = [';', 'collate', 'not', ':=', '=', 'default', ',', ')'];
+
+/** Up to BEGIN. `label`: of their block. */
+export function readDeclarations(reader: BodyReader, label: string | undefined): Declaration[] {
+  const declarations: Declaration[] = [];
+  const declared = new Set<string>();
+  while (reader.word() !== 'begin') {
+    if (reader.skip('declare')) continue;
+    const { line } = reader;
+    const name = reader.peek()?.value ?? '';
+    if (declared.has(name)) throw reader.syntaxError('duplicate declaration');
+    declared.add(reader.name());
+    if (reader.skip('alias')) {
+      reader.expect('for');
+      reader.names = withName(reader.names, label, reader.variable().variable, name);
+    } else {
+      const isCursor = ['cursor', 'scroll', 'no'].includes(reader.word());
+      const declaration = (isCursor ? readCursor : readVariable)(reader, name, line);
+      reader.names = withName(reader.names, label, declaration.variable);
+      declarations.push(declaration);
+    }
+    reader.expect(';');
+  }
+  return declarations;
+}
+
+function readVariable(reader: BodyReader, name: string, line: number): Declaration {
+  const isConstant = reader.skip('constant');
+  const type = readType(reader);
+  if (reader.word() === 'collate') {
+    const message = 'COLLATE of a variable is not supported';
+    throw reader
+      .error(message, reader.offset, SQLSTATE.FEATURE_NOT_SUPPORTED)
+      .with({ hint: 'Say COLLATE where it is compared.' });
+  }
+  const { offset } = reader;
+  const isNotNull = reader.skip('not');
+  if (isNotNull) reader.expect('null');
+  const value = reader.skip(':=', '=', 'default') ? reader.expression(';') : undefined;
+  if (isNotNull && value === undefined) {
+    const message = `variable "${name}" must have a default value, since it's declared NOT NULL`;
+    throw reader.error(message, offset, SQLSTATE.NULL_VALUE_NOT_ALLOWED);
+  }
+  return { variable: reader.newVariable({ name, isConstant, isNotNull }), type, value, line };
+}
+
+/** Its value is the name of its portal, which is its own at first. */
+function readCursor(reader: BodyReader, name: string, line: number): Declaration {
+  const scroll = readScroll(reader);
+  reader.expect('cursor');
+  const cursor = reader.nested(() => {
+    const parameters = reader.skip('(') ? reader.list(() => readParameter(reader, name)) : [];
+    if (parameters.length > 0) reader.expect(')');
+    reader.expect('for', 'is');
+    return { parameters, scroll, query: reader.sql(reader.until(';')) };
+  });
+  const variable = reader.newVariable({ name, cursor });
+  return {
+    variable,
+    type: { kind: 'name', name: typeNamed(['refcursor']) },
+    value: undefined,
+    line,
+  };
+}
+
+function readParameter(reader: BodyReader, cursor: string): Declaration {
+  const { line } = reader;
+  const variable = reader.newVariable({ name: reader.name() });
+  const type = readType(reader);
+  reader.names = withName(reader.names, cursor, variable);
+  return { variable, type, value: undefined, line };
+}
+
+/** Undefined: nothing is said. */
+export function readScroll(reader: BodyReader): boolean | undefined {
+  if (!reader.skip('no')) return reader.skip('scroll') ? true : undefined;
+  reader.expect('scroll');
+  return false;
+}
+
+function readType(reader: BodyReader): DeclaredType {
+  let length = 1;
+  while (reader.word(length) === '.') length += 2;
+  if (reader.word(length) === '%') {
+    const position = reader.offset;
+    const parts = reader.dottedName();
+    reader.next();
+    if (reader.expect('type', 'rowtype') === 'rowtype') {
+      return { kind: 'row of', name: typeNamed(parts) };
+    }
+    const target = findVariable(reader.names, parts);
+    if (target !== undefined) return { kind: 'variable', target };
+    return { kind: 'column', column: { parts, position } };
+  }
+  const piece = reader.until(...BEHIND_TYPES);
+  if (piece.text === '') throw reader.syntaxError('missing data type declaration');
+  const { statement } = reader.sql(piece, 'SELECT NULL::').parsed;
+  const body = statement.kind === 'query' ? statement.body : undefined;
+  const [item] = body?.kind === 'select' && body.from.length === 0 ? body.items : [];
+  if (item?.kind === 'select expr' && item.alias === undefined && item.expr.kind === 'cast') {
+    return { kind: 'name', name: item.expr.type };
+  }
+  throw reader.error(`invalid type name "${piece.text}"`, piece.start);
+}
+
+function typeNamed(parts: readonly string[]): TypeName {
+  const [name, schema] = [must(parts.at(-1)), parts.at(-2)];
+  return {
+    schema,
+    name,
+    modifiers: [],
+    intervalFields: undefined,
+    arrayDimensions: 0,
+    position: 0,
+  };
+}

@@ -1,0 +1,51 @@
+/** The variables that a place in a body sees, the innermost first. Immutable. */
+import type { Declaration, Sql } from './ast-plpgsql.ts';
+
+export interface Variable {
+  readonly slot: number;
+  readonly name: string;
+  readonly isConstant?: boolean;
+  readonly isNotNull?: boolean;
+  /** Of a cursor that was declared with its query. */
+  readonly cursor?: {
+    readonly query: Sql;
+    readonly parameters: readonly Declaration[];
+    readonly scroll: boolean | undefined;
+  };
+}
+
+export type Names = Name | undefined;
+
+interface Name {
+  readonly name: string;
+  readonly variable: Variable;
+  /** Of its block; that of a parameter is the name of the routine. */
+  readonly label: string | undefined;
+  readonly outer: Names;
+}
+
+export function withName(
+  outer: Names,
+  label: string | undefined,
+  variable: Variable,
+  name = variable.name,
+): Names {
+  return { name, variable, label, outer };
+}
+
+/** The variable that a dotted name begins with, and the fields behind it. Only one that `hasFields` can have any. */
+export function findVariable(
+  names: Names,
+  parts: readonly string[],
+  hasFields: (variable: Variable) => boolean = () => true,
+): { readonly variable: Variable; readonly fields: readonly string[] } | undefined {
+  const [first, second] = parts;
+  for (let at = names; at !== undefined; at = at.outer) {
+    const { name, label, variable } = at;
+    const isLabelled = label === first && name === second;
+    if (!isLabelled && name !== first) continue;
+    const fields = parts.slice(isLabelled ? 2 : 1);
+    if (fields.length === 0 || hasFields(variable)) return { variable, fields };
+  }
+  return undefined;
+}

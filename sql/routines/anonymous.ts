@@ -1,0 +1,32 @@
+/** DO is the call of a procedure that the catalog does not have. */
+import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
+import { ROUTINE_DEFAULTS } from '../catalog/routines.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Do } from '../parser/ast-routine.ts';
+import { VOID } from '../types/sql-type.ts';
+
+/** No descriptor has it. */
+export const ANONYMOUS_ID = 0;
+
+export function anonymousCall({ language, body }: Do): RoutineCall {
+  if (language === 'sql') {
+    throw notSupported('language "sql" does not support inline code execution');
+  }
+  if (language !== 'plpgsql') {
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `language "${language}" does not exist`);
+  }
+  const routine: RoutineDescriptor = {
+    ...ROUTINE_DEFAULTS,
+    id: ANONYMOUS_ID,
+    schema: '',
+    name: 'inline_code_block',
+    word: 'function',
+    parameters: [],
+    result: VOID,
+    returnsSet: false,
+    language,
+    body,
+  };
+  return { routine, types: [], result: VOID };
+}

@@ -1,0 +1,119 @@
+/** Blocks with their declarations and handlers, IF and CASE, as instructions. */
+import { must } from '../../src/base/assert.ts';
+import { bindDeclaredType } from '../binder/declared-types.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Block, Branch, Control, Declaration } from '../parser/plpgsql/ast-plpgsql.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { TEXT } from '../types/sql-type.ts';
+import type { Activation } from './activation.ts';
+import { Guarded } from './activation.ts';
+import type { Address } from './code.ts';
+import type { Compiler } from './compiler.ts';
+import { Site } from './site.ts';
+import { assign, typeOfTarget } from './targets.ts';
+
+export function compileBlock(compiler: Compiler, block: Block): void {
+  const { code } = compiler;
+  const { line, label, declarations, statements, exceptions } = block;
+  for (const declaration of declarations) {
+    code.place = `line ${declaration.line} during statement block local variable initialization`;
+    compileDeclaration(compiler, declaration);
+  }
+  const exit = code.address();
+  compiler.labels.set(label, { exit });
+  if (exceptions === undefined) compiler.statements(statements);
+  else {
+    const { handlers, sqlState, sqlErrm } = exceptions;
+    const catches = handlers.map(({ conditions }) => ({ conditions, address: code.address() }));
+    code.place = `line ${line} during statement block entry`;
+    code.emit(({ host, open }) => open.push(new Guarded(host.subtransaction(), catches)));
+    code.within(() => {
+      compiler.statements(statements);
+      code.jump(exit);
+      handlers.forEach((handler, i) => {
+        code.mark(must(catches[i]).address);
+        code.emit((activation) => {
+          const error = must(activation.handled);
+          activation.declare(sqlState.slot, TEXT, error.sqlState);
+          activation.declare(sqlErrm.slot, TEXT, error.message);
+        });
+        compiler.statements(handler.statements);
+        code.jump(exit);
+      });
+    });
+  }
+  code.mark(exit);
+}
+
+function compileDeclaration(compiler: Compiler, declaration: Declaration): void {
+  const { variable } = declaration;
+  const typeOf = declaredType(declaration);
+  const value = declaration.value && compiler.expression(declaration.value);
+  const first = variable.cursor === undefined ? null : variable.name;
+  const target = { variable, fields: [] };
+  compiler.code.emit((activation) => {
+    const type = typeOf(activation);
+    activation.declare(variable.slot, type, first);
+    if (value !== undefined) assign(activation, target, value.typed(activation));
+    // A domain may not take NULL.
+    else if (type.domain !== undefined) assign(activation, target, { type: TEXT, value: null });
+  });
+}
+
+export function declaredType({ type }: Declaration): (activation: Activation) => SqlType {
+  if (type.kind === 'variable') return (activation) => typeOfTarget(activation, type.target);
+  const written = type.kind === 'column' ? type.column : type.name;
+  const site = Site.of({ text: '', names: undefined }, 'error', (ctx) =>
+    bindDeclaredType(ctx, written, type.kind === 'row of'),
+  );
+  return (activation) => site.get(activation);
+}
+
+export function compileIf(compiler: Compiler, statement: Extract<Control, { kind: 'if' }>): void {
+  const end = compileBranches(compiler, statement.branches);
+  compiler.statements(statement.otherwise);
+  compiler.code.mark(end);
+}
+
+export function compileCase(
+  compiler: Compiler,
+  { operand, branches, otherwise }: Extract<Control, { kind: 'case' }>,
+): void {
+  const { code } = compiler;
+  if (operand !== undefined) {
+    const expression = compiler.expression(operand.value);
+    code.emit((activation) => {
+      const { type, value } = expression.typed(activation);
+      activation.declare(operand.variable.slot, type, value);
+    });
+  }
+  const end = compileBranches(compiler, branches);
+  if (otherwise !== undefined) compiler.statements(otherwise);
+  else {
+    code.emit(() => {
+      const hint = 'CASE statement is missing ELSE part.';
+      throw new SqlError(SQLSTATE.CASE_NOT_FOUND, 'case not found', { hint });
+    });
+  }
+  code.mark(end);
+}
+
+/** What is emitted next runs where no condition holds. The others go on at the address. */
+function compileBranches(compiler: Compiler, branches: readonly Branch[]): Address {
+  const { code } = compiler;
+  const { place } = code;
+  const end = code.address();
+  for (const branch of branches) {
+    const next = code.address();
+    const condition = compiler.expression(branch.condition);
+    code.emit((activation) => {
+      if (!condition.holds(activation)) activation.jump(next);
+    });
+    compiler.statements(branch.statements);
+    code.jump(end);
+    code.mark(next);
+    code.place = place;
+  }
+  return end;
+}

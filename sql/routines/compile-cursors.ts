@@ -1,0 +1,163 @@
+/** OPEN, FETCH, MOVE and CLOSE as instructions. The cursors are those of the session; a variable holds the name of one. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { DeclareCursor, FetchCursor, Statement } from '../parser/ast-statement.ts';
+import type { Command, CursorCall, RowSource } from '../parser/plpgsql/ast-plpgsql.ts';
+import type { Variable } from '../parser/plpgsql/names.ts';
+import type { Row } from '../types/datum.ts';
+import { INT4 } from '../types/sql-type.ts';
+import type { Activation } from './activation.ts';
+import { declaredType } from './compile-blocks.ts';
+import { compileSource, noRows } from './compile-sql.ts';
+import type { Compiler } from './compiler.ts';
+import type { NestedRows } from './host.ts';
+import type { Outcome, Runnable } from './statement.ts';
+import { dynamicStatement, inStatement, outcomeOf } from './statement.ts';
+import { assignRow } from './targets.ts';
+
+type Of<Kind> = Extract<Command, { kind: Kind }>;
+
+export function compileOpen(compiler: Compiler, { cursor, scroll, source }: Of<'open'>): void {
+  const open = compileOpening(compiler, source, cursor, scroll);
+  compiler.code.emit((activation) => {
+    activation.values[cursor.slot] = open(activation, false);
+  });
+}
+
+/** Gives the name of the cursor. `isHeld`: it outlives its transaction, if it can. */
+function compileOpening(
+  compiler: Compiler,
+  source: RowSource | CursorCall,
+  { slot }: Variable,
+  scroll: boolean | undefined,
+): (activation: Activation, isHeld: boolean) => string {
+  const statementIn =
+    source.kind === 'cursor'
+      ? compileCursorCall(compiler, source)
+      : compileSource(compiler, source);
+  return (activation, isHeld) => {
+    const statement = statementIn(activation);
+    const name = activation.values[slot] as string | null;
+    const { host } = activation;
+    return host.once(() => declare(statement, name ?? host.cursorName(), { scroll, isHeld }));
+  };
+}
+
+function* declare(
+  statement: Runnable,
+  name: string,
+  { scroll, isHeld }: { readonly scroll: boolean | undefined; readonly isHeld: boolean },
+): Steps<string> {
+  const query = statement.parsed.statement;
+  if (query.kind !== 'query') throw noRows(statement);
+  const declaration: DeclareCursor = {
+    kind: 'declare cursor',
+    name,
+    isBinary: false,
+    isInsensitive: false,
+    scroll,
+    withHold: isHeld && query.locking.length === 0,
+    query,
+    position: 0,
+  };
+  try {
+    yield* inStatement(outcomeOf(statement.open(false, declaration), 0), statement.text);
+  } catch (error) {
+    if (!(error instanceof SqlError) || error.sqlState !== SQLSTATE.DUPLICATE_CURSOR) throw error;
+    throw new SqlError(error.sqlState, `cursor "${name}" already in use`);
+  }
+  return name;
+}
+
+function compileCursorCall(
+  compiler: Compiler,
+  { cursor, args }: CursorCall,
+): (activation: Activation) => Runnable {
+  const { query, parameters } = must(cursor.cursor);
+  const statementIn = compileSource(compiler, { kind: 'query', query });
+  const given = parameters.map((parameter, i) => ({
+    slot: parameter.variable.slot,
+    typeOf: declaredType(parameter),
+    expression: compiler.expression(must(args[i])),
+  }));
+  return (activation) => {
+    for (const { slot, typeOf, expression } of given) {
+      const type = typeOf(activation);
+      activation.declare(slot, type, expression.as(activation, type));
+    }
+    return statementIn(activation);
+  };
+}
+
+/** For FOR: the rows of the cursor, which is closed with them. */
+export function compileCursorLoop(
+  compiler: Compiler,
+  call: CursorCall,
+): (activation: Activation) => NestedRows {
+  const open = compileOpening(compiler, call, call.cursor, must(call.cursor.cursor).scroll);
+  return (activation) => {
+    const name = open(activation, activation.mayCommit);
+    let columns: Outcome['columns'];
+    function* next(): Steps<Row | undefined> {
+      const outcome = yield* fetch(activation, { name, direction: 'forward', count: 1 }, false);
+      ({ columns } = outcome);
+      return outcome.first;
+    }
+    return {
+      get columns() {
+        return columns;
+      },
+      changed: undefined,
+      next,
+      close: () => activation.host.closeCursor(name),
+    };
+  };
+}
+
+function fetch(
+  activation: Activation,
+  movement: Pick<FetchCursor, 'name' | 'direction' | 'count'>,
+  isMove: boolean,
+): Steps<Outcome> {
+  return run(activation, { kind: 'fetch', isMove, ...movement, position: 0 });
+}
+
+function run(activation: Activation, statement: Statement): Steps<Outcome> {
+  const parsed = { statement, start: 0, end: 0, parameterCount: 0 };
+  return outcomeOf(dynamicStatement(activation, { text: '', parsed }, []).open(false), 1);
+}
+
+function nameIn({ values }: Activation, { slot, name }: Variable): string {
+  const value = values[slot] ?? null;
+  if (typeof value === 'string') return value;
+  throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, `cursor variable "${name}" is null`);
+}
+
+export function compileFetch(compiler: Compiler, statement: Of<'fetch'>): void {
+  const { cursor, direction, targets } = statement;
+  const written = statement.count;
+  const given = typeof written === 'object' ? compiler.expression(written) : written;
+  compiler.code.emit((activation) => {
+    const name = nameIn(activation, cursor);
+    const count = typeof given === 'object' ? (given.as(activation, INT4) as number | null) : given;
+    if (count === null) {
+      const message = 'relative or absolute cursor position is null';
+      throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, message);
+    }
+    const outcome = activation.host.once(() =>
+      fetch(activation, { name, direction, count }, targets === undefined),
+    );
+    if (targets !== undefined) assignRow(activation, targets, outcome.columns ?? [], outcome.first);
+    activation.rowCount = outcome.count;
+    activation.values[compiler.found] = outcome.count > 0;
+  });
+}
+
+export function compileClose({ code }: Compiler, { cursor }: Of<'close'>): void {
+  code.emit((activation) => {
+    const name = nameIn(activation, cursor);
+    activation.host.once(() => run(activation, { kind: 'close', name, position: 0 }));
+  });
+}

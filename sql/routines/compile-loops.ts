@@ -1,0 +1,203 @@
+/** Loops as instructions: one that opens what is gone through, and one that takes the next of it or leaves. */
+import { must } from '../../src/base/assert.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Control, Iteration, Target } from '../parser/plpgsql/ast-plpgsql.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { INT4, RECORD, displayName, elementOf, isArrayType } from '../types/sql-type.ts';
+import type { Activation, Open } from './activation.ts';
+import type { Compiler } from './compiler.ts';
+import { compileCursorLoop } from './compile-cursors.ts';
+import { compileSource, noRows } from './compile-sql.ts';
+import type { Expression } from './expression.ts';
+import type { NestedRows } from './host.ts';
+import { inStatement } from './statement.ts';
+import { assign, assignRow, typeOfTarget } from './targets.ts';
+
+interface Turns extends Open {
+  /** Gives the variables their next values; false: there are none. */
+  next(activation: Activation): boolean;
+}
+
+type Of<Kind> = Extract<Iteration, { kind: Kind }>;
+type Begin = (activation: Activation) => Turns;
+
+const TITLES = {
+  always: 'LOOP',
+  while: 'WHILE',
+  integers: 'FOR with integer loop variable',
+  elements: 'FOREACH over array',
+  query: 'FOR over SELECT rows',
+  dynamic: 'FOR over EXECUTE statement',
+  cursor: 'FOR over cursor',
+};
+
+export function compileLoop(
+  compiler: Compiler,
+  { label, iteration, statements, line }: Extract<Control, { kind: 'loop' }> & { line: number },
+): void {
+  const { code, found } = compiler;
+  const kind = iteration.kind === 'rows' ? iteration.source.kind : iteration.kind;
+  code.place = `line ${line} at ${TITLES[kind]}`;
+  const exit = code.address();
+  const turn = (goesOn: (activation: Activation) => boolean): void => {
+    const start = code.mark(code.address());
+    compiler.labels.set(label, { exit, continue: start });
+    code.emit((activation) => {
+      if (!goesOn(activation)) activation.jump(exit);
+    });
+    compiler.statements(statements);
+    code.jump(start);
+  };
+  if (iteration.kind === 'always') turn(() => true);
+  else if (iteration.kind === 'while') {
+    const condition = compiler.expression(iteration.condition);
+    turn((activation) => condition.holds(activation));
+  } else {
+    const begin = compileBegin(compiler, iteration);
+    code.emit((activation) => activation.open.push(new Loop(begin(activation), activation, found)));
+    code.within((depth) => turn((activation) => (activation.open[depth] as Loop).next()));
+  }
+  code.mark(exit);
+}
+
+/** However it is left, FOUND says whether it had a turn. */
+class Loop implements Open {
+  readonly hold: Open['hold'];
+  readonly #turns: Turns;
+  readonly #activation: Activation;
+  readonly #found: number;
+  #hadTurn = false;
+
+  constructor(turns: Turns, activation: Activation, found: number) {
+    this.hold = turns.hold;
+    this.#turns = turns;
+    this.#activation = activation;
+    this.#found = found;
+  }
+
+  next(): boolean {
+    return this.#turns.next(this.#activation) && (this.#hadTurn = true);
+  }
+
+  close(): void {
+    this.#turns.close?.();
+    this.#activation.values[this.#found] = this.#hadTurn;
+  }
+}
+
+function compileBegin(compiler: Compiler, iteration: Of<'integers' | 'rows' | 'elements'>): Begin {
+  if (iteration.kind === 'integers') return compileIntegers(compiler, iteration);
+  if (iteration.kind === 'elements') return compileElements(compiler, iteration);
+  const { source, targets } = iteration;
+  if (source.kind === 'cursor') {
+    const open = compileCursorLoop(compiler, source);
+    return (activation) => {
+      const rows = open(activation);
+      activation.declare(must(targets[0]).variable.slot, RECORD, null);
+      return overRows(rows, targets);
+    };
+  }
+  const statementIn = compileSource(compiler, source);
+  return (activation) => {
+    const statement = statementIn(activation);
+    const rows = activation.host.once(() => inStatement(statement.open(true), statement.text));
+    if (rows.columns !== undefined) return overRows(rows, targets);
+    rows.close();
+    throw noRows(statement);
+  };
+}
+
+function overRows(rows: NestedRows, targets: readonly Target[]): Turns {
+  let isFirst = true;
+  return {
+    next(activation): boolean {
+      const row = activation.host.once(() => rows.next());
+      if (row !== undefined || isFirst) assignRow(activation, targets, rows.columns ?? [], row);
+      isFirst = false;
+      return row !== undefined;
+    },
+    hold: rows.hold?.bind(rows),
+    close: () => rows.close(),
+  };
+}
+
+function compileIntegers(compiler: Compiler, iteration: Of<'integers'>): Begin {
+  const { slot } = iteration.variable;
+  const from = compiler.expression(iteration.from);
+  const to = compiler.expression(iteration.to);
+  const by = iteration.by && compiler.expression(iteration.by);
+  const sign = iteration.isReverse ? -1 : 1;
+  return (activation) => {
+    const integer = (expression: Expression, what: string): number => {
+      const value = expression.as(activation, INT4);
+      if (value !== null) return value as number;
+      throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, `${what} of FOR loop cannot be null`);
+    };
+    let next = integer(from, 'lower bound');
+    const last = integer(to, 'upper bound');
+    const step = by === undefined ? 1 : integer(by, 'BY value');
+    if (step <= 0) {
+      const message = 'BY value of FOR loop must be greater than zero';
+      throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+    }
+    activation.declare(slot, INT4, null);
+    return {
+      next({ values }): boolean {
+        if ((next - last) * sign > 0) return false;
+        values[slot] = next;
+        next += step * sign;
+        return true;
+      },
+    };
+  };
+}
+
+function compileElements(compiler: Compiler, { targets, array, slice }: Of<'elements'>): Begin {
+  const expression = compiler.expression(array);
+  const target = must(targets[0]);
+  return (activation) => {
+    const { type, value } = expression.typed(activation);
+    const { elements, lengths, lowerBounds } = mustBeArray(type, value, slice);
+    if (isArrayType(typeOfTarget(activation, target)) !== slice > 0) {
+      const what = slice > 0 ? '... SLICE loop variable must' : 'loop variable must not';
+      throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, `FOREACH ${what} be of an array type`);
+    }
+    const shape = { lengths: lengths.slice(-slice), lowerBounds: lowerBounds.slice(-slice) };
+    const size = slice === 0 ? 1 : shape.lengths.reduce((all, length) => all * length);
+    const element = elementOf(type);
+    let at = 0;
+    return {
+      next(): boolean {
+        if (at >= elements.length) return false;
+        const first = elements[at] ?? null;
+        if (slice > 0) {
+          const part = { ...shape, elements: elements.slice(at, at + size) };
+          assign(activation, target, { type, value: part });
+        } else if (targets.length === 1)
+          assign(activation, target, { type: element, value: first });
+        else {
+          const row = (first as ArrayValue | null)?.elements;
+          assignRow(activation, targets, element.fields ?? [], row);
+        }
+        at += size;
+        return true;
+      },
+    };
+  };
+}
+
+function mustBeArray(type: SqlType, value: Datum, slice: number): ArrayValue {
+  if (value === null) {
+    throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'FOREACH expression must not be null');
+  }
+  if (!isArrayType(type)) {
+    const message = `FOREACH expression must yield an array, not type ${displayName(type)}`;
+    throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+  }
+  const array = value as ArrayValue;
+  if (slice <= array.lengths.length) return array;
+  const message = `slice dimension (${slice}) is out of the valid range 0..${array.lengths.length}`;
+  throw new SqlError(SQLSTATE.ARRAY_SUBSCRIPT_ERROR, message);
+}

@@ -1,0 +1,216 @@
+/** A routine in PL/pgSQL to its program: which variables it begins with, and what each kind of statement becomes. */
+import { must, unreachable } from '../../src/base/assert.ts';
+import { ExpressionBinder } from '../binder/expression-binder.ts';
+import { fieldNamed } from '../binder/rows.ts';
+import { Scope } from '../binder/scope.ts';
+import { withPartWritten, writtenPartType } from '../binder/written-parts.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { isOutput, isTriggerFunction, routineSignature } from '../catalog/routines.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Body, Command, PlStatement } from '../parser/plpgsql/ast-plpgsql.ts';
+import { withName } from '../parser/plpgsql/names.ts';
+import type { Surroundings } from '../parser/plpgsql/parse-body.ts';
+import { parseBody } from '../parser/plpgsql/parse-body.ts';
+import { BOOL } from '../types/sql-type.ts';
+import { ANONYMOUS_ID } from './anonymous.ts';
+import type { Program } from './code.ts';
+import { Code } from './code.ts';
+import { compileBlock, compileCase, compileIf } from './compile-blocks.ts';
+import { compileClose, compileFetch, compileOpen } from './compile-cursors.ts';
+import { compileLoop } from './compile-loops.ts';
+import { compileAssert, compileDiagnostics } from './compile-messages.ts';
+import { compileRaise, compileRaiseAgain } from './compile-messages.ts';
+import { compileReturn, compileReturnNext, compileReturnQuery } from './compile-results.ts';
+import { outputsOf } from './compile-results.ts';
+import { compileCall, compileEnd, compilePerform, compileSql } from './compile-sql.ts';
+import type { Compiler } from './compiler.ts';
+import { Expression, closureOf } from './expression.ts';
+import { TRIGGER_VARIABLES, parameterNames } from './first-variables.ts';
+import { Site, noField } from './site.ts';
+import { assign } from './targets.ts';
+
+const bodies = new WeakMap<RoutineDescriptor, Body>();
+
+/** Behind the variables that it is called with: FOUND, `$0`, and one for a value on its way. */
+function ownSlots(routine: RoutineDescriptor): Record<'found' | 'result' | 'spare', number> {
+  const found = isTriggerFunction(routine) ? TRIGGER_VARIABLES.length : routine.parameters.length;
+  return { found, result: found + 1, spare: found + 2 };
+}
+
+/** Throws for what is wrong with its text. */
+export function bodyOf(routine: RoutineDescriptor): Body {
+  let body = bodies.get(routine);
+  if (body === undefined) {
+    const { found, result, spare } = ownSlots(routine);
+    const given = isTriggerFunction(routine) ? TRIGGER_VARIABLES : routine.parameters;
+    const withFound = withName(undefined, routine.name, { slot: found, name: 'found' });
+    const own = withName(withFound, routine.name, { slot: result, name: '$0' });
+    const names = parameterNames(routine, given, own);
+    const { returnsSet } = routine;
+    const surroundings = { names, slotCount: spare + 1, returns: returnsOf(routine), returnsSet };
+    bodies.set(routine, (body = parseBody(routine.body, surroundings)));
+  }
+  return body;
+}
+
+function returnsOf({ word, parameters, result }: RoutineDescriptor): Surroundings['returns'] {
+  if (word === 'procedure') return 'procedure';
+  if (parameters.some(isOutput)) return 'outputs';
+  return result.name === 'void' ? 'void' : 'value';
+}
+
+export function compilePlpgsql(routine: RoutineDescriptor): Program {
+  const { block, conflict, slotCount } = bodyOf(routine);
+  const { found, result } = ownSlots(routine);
+  const code = new Code();
+  const outputs = routine.parameters.flatMap((parameter, slot) =>
+    isOutput(parameter) ? slot : [],
+  );
+  const compiler: Compiler = {
+    code,
+    routine,
+    conflict,
+    found,
+    outputs,
+    end: code.address(),
+    labels: new Map(),
+    expression: (sql) => new Expression(sql, conflict),
+    statements: (statements) => statements.forEach((each) => compileStatement(compiler, each)),
+  };
+  code.emit((activation) => {
+    activation.declare(found, BOOL, false);
+    activation.declare(result, activation.resultType, null);
+  });
+  compileBlock(compiler, block);
+  code.place = '';
+  if (returnsOf(routine) === 'value' && !routine.returnsSet) {
+    const what = isTriggerFunction(routine) ? 'trigger procedure' : 'function';
+    code.emit(() => {
+      const state = SQLSTATE.FUNCTION_EXECUTED_NO_RETURN_STATEMENT;
+      throw new SqlError(state, `control reached end of ${what} without RETURN`);
+    });
+  }
+  code.mark(compiler.end);
+  if (outputs.length > 0 || routine.result.name === 'void') {
+    code.emit((activation) => {
+      activation.result = outputs.length > 0 ? outputsOf(activation, outputs) : '';
+    });
+  }
+  const name = routine.id === ANONYMOUS_ID ? routine.name : routineSignature(routine);
+  return { instructions: code.instructions, slotCount, title: `PL/pgSQL function ${name}` };
+}
+
+/** As the context of an error names it. */
+function titleOf(statement: PlStatement): string {
+  switch (statement.kind) {
+    case 'assignment':
+      return statement.kind;
+    case 'sql':
+      return statement.source.kind === 'dynamic' ? 'EXECUTE' : 'SQL statement';
+    case 'raise again':
+      return 'RAISE';
+    case 'call':
+      return statement.sql.parsed.statement.kind.toUpperCase();
+    case 'diagnostics':
+      return statement.isStacked ? 'GET STACKED DIAGNOSTICS' : 'GET DIAGNOSTICS';
+    case 'fetch':
+      return statement.targets === undefined ? 'MOVE' : 'FETCH';
+    default:
+      return statement.kind.toUpperCase();
+  }
+}
+
+function compileStatement(compiler: Compiler, statement: PlStatement): void {
+  const { code } = compiler;
+  code.place = `line ${statement.line} at ${titleOf(statement)}`;
+  switch (statement.kind) {
+    case 'block':
+      return compileBlock(compiler, statement);
+    case 'if':
+      return compileIf(compiler, statement);
+    case 'case':
+      return compileCase(compiler, statement);
+    case 'loop':
+      return compileLoop(compiler, statement);
+    case 'exit':
+    case 'continue': {
+      const to = must(compiler.labels.get(statement.label)?.[statement.kind]);
+      const condition = statement.condition && compiler.expression(statement.condition);
+      return code.emit((activation) => {
+        if (condition?.holds(activation) !== false) activation.jump(to);
+      });
+    }
+    case 'return':
+      return compileReturn(compiler, statement.value);
+    default:
+      return compileCommand(compiler, statement);
+  }
+}
+
+function compileCommand(compiler: Compiler, command: Command): void {
+  switch (command.kind) {
+    case 'assignment':
+      return compileAssignment(compiler, command);
+    case 'return next':
+      return compileReturnNext(compiler, command.value);
+    case 'return query':
+      return compileReturnQuery(compiler, command.source);
+    case 'raise':
+      return compileRaise(compiler, command);
+    case 'raise again':
+      return compileRaiseAgain(compiler);
+    case 'assert':
+      return compileAssert(compiler, command);
+    case 'diagnostics':
+      return compileDiagnostics(compiler, command);
+    case 'sql':
+      return compileSql(compiler, command);
+    case 'perform':
+      return compilePerform(compiler, command.sql);
+    case 'call':
+      return compileCall(compiler, command.sql);
+    case 'open':
+      return compileOpen(compiler, command);
+    case 'fetch':
+      return compileFetch(compiler, command);
+    case 'close':
+      return compileClose(compiler, command);
+    case 'commit':
+    case 'rollback':
+      return compileEnd(compiler, command.kind);
+    case 'null':
+      return undefined;
+    default:
+      return unreachable(command);
+  }
+}
+
+function compileAssignment(
+  compiler: Compiler,
+  { target, part, value }: Extract<Command, { kind: 'assignment' }>,
+): void {
+  const expression = compiler.expression(value);
+  if (part === undefined) {
+    compiler.code.emit((activation) => assign(activation, target, expression.typed(activation)));
+    return;
+  }
+  const { spare } = ownSlots(compiler.routine);
+  const site = Site.of(part, compiler.conflict, (ctx, variables) => {
+    const whole = target.fields.reduce((row, name) => {
+      const field = fieldNamed(row, name);
+      if (field === undefined) throw noField(target.variable.name, row.type, name);
+      return field;
+    }, variables.slot(target.variable.slot));
+    const type = writtenPartType(ctx, whole.type, part.column);
+    const binder = new ExpressionBinder(ctx, new Scope());
+    const given = { kind: 'parameter', index: spare, type } as const;
+    const written = withPartWritten(binder, whole, part.column, given);
+    return { type, changed: closureOf(written) };
+  });
+  compiler.code.emit((activation) => {
+    const { type, changed } = site.get(activation);
+    activation.values[spare] = expression.as(activation, type);
+    assign(activation, target, { type: changed.type, value: changed.evaluate(activation) });
+  });
+}

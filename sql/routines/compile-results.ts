@@ -1,0 +1,115 @@
+/** RETURN, RETURN NEXT and RETURN QUERY as instructions. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { RowSource, Sql } from '../parser/plpgsql/ast-plpgsql.ts';
+import { listArray } from '../types/array.ts';
+import type { Datum } from '../types/datum.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { formatType } from '../types/sql-type.ts';
+import type { Activation } from './activation.ts';
+import { compileSource, noRows } from './compile-sql.ts';
+import type { Compiler } from './compiler.ts';
+import { convert } from './conversions.ts';
+import { isTriggerFunction } from '../catalog/routines.ts';
+import type { Runnable, Typed } from './statement.ts';
+import { inStatement } from './statement.ts';
+
+export function compileReturn(compiler: Compiler, sql: Sql | undefined): void {
+  const { code, end, routine } = compiler;
+  const expression = sql && compiler.expression(sql);
+  const misfit = isTriggerFunction(routine)
+    ? 'returned row structure does not match the structure of the triggering table'
+    : 'returned record type does not match expected record type';
+  code.emit((activation) => {
+    if (expression !== undefined) {
+      activation.result = asResult(activation, expression.typed(activation), misfit);
+    }
+    activation.jump(end);
+  });
+}
+
+function asResult({ resultType, host }: Activation, { type, value }: Typed, misfit: string): Datum {
+  const wanted = resultType.fields;
+  if (wanted !== undefined && value !== null && type !== resultType) {
+    if (type.fields === undefined) {
+      const message = 'cannot return non-composite value from function returning composite type';
+      throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+    }
+    const detail = otherCount(type.fields, wanted);
+    if (detail !== undefined) throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, misfit, { detail });
+  }
+  return convert(value, type, resultType, host.evalContext);
+}
+
+/** What the parameters that give the result have now. */
+export function outputsOf({ values, resultType }: Activation, outputs: readonly number[]): Datum {
+  const given = outputs.map((slot) => values[slot] ?? null);
+  const isRow =
+    given.length > 1 || (resultType.relation === undefined && resultType.fields?.length === 1);
+  return isRow ? listArray(given) : (given[0] ?? null);
+}
+
+export function compileReturnNext(compiler: Compiler, sql: Sql | undefined): void {
+  const expression = sql && compiler.expression(sql);
+  const misfit = 'wrong record type supplied in RETURN NEXT';
+  compiler.code.emit((activation) => {
+    activation.addRow(
+      expression === undefined
+        ? outputsOf(activation, compiler.outputs)
+        : asResult(activation, expression.typed(activation), misfit),
+    );
+  });
+}
+
+export function compileReturnQuery(compiler: Compiler, source: RowSource): void {
+  const statementIn = compileSource(compiler, source);
+  compiler.code.emit((activation) => {
+    const statement = statementIn(activation);
+    const count = activation.host.once(() =>
+      inStatement(returnRows(activation, statement), statement.text),
+    );
+    activation.rowCount = count;
+    activation.values[compiler.found] = count > 0;
+  });
+}
+
+function* returnRows(activation: Activation, statement: Runnable): Steps<number> {
+  const { resultType } = activation;
+  const rows = yield* statement.open(false);
+  try {
+    if (rows.columns === undefined) throw noRows(statement);
+    const wanted = resultType.fields ?? [{ name: '', type: resultType }];
+    const detail = otherCount(rows.columns, wanted) ?? otherType(rows.columns, wanted);
+    if (detail !== undefined) {
+      const message = 'structure of query does not match function result type';
+      throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, { detail });
+    }
+    const before = activation.rows.length;
+    for (let row = yield* rows.next(); row !== undefined; row = yield* rows.next()) {
+      activation.addRow(resultType.fields === undefined ? (row[0] ?? null) : listArray(row));
+    }
+    return activation.rows.length - before;
+  } finally {
+    rows.close();
+  }
+}
+
+type Fields = readonly RecordField[];
+
+function otherCount(given: Fields, wanted: Fields): string | undefined {
+  if (given.length === wanted.length) return undefined;
+  return `Number of returned columns (${given.length}) does not match expected column count (${wanted.length}).`;
+}
+
+function otherType(given: Fields, wanted: Fields): string | undefined {
+  const fits = (type: SqlType, to: SqlType): boolean =>
+    type.oid === to.oid &&
+    (to.modifier < 0 || type.modifier === to.modifier) &&
+    (to.domain === undefined || to.domain.oid === type.domain?.oid);
+  const at = wanted.findIndex(({ type }, i) => !fits(must(given[i]).type, type));
+  if (at < 0) return undefined;
+  const [type, to] = [given, wanted].map((fields) => formatType(must(fields[at]).type));
+  return `Returned type ${type} does not match expected type ${to} in column ${at + 1}.`;
+}

@@ -1,0 +1,161 @@
+/** A routine in SQL to its program: its statements one after the other, of which the last gives the result. */
+import type { Steps } from '../../src/base/steps.ts';
+import { statementsOf } from '../binder/inlining.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { isInput } from '../catalog/routines.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
+import type { Datum, Row } from '../types/datum.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { displayName } from '../types/sql-type.ts';
+import type { Activation } from './activation.ts';
+import type { Program } from './code.ts';
+import { Code } from './code.ts';
+import { castOf, convert, convertRow, isAnyRecord } from './conversions.ts';
+import { closureSite } from './expression.ts';
+import { parameterNames } from './first-variables.ts';
+import { StaticStatement, outcomeOf, withStatement } from './statement.ts';
+
+/** A column comes before a parameter of its name. */
+const CONFLICT = 'use_column';
+
+/** They see the parameters that take something, which have the slots. */
+function bodyOf(routine: RoutineDescriptor): readonly Sql[] {
+  const names = parameterNames(routine, routine.parameters.filter(isInput));
+  return statementsOf(routine).map((statement) => ({ ...statement, names }));
+}
+
+export function compileSqlFunction(routine: RoutineDescriptor): Program {
+  const code = new Code();
+  const body = bodyOf(routine);
+  body.forEach((sql, i) => {
+    code.place = `statement ${i + 1}`;
+    const statement = new StaticStatement(sql, CONFLICT);
+    const isResult = i === body.length - 1 && routine.result.name !== 'void';
+    const closures = isResult && !routine.returnsSet ? closureSite(sql, CONFLICT) : undefined;
+    code.emit((activation) => {
+      const { host, resultType } = activation;
+      const closure = closures?.get(activation) ?? null;
+      if (closure !== null) {
+        const columns = columnsOf(closure);
+        const value = closure.evaluate(activation);
+        activation.result = resultMaker(columns, resultType)([value], host.evalContext);
+        return;
+      }
+      const steps = (): Steps<unknown> =>
+        isResult
+          ? takeResult(activation, statement, routine.returnsSet)
+          : outcomeOf(statement.in(activation).open(false), Infinity);
+      host.once(() => placedIn(sql, steps()));
+    });
+  });
+  const slotCount = routine.parameters.length;
+  return { instructions: code.instructions, slotCount, title: `SQL function "${routine.name}"` };
+}
+
+const columnsByClosure = new WeakMap<object, readonly RecordField[]>();
+
+function columnsOf(closure: { readonly type: SqlType }): readonly RecordField[] {
+  let columns = columnsByClosure.get(closure);
+  if (columns === undefined) {
+    columnsByClosure.set(closure, (columns = [{ name: '', type: closure.type }]));
+  }
+  return columns;
+}
+
+function* placedIn<T>({ text }: Sql, steps: Steps<T>): Steps<T> {
+  try {
+    return yield* steps;
+  } catch (error) {
+    const isPlaced = error instanceof SqlError && error.position !== undefined;
+    throw isPlaced ? withStatement(error, text) : error;
+  }
+}
+
+function* takeResult(activation: Activation, last: StaticStatement, isSet: boolean): Steps<void> {
+  const { host, resultType } = activation;
+  const rows = yield* last.in(activation).open(false);
+  try {
+    const make = resultMaker(rows.columns, resultType);
+    for (let row = yield* rows.next(); row !== undefined; row = yield* rows.next()) {
+      const given = row;
+      yield* host.repeat(() => {
+        const value = make(given, host.evalContext);
+        if (isSet) activation.addRow(value);
+        else activation.result = value;
+        return false;
+      });
+      if (!isSet) return;
+    }
+  } finally {
+    rows.close();
+  }
+}
+
+/** Plans its statements, which are not run, and throws for what is wrong with them or with its result. */
+export function* checkSqlFunction(routine: RoutineDescriptor, activation: Activation): Steps<void> {
+  let columns: readonly RecordField[] | undefined;
+  let isKnown = true;
+  for (const sql of bodyOf(routine)) {
+    isKnown = ['query', 'insert', 'update', 'delete', 'merge'].includes(sql.parsed.statement.kind);
+    if (isKnown) ({ columns } = yield* new StaticStatement(sql, CONFLICT).plan(activation));
+  }
+  const { resultType } = activation;
+  if (resultType.name === 'void' || isAnyRecord(resultType)) return;
+  resultMaker(isKnown ? columns : undefined, resultType);
+}
+
+type ResultMaker = (row: Row, ctx: EvalContext) => Datum;
+
+const makers = new WeakMap<readonly RecordField[], WeakMap<SqlType, ResultMaker>>();
+
+/** 42P13 where the columns do not make such a value. */
+function resultMaker(columns: readonly RecordField[] | undefined, type: SqlType): ResultMaker {
+  if (columns === undefined) {
+    throw mismatch(
+      type,
+      "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.",
+    );
+  }
+  const known = makers.get(columns) ?? new WeakMap<SqlType, ResultMaker>();
+  let maker = known.get(type);
+  if (maker === undefined) {
+    maker = newMaker(columns, type);
+    makers.set(columns, known.set(type, maker));
+  }
+  return maker;
+}
+
+function newMaker(columns: readonly RecordField[], type: SqlType): ResultMaker {
+  const [only, other] = columns;
+  const { fields } = type;
+  const isOne = only !== undefined && other === undefined;
+  const fits = (from: SqlType, to: SqlType): boolean =>
+    castOf(from, to, 'assignment') !== undefined;
+  const isWhole = only?.type.fields !== undefined && fields?.[0]?.type.oid !== only.type.oid;
+  if (fields === undefined || (isOne && isWhole)) {
+    if (!isOne) throw mismatch(type, 'Final statement must return exactly one column.');
+    if (!fits(only.type, type)) {
+      throw mismatch(type, `Actual return type is ${displayName(only.type)}.`);
+    }
+    return ([value = null], ctx) => convert(value, only.type, type, ctx);
+  }
+  columns.forEach(({ type: given }, i) => {
+    const wanted = fields[i]?.type;
+    if (wanted === undefined) throw mismatch(type, 'Final statement returns too many columns.');
+    if (fits(given, wanted)) return;
+    const [has, needs] = [given, wanted].map(displayName);
+    throw mismatch(type, `Final statement returns ${has} instead of ${needs} at column ${i + 1}.`);
+  });
+  if (columns.length < fields.length) {
+    throw mismatch(type, 'Final statement returns too few columns.');
+  }
+  return (row, ctx) => convertRow(row, columns, fields, ctx);
+}
+
+function mismatch(type: SqlType, detail: string): SqlError {
+  const message = `return type mismatch in function declared to return ${displayName(type)}`;
+  return new SqlError(SQLSTATE.INVALID_FUNCTION_DEFINITION, message, { detail });
+}

@@ -1,0 +1,198 @@
+/** SQL within PL/pgSQL as instructions: statements with INTO and without, PERFORM, EXECUTE, CALL, COMMIT. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { bindProcedureCall } from '../binder/routine-calls.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Expr, FunctionCall } from '../parser/ast.ts';
+import type { Command, Into, RowSource, Sql, Target } from '../parser/plpgsql/ast-plpgsql.ts';
+import { findVariable } from '../parser/plpgsql/names.ts';
+import type { ArrayValue } from '../types/datum.ts';
+import { fieldsOf } from '../types/sql-type.ts';
+import type { Activation } from './activation.ts';
+import { anonymousCall } from './anonymous.ts';
+import type { Compiler } from './compiler.ts';
+import { closureOf } from './expression.ts';
+import { Site } from './site.ts';
+import type { Outcome, Runnable } from './statement.ts';
+import { StaticStatement, dynamicStatement, inStatement } from './statement.ts';
+import { outcomeOf, withStatement } from './statement.ts';
+import { assignAll, assignRow } from './targets.ts';
+import { ExpressionBinder } from '../binder/expression-binder.ts';
+import { Scope } from '../binder/scope.ts';
+
+const CHANGES: ReadonlySet<string> = new Set(['insert', 'update', 'delete', 'merge']);
+const NOTHING: Outcome = { columns: undefined, first: undefined, count: 0 };
+
+/** The text of EXECUTE may have any number of statements. */
+function compileAll(
+  compiler: Compiler,
+  source: RowSource,
+): (activation: Activation) => readonly Runnable[] {
+  if (source.kind === 'query') {
+    const statement = new StaticStatement(source.query, compiler.conflict);
+    return (activation) => [statement.in(activation)];
+  }
+  const textOf = compiler.expression(source.text);
+  const using = source.using.map((each) => compiler.expression(each));
+  return (activation) => {
+    const text = textOf.text(activation);
+    if (text === null) {
+      const message = 'query string argument of EXECUTE is null';
+      throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, message);
+    }
+    const values = using.map((each) => each.typed(activation));
+    try {
+      const statements = activation.host.parse(text);
+      return statements.map((parsed) => dynamicStatement(activation, { text, parsed }, values));
+    } catch (error) {
+      throw error instanceof SqlError ? withStatement(error, text) : error;
+    }
+  };
+}
+
+/** For what takes the rows of one statement. */
+export function compileSource(
+  compiler: Compiler,
+  source: RowSource,
+): (activation: Activation) => Runnable {
+  const statementsIn = compileAll(compiler, source);
+  return (activation) => {
+    const [only, other] = statementsIn(activation);
+    if (only !== undefined && other === undefined) return only;
+    const message = 'cannot open multi-query plan as cursor';
+    throw new SqlError(SQLSTATE.INVALID_CURSOR_DEFINITION, message);
+  };
+}
+
+export function noRows({ parsed }: Runnable): SqlError {
+  const message = `cannot open ${parsed.statement.kind.toUpperCase()} query as cursor`;
+  return new SqlError(SQLSTATE.INVALID_CURSOR_DEFINITION, message);
+}
+
+export function compileSql(
+  compiler: Compiler,
+  { source, into }: Extract<Command, { kind: 'sql' }>,
+): void {
+  const statementsIn = compileAll(compiler, source);
+  const isStatic = source.kind === 'query';
+  const isChange = isStatic && CHANGES.has(source.query.parsed.statement.kind);
+  const limit = into === undefined || !isStatic ? Infinity : into.isStrict ? 2 : 1;
+  compiler.code.emit((activation) => {
+    const statements = statementsIn(activation);
+    const outcome = activation.host.once(() => lastOutcome(statements, limit));
+    const { columns, count } = outcome;
+    if (into !== undefined) assignInto(activation, into, outcome, isChange);
+    else if (isStatic && columns !== undefined) {
+      const hint = 'If you want to discard the results of a SELECT, use PERFORM instead.';
+      const message = 'query has no destination for result data';
+      throw new SqlError(SQLSTATE.SYNTAX_ERROR, message, { hint: isChange ? undefined : hint });
+    }
+    activation.rowCount = count;
+    if (isChange || (isStatic && columns !== undefined)) {
+      activation.values[compiler.found] = count > 0;
+    }
+  });
+}
+
+function* lastOutcome(statements: readonly Runnable[], limit: number): Steps<Outcome> {
+  let outcome = NOTHING;
+  for (const statement of statements) {
+    outcome = yield* inStatement(outcomeOf(statement.open(false), limit), statement.text);
+  }
+  return outcome;
+}
+
+function assignInto(
+  activation: Activation,
+  { targets, isStrict }: Into,
+  { columns, first, count }: Outcome,
+  isChange: boolean,
+): void {
+  if (columns === undefined) {
+    throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'INTO used with a command that cannot return data');
+  }
+  if (count === 0 && isStrict) throw new SqlError(SQLSTATE.NO_DATA_FOUND, 'query returned no rows');
+  if (count > 1 && (isStrict || isChange)) {
+    const hint = 'Make sure the query returns a single row, or use LIMIT 1.';
+    throw new SqlError(SQLSTATE.TOO_MANY_ROWS, 'query returned more than one row', { hint });
+  }
+  assignRow(activation, targets, columns, first);
+}
+
+export function compilePerform({ code, conflict, found }: Compiler, sql: Sql): void {
+  const statement = new StaticStatement(sql, conflict);
+  code.emit((activation) => {
+    const { count } = activation.host.once(() => lastOutcome([statement.in(activation)], Infinity));
+    activation.rowCount = count;
+    activation.values[found] = count > 0;
+  });
+}
+
+/** CALL or DO. */
+export function compileCall(compiler: Compiler, sql: Sql): void {
+  const { statement } = sql.parsed;
+  const mayCommit = (activation: Activation): boolean =>
+    activation.mayCommit && !activation.isInSubtransaction;
+  if (statement.kind === 'do') {
+    const call = anonymousCall(statement);
+    compiler.code.emit((activation) => {
+      const { host } = activation;
+      host.once(() => inStatement(host.perform(call, [], mayCommit(activation)), sql.text));
+    });
+    return;
+  }
+  if (statement.kind !== 'call') throw notSupported(`${sql.text} is not supported`);
+  const site = procedureSite(compiler, sql, statement.call);
+  compiler.code.emit((activation) => {
+    const { host } = activation;
+    const { call, args, targets } = site.get(activation);
+    const values = args.map((arg) => arg.evaluate(activation));
+    const result = host.once(() =>
+      inStatement(host.perform(call, values, mayCommit(activation)), sql.text),
+    );
+    assignAll(activation, targets, (i) => ({
+      type: must(fieldsOf(call.result)[i]).type,
+      value: (result as ArrayValue | null)?.elements[i] ?? null,
+    }));
+  });
+}
+
+function procedureSite({ conflict }: Compiler, sql: Sql, written: FunctionCall) {
+  const targetOf = (name: string, expr: Expr | undefined): Target => {
+    const parts = expr?.kind === 'parameter' ? [`$${expr.index}`] : [];
+    const found = findVariable(sql.names, expr?.kind === 'column ref' ? expr.parts : parts);
+    if (found?.variable.isConstant === true) {
+      const message = `variable "${found.variable.name}" is declared CONSTANT`;
+      throw new SqlError(SQLSTATE.ERROR_IN_ASSIGNMENT, message);
+    }
+    if (found !== undefined) return found;
+    throw new SqlError(
+      SQLSTATE.SYNTAX_ERROR,
+      `procedure parameter "${name}" is an output parameter but corresponding argument is not writable`,
+    );
+  };
+  return Site.of(sql, conflict, (ctx) => {
+    const { call, args, outputs } = bindProcedureCall(
+      new ExpressionBinder(ctx, new Scope()),
+      written,
+    );
+    const targets = outputs.map(({ name, expr }) => targetOf(name, expr));
+    return { call, args: args.map(closureOf), targets };
+  });
+}
+
+export function compileEnd({ code }: Compiler, how: 'commit' | 'rollback'): void {
+  code.emit((activation) => {
+    const { host, mayCommit, isInSubtransaction } = activation;
+    if (mayCommit && !isInSubtransaction) {
+      host.once(() => host.endTransaction(how));
+      return;
+    }
+    const verb = how === 'commit' ? 'commit' : 'roll back';
+    const message = mayCommit
+      ? `cannot ${verb} while a subtransaction is active`
+      : 'invalid transaction termination';
+    throw new SqlError(SQLSTATE.INVALID_TRANSACTION_TERMINATION, message);
+  });
+}

@@ -1,0 +1,102 @@
+/** How a value becomes one of another type in PL/pgSQL: by the cast of an assignment, or else by way of its text. */
+import { must } from '../../src/base/assert.ts';
+import { tryCoerce } from '../binder/coerce.ts';
+import { NO_ROW } from '../compile/frame.ts';
+import { compileIn, contextOf, frameOf } from '../compile/row-expressions.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import { listArray } from '../types/array.ts';
+import type { CastContext } from '../types/casts.ts';
+import type { ArrayValue, Datum, Row } from '../types/datum.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { RECORD, TEXT, namesObjects, recordOf } from '../types/sql-type.ts';
+import { encodeText } from '../types/text-format.ts';
+
+type Conversion = (value: Datum, ctx: EvalContext) => Datum;
+
+const conversions = new WeakMap<SqlType, WeakMap<SqlType, Conversion>>();
+
+export function convert(value: Datum, from: SqlType, to: SqlType, ctx: EvalContext): Datum {
+  if (from === to) return value;
+  let known = conversions.get(from);
+  if (known === undefined) conversions.set(from, (known = new WeakMap()));
+  let conversion = known.get(to);
+  if (conversion === undefined) known.set(to, (conversion = conversionOf(from, to)));
+  return conversion(value, ctx);
+}
+
+function conversionOf(from: SqlType, to: SqlType): Conversion {
+  const [given, wanted] = [from.fields, to.fields];
+  if (given !== undefined && wanted !== undefined && to.domain === undefined) {
+    if (isAlike(from, to)) return (value) => value;
+    return (value, ctx) =>
+      value === null ? null : convertRow((value as ArrayValue).elements, given, wanted, ctx);
+  }
+  const cast = castOf(from, to, 'assignment');
+  if (cast !== undefined) return cast;
+  const read = must(castOf(TEXT, to, 'explicit'), 'every type can be read');
+  return (value, ctx) => read(textOf(value, from, ctx), ctx);
+}
+
+export function castOf(from: SqlType, to: SqlType, context: CastContext): Conversion | undefined {
+  const given = { scalar: { kind: 'parameter', type: from, index: 0 }, position: 0 } as const;
+  const scalar = tryCoerce(contextOf('', [to], [from]), given, to, context);
+  if (scalar === undefined) return undefined;
+  if (scalar === given.scalar) return (value) => value;
+  const compiled = compileIn(scalar, []);
+  return (value, ctx) => compiled(NO_ROW, frameOf(ctx, [value]));
+}
+
+/** By their places: those that are too many are left out, and those that are missing are NULL. */
+export function convertRow(
+  row: Row,
+  given: readonly RecordField[],
+  wanted: readonly RecordField[],
+  ctx: EvalContext,
+): ArrayValue {
+  return listArray(
+    wanted.map(({ type }, i) => convert(row[i] ?? null, given[i]?.type ?? TEXT, type, ctx)),
+  );
+}
+
+/** As a client would get it. */
+export function textOf(value: Datum, type: SqlType, ctx: EvalContext): string | null {
+  if (value === null) return null;
+  return namesObjects(type)
+    ? (convert(value, type, TEXT, ctx) as string)
+    : encodeText(type, value, ctx);
+}
+
+/** `record` itself, of which nothing says the fields. */
+export function isAnyRecord({ oid, fields }: SqlType): boolean {
+  return oid === RECORD.oid && (fields === undefined || fields.length === 0);
+}
+
+const rowTypes = new WeakMap<readonly RecordField[], SqlType>();
+
+/** The same object for the same columns. */
+export function typeOfRows(columns: readonly RecordField[]): SqlType {
+  let type = rowTypes.get(columns);
+  if (type === undefined) {
+    type = recordOf(columns.map(({ name, type: each }) => ({ name, type: each })));
+    rowTypes.set(columns, type);
+  }
+  return type;
+}
+
+/** Whether what was bound for a value of one is right for a value of the other. */
+export function isAlike(a: SqlType | undefined, b: SqlType | undefined): boolean {
+  if (a === b) return true;
+  if (a === undefined || b === undefined) return false;
+  const { fields = [] } = a;
+  const { fields: others = [] } = b;
+  return (
+    a.oid === b.oid &&
+    a.modifier === b.modifier &&
+    a.enumeration === b.enumeration &&
+    a.domain === b.domain &&
+    a.collation?.oid === b.collation?.oid &&
+    isAlike(a.element, b.element) &&
+    fields.length === others.length &&
+    fields.every(({ name, type }, i) => name === others[i]?.name && isAlike(type, others[i].type))
+  );
+}

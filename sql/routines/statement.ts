@@ -1,0 +1,168 @@
+/** The SQL statements of a routine: those that stand in its body and keep their plans, and those that it makes as texts. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { Variables } from '../binder/variables.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import type { Statement } from '../parser/ast-statement.ts';
+import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
+import type { Names } from '../parser/plpgsql/names.ts';
+import { findVariable, withName } from '../parser/plpgsql/names.ts';
+import type { Plan } from '../plan/statement-planner.ts';
+import type { Datum, Row } from '../types/datum.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import type { Activation } from './activation.ts';
+import type { NestedRows, StatementText } from './host.ts';
+import type { Conflict } from './site.ts';
+import { SeenVariables, Site } from './site.ts';
+
+export interface Typed {
+  readonly type: SqlType;
+  readonly value: Datum;
+}
+
+/** A statement with the values that it is to run with. */
+export interface Runnable extends StatementText {
+  /** `instead`: a statement that has this one within it. */
+  open(isInterleaved: boolean, instead?: Statement): Steps<NestedRows>;
+}
+
+export class StaticStatement {
+  readonly #sql: Sql;
+  readonly #conflict: Conflict;
+  readonly #plans: Site<Plan>;
+
+  constructor(sql: Sql, conflict: Conflict) {
+    this.#sql = sql;
+    this.#conflict = conflict;
+    this.#plans = new Site(sql.names, conflict, ({ host }, variables) => host.plan(sql, variables));
+  }
+
+  /** It is looked at, and not run. */
+  plan(activation: Activation): Steps<Plan> {
+    return this.#plans.found(activation);
+  }
+
+  in(activation: Activation): Runnable {
+    const { text, parsed, names } = this.#sql;
+    const variables = (): Variables => new SeenVariables(activation, names, this.#conflict);
+    const parameters = activation.values.slice();
+    const withCursor = withCursorNamed(parsed.statement, names, parameters);
+    const unplanned = (statement: Statement): Runnable =>
+      plannedOnce(activation, { text, parsed: { ...parsed, statement } }, variables(), parameters);
+    if (withCursor !== undefined) return unplanned(withCursor);
+    const plan = (isAnew: boolean): Steps<Plan> =>
+      isAnew ? this.#plans.anew(activation) : this.#plans.found(activation);
+    return {
+      text,
+      parsed,
+      open: (isInterleaved, instead) =>
+        instead === undefined
+          ? activation.host.execute({ text, parsed, variables, parameters, plan, isInterleaved })
+          : unplanned(instead).open(isInterleaved),
+    };
+  }
+}
+
+/** Where WHERE CURRENT OF names a variable, the statement with the cursor that this says. */
+function withCursorNamed(statement: Statement, names: Names, values: Row): Statement | undefined {
+  if (statement.kind !== 'update' && statement.kind !== 'delete') return undefined;
+  const { whereCurrentOf } = statement;
+  const found = whereCurrentOf === undefined ? undefined : findVariable(names, [whereCurrentOf]);
+  const cursor = found && values[found.variable.slot];
+  const isOther = typeof cursor === 'string' && cursor !== whereCurrentOf;
+  return isOther ? { ...statement, whereCurrentOf: cursor } : undefined;
+}
+
+/** Of EXECUTE: it sees no variables, but the values of USING as its parameters, and transition tables. */
+export function dynamicStatement(
+  activation: Activation,
+  statement: StatementText,
+  using: readonly Typed[],
+): Runnable {
+  const given = [...using];
+  const names = using.reduce<Names>(
+    (outer, _value, slot) => withName(outer, undefined, { slot, name: `$${slot + 1}` }),
+    undefined,
+  );
+  const tables = new Map<string, number>();
+  for (const [name, slot] of activation.tables ?? []) {
+    tables.set(name, given.length);
+    given.push({ type: activation.types[slot] as SqlType, value: activation.values[slot] ?? null });
+  }
+  const types = given.map(({ type }) => type);
+  const variables = new SeenVariables({ types, tables }, names, 'use_column');
+  const parameters = given.map(({ value }) => value);
+  return plannedOnce(activation, statement, variables, parameters);
+}
+
+function plannedOnce(
+  { host }: Activation,
+  { text, parsed: written }: StatementText,
+  variables: Variables,
+  parameters: Row,
+): Runnable {
+  function open(isInterleaved: boolean, statement = written.statement): Steps<NestedRows> {
+    const own = { text, parsed: { ...written, statement } };
+    const plan = (): Steps<Plan> => planOf(host, own, variables);
+    return host.execute({ ...own, variables: () => variables, parameters, plan, isInterleaved });
+  }
+  return { text, parsed: written, open };
+}
+
+function* planOf(host: Activation['host'], own: StatementText, variables: Variables): Steps<Plan> {
+  return (yield* host.plan(own, variables)).value;
+}
+
+/** What a statement has given. */
+export interface Outcome {
+  /** Undefined: it gives no rows. */
+  readonly columns: readonly RecordField[] | undefined;
+  readonly first: Row | undefined;
+  /** Rows that were taken, or all that it has changed. */
+  readonly count: number;
+}
+
+/** Takes up to `limit` rows; `each` is shown them. */
+export function* outcomeOf(
+  opening: Steps<NestedRows>,
+  limit: number,
+  each?: (row: Row, columns: readonly RecordField[]) => Steps<void>,
+): Steps<Outcome> {
+  const rows = yield* opening;
+  try {
+    const { columns, changed } = rows;
+    let first: Row | undefined;
+    let count = 0;
+    for (; columns !== undefined && count < limit; count++) {
+      const row = yield* rows.next();
+      if (row === undefined) break;
+      first ??= row;
+      if (each !== undefined) yield* each(row, columns);
+    }
+    return { columns, first, count: changed ?? count };
+  } finally {
+    rows.close();
+  }
+}
+
+/**
+ * An error of the steps says in which statement it was. The client does not have its text: a place in it is told with it.
+ * `before`: how much of the text is not the routine's.
+ */
+export function* inStatement<T>(steps: Steps<T>, text: string, before = 0): Steps<T> {
+  try {
+    return yield* steps;
+  } catch (error) {
+    throw error instanceof SqlError ? withStatement(error, text, before) : error;
+  }
+}
+
+export function withStatement(error: SqlError, text: string, before = 0): SqlError {
+  const { position, context } = error;
+  const own = text.slice(before);
+  if (position !== undefined) {
+    const internal = { query: own, position: position - before };
+    return error.with({ position: undefined, internal });
+  }
+  const line = `SQL ${before === 0 ? 'statement' : 'expression'} "${own}"`;
+  return error.with({ context: context === undefined ? line : `${context}\n${line}` });
+}

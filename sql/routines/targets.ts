@@ -1,0 +1,101 @@
+/** Giving variables, and fields of them, their values. */
+import { must } from '../../src/base/assert.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Target } from '../parser/plpgsql/ast-plpgsql.ts';
+import { listArray } from '../types/array.ts';
+import type { ArrayValue, Datum, Row } from '../types/datum.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { TEXT, fieldsOf } from '../types/sql-type.ts';
+import type { Activation } from './activation.ts';
+import { convert, isAnyRecord, typeOfRows } from './conversions.ts';
+import { noField } from './site.ts';
+import type { Typed } from './statement.ts';
+
+export function typeOfTarget({ types }: Pick<Activation, 'types'>, target: Target): SqlType {
+  return target.fields.reduce(
+    (type, name) => must(type.fields?.[placeOf(target, type, name)]).type,
+    must(types[target.variable.slot]),
+  );
+}
+
+function placeOf({ variable }: Target, type: SqlType, name: string): number {
+  const at = type.fields?.findIndex((field) => field.name === name) ?? -1;
+  if (at < 0) throw noField(variable.name, type, name);
+  return at;
+}
+
+export function assign(activation: Activation, target: Target, given: Typed): void {
+  put(activation, target, fitted(activation, target, given));
+}
+
+/** All get theirs, or none. */
+export function assignAll(
+  activation: Activation,
+  targets: readonly Target[],
+  given: (index: number) => Typed,
+): void {
+  const values = targets.map((target, i) => fitted(activation, target, given(i)));
+  targets.forEach((target, i) => put(activation, target, must(values[i])));
+}
+
+/** A row to one variable that holds rows, or its values to a list. `row` undefined: NULLs. */
+export function assignRow(
+  activation: Activation,
+  targets: readonly Target[],
+  columns: readonly RecordField[],
+  row: Row | undefined,
+): void {
+  const [only, other] = targets;
+  const isWhole =
+    only?.fields.length === 0 &&
+    other === undefined &&
+    typeOfTarget(activation, only).name === 'record';
+  if (isWhole) {
+    const value = listArray(columns.map((_column, i) => row?.[i] ?? null));
+    assign(activation, only, { type: typeOfRows(columns), value });
+    return;
+  }
+  assignAll(activation, targets, (i) => ({
+    type: columns[i]?.type ?? TEXT,
+    value: row?.[i] ?? null,
+  }));
+}
+
+/** As the target is to have it. This may have to wait, so nothing is changed yet. */
+function fitted(activation: Activation, target: Target, given: Typed): Typed {
+  const { variable, fields } = target;
+  const declared = activation.declaredTypes[variable.slot] as SqlType;
+  if (given.value === null && variable.isNotNull === true && fields.length === 0) {
+    const message = `null value cannot be assigned to variable "${variable.name}" declared NOT NULL`;
+    throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, message);
+  }
+  const type = fields.length === 0 ? declared : typeOfTarget(activation, target);
+  if (given.type === type) return given;
+  if (!isAnyRecord(type)) {
+    return { type, value: convert(given.value, given.type, type, activation.host.evalContext) };
+  }
+  if (given.type.name === 'record') return given;
+  if (given.value === null) return { type: typeOfTarget(activation, target), value: null };
+  const message = 'cannot assign non-composite value to a record variable';
+  throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+}
+
+function put(activation: Activation, target: Target, { type, value }: Typed): void {
+  const { slot } = target.variable;
+  if (target.fields.length === 0) {
+    activation.store(slot, type, value);
+    return;
+  }
+  const withField = (rowType: SqlType, row: Datum, depth: number): Datum => {
+    const name = target.fields[depth];
+    if (name === undefined) return value;
+    const at = placeOf(target, rowType, name);
+    const fields = fieldsOf(rowType);
+    const values = (row as ArrayValue | null)?.elements.slice() ?? fields.map(() => null);
+    values[at] = withField(must(fields[at]).type, values[at] ?? null, depth + 1);
+    return listArray(values);
+  };
+  const whole = must(activation.types[slot]);
+  activation.store(slot, whole, withField(whole, activation.values[slot] ?? null, 0));
+}

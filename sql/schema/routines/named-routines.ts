@@ -1,0 +1,71 @@
+/** The routines of users as statements name them: by name, with the types of the arguments where there are several. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { bindDeclaredType } from '../../binder/declared-types.ts';
+import type { RoutineDescriptor } from '../../catalog/routines.ts';
+import { inputTypes } from '../../catalog/routines.ts';
+import { contextIn } from '../../compile/row-expressions.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { FunctionName } from '../../parser/ast-roles.ts';
+import type { RoutineWord } from '../../parser/ast-routine.ts';
+import { displayName } from '../../types/sql-type.ts';
+import { withNamesInTxn } from '../names-in-txn.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import { shownName } from '../schema-change.ts';
+import { areSameTypes, routinesNamed } from './stored-routines.ts';
+
+/** Undefined: users have made none such. */
+export function* findRoutine(
+  editor: SchemaEditor,
+  word: RoutineWord,
+  { name, args }: FunctionName,
+): Steps<RoutineDescriptor | undefined> {
+  const named = yield* routinesNamed(editor, name.schema, name.name);
+  const shown = shownName(name);
+  const isOfWord = (routine: RoutineDescriptor): boolean =>
+    word === 'routine' || routine.word === word;
+  if (args === undefined || args === '*') {
+    const [found, ...others] = named.filter(isOfWord);
+    const isTwin = (other: RoutineDescriptor): boolean =>
+      found !== undefined && areSameTypes(inputTypes(other), inputTypes(found));
+    if (others.every(isTwin)) return found;
+    throw new SqlError(SQLSTATE.AMBIGUOUS_FUNCTION, `${word} name "${shown}" is not unique`, {
+      hint: `Specify the argument list to select the ${word} unambiguously.`,
+    });
+  }
+  if (named.length === 0) return undefined;
+  const types = yield* withNamesInTxn(editor, (names) => {
+    try {
+      return args.map((type) => bindDeclaredType(contextIn('', names), type));
+    } catch (error) {
+      throw error instanceof SqlError ? error.unplaced() : error;
+    }
+  });
+  // A procedure may be named with all its parameters.
+  const found = named.find(
+    (routine) =>
+      areSameTypes(inputTypes(routine), types) ||
+      (routine.word === 'procedure' &&
+        areSameTypes(
+          routine.parameters.map(({ type }) => type),
+          types,
+        )),
+  );
+  if (found === undefined || isOfWord(found)) return found;
+  const signature = `${shown}(${types.map(displayName).join(', ')})`;
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${signature} is not a ${word}`);
+}
+
+export function* routinesIn(
+  { ports }: SchemaEditor,
+  schemas: readonly string[],
+  word: RoutineWord,
+): Steps<RoutineDescriptor[]> {
+  const all = schemas.length === 0 ? [] : yield* ports.catalog.all();
+  return all
+    .filter((each) => each.kind === 'routine')
+    .filter(
+      (routine) =>
+        schemas.includes(routine.schema) && (word === 'routine' || routine.word === word),
+    );
+}

@@ -1,0 +1,125 @@
+/** ALTER and DROP of functions and procedures. */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { RoutineDescriptor } from '../../catalog/routines.ts';
+import { routineSignature } from '../../catalog/routines.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { FunctionName } from '../../parser/ast-roles.ts';
+import type { AlterRoutine, DropRoutine, RoutineWord } from '../../parser/ast-routine.ts';
+import type { Dependent } from '../dependents.ts';
+import { dropDependents } from '../dependents.ts';
+import { findFunction } from '../function-lookup.ts';
+import { changeOwner } from '../roles/owners.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import { shownName } from '../schema-change.ts';
+import { readersAsDependents } from '../view-changes.ts';
+import { findRoutine } from './named-routines.ts';
+import { withOptions } from './routine-options.ts';
+import { removeRoutine, replaceRoutine, shownRoutine, twinOf } from './stored-routines.ts';
+
+function* mustRoutine(
+  editor: SchemaEditor,
+  word: RoutineWord,
+  target: FunctionName,
+): Steps<RoutineDescriptor> {
+  const found = yield* findRoutine(editor, word, target);
+  if (found !== undefined) return found;
+  const { name, args } = target;
+  if (name.schema !== undefined) yield* editor.mustSchema(name.schema);
+  const parts = name.schema === undefined ? [name.name] : [name.schema, name.name];
+  yield* findFunction(editor, { objectType: word, name: parts, on: undefined, args });
+  throw notSupported(`changing ${word} ${name.name} of the system is not supported`);
+}
+
+export function* alterRoutine(editor: SchemaEditor, statement: AlterRoutine): Steps<void> {
+  const { word, target, move, options } = statement;
+  const before = yield* mustRoutine(editor, word, target);
+  yield* editor.mustOwn(before, { kind: before.word, name: before.name });
+  switch (move?.kind) {
+    case 'owner to':
+      return yield* changeOwner(editor, before, move.name);
+    case 'rename':
+      yield* editor.mustLetCreate(before.schema);
+      return yield* moveRoutine(editor, before, { name: move.name.name });
+    case 'set schema': {
+      const schema = yield* editor.schemaToMoveTo(move.name.name);
+      if (schema !== before.schema) yield* moveRoutine(editor, before, { schema });
+      return;
+    }
+    case undefined: {
+      const { isSuperuser } = yield* editor.rights();
+      yield* replaceRoutine(editor, before, withOptions(editor, before, options, isSuperuser));
+    }
+  }
+}
+
+export function* moveRoutine(
+  editor: SchemaEditor,
+  before: RoutineDescriptor,
+  to: { readonly schema: string } | { readonly name: string },
+): Steps<void> {
+  const after = { ...before, ...to };
+  if ((yield* twinOf(editor, after)) !== undefined) {
+    const signature = routineSignature(after).replaceAll(',', ', ');
+    const message = `function ${signature} already exists in schema "${after.schema}"`;
+    throw new SqlError(SQLSTATE.DUPLICATE_FUNCTION, message);
+  }
+  yield* replaceRoutine(editor, before, to);
+}
+
+export function* dropRoutines(editor: SchemaEditor, statement: DropRoutine): Steps<void> {
+  const routines: RoutineDescriptor[] = [];
+  for (const target of statement.targets) {
+    const found = yield* routineToDrop(editor, statement, target);
+    if (found === undefined) continue;
+    yield* editor.mustLetDrop(found, { kind: found.word, name: found.name });
+    routines.push(found);
+  }
+  yield* dropAll(editor, routines, statement.cascade);
+}
+
+export function* dropAll(
+  editor: SchemaEditor,
+  routines: readonly RoutineDescriptor[],
+  cascade: boolean,
+): Steps<void> {
+  const gone = new Set(routines.map(({ id }) => id));
+  for (const routine of routines) {
+    const dependents = yield* dependentsOfRoutine(editor, routine, gone);
+    const target = routines.length === 1 ? shownRoutine(editor, routine) : undefined;
+    yield* dropDependents(editor, target, dependents, cascade);
+    yield* removeRoutine(editor, routine);
+  }
+}
+
+export function dependentsOfRoutine(
+  editor: SchemaEditor,
+  routine: RoutineDescriptor,
+  gone: ReadonlySet<number>,
+): Steps<Dependent[]> {
+  return readersAsDependents(editor, routine, shownRoutine(editor, routine), gone);
+}
+
+const MISSING: ReadonlySet<string> = new Set([
+  SQLSTATE.UNDEFINED_FUNCTION,
+  SQLSTATE.UNDEFINED_OBJECT,
+  SQLSTATE.INVALID_SCHEMA_NAME,
+]);
+
+/** Undefined: there is none, and there need not be. */
+function* routineToDrop(
+  editor: SchemaEditor,
+  { word, ifExists }: DropRoutine,
+  target: FunctionName,
+): Steps<RoutineDescriptor | undefined> {
+  try {
+    return yield* mustRoutine(editor, word, target);
+  } catch (error) {
+    if (!ifExists || !(error instanceof SqlError) || !MISSING.has(error.sqlState)) throw error;
+    const isItself = error.sqlState === SQLSTATE.UNDEFINED_FUNCTION;
+    const list = typeof target.args === 'object' ? target.args.map(({ name }) => name) : [];
+    const itself = `${word} ${shownName(target.name)}(${list.join(',')}) does not exist`;
+    editor.ports.notice('00000', `${isItself ? itself : error.message}, skipping`);
+    return undefined;
+  }
+}

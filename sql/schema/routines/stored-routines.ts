@@ -1,0 +1,131 @@
+/** Routines in the catalog: each with its descriptor, in the list of its name, and as a user of the types that it has. */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
+import type { OverloadsDescriptor, RoutineDescriptor } from '../../catalog/routines.ts';
+import { inputTypes, routineKeyName, routineSignature } from '../../catalog/routines.ts';
+import { enumOidOf } from '../../types/enumeration.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { typeOid } from '../../types/sql-type.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+
+export function* findOverloads(
+  { ports: { catalog } }: SchemaEditor,
+  schema: string,
+  name: string,
+): Steps<OverloadsDescriptor | undefined> {
+  const entry = yield* catalog.nameInTxn(schema, routineKeyName(name));
+  const found = entry && (yield* catalog.descriptorInTxn(entry.id));
+  return found?.kind === 'overloads' ? found : undefined;
+}
+
+/** Those of the first schemas first. */
+export function* routinesNamed(
+  editor: SchemaEditor,
+  schema: string | undefined,
+  name: string,
+): Steps<RoutineDescriptor[]> {
+  const routines: RoutineDescriptor[] = [];
+  for (const each of schema === undefined ? editor.ports.searchPath : [schema]) {
+    for (const id of (yield* findOverloads(editor, each, name))?.routineIds ?? []) {
+      const found = yield* editor.ports.catalog.descriptorInTxn(id);
+      if (found?.kind === 'routine') routines.push(found);
+    }
+  }
+  return routines;
+}
+
+export function areSameTypes(a: readonly SqlType[], b: readonly SqlType[]): boolean {
+  return a.length === b.length && a.every((type, i) => typeOid(type) === typeOid(must(b[i])));
+}
+
+/** The one in its place, if there is one. */
+export function* twinOf(
+  editor: SchemaEditor,
+  routine: RoutineDescriptor,
+): Steps<RoutineDescriptor | undefined> {
+  const others = yield* routinesNamed(editor, routine.schema, routine.name);
+  return others.find((other) => areSameTypes(inputTypes(other), inputTypes(routine)));
+}
+
+/** As messages name it: `function f(integer)`. */
+export function shownRoutine(editor: SchemaEditor, routine: RoutineDescriptor): string {
+  return `function ${routineSignature(routine, editor.shown(routine))}`;
+}
+
+export function* addRoutine(editor: SchemaEditor, routine: RoutineDescriptor): Steps<void> {
+  yield* editor.writeType(routine);
+  yield* changeOverloads(editor, routine, (ids) => [...ids, routine.id]);
+  for (const id of typeIdsOf(routine)) yield* editor.ports.catalog.writeUse(id, routine.id);
+}
+
+/** It keeps its types. */
+export function* replaceRoutine(
+  editor: SchemaEditor,
+  before: RoutineDescriptor,
+  changes: Partial<RoutineDescriptor>,
+): Steps<RoutineDescriptor> {
+  const { id } = before;
+  const after = { ...before, ...changes, id, version: before.version + 1 };
+  yield* editor.writeType(after);
+  if (after.schema !== before.schema || after.name !== before.name) {
+    yield* changeOverloads(editor, before, (ids) => ids.filter((other) => other !== id));
+    yield* changeOverloads(editor, after, (ids) => [...ids, id]);
+  }
+  return after;
+}
+
+export function* removeRoutine(editor: SchemaEditor, routine: RoutineDescriptor): Steps<void> {
+  const { catalog } = editor.ports;
+  // It may have gone with something else.
+  if ((yield* catalog.descriptorInTxn(routine.id)) === undefined) return;
+  yield* remove(editor, routine.id);
+  yield* changeOverloads(editor, routine, (ids) => ids.filter((id) => id !== routine.id));
+  for (const id of typeIdsOf(routine)) yield* catalog.removeUse(id, routine.id);
+}
+
+function* remove({ ports: { catalog, txn, lock } }: SchemaEditor, id: number): Steps<void> {
+  yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
+  yield* catalog.remove(id);
+}
+
+function* changeOverloads(
+  editor: SchemaEditor,
+  { schema, name }: RoutineDescriptor,
+  change: (ids: readonly number[]) => readonly number[],
+): Steps<void> {
+  const before = yield* findOverloads(editor, schema, name);
+  const routineIds = change(before?.routineIds ?? []);
+  const id = before?.id ?? (yield* editor.newObjectId());
+  const key = routineKeyName(name);
+  if (routineIds.length === 0) {
+    yield* remove(editor, id);
+    yield* editor.ports.catalog.removeName(schema, key);
+    return;
+  }
+  if (before === undefined) yield* editor.takeName(schema, key, { kind: 'overloads', id });
+  const version = (before?.version ?? 0) + 1;
+  yield* editor.writeType({ kind: 'overloads', id, schema, name, version, routineIds });
+}
+
+/** Those that take or give values of a type, or rows of a relation. */
+export function* routinesTaking(
+  { ports: { catalog } }: SchemaEditor,
+  id: number,
+): Steps<RoutineDescriptor[]> {
+  const routines: RoutineDescriptor[] = [];
+  for (const reader of yield* catalog.readersOf(id)) {
+    const found = yield* catalog.descriptorInTxn(reader);
+    if (found?.kind === 'routine') routines.push(found);
+  }
+  return routines;
+}
+
+/** Of the descriptors of the types and relations whose values it takes or gives. */
+export function typeIdsOf({ parameters, result }: RoutineDescriptor): readonly number[] {
+  const ids = [result, ...parameters.map(({ type }) => type)].map((type) =>
+    enumOidOf(typeOid(type)),
+  );
+  return [...new Set(ids)].filter((id) => id >= FIRST_OBJECT_ID);
+}

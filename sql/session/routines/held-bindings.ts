@@ -1,0 +1,119 @@
+/**
+ * What routines bind and plan, and for how long it holds: for sessions with the same search path and rights, while all that
+ * it was made with is the newest. What a transaction makes that has changed the schema holds until it does so again.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { BindContext } from '../../binder/bind-context.ts';
+import { ParameterTypes } from '../../binder/parameters.ts';
+import { bindQuery } from '../../binder/query.ts';
+import type { Variables } from '../../binder/variables.ts';
+import type { Descriptor } from '../../catalog/descriptors.ts';
+import type { CatalogMark } from '../../catalog/txn-catalog.ts';
+import { checkerOf } from '../../compile/row-expressions.ts';
+import { internalError, notSupported } from '../../errors/sql-error.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { Held, StatementText } from '../../routines/host.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { withNames } from '../run/binding.ts';
+import { inStages } from '../run/long-texts.ts';
+import { plannedOf } from '../run/planned-runner.ts';
+import type { SessionContext } from '../session-context.ts';
+import { SessionEvalContext } from '../session-eval-context.ts';
+import type { StatementNames } from '../table-lookup.ts';
+import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+
+interface Basis {
+  readonly searchPath: readonly string[];
+  readonly madeWith: readonly Descriptor[];
+  /** Of a session with temporary objects, to which names may mean other things than to others. */
+  readonly temporary: { readonly processId: number; readonly version: number } | undefined;
+  /** Of the transaction whose own it is. */
+  readonly mark: CatalogMark | undefined;
+  /** Plans are made anew with new statistics. */
+  readonly statisticsVersion: number | undefined;
+  /** Of the catalog cache, when it was last seen to hold. */
+  generation: number | undefined;
+}
+
+interface Within {
+  readonly text: string;
+  readonly parameterTypes: readonly (SqlType | undefined)[];
+  readonly variables: Variables | undefined;
+}
+
+export function* bindHeld<T>(
+  ctx: SessionContext,
+  { text, parameterTypes, variables }: Within,
+  use: (ctx: BindContext) => T,
+): Steps<Held<T>> {
+  const evalContext = new SessionEvalContext(ctx);
+  const { value, names } = yield* withNames(ctx, function* (catalog): Steps<T> {
+    const parameters = new ParameterTypes(
+      variables?.types ?? (yield* catalog.declared(parameterTypes)),
+    );
+    const parts = { text, catalog, parameters, evalContext, bindQuery, checkerOf, variables };
+    return use(new BindContext({ ...parts, rights: catalog }));
+  });
+  return { value, basis: basisOf(ctx, names, []) };
+}
+
+export function* planHeld(
+  ctx: SessionContext,
+  { text, parsed }: StatementText,
+  variables: Variables,
+): Steps<Held<Plan>> {
+  const statement = plannedOf(parsed.statement);
+  if (statement === undefined) throw internalError(`${parsed.statement.kind} has no plan`);
+  if (parsed.asOf !== undefined) {
+    throw notSupported('AS OF SYSTEM TIME within a function is not supported');
+  }
+  const { planner, catalogCache } = ctx.shared;
+  const evalContext = new SessionEvalContext(ctx);
+  const { statisticsOf } = catalogCache;
+  const request = { text, statement, parameterTypes: variables.types, variables, statisticsOf };
+  const { value: plan, names } = yield* withNames(ctx, (catalog) =>
+    inStages(ctx, text, planner.plan({ ...request, catalog, evalContext, rights: catalog })),
+  );
+  return { value: plan, basis: basisOf(ctx, names, [...plan.tables, ...plan.views]) };
+}
+
+function basisOf(ctx: SessionContext, names: StatementNames, read: readonly Descriptor[]): Basis {
+  const catalog = ctx.block?.catalog;
+  const { isInUse, version } = ctx.temporary;
+  const madeWith = [...read, ...names.others];
+  return {
+    // No path is this one: a name may stand for something else by now.
+    searchPath: names.isCurrent || madeWith.length === 0 ? ctx.settings.config.searchPath : [],
+    madeWith,
+    temporary: isInUse ? { processId: ctx.options.processId, version } : undefined,
+    mark: catalog?.isPrivate === true ? catalog.mark() : undefined,
+    statisticsVersion: read.length === 0 ? undefined : ctx.shared.catalogCache.statisticsVersion,
+    generation: undefined,
+  };
+}
+
+export function holds(ctx: SessionContext, held: Held<unknown>): boolean {
+  const { settings, block, shared, temporary } = ctx;
+  const basis = held.basis as Basis;
+  const { madeWith, mark, statisticsVersion } = basis;
+  if (basis.searchPath !== settings.config.searchPath) return false;
+  if (madeWith.length === 0) return true;
+  const isSameTemporary =
+    basis.temporary === undefined
+      ? !temporary.isInUse
+      : basis.temporary.processId === ctx.options.processId &&
+        basis.temporary.version === temporary.version;
+  if (!isSameTemporary) return false;
+  if (block?.catalog.isPrivate === true) {
+    const { changes, dropped } = block.catalog.mark();
+    return mark?.changes === changes && mark.dropped === dropped;
+  }
+  const { catalogCache: cache } = shared;
+  if (basis.generation === cache.generation) return true;
+  const isNewest =
+    mark === undefined &&
+    (statisticsVersion ?? cache.statisticsVersion) === cache.statisticsVersion &&
+    madeWith.every(({ id, version }) => isTemporaryId(id) || cache.byId(id)?.version === version);
+  if (isNewest) basis.generation = cache.generation;
+  return isNewest;
+}

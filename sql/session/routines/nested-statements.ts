@@ -1,0 +1,242 @@
+/**
+ * Statements that a routine runs, in the transaction of its session. Each restarts on its own, as one of a client does: the
+ * snapshot moves only if all that the statements around it have read is still the same.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { KvReads } from '../../../src/kv/kv-client.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { MemoryBudget } from '../../exec/memory-budget.ts';
+import { RowStore } from '../../exec/spill/row-store.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
+import type { Statement } from '../../parser/ast-statement.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { NestedRows, NestedStatement } from '../../routines/host.ts';
+import type { Row } from '../../types/datum.ts';
+import { executionOf } from '../run/execution.ts';
+import { checkReadOnly, openPlan } from '../run/open-plan.ts';
+import type { RowStream } from '../run/portal.ts';
+import { restarting } from '../run/statement-restart.ts';
+import type { ResultColumn, ResultSink } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+import type { StatementRunner } from '../statements/statement-runner.ts';
+
+/** What the routine is to its statements. */
+export interface Caller {
+  readonly evalContext: EvalContext;
+  /** False: it may change nothing. */
+  readonly isVolatile: boolean;
+  readonly reads: KvReads | undefined;
+  /** It has run many statements: the rows that it inserts are not locked one by one. */
+  readonly isOneOfMany: boolean;
+}
+
+export function runPlanned(
+  ctx: SessionContext,
+  statement: NestedStatement,
+  caller: Caller,
+): Steps<NestedRows> {
+  let plan: Plan | undefined;
+  ctx.advisory.beginStatement();
+  return restarting(
+    ctx,
+    function* (): Steps<NestedRows> {
+      plan = yield* statement.plan(plan !== undefined);
+      checkReadOnly(ctx, plan);
+      const isChange = !plan.isReadOnly && plan.command !== 'nextval()';
+      if (isChange && !caller.isVolatile) throw notVolatile(plan.command);
+      return (
+        (yield* onOneRow(ctx, plan, statement, caller)) ??
+        (yield* byOperators(ctx, plan, statement, caller))
+      );
+    },
+    () => plan?.isReadOnly === false,
+  );
+}
+
+function notVolatile(command: string): SqlError {
+  return notSupported(`${command} is not allowed in a non-volatile function`);
+}
+
+/** Undefined: it has no quick route. */
+function* onOneRow(
+  ctx: SessionContext,
+  { pointRead, rowProgram, columns, command }: Plan,
+  { parameters }: NestedStatement,
+  { evalContext, reads, isOneOfMany }: Caller,
+): Steps<NestedRows | undefined> {
+  if (pointRead !== undefined && reads === undefined) {
+    const row = yield* wait(pointRead(executionOf(ctx, { parameters, evalContext })));
+    return new FewRows(columns, row === undefined ? [] : [row], undefined);
+  }
+  if (rowProgram === undefined || (isOneOfMany && command === 'INSERT')) return undefined;
+  const count = yield* wait(rowProgram.run(executionOf(ctx, { parameters, evalContext })));
+  ctx.related.countChanges(rowProgram.table.tableId, count);
+  return new FewRows(undefined, [], count);
+}
+
+function* byOperators(
+  ctx: SessionContext,
+  plan: Plan,
+  { parameters, isInterleaved: isSuspending, parsed }: NestedStatement,
+  { reads, isOneOfMany }: Caller,
+): Steps<NestedRows> {
+  const rows = must(yield* openPlan(ctx, plan, { parameters, isSuspending, reads, isOneOfMany }));
+  const changed = parsed.statement.kind === 'query' ? undefined : rows.changed;
+  return new StreamedRows(ctx, rows, plan.columns, changed);
+}
+
+class FewRows implements NestedRows {
+  readonly columns: NestedRows['columns'];
+  readonly changed: number | undefined;
+  readonly #rows: readonly Row[];
+  #at = 0;
+
+  constructor(columns: NestedRows['columns'], rows: readonly Row[], changed: number | undefined) {
+    this.columns = columns;
+    this.changed = changed;
+    this.#rows = rows;
+  }
+
+  next(): Steps<Row | undefined> {
+    return wait(this.#rows[this.#at++]);
+  }
+
+  close(): void {
+    this.#at = this.#rows.length;
+  }
+}
+
+class StreamedRows implements NestedRows {
+  readonly columns: NestedRows['columns'];
+  readonly changed: number | undefined;
+  readonly #ctx: SessionContext;
+  readonly #stream: RowStream;
+  /** What was left when its transaction ended. */
+  #held: RowStore | undefined;
+  #at = 0;
+
+  constructor(
+    ctx: SessionContext,
+    stream: RowStream,
+    columns: NestedRows['columns'],
+    changed: number | undefined,
+  ) {
+    this.columns = columns;
+    this.changed = changed;
+    this.#ctx = ctx;
+    this.#stream = stream;
+  }
+
+  *next(): Steps<Row | undefined> {
+    const held = this.#held;
+    if (held === undefined) return yield* this.#stream.next();
+    return this.#at < held.count ? yield* held.get(this.#at++) : undefined;
+  }
+
+  *hold(): Steps<void> {
+    if (this.#held !== undefined) return;
+    const { workMemBytes } = this.#ctx.settings.config;
+    const { memory } = this.#stream;
+    const held = new RowStore(new MemoryBudget('FOR', { workMemBytes, memory }), this.#ctx);
+    this.#held = held;
+    for (let row = yield* this.#stream.next(); row; row = yield* this.#stream.next()) held.add(row);
+  }
+
+  close(): void {
+    this.#held?.close();
+    this.#stream.close();
+  }
+}
+
+const OF_TRANSACTIONS: ReadonlySet<Statement['kind']> = new Set([
+  'begin',
+  'commit',
+  'rollback',
+  'savepoint',
+  'release savepoint',
+  'rollback to savepoint',
+]);
+const ON_THEIR_OWN: ReadonlySet<string> = new Set(['vacuum', 'create database', 'drop database']);
+const CHANGING_NOTHING: ReadonlySet<Statement['kind']> = new Set([
+  'declare cursor',
+  'fetch',
+  'close',
+  'show',
+  'explain',
+  'call',
+]);
+
+/** What has no plan. */
+export function* runUtility(
+  ctx: SessionContext,
+  runner: StatementRunner,
+  statement: NestedStatement,
+  { isVolatile }: Caller,
+): Steps<NestedRows> {
+  const { text, parsed, parameters } = statement;
+  const { kind } = parsed.statement;
+  if (OF_TRANSACTIONS.has(kind))
+    throw notSupported('unsupported transaction command in a function');
+  if (kind === 'copy') throw notSupported('cannot COPY to/from client in a function');
+  const isAll = parsed.statement.kind === 'discard' && parsed.statement.what === 'all';
+  if (ON_THEIR_OWN.has(kind) || isAll) {
+    const message = `${kind.toUpperCase()}${isAll ? ' ALL' : ''} cannot be executed from a function`;
+    throw new SqlError(SQLSTATE.ACTIVE_SQL_TRANSACTION, message);
+  }
+  if (!isVolatile && !CHANGING_NOTHING.has(kind)) throw notVolatile(kind.toUpperCase());
+  // NB: it may change sequences, and begins with none known.
+  if (kind !== 'fetch' && ctx.sequences.isInUse) yield* ctx.sequences.end();
+  const sink = new KeepingSink(ctx);
+  const job = { text, parsed, parameters, variables: statement.variables() };
+  const tag = yield* runner.run(job, {
+    sink,
+    maxRows: 0,
+    isLast: false,
+    isAlone: false,
+    pin: ctx.pin,
+  });
+  const count = /^(?:MOVE|SELECT|INSERT 0|UPDATE|DELETE) (\d+)$/.exec(tag ?? '')?.[1];
+  return new FewRows(sink.given, sink.rows, count === undefined ? undefined : Number(count));
+}
+
+/** Keeps rows, and hands what else is said to the client. */
+class KeepingSink implements ResultSink {
+  given: readonly ResultColumn[] | undefined;
+  readonly rows: Row[] = [];
+  readonly #ctx: SessionContext;
+  readonly #budget: MemoryBudget;
+
+  constructor(ctx: SessionContext) {
+    this.#ctx = ctx;
+    this.#budget = new MemoryBudget('function', ctx.settings.config);
+  }
+
+  columns(columns: readonly ResultColumn[]): void {
+    this.given = columns;
+  }
+
+  row(values: Row): void {
+    this.#budget.addRow(values);
+    this.rows.push([...values]);
+  }
+
+  readonly notice: ResultSink['notice'] = (notice) => this.#ctx.sink?.notice(notice);
+  readonly parameter: ResultSink['parameter'] = (...said) => this.#ctx.sink?.parameter(...said);
+  readonly hasSentResults = (): boolean => true;
+  readonly complete = notForRoutines;
+  readonly suspended = notForRoutines;
+  readonly empty = notForRoutines;
+  readonly beginResults = notForRoutines;
+  readonly discardResults = notForRoutines;
+  readonly copyIn = notForRoutines;
+  readonly copyOut = notForRoutines;
+  readonly copyData = notForRoutines;
+  readonly copyDone = notForRoutines;
+}
+
+function notForRoutines(): never {
+  throw notSupported('this statement is not supported in a function');
+}

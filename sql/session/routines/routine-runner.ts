@@ -1,0 +1,284 @@
+/**
+ * Runs the functions, procedures and triggers of one session, in its transaction. Calls lie strictly within each other.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { run, wait } from '../../../src/base/steps.ts';
+import type { KvReads } from '../../../src/kv/kv-client.ts';
+import { KvError } from '../../../src/kv/kv-errors.ts';
+import type { BindContext } from '../../binder/bind-context.ts';
+import type { Variables } from '../../binder/variables.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { ownerOf } from '../../catalog/roles/rights.ts';
+import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
+import { fromKv } from '../../errors/from-kv.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluatingWhile, once, waitFor } from '../../exec/evaluation-wait.ts';
+import { MemoryBudget, datumBytes } from '../../exec/memory-budget.ts';
+import { Breather } from '../../exec/operator.ts';
+import type { ParsedStatement } from '../../parser/ast-statement.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { Activation } from '../../routines/activation.ts';
+import { ANONYMOUS_ID } from '../../routines/anonymous.ts';
+import type { HeldBytes, Held, NestedRows, NestedStatement } from '../../routines/host.ts';
+import type { RoutineHost, StatementText, Subtransaction } from '../../routines/host.ts';
+import { activationOf } from '../../routines/programs.ts';
+import { listArray } from '../../types/array.ts';
+import type { Datum } from '../../types/datum.ts';
+import { parsedText } from '../run/long-texts.ts';
+import { plannedOf } from '../run/planned-runner.ts';
+import { canRestart } from '../run/statement-restart.ts';
+import type { Notice } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+import { SessionEvalContext } from '../session-eval-context.ts';
+import type { SessionConfig } from '../settings/settings.ts';
+import type { StatementRunner } from '../statements/statement-runner.ts';
+import { commitBlock, endUndone } from '../statements/transaction-statements.ts';
+import type { TransactionBlock } from '../transaction-block.ts';
+import { bindHeld, holds, planHeld } from './held-bindings.ts';
+import { runPlanned, runUtility } from './nested-statements.ts';
+
+/** Calls within each other. */
+const DEPTH_MAX = 1000;
+/** So many lie on one stack of JavaScript's. */
+const DEPTH_AT_ONCE = 12;
+/** Statements of a transaction's routines that lock the rows they insert. */
+const FEW_STATEMENTS = 100;
+/** No client can say it. */
+const SAVEPOINT = '\0';
+
+interface Running {
+  readonly activation: Activation;
+  readonly isVolatile: boolean;
+  readonly reads: KvReads | undefined;
+}
+
+export class RoutineRunner implements RoutineHost {
+  readonly #ctx: SessionContext;
+  readonly #statements: StatementRunner;
+  readonly #breather: Breather;
+  /** The innermost last. */
+  readonly #running: Running[] = [];
+  /** Of the statements that are at changing rows, and call routines meanwhile. */
+  readonly #changing: (readonly TableDescriptor[])[] = [];
+  #evalContext: SessionEvalContext | undefined;
+  /** That it was made with. */
+  #config: SessionConfig | undefined;
+  #cursorCount = 0;
+
+  constructor(ctx: SessionContext, statements: StatementRunner) {
+    this.#ctx = ctx;
+    this.#statements = statements;
+    this.#breather = new Breather(ctx);
+  }
+
+  get isRunning(): boolean {
+    return this.#running.length > 0;
+  }
+
+  isChanging(tableId: number): boolean {
+    return this.#changing.some((tables) => tables.some(({ id }) => id === tableId));
+  }
+
+  /** A statement that calls routines. If it is to restart, what they have done beside writing is undone too. */
+  *around<T>(changing: readonly TableDescriptor[], statement: Steps<T>): Steps<T> {
+    const block = this.#block;
+    const mark = block.mark(this.#ctx.settings);
+    this.#changing.push(changing);
+    try {
+      return yield* statement;
+    } catch (error) {
+      if (canRestart(error)) block.undoBesideWrites(mark, this.#ctx.settings);
+      throw error;
+    } finally {
+      this.#changing.pop();
+    }
+  }
+
+  /** Within an expression. `reads`: what its statement reads. Rows come as an array. */
+  call(call: RoutineCall, args: readonly Datum[], reads: KvReads | undefined): Datum {
+    return once(call.routine.name, () => this.#call(call, args, reads, false));
+  }
+
+  perform(call: RoutineCall, args: readonly Datum[], mayCommit: boolean): Steps<Datum> {
+    return this.#call(call, args, undefined, mayCommit);
+  }
+
+  *#call(
+    call: RoutineCall,
+    args: readonly Datum[],
+    reads: KvReads | undefined,
+    mayCommit: boolean,
+  ): Steps<Datum> {
+    const { id, name } = call.routine;
+    const routine = id === ANONYMOUS_ID ? call.routine : yield* this.routine(id, name);
+    const activation = activationOf(
+      this,
+      routine === call.routine ? call : { ...call, routine },
+      args,
+    );
+    activation.mayCommit = mayCommit && !routine.isSecurityDefiner && routine.settings.length === 0;
+    yield* this.run(routine, activation, reads);
+    return routine.returnsSet ? listArray(activation.rows) : activation.result;
+  }
+
+  /** As it is now. */
+  *routine(id: number, name = String(id)): Steps<RoutineDescriptor> {
+    const { catalog } = this.#block;
+    const known = catalog.isPrivate ? undefined : this.#ctx.shared.catalogCache.byId(id);
+    const found = known ?? (yield* catalog.byId(id));
+    if (found?.kind === 'routine') return found;
+    throw new SqlError(SQLSTATE.UNDEFINED_FUNCTION, `function ${name} does not exist`);
+  }
+
+  *run(routine: RoutineDescriptor, activation: Activation, callerReads?: KvReads): Steps<void> {
+    const running = this.#running;
+    if (running.length >= DEPTH_MAX) {
+      throw new SqlError(SQLSTATE.STATEMENT_TOO_COMPLEX, 'stack depth limit exceeded', {
+        hint: `Functions and triggers may call each other ${DEPTH_MAX} deep.`,
+      });
+    }
+    if (running.length === 0) this.#evalContext = undefined;
+    const isVolatile = routine.volatility === 'volatile';
+    const reads = isVolatile ? undefined : (callerReads ?? running.at(-1)?.reads);
+    const leave = yield* this.#enter(routine);
+    running.push({ activation, isVolatile, reads });
+    try {
+      if (running.length % DEPTH_AT_ONCE !== 0) yield* activation.run();
+      else yield* wait(Promise.resolve().then(() => run(activation.run())));
+    } finally {
+      running.pop();
+      leave?.();
+    }
+  }
+
+  /** Its own settings and user. Gives what ends them. */
+  *#enter(routine: RoutineDescriptor): Steps<(() => void) | undefined> {
+    const { settings, standardPath, isSecurityDefiner } = routine;
+    if (settings.length === 0 && standardPath === undefined && !isSecurityDefiner) return undefined;
+    // NB: the session may not know the owner yet.
+    if (isSecurityDefiner) yield* this.#block.catalog.roles();
+    const path = standardPath === undefined ? [] : [['search_path', standardPath] as const];
+    const definer = isSecurityDefiner ? ownerOf(routine) : undefined;
+    return this.#ctx.settings.enter(routine, [...settings, ...path], definer);
+  }
+
+  get #block(): TransactionBlock {
+    return (this.#ctx.block ??= this.#ctx.newBlock(false));
+  }
+
+  get evalContext(): SessionEvalContext {
+    const { config } = this.#ctx.settings;
+    if (this.#evalContext === undefined || config !== this.#config) {
+      this.#evalContext = new SessionEvalContext(this.#ctx);
+      this.#config = config;
+    }
+    return this.#evalContext;
+  }
+
+  repeat(step: () => boolean): Steps<void> {
+    return evaluatingWhile(step, this.#breather);
+  }
+
+  once<T>(steps: () => Steps<T>): T {
+    return once('statement', steps);
+  }
+
+  readonly waitFor = waitFor;
+  readonly bytesOf = datumBytes;
+
+  bind<T>(text: string, variables: Variables, use: (ctx: BindContext) => T): Steps<Held<T>> {
+    return bindHeld(this.#ctx, { text, parameterTypes: [], variables }, use);
+  }
+
+  plan(statement: StatementText, variables: Variables): Steps<Held<Plan>> {
+    return planHeld(this.#ctx, statement, variables);
+  }
+
+  holds(held: Held<unknown>): boolean {
+    return holds(this.#ctx, held);
+  }
+
+  parse(text: string): readonly ParsedStatement[] {
+    return parsedText(this.#ctx, text);
+  }
+
+  *execute(statement: NestedStatement): Steps<NestedRows> {
+    const { isVolatile = true, reads } = this.#running.at(-1) ?? {};
+    const isOneOfMany = ++this.#block.nestedCount > FEW_STATEMENTS;
+    const caller = { evalContext: this.evalContext, isVolatile, reads, isOneOfMany };
+    if (plannedOf(statement.parsed.statement) !== undefined) {
+      return yield* runPlanned(this.#ctx, statement, caller);
+    }
+    // What it knows of the catalog may be old afterwards.
+    this.#evalContext = undefined;
+    return yield* runUtility(this.#ctx, this.#statements, statement, caller);
+  }
+
+  subtransaction(): Subtransaction {
+    const block = this.#block;
+    const { settings } = this.#ctx;
+    block.savepoint(SAVEPOINT, settings);
+    return {
+      release: () => block.release(SAVEPOINT, settings),
+      rollback: () => {
+        const { hasChanged } = block.catalog;
+        block.rollbackTo(SAVEPOINT, settings);
+        block.release(SAVEPOINT, settings);
+        if (hasChanged) settings.renewUser();
+      },
+    };
+  }
+
+  *endTransaction(how: 'commit' | 'rollback'): Steps<void> {
+    const ctx = this.#ctx;
+    for (const { activation } of this.#running) {
+      for (const open of activation.open) if (open.hold !== undefined) yield* open.hold();
+    }
+    const { isReadOnly } = must(ctx.block);
+    yield* how === 'commit' ? commitBlock(ctx) : endUndone(ctx);
+    // What has committed is not to be run again.
+    ctx.pin();
+    ctx.time.answered();
+    ctx.block = ctx.newBlock(false, { isReadOnly });
+    this.#evalContext = undefined;
+  }
+
+  catchable(error: unknown): SqlError | undefined {
+    if (this.#ctx.signal.aborted) return undefined;
+    if (error instanceof SqlError) return error;
+    const isOfLock = error instanceof KvError && error.code.startsWith('lock_');
+    const failure = isOfLock ? fromKv(error) : undefined;
+    return failure instanceof SqlError ? failure : undefined;
+  }
+
+  notice(notice: Notice): void {
+    const { sink } = this.#ctx;
+    if (sink !== undefined) this.#ctx.notice(sink, notice);
+  }
+
+  cursorName(): string {
+    for (;;) {
+      const name = `<unnamed portal ${++this.#cursorCount}>`;
+      if (this.#ctx.portals.get(name) === undefined) return name;
+    }
+  }
+
+  closeCursor(name: string): void {
+    this.#ctx.portals.close(name);
+  }
+
+  heldBytes(): HeldBytes {
+    const { settings, shared } = this.#ctx;
+    const { workMemBytes } = settings.config;
+    return MemoryBudget.ofNode('function', { workMemBytes, memory: shared.memory.share() });
+  }
+
+  callStack(): string {
+    return this.#running
+      .map(({ activation }) => activation.place)
+      .reverse()
+      .join('\n');
+  }
+}

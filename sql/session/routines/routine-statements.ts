@@ -1,0 +1,120 @@
+/** CALL and DO, and the look at the body of a routine that has just been made. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { ExpressionBinder } from '../../binder/expression-binder.ts';
+import { bindProcedureCall } from '../../binder/routine-calls.ts';
+import { rowOfOutputs } from '../../binder/routine-choice.ts';
+import { Scope } from '../../binder/scope.ts';
+import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
+import { isPolymorphic } from '../../catalog/routines.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import { compileIn, frameOf } from '../../compile/row-expressions.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
+import type { Call, Do } from '../../parser/ast-routine.ts';
+import { anonymousCall } from '../../routines/anonymous.ts';
+import { checkSqlFunction } from '../../routines/compile-sql-function.ts';
+import { activationOf, programOf } from '../../routines/programs.ts';
+import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { PreparedDescription, ResultColumn } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+import { SessionEvalContext } from '../session-eval-context.ts';
+import type { Job, RunMode } from '../statements/statement-runner.ts';
+import { sequenceNames } from '../table-lookup.ts';
+import { bindHeld } from './held-bindings.ts';
+
+type CallSource = Pick<Job, 'text' | 'prepared' | 'variables'>;
+
+function* bindCall(ctx: SessionContext, { text, prepared, variables }: CallSource, { call }: Call) {
+  const parameterTypes = prepared?.declaredTypes ?? [];
+  const { value } = yield* bindHeld(ctx, { text, parameterTypes, variables }, (bindCtx) => {
+    const bound = bindProcedureCall(new ExpressionBinder(bindCtx, new Scope()), call);
+    const columns = bound.call.result.fields?.map(({ name, type }): ResultColumn => {
+      return { name, type, tableId: 0, columnNumber: 0 };
+    });
+    return { ...bound, columns, parameterTypes: bindCtx.parameters.finish() };
+  });
+  return value;
+}
+
+export function describeCall(
+  ctx: SessionContext,
+  source: CallSource,
+  statement: Call,
+): Steps<PreparedDescription> {
+  return bindCall(ctx, source, statement);
+}
+
+export function* runCall(
+  ctx: SessionContext,
+  job: Job,
+  statement: Call,
+  mode: RunMode,
+): Steps<string> {
+  const { call, args, columns } = yield* bindCall(ctx, job, statement);
+  const compiled = args.map((arg) => compileIn(arg, []));
+  const result = yield* perform(ctx, call, mode, () => {
+    const frame = frameOf(new SessionEvalContext(ctx), job.parameters);
+    return evaluating(() => compiled.map((arg) => arg(NO_ROW, frame)));
+  });
+  if (columns !== undefined) {
+    mode.sink.columns(columns);
+    yield* wait(mode.sink.row((result as ArrayValue | null)?.elements ?? columns.map(() => null)));
+  }
+  return 'CALL';
+}
+
+export function* runDo(ctx: SessionContext, job: Job, statement: Do, mode: RunMode): Steps<string> {
+  const call = anonymousCall(statement);
+  try {
+    programOf(call.routine);
+  } catch (error) {
+    throw placedInBody(error, job.text, statement.body);
+  }
+  yield* perform(ctx, call, mode, () => wait([]));
+  return 'DO';
+}
+
+function* perform(
+  ctx: SessionContext,
+  call: RoutineCall,
+  { isAlone }: RunMode,
+  args: () => Steps<readonly Datum[]>,
+): Steps<Datum> {
+  const mayCommit = isAlone && ctx.block === undefined;
+  ctx.block ??= ctx.newBlock(false);
+  if (!ctx.routines.isRunning) ctx.sequences.begin(sequenceNames(ctx));
+  ctx.advisory.beginStatement();
+  return yield* ctx.routines.perform(call, yield* args(), mayCommit);
+}
+
+/** Its syntax; of one in SQL also its names and its result. `text`: of the statement that has made it. */
+export function* checkBody(
+  ctx: SessionContext,
+  routine: RoutineDescriptor,
+  text: string,
+): Steps<void> {
+  if (ctx.settings.show('check_function_bodies') === 'off') return;
+  const leave = ctx.settings.enter(routine, routine.settings, undefined);
+  try {
+    programOf(routine);
+    const types = routine.parameters.map(({ type }) => type);
+    if (routine.language !== 'sql' || types.some(isPolymorphic)) return;
+    const call = { routine, types, result: rowOfOutputs(routine, types) ?? routine.result };
+    yield* checkSqlFunction(routine, activationOf(ctx.routines, call, []));
+  } catch (error) {
+    const isOfResult = error instanceof SqlError && error.sqlState === '42P13';
+    if (isOfResult) throw error.with({ context: `SQL function "${routine.name}"` });
+    throw placedInBody(error, text, routine.body);
+  } finally {
+    leave();
+  }
+}
+
+/** A place in the body is one in the statement, where that has the body as it is. */
+function placedInBody(error: unknown, text: string, body: string): unknown {
+  if (!(error instanceof SqlError) || error.position === undefined) return error;
+  const offset = text.lastIndexOf(body);
+  if (offset >= 0) return error.within(text, offset);
+  return error.with({ position: undefined, internal: { query: body, position: error.position } });
+}

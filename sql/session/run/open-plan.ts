@@ -1,0 +1,73 @@
+/** One attempt to run a plan, up to its first rows. */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { KvReads } from '../../../src/kv/kv-client.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { Breather } from '../../exec/operator.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { SessionContext } from '../session-context.ts';
+import { SessionEvalContext } from '../session-eval-context.ts';
+import { executionOf } from './execution.ts';
+import type { PastReads } from './past-reads.ts';
+import { RowStream } from './portal.ts';
+
+export interface Opening {
+  readonly parameters: readonly Datum[];
+  /** Other statements may run before its last row is taken. */
+  readonly isSuspending: boolean;
+  readonly past?: PastReads | undefined;
+  /** Within a function that changes nothing: what the statement that called it reads. */
+  readonly reads?: KvReads | undefined;
+  /** One of many changes that a routine makes. */
+  readonly isOneOfMany?: boolean;
+}
+
+/** Undefined: a latest read that needs a snapshot after all. */
+export function openPlan(
+  ctx: SessionContext,
+  plan: Plan,
+  opening: Opening,
+): Steps<RowStream | undefined> {
+  const opened = open(ctx, plan, opening);
+  if (plan.calls === 'nothing') return opened;
+  return ctx.routines.around(plan.isReadOnly ? [] : plan.tables, opened);
+}
+
+function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStream | undefined> {
+  const { parameters, isSuspending, past, reads, isOneOfMany = false } = opening;
+  const evalContext = new SessionEvalContext(ctx);
+  if (plan.asksForNames) yield* evalContext.findObjects();
+  const execution = executionOf(ctx, { parameters, evalContext, isOneOfMany });
+  execution.past = past?.all;
+  const isWrittenBeside =
+    plan.hasChangesWithin ||
+    plan.calls === 'volatile' ||
+    (plan.isReadOnly ? isSuspending : plan.calls === 'stable');
+  execution.reads = evalContext.reads =
+    reads ?? (isWrittenBeside ? ctx.block?.txn.view() : undefined);
+  const memory = ctx.shared.memory.share();
+  execution.memory = memory;
+  let rows: RowStream | undefined;
+  try {
+    const running = yield* plan.open(execution);
+    if (running === undefined) return undefined;
+    const opened = new RowStream(running, memory, new Breather(ctx));
+    // The first batch is fetched before the columns are announced: what can restart the statement shows there.
+    yield* opened.prefetch();
+    rows = opened;
+    return rows;
+  } finally {
+    if (rows === undefined) memory.end();
+  }
+}
+
+export function checkReadOnly(ctx: SessionContext, plan: Plan): void {
+  if (plan.isReadOnly || ctx.block?.isReadOnly !== true) return;
+  // Sequences are asked for when their numbers are taken.
+  if (plan.changesOnlyOwn && ctx.temporary.isInUse) return;
+  throw new SqlError(
+    SQLSTATE.READ_ONLY_SQL_TRANSACTION,
+    `cannot execute ${plan.command} in a read-only transaction`,
+  );
+}

@@ -1,0 +1,15 @@
+/** The name of a cursor, as routines hand it on. */
+import type { TypeModule } from './type-module.ts';
+
+export const REFCURSOR_TYPE: TypeModule<string> = {
+  oid: 1790,
+  arrayOid: 2201,
+  name: 'refcursor',
+  category: 'U',
+  keptAs: 'text',
+  order: 'none',
+  read: (text) => text,
+  print: (datum) => datum,
+  receive: (input) => input.text(),
+  send: (datum, writer, encode) => writer.raw(encode(datum)),
+};
