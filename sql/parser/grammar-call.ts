@@ -5,7 +5,7 @@
 import type { IToken } from 'chevrotain';
 import type { Expr, FunctionCall, SortItem } from './ast.ts';
 import { builtInCall, normalFormOf, POWER } from './grammar-expression.ts';
-import { WindowGrammar } from './grammar-window.ts';
+import { XmlGrammar } from './grammar-xml.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
@@ -25,7 +25,7 @@ const NO_ARGUMENTS: Arguments = {
   orderBy: [],
 };
 
-export abstract class CallGrammar extends WindowGrammar {
+export abstract class CallGrammar extends XmlGrammar {
   /** From the opening parenthesis of a call to its OVER; `isTable`: in FROM, where it ends with its arguments. */
   protected readonly callTail: Rule<
     FunctionCall,
@@ -169,7 +169,7 @@ export abstract class CallGrammar extends WindowGrammar {
       { ALT: () => this.SUBRULE(this.trimCall) },
       { ALT: () => this.SUBRULE(this.normalizeCall) },
       { ALT: () => this.SUBRULE(this.groupingCall) },
-      { ALT: () => this.SUBRULE(this.xmlConcatCall) },
+      { ALT: () => this.SUBRULE(this.xmlCall) },
       { ALT: () => this.SUBRULE(this.refusedCall) },
     ]),
   );
@@ -367,24 +367,12 @@ export abstract class CallGrammar extends WindowGrammar {
     return { kind: 'grouping', args, position };
   });
 
-  protected readonly xmlConcatCall: Rule<Expr> = this.RULE('xmlConcatCall', (): Expr => {
-    const token = this.CONSUME(K.xmlconcat);
-    this.CONSUME(T.LeftParen);
-    const args = this.SUBRULE(this.expressionList);
-    this.CONSUME(T.RightParen);
-    return plainCall('xmlconcat', args, token);
-  });
-
   protected readonly refusedCall: Rule<Expr> = this.RULE('refusedCall', (): Expr => {
     const token = this.OR([
       { ALT: () => this.CONSUME(K.treat) },
-      { ALT: () => this.CONSUME(K.xmlelement) },
       { ALT: () => this.CONSUME(K.xmlexists) },
-      { ALT: () => this.CONSUME(K.xmlforest) },
-      { ALT: () => this.CONSUME(K.xmlparse) },
       { ALT: () => this.CONSUME(K.xmlpi) },
       { ALT: () => this.CONSUME(K.xmlroot) },
-      { ALT: () => this.CONSUME(K.xmlserialize) },
     ]);
     this.refuse(token.startOffset, valueOf(token).toUpperCase());
     return { kind: 'null', position: token.startOffset };

@@ -1,12 +1,19 @@
-/** The functions of `xml` that look into no element. */
+/** The functions that make `xml`, and check it. Some are what the grammar makes of its own syntax: grammar-xml.ts. */
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import { xmlDeclarationOf, xmlProblemOf } from '../../types/modules/xml-syntax.ts';
-import { XML, declarationText } from '../../types/modules/xml.ts';
+import { XML, declarationText, readXml } from '../../types/modules/xml.ts';
 import { BOOL, TEXT } from '../../types/sql-type.ts';
-import { entry } from '../function-entry.ts';
+import { entry, typedEntry } from '../function-entry.ts';
 import { folding } from './family.ts';
 import type { Family } from './family.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { FormatContext } from '../../types/format-context.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { encodeText } from '../../types/text-format.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+import type { ScalarImpl } from '../function-types.ts';
+import { xmlAttribute, xmlContent, xmlName } from './xml-values.ts';
 
 /** With one declaration, of what all of theirs agree on. */
 function concatenated(...texts: readonly Datum[]): Datum {
@@ -27,8 +34,55 @@ function comment(text: string): string {
   return `<!--${text}-->`;
 }
 
+/** Any arguments, NULL too; times are written as the session's zone says. */
+const OF_VALUES = { isStrict: false, variadicType: 'any', volatility: 'stable' } as const;
+
+/** Of names and values in turn. `write` is asked for each value that is not NULL. */
+function ofNamed(
+  name: string,
+  result: SqlType,
+  write: (name: string, type: SqlType, value: Datum, ctx: FormatContext) => string,
+): FunctionEntry {
+  const implFor =
+    (types: readonly SqlType[]): ScalarImpl =>
+    (args, ctx) => {
+      const parts = types.flatMap((type, i) => {
+        const [of = null, value = null] = args.slice(i - 1, i + 1);
+        if (i % 2 === 0 || of === null || value === null) return [];
+        return write(xmlName(encodeText(must(types[i - 1]), of, ctx)), type, value, ctx);
+      });
+      return parts.length === 0 ? null : parts.join('');
+    };
+  return typedEntry(name, [], result, implFor, OF_VALUES);
+}
+
+function element(types: readonly SqlType[]): ScalarImpl {
+  return ([given, attributes, ...values], ctx) => {
+    if (given === null) return null;
+    const name = xmlName(given as string);
+    const content = values.flatMap((value, i) => {
+      return value === null ? [] : xmlContent(must(types[i + 2]), value, ctx);
+    });
+    const start = `<${name}${(attributes ?? '') as string}`;
+    return content.length === 0 ? `${start}/>` : `${start}>${content.join('')}</${name}>`;
+  };
+}
+
+function serialized([xml, isDocument]: readonly Datum[]): Datum {
+  if (isDocument === false || xmlProblemOf(xml as string, true) === undefined) return xml as string;
+  throw new SqlError('2200L', 'not an XML document');
+}
+
 export const XML_FAMILY: Family = {
   functions: [
+    entry('xmlparse', [TEXT, BOOL], XML, ([text, isDocument]) =>
+      readXml(text as string, isDocument === true),
+    ),
+    entry('xmlserialize', [XML, BOOL], TEXT, serialized),
+    typedEntry('xmlelement', [TEXT, TEXT], XML, element, { isStrict: false }),
+    typedEntry('xmlelement', [TEXT, TEXT], XML, element, OF_VALUES),
+    ofNamed('xmlattributes', TEXT, (name, ...value) => ` ${name}="${xmlAttribute(...value)}"`),
+    ofNamed('xmlforest', XML, (name, ...value) => `<${name}>${xmlContent(...value)}</${name}>`),
     ...['', '_content', '_document'].map((what) =>
       entry(`xml_is_well_formed${what}`, [TEXT], BOOL, ([text]) => {
         return xmlProblemOf(text as string, what === '_document') === undefined;

@@ -39,6 +39,12 @@ export interface XmlDeclaration {
   readonly length: number;
 }
 
+const WHOLE_NAME = new RegExp(`^${NAME}$`, 'u');
+
+export function isXmlName(text: string): boolean {
+  return WHOLE_NAME.test(text);
+}
+
 /** What `<?xml ...?>` says, at the beginning of the text. */
 export function xmlDeclarationOf(text: string): XmlDeclaration | undefined {
   DECLARATION.lastIndex = 0;
