@@ -29,7 +29,7 @@ import {
 import { inOrder } from './alter-order.ts';
 import { addColumn, addConstraint, collatedType } from './create-table.ts';
 import { setDefault } from './column-defaults.ts';
-import { tune, tuneIndex } from './table-tuning.ts';
+import { mustLetAlter, tune, tuneIndex } from './table-tuning.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
 import type {
@@ -78,7 +78,6 @@ import { descendantsOf } from './family-links.ts';
 import { mustBeInRanges } from '../catalog/temporary/kept-apart.ts';
 import { refuseForTypedTable, setTableType } from './typed-tables.ts';
 import { kindOf } from '../catalog/table-kinds.ts';
-import { mustLetAlter } from './materialized-views.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];

@@ -11,7 +11,7 @@ import { TEMPORARY_SCHEMA, isTemporaryId } from '../catalog/temporary/temporary-
 import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
 import { isKeyOfRows } from '../exec/refresh-rows.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AlterTableAction, CreateTableAs } from '../parser/ast-schema.ts';
+import type { CreateTableAs } from '../parser/ast-schema.ts';
 import type { Refresh } from '../parser/ast-upkeep.ts';
 import { printQuery } from '../parser/print.ts';
 import { beginTable, keepTable } from './create-table.ts';
@@ -20,7 +20,6 @@ import { withNamesInTxn } from './names-in-txn.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { checkTableParameters } from './storage-parameters.ts';
 import { addColumnsOfQuery } from './table-of-query.ts';
-import { cannotAlter } from './table-tuning.ts';
 
 /** The part of CREATE or REFRESH that concerns the catalog. */
 export interface Materializing {
@@ -113,24 +112,6 @@ function mustLetCompare(view: TableDescriptor, isPopulated: boolean, withData: b
       hint: 'Create a unique index with no WHERE clause on one or more columns of the materialized view.',
     },
   );
-}
-
-const ACTIONS: readonly AlterTableAction['kind'][] = [
-  'rename table',
-  'rename column',
-  'set schema',
-  'owner to',
-  'set storage',
-  'leader preference',
-];
-
-/** Its columns are those of its query, and it has no constraints. */
-export function mustLetAlter({ name }: TableDescriptor, action: AlterTableAction): void {
-  const isAllowed =
-    action.kind === 'tuning'
-      ? !action.tuning.kind.endsWith('logged')
-      : ACTIONS.includes(action.kind);
-  if (!isAllowed) throw cannotAlter(action, name, 'materialized views');
 }
 
 function wrongKind(message: string): SqlError {

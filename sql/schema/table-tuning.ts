@@ -270,6 +270,24 @@ function mustBeExpression(
   );
 }
 
+const OF_MATERIALIZED: readonly AlterTableAction['kind'][] = [
+  'rename table',
+  'rename column',
+  'set schema',
+  'owner to',
+  'set storage',
+  'leader preference',
+];
+
+/** Of a materialized view: its columns are those of its query, and it has no constraints. */
+export function mustLetAlter({ name }: TableDescriptor, action: AlterTableAction): void {
+  const isAllowed =
+    action.kind === 'tuning'
+      ? !action.tuning.kind.endsWith('logged')
+      : OF_MATERIALIZED.includes(action.kind);
+  if (!isAllowed) throw cannotAlter(action, name, 'materialized views');
+}
+
 /** `kinds`: what the relation is, in the plural. */
 export function cannotAlter(action: AlterTableAction, name: string, kinds: string): SqlError {
   const message = `ALTER action ${nameOf(action)} cannot be performed on relation "${name}"`;

@@ -14,6 +14,7 @@ import type { Dependent } from './dependents.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { holdersOf, tellHolders } from './type-holders.ts';
 import { readersAsDependents } from './view-changes.ts';
+import { materializedOf } from '../catalog/table-kinds.ts';
 
 /** `gone`: what is dropped itself. */
 export function* dependentsOf(
@@ -65,7 +66,8 @@ function partsOfTable(editor: SchemaEditor, table: TableDescriptor, meant: Meant
   };
   const staying = table.columns.filter(({ type }) => meant([type]) === undefined);
   for (const { id, name, type, defaultTypes } of table.columns.toReversed()) {
-    const what = `column ${name} of ${of}`;
+    const isView = materializedOf(table) !== undefined;
+    const what = `column ${name} of ${isView ? `materialized view ${editor.shown(table)}` : of}`;
     const [on, onByDefault] = [meant([type]), meant(defaultTypes)];
     if (on !== undefined) found.push({ what, on, drop: () => dropColumn(editor, table, name) });
     if (on !== undefined || onByDefault === undefined) continue;

@@ -17,7 +17,6 @@ import { settingDefinition } from '../settings/setting-definitions.ts';
 import { isUserSetting } from '../session-user.ts';
 import { timeZoneValue } from '../settings/time-settings.ts';
 import { isTransactionMode, setMode } from '../settings/transaction-modes.ts';
-import { discardTemporary } from './temporary-statements.ts';
 
 /** Lists of names: their values are quoted where need be. */
 const NAME_LISTS = new Set(['search_path', 'temp_tablespaces']);
@@ -126,6 +125,13 @@ export function* discard(ctx: SessionContext, statement: Discard): Steps<string>
   if (statement.what === 'all' || statement.what === 'temp') discardTemporary(ctx);
   if (statement.what === 'all' || statement.what === 'sequences') ctx.sequences.discard();
   return `DISCARD ${statement.what.toUpperCase()}`;
+}
+
+/** It is undone with its transaction, as a DROP is. */
+function discardTemporary(ctx: SessionContext): void {
+  if (!ctx.temporary.isInUse) return;
+  ctx.block ??= ctx.newBlock(false);
+  ctx.temporary.discard();
 }
 
 export function textColumn(name: string): ResultColumn {

@@ -1,4 +1,4 @@
-/** The ends of temporary objects that no DROP brings: ON COMMIT DROP, and DISCARD. */
+/** The end of temporary tables that were made ON COMMIT DROP. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import { dropObjects } from '../../schema/drop-objects.ts';
@@ -24,11 +24,4 @@ export function* dropAtCommit(ctx: SessionContext, block: TransactionBlock): Ste
       position: 0,
     });
   }
-}
-
-/** It is undone with its transaction, as a DROP is. */
-export function discardTemporary(ctx: SessionContext): void {
-  if (!ctx.temporary.isInUse) return;
-  ctx.block ??= ctx.newBlock(false);
-  ctx.temporary.discard();
 }
