@@ -30,6 +30,7 @@ export const FOLD_CONTEXT: EvalContext = {
     constraintDefinition: noSession,
     viewDefinition: noSession,
     statisticsDefinition: noSession,
+    isStatisticsVisible: noSession,
     argumentsOf: noSession,
     identify: noSession,
     addressOf: noSession,

@@ -213,7 +213,9 @@ const VISIBILITY: readonly FunctionEntry[] = [
   ...['config', 'dict', 'parser', 'template'].map((what) =>
     always(`pg_ts_${what}_is_visible`, [OID], BOOL, true),
   ),
-  always('pg_statistics_obj_is_visible', [OID], BOOL, null),
+  asking('pg_statistics_obj_is_visible', [OID], BOOL, (names, [id]) =>
+    names.isStatisticsVisible(oid(id)),
+  ),
 ];
 
 const REG_TYPES: readonly (readonly [string, SqlType])[] = [

@@ -92,6 +92,7 @@ export interface CatalogAnswers extends ObjectNames {
   indexColumnHas(index: number, column: number, property: string): boolean | null;
   spansOf(relation: number): StoredSpans | null;
   viewDefinition(view: number): string | null;
+  isStatisticsVisible(statistics: number): boolean | null;
   /** Of CREATE STATISTICS: the statement, or only its columns. */
   statisticsDefinition(statistics: number, isWhole: boolean): string | null;
   constraintDefinition(constraint: number, isPretty: boolean): string | null;

@@ -53,7 +53,7 @@ import { addressOf } from './object-addresses.ts';
 import { searchNaming } from './search-names.ts';
 import { PartitionAnswers } from './partition-answers.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
-import { columnGroupText } from './statistics-rows.ts';
+import { columnGroupText, columnGroupWith } from './statistics-rows.ts';
 
 export interface Naming {
   nameOf(oid: number): string | undefined;
@@ -248,16 +248,15 @@ export class CatalogObjectNames implements CatalogAnswers {
   }
 
   statisticsDefinition(oid: number, isWhole: boolean): string | null {
-    for (const table of this.#schema.tables) {
-      const group = table.traits?.columnGroups?.find((each) => each.oid === oid);
-      if (group === undefined) continue;
-      return columnGroupText(
-        table,
-        group,
-        isWhole ? this.nameOf(REGCLASS.oid, table.id) : undefined,
-      );
-    }
-    return null;
+    const found = columnGroupWith(this.#schema.tables, oid);
+    if (found === undefined) return null;
+    const { table, group } = found;
+    return columnGroupText(table, group, isWhole ? this.nameOf(REGCLASS.oid, table.id) : undefined);
+  }
+
+  isStatisticsVisible(oid: number): boolean | null {
+    const found = columnGroupWith(this.#schema.tables, oid);
+    return found === undefined ? null : this.#path.includes(found.table.schema);
   }
 
   viewDefinition(oid: number): string | null {

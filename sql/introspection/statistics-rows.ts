@@ -24,6 +24,16 @@ export function* columnGroupRows({ relation, namespace }: RelationFacts): Iterab
   }
 }
 
+export function columnGroupWith(
+  tables: readonly TableDescriptor[],
+  oid: number,
+): { readonly table: TableDescriptor; readonly group: ColumnGroup } | undefined {
+  const all = tables.flatMap((table) =>
+    (table.traits?.columnGroups ?? []).map((group) => ({ table, group })),
+  );
+  return all.find(({ group }) => group.oid === oid);
+}
+
 const KINDS: Readonly<Record<string, string>> = { d: 'ndistinct', f: 'dependencies', m: 'mcv' };
 
 /** As the statement that would make it; without `tableName` only its columns. */

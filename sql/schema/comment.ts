@@ -203,7 +203,7 @@ function* commentOnColumn(
   if (!isRelation && (yield* commentOnAttribute(editor, owner, column, comment))) return;
   const { kind, descriptor } = yield* mustRelation(editor, owner);
   yield* editor.mustOwn(descriptor, { kind: 'relation', name: descriptor.name });
-  if (kind === 'table' && descriptor.kind === 'table') {
+  if (kind !== 'index' && descriptor.kind === 'table') {
     const builder = TableBuilder.change(descriptor);
     builder.replaceColumn({ ...builder.mustColumn(column), comment });
     yield* editor.writeTable(builder.finish());

@@ -36,7 +36,7 @@ import { parseExpression } from '../parser/parse.ts';
 import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import { tablesBelow } from '../catalog/family-tree.ts';
-import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import { isTemporary, pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { routineKeyName } from '../catalog/routines.ts';
 
@@ -236,7 +236,8 @@ export class StatementNames implements CatalogNames, RightsPort {
     if (schema !== undefined && this.user?.canUse(schema) === false && this.hasSchema(schema)) {
       throw permissionDenied('schema', schema);
     }
-    const schemas = schema === undefined ? this.#ctx.settings.config.searchPath : [schema];
+    const schemas =
+      schema === undefined ? pathOfRoutines(this.#ctx.settings.config.searchPath) : [schema];
     return schemas.flatMap((each) => {
       const overloads = this.#named(each, routineKeyName(name));
       if (overloads?.kind !== 'overloads') return [];

@@ -6,11 +6,14 @@ import type { Descriptor } from '../descriptors.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from './temporary-ids.ts';
 
 export function mustKeepApart(descriptor: Descriptor): void {
-  if (isTemporary(descriptor)) return;
+  if (isTemporary(descriptor)) {
+    if (descriptor.schema !== TEMPORARY_SCHEMA) mustStay(TEMPORARY_SCHEMA, descriptor.schema);
+    return;
+  }
   if (descriptor.schema === TEMPORARY_SCHEMA) {
     throw notSupported(
       `a temporary ${descriptor.kind} is not supported`,
-      'Tables, views and sequences can be temporary.',
+      'Tables, views, sequences and routines can be temporary.',
     );
   }
   for (const { type } of 'columns' in descriptor ? descriptor.columns : []) {

@@ -15,3 +15,8 @@ export function isTemporaryId(id: number): boolean {
 export function isTemporary({ id }: { readonly id: number }): boolean {
   return isTemporaryId(id);
 }
+
+/** A temporary routine is found only by who names its schema: else it could stand in for what others mean to call. */
+export function pathOfRoutines(path: readonly string[]): readonly string[] {
+  return path.filter((schema) => schema !== TEMPORARY_SCHEMA);
+}

@@ -17,6 +17,7 @@ import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { dropAll } from '../routines/routine-changes.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';
+import { kindOf } from '../../catalog/table-kinds.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -73,9 +74,9 @@ function* dropOwned(editor: SchemaEditor, role: Role, cascade: boolean): Steps<v
   );
   const drop = { kind: 'drop', ifExists: true, concurrently: false, cascade, position: 0 } as const;
   const owned = (yield* descriptorsOf(editor)).filter((object) => isOwnedAlone(object, role));
-  for (const kind of ['view', 'table', 'sequence', 'type'] as const) {
+  for (const kind of ['view', 'materialized view', 'table', 'sequence', 'type'] as const) {
     const names = owned
-      .filter((object) => object.kind === kind)
+      .filter((object) => kindOf(object) === kind)
       .map(({ schema, name }) => ({ catalog: undefined, schema, name, position: 0 }));
     if (names.length > 0) yield* dropObjects(editor, { ...drop, objectType: kind, names });
   }

@@ -56,7 +56,7 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   const before = yield* twinOf(editor, routine);
   if (before === undefined) {
     const owned = yield* ownedByUser(editor, 'f', schema);
-    const made = { ...routine, ...owned, id: yield* editor.newObjectId() };
+    const made = { ...routine, ...owned, id: yield* editor.newObjectId(schema) };
     yield* addRoutine(editor, made);
     yield* editor.ports.checkBody(made);
     return;

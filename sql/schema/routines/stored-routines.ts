@@ -9,6 +9,7 @@ import { enumOidOf } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
+import { pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
 
 export function* findOverloads(
   { ports: { catalog } }: SchemaEditor,
@@ -27,7 +28,7 @@ export function* routinesNamed(
   name: string,
 ): Steps<RoutineDescriptor[]> {
   const routines: RoutineDescriptor[] = [];
-  for (const each of schema === undefined ? editor.ports.searchPath : [schema]) {
+  for (const each of schema === undefined ? pathOfRoutines(editor.ports.searchPath) : [schema]) {
     for (const id of (yield* findOverloads(editor, each, name))?.routineIds ?? []) {
       const found = yield* editor.ports.catalog.descriptorInTxn(id);
       if (found?.kind === 'routine') routines.push(found);
@@ -97,7 +98,7 @@ function* changeOverloads(
 ): Steps<void> {
   const before = yield* findOverloads(editor, schema, name);
   const routineIds = change(before?.routineIds ?? []);
-  const id = before?.id ?? (yield* editor.newObjectId());
+  const id = before?.id ?? (yield* editor.newObjectId(schema));
   const key = routineKeyName(name);
   if (routineIds.length === 0) {
     yield* remove(editor, id);

@@ -19,6 +19,7 @@ import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { runSchemaStatement } from './schema-statements.ts';
 import type { Job, RunMode } from './statement-runner.ts';
+import { ownerOf } from '../../catalog/roles/rights.ts';
 
 export function* runMaterialized(
   ctx: SessionContext,
@@ -37,13 +38,19 @@ export function* runMaterialized(
   const view = ready.at(-1);
   if (view === undefined) return tag;
   const write = isRefresh && statement.isConcurrent ? changeRows : fillRows;
-  const count = yield* restarting(
-    ctx,
-    () => writeRows(ctx, planned, { view, mode, write }),
-    () => true,
-  );
-  ctx.block?.changes.add(view.id, count);
-  return isRefresh ? tag : `SELECT ${count}`;
+  // NB: the functions that it calls may be the owner's, who is to gain nothing by who refreshes it.
+  const leave = ctx.settings.enter(view, [], ownerOf(view));
+  try {
+    const count = yield* restarting(
+      ctx,
+      () => writeRows(ctx, planned, { view, mode, write }),
+      () => true,
+    );
+    ctx.block?.changes.add(view.id, count);
+    return isRefresh ? tag : `SELECT ${count}`;
+  } finally {
+    leave();
+  }
 }
 
 function* writeRows(

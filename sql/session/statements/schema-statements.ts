@@ -1,6 +1,5 @@
 /** Schema statements in a session: the block they run in, their tags, and their restart when the snapshot moves. */
 import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
 import { alterInFamily } from '../../schema/family-alter.ts';
 import type { AnalyzeRelations } from '../../schema/analyze.ts';
 import { analyzeRelations } from '../../schema/analyze.ts';
@@ -28,25 +27,20 @@ import { alterSequence, createSequence } from '../../schema/sequence-change.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { ordinalsOf } from '../../exec/table-codec.ts';
-import { TableRewrite } from '../../exec/table-rewrite.ts';
 import type { AlterTable } from '../../parser/ast-schema.ts';
 import type { PolicyStatement } from '../../parser/ast-policy.ts';
 import type { RoleStatement } from '../../parser/ast-roles.ts';
 import type { Statement } from '../../parser/ast-statement.ts';
 import type { Datum } from '../../types/datum.ts';
-import { parseTimestamptz } from '../../types/temporal-parse.ts';
 import { completeIndex } from './index-completion.ts';
-import { execPorts, schemaLockOptions } from '../run/execution.ts';
 import { splitTable } from './range-statements.ts';
 import type { Notice } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { mustOwn } from './rights-checks.ts';
-import { settingOf } from './setting-statements.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 import { findTable, sequenceNames } from '../table-lookup.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
 import type { DatabaseStatement } from '../../parser/ast-databases.ts';
 import { endDatabaseStatement, runDatabaseStatement } from './database-statements.ts';
 import type { UpkeepStatement } from '../../parser/ast-upkeep.ts';
@@ -58,7 +52,7 @@ import { createSchemaWith } from '../../schema/schema-elements.ts';
 import type { RoutineStatement } from '../../parser/ast-routine.ts';
 import { createRoutine } from '../../schema/routines/create-routine.ts';
 import { alterRoutine, dropRoutines } from '../../schema/routines/routine-changes.ts';
-import { checkBody } from '../routines/routine-statements.ts';
+import { makeEditor } from './session-editor.ts';
 
 export type SchemaStatement =
   | RoleStatement
@@ -169,70 +163,6 @@ export function* runAlterSplit(
     }
   }
   return yield* splitTable(ctx, table, rows);
-}
-
-interface EditorHooks {
-  readonly note: (notice: Notice) => void;
-  readonly buildLater: ((build: NamedBuild) => void) | undefined;
-}
-
-export function makeEditor(
-  ctx: SessionContext,
-  block: TransactionBlock,
-  job: Pick<Job, 'text'>,
-  { note, buildLater }: EditorHooks,
-): SchemaEditor {
-  const { planner, kv } = ctx.shared;
-  block.useTemporary(ctx.temporary);
-  const { txn, catalog } = block;
-  const evalContext = new SessionEvalContext(ctx);
-  const { searchPath, namedPath, user, sessionUser } = ctx.settings.config;
-  return new SchemaEditor({
-    catalog,
-    txn,
-    searchPath,
-    namedPath,
-    notice: (sqlState, message, detail) =>
-      note({
-        severity: 'NOTICE',
-        sqlState,
-        message,
-        ...(detail === undefined ? {} : { detail }),
-      }),
-    warn: (sqlState, message, hint) =>
-      note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
-    user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
-    checkBody: (routine) => checkBody(ctx, routine, job.text),
-    isChanging: (tableId) => ctx.runner?.isChanging(tableId) === true,
-    currentSetting: (name) => ctx.settings.show(name),
-    settingOf: (change) => settingOf(ctx, change),
-    timestampOf: (text) => parseTimestamptz(text, evalContext),
-    randomBytes: (count) => ctx.shared.env.random.bytes(count),
-    pause: ctx.pause,
-    lastNumber: (sequence) => wait(ctx.allocatorOf(sequence).read(sequence)),
-    lock: schemaLockOptions(ctx),
-    rows: new TableRewrite({
-      ...execPorts(ctx),
-      kv,
-      txn,
-      format: evalContext,
-      checkPredicate: (table, check) => planner.check(table, check, evalContext),
-    }),
-    expressions: planner.schemaExpressions(job.text, evalContext),
-    objectIds: ctx.shared.objectIds,
-    unsettled: new Map(),
-    buildLater,
-    uniqueInt: () => kv.uniqueInt(),
-    nodes: () => kv.nodes(),
-    hasUnchecked: (tableId) => block.hasUnchecked && block.deferred.concerns(tableId),
-    at: (position, work) => {
-      try {
-        return work();
-      } catch (error) {
-        throw error instanceof SqlError ? error.at(job.text, position) : error;
-      }
-    },
-  });
 }
 
 function isAboutDatabase(statement: SchemaStatement): statement is DatabaseStatement {

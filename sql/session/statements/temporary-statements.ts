@@ -4,7 +4,7 @@ import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import { dropObjects } from '../../schema/drop-objects.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
-import { makeEditor } from './schema-statements.ts';
+import { makeEditor } from './session-editor.ts';
 
 /** Before the block commits; with all that depends on them, and without a word. */
 export function* dropAtCommit(ctx: SessionContext, block: TransactionBlock): Steps<void> {

@@ -1,0 +1,79 @@
+/** What schema statements work with in a session: its transaction, its settings, and its planner. */
+import { wait } from '../../../src/base/steps.ts';
+import type { NamedBuild } from '../../schema/index-build.ts';
+import { SchemaEditor } from '../../schema/schema-change.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { TableRewrite } from '../../exec/table-rewrite.ts';
+import { parseTimestamptz } from '../../types/temporal-parse.ts';
+import { execPorts, schemaLockOptions } from '../run/execution.ts';
+import type { Notice } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+import { SessionEvalContext } from '../session-eval-context.ts';
+import { settingOf } from './setting-statements.ts';
+import type { Job } from './statement-runner.ts';
+import type { TransactionBlock } from '../transaction-block.ts';
+import { checkBody } from '../routines/routine-statements.ts';
+
+interface EditorHooks {
+  readonly note: (notice: Notice) => void;
+  readonly buildLater: ((build: NamedBuild) => void) | undefined;
+}
+
+export function makeEditor(
+  ctx: SessionContext,
+  block: TransactionBlock,
+  job: Pick<Job, 'text'>,
+  { note, buildLater }: EditorHooks,
+): SchemaEditor {
+  const { planner, kv } = ctx.shared;
+  block.useTemporary(ctx.temporary);
+  const { txn, catalog } = block;
+  const evalContext = new SessionEvalContext(ctx);
+  const { searchPath, namedPath, user, sessionUser } = ctx.settings.config;
+  return new SchemaEditor({
+    catalog,
+    txn,
+    searchPath,
+    namedPath,
+    notice: (sqlState, message, detail) =>
+      note({
+        severity: 'NOTICE',
+        sqlState,
+        message,
+        ...(detail === undefined ? {} : { detail }),
+      }),
+    warn: (sqlState, message, hint) =>
+      note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
+    user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
+    checkBody: (routine) => checkBody(ctx, routine, job.text),
+    isChanging: (tableId) => ctx.runner?.isChanging(tableId) === true,
+    currentSetting: (name) => ctx.settings.show(name),
+    settingOf: (change) => settingOf(ctx, change),
+    timestampOf: (text) => parseTimestamptz(text, evalContext),
+    randomBytes: (count) => ctx.shared.env.random.bytes(count),
+    pause: ctx.pause,
+    lastNumber: (sequence) => wait(ctx.allocatorOf(sequence).read(sequence)),
+    lock: schemaLockOptions(ctx),
+    rows: new TableRewrite({
+      ...execPorts(ctx),
+      kv,
+      txn,
+      format: evalContext,
+      checkPredicate: (table, check) => planner.check(table, check, evalContext),
+    }),
+    expressions: planner.schemaExpressions(job.text, evalContext),
+    objectIds: ctx.shared.objectIds,
+    unsettled: new Map(),
+    buildLater,
+    uniqueInt: () => kv.uniqueInt(),
+    nodes: () => kv.nodes(),
+    hasUnchecked: (tableId) => block.hasUnchecked && block.deferred.concerns(tableId),
+    at: (position, work) => {
+      try {
+        return work();
+      } catch (error) {
+        throw error instanceof SqlError ? error.at(job.text, position) : error;
+      }
+    },
+  });
+}
