@@ -51,6 +51,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { namedIfPrinted } from './named-oids.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { bindRoutineCall, withRoutines } from './routine-calls.ts';
+import { bindRangeConstructor } from './range-constructors.ts';
 
 export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const ofRoutines = (routines: readonly RoutineDescriptor[]): Scalar => {
@@ -58,7 +59,11 @@ export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
     refuseAggregateSyntax(binder, call);
     return bound;
   };
-  return withRoutines(binder.ctx, call, ofRoutines, () => bindSystemCall(binder, call));
+  return withRoutines(binder.ctx, call, ofRoutines, () => {
+    const made = bindRangeConstructor(binder, call);
+    if (made !== undefined) refuseAggregateSyntax(binder, call);
+    return made ?? bindSystemCall(binder, call);
+  });
 }
 
 function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {

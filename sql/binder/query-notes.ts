@@ -54,7 +54,7 @@ export class QueryNotes {
   }
 
   /** `name`: where the type is named; undefined: a literal was read as a value of it. */
-  type(name: TypeName | undefined, type: SqlType): void {
+  type(name: TypeName | FunctionCall | undefined, type: SqlType): void {
     const made = madeName(namedPart(type));
     if (made === undefined) return;
     if (made.oid >= FIRST_OBJECT_ID) this.#types.set(made.oid, made);

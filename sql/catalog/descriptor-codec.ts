@@ -14,7 +14,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from './descriptors.ts';
-import { hasDeferrableKeys, isPlainIndex } from './descriptors.ts';
+import { hasDeferrableKeys, isPlainIndex, typeOf } from './descriptors.ts';
 import { withDerivedOids } from './part-oids.ts';
 import { holdsType, madeTypesIn, partsOf } from '../types/made-types.ts';
 import { typesHeldBy } from './held-types.ts';
@@ -92,6 +92,7 @@ export function decodeDescriptor(bytes: Uint8Array): Descriptor {
 function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'roles') return FORMAT_OF_ROLES;
   if (descriptor.kind === 'type') {
+    if (isOfMoreTypes(typeOf(descriptor))) return FORMAT_WITH_MORE_TYPES;
     return (descriptor.domain ?? descriptor.attributes) ? FORMAT_WITH_OWN_TYPES : FORMAT_WITH_ENUMS;
   }
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;

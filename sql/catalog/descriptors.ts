@@ -18,8 +18,8 @@ import type { Owned } from './roles/rights.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import type { Analyses, TableStatistics } from './statistics.ts';
 import type { Family } from './family.ts';
-import type { DomainDefinition } from '../types/made-types.ts';
-import { domainType, namedRowType } from '../types/made-types.ts';
+import type { DomainDefinition, RangeDefinition } from '../types/made-types.ts';
+import { domainType, madeRangeType, namedRowType } from '../types/made-types.ts';
 import type { ColumnGroup, ColumnTuning } from './tuning.ts';
 import type { IndexMethod } from './operator-classes.ts';
 import type { OverloadsDescriptor, RoutineDescriptor, TriggerDescriptor } from './routines.ts';
@@ -295,6 +295,8 @@ export interface TypeDescriptor extends Enumeration, Owned {
   readonly version: number;
   readonly comment?: string | undefined;
   readonly domain?: DomainDefinition | undefined;
+  /** Of a range type, and of its multirange type. */
+  readonly ranges?: RangeDefinition | undefined;
   /** Of a composite type. */
   readonly attributes?: readonly Attribute[] | undefined;
   /** Their ids are never used again. */
@@ -495,9 +497,10 @@ const madeTypes = new WeakMap<TypeDescriptor, SqlType>();
 export function typeOf(descriptor: TypeDescriptor): SqlType {
   let type = madeTypes.get(descriptor);
   if (type === undefined) {
-    const { id: oid, schema, name, labels, domain, attributes } = descriptor;
+    const { id: oid, schema, name, labels, domain, attributes, ranges } = descriptor;
     if (domain !== undefined) type = domainType({ ...domain, oid, schema, name });
     else if (attributes !== undefined) type = namedRowType({ oid, schema, name }, attributes);
+    else if (ranges !== undefined) type = madeRangeType(ranges, schema, oid);
     else type = typeOfCatalog(oid, { schema, name, labels });
     madeTypes.set(descriptor, type);
   }

@@ -1,7 +1,7 @@
 /** The types that a descriptor has within it: of its columns or attributes, its base type, those that its expressions name. */
-import { madeTypesIn, partsOf } from '../types/made-types.ts';
+import { isMadeRange, madeTypesIn, partsOf } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { ColumnDescriptor, Descriptor } from './descriptors.ts';
+import type { ColumnDescriptor, Descriptor, IndexDescriptor } from './descriptors.ts';
 import { typeOf } from './descriptors.ts';
 
 export function typesHeldBy(holder: Descriptor | undefined): readonly SqlType[] {
@@ -10,6 +10,7 @@ export function typesHeldBy(holder: Descriptor | undefined): readonly SqlType[] 
       return [
         ...holder.columns.flatMap(({ type, defaultTypes = [] }) => [type, ...defaultTypes]),
         ...holder.checks.flatMap(({ types = [] }) => types),
+        ...holder.indexes.flatMap(rangeTypesOf),
       ];
     case 'view':
       return holder.columns.map(({ type }) => type);
@@ -18,6 +19,12 @@ export function typesHeldBy(holder: Descriptor | undefined): readonly SqlType[] 
     default:
       return [];
   }
+}
+
+/** Those of the catalog that its expressions make values of. */
+export function rangeTypesOf({ columns }: IndexDescriptor): readonly SqlType[] {
+  const types = columns.flatMap(({ expression }) => expression?.type ?? []);
+  return types.filter(isMadeRange);
 }
 
 /** Ids of the composite types, tables and views whose rows are somewhere within these. */

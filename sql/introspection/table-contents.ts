@@ -48,7 +48,7 @@ import {
   operatorFamilyRows,
 } from '../catalog/system/type-rows.ts';
 import { otherClassRows, otherFamilyRows } from './class-rows.ts';
-import { builtInRangeRows } from '../catalog/system/range-rows.ts';
+import { builtInRangeRows, madeRangeRows } from '../catalog/system/range-rows.ts';
 import {
   configurationRows,
   dictionaryRows,
@@ -124,7 +124,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_description: [ofSchema(descriptionRows)],
   pg_enum: [ofSchema(enumRows)],
   pg_extension: [ofSchema(extensionRows)],
-  pg_range: [ofServer(builtInRangeRows)],
+  pg_range: [ofServer(builtInRangeRows), ofSchema(madeRangeRows)],
   pg_index: [ofRelations(indexRows)],
   pg_inherits: [ofRelations(inheritanceRows)],
   pg_init_privs: [ofSchema(firstPrivilegeRows)],

@@ -7,7 +7,14 @@ import type { ColumnOptions } from './ast-partition.ts';
 export type TypeDefinition =
   | { readonly kind: 'enum'; readonly labels: readonly string[] }
   | { readonly kind: 'composite'; readonly attributes: readonly AttributeDefinition[] }
+  | { readonly kind: 'range'; readonly options: readonly RangeOption[] }
   | WrittenDomain;
+
+export interface RangeOption {
+  readonly name: string;
+  /** Also where it is the name of a function or collation. */
+  readonly value: TypeName;
+}
 
 export interface CollatedTypeName {
   readonly type: TypeName;

@@ -37,9 +37,18 @@ export abstract class EnumGrammar extends OwnTypeGrammar {
           },
         },
         {
+          GATE: () => this.isNext(K.as) && this.isSecond(K.range),
+          ALT: () => {
+            this.CONSUME2(K.as);
+            this.CONSUME(K.range);
+            const options = this.SUBRULE(this.rangeOptions);
+            return { kind: 'create type', name, definition: { kind: 'range', options }, position };
+          },
+        },
+        {
           ALT: () => {
             this.SUBRULE(this.skipRest);
-            return { kind: 'unsupported', phrase: 'CREATE TYPE of a range or base type', position };
+            return { kind: 'unsupported', phrase: 'CREATE TYPE of a base type', position };
           },
         },
       ]);

@@ -5,6 +5,7 @@ import type {
   AttributeDefinition,
   CollatedTypeName,
   DomainChange,
+  RangeOption,
   WrittenDomain,
 } from './ast-types.ts';
 import type { QualifiedName } from './ast.ts';
@@ -12,6 +13,7 @@ import type { Rule } from './grammar-base.ts';
 import { PartitionGrammar } from './grammar-partition.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
+import { valueOf } from './grammar-base.ts';
 
 export abstract class OwnTypeGrammar extends PartitionGrammar {
   protected readonly collateClause: Rule<QualifiedName> = this.RULE(
@@ -27,6 +29,24 @@ export abstract class OwnTypeGrammar extends PartitionGrammar {
     (): CollatedTypeName => {
       const type = this.SUBRULE(this.typeName);
       return { type, collation: this.OPTION(() => this.SUBRULE(this.collateClause)) };
+    },
+  );
+
+  protected readonly rangeOptions: Rule<RangeOption[]> = this.RULE(
+    'rangeOptions',
+    (): RangeOption[] => {
+      const options: RangeOption[] = [];
+      this.CONSUME(T.LeftParen);
+      this.AT_LEAST_ONE_SEP({
+        SEP: T.Comma,
+        DEF: () => {
+          const name = valueOf(this.CONSUME(T.ColumnLabel));
+          this.CONSUME(T.Equals);
+          options.push({ name, value: this.SUBRULE(this.typeName) });
+        },
+      });
+      this.CONSUME(T.RightParen);
+      return options;
     },
   );
 

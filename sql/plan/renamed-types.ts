@@ -1,13 +1,20 @@
 /** Expressions that the catalog keeps, once a type has another name, other labels or fields: they mean what they did. */
 import type { BindContext } from '../binder/bind-context.ts';
 import { isBuiltInType, typesOf } from '../catalog/type-names.ts';
-import type { Expr, StringLiteral, TypeName } from '../parser/ast.ts';
+import type { Expr, FunctionCall, StringLiteral, TypeName } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { must } from '../../src/base/assert.ts';
 import { keepsLabels } from '../types/enumeration.ts';
-import { holdsType, isSameLayout, madeName, valueAsNow, withTypeNow } from '../types/made-types.ts';
+import {
+  holdsType,
+  isMadeRange,
+  isSameLayout,
+  madeName,
+  valueAsNow,
+  withTypeNow,
+} from '../types/made-types.ts';
 import { decodeText, encodeText } from '../types/text-format.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 
@@ -18,12 +25,24 @@ export function withTypeSchemas(expr: Expr, types: readonly SqlType[]): Expr {
     if (Array.isArray(node)) return node.map(change);
     if (typeof node !== 'object' || node === null) return node;
     if (!isTypeName(node)) {
-      return Object.fromEntries(Object.entries(node).map(([key, part]) => [key, change(part)]));
+      const parts = Object.entries(node).map(([key, part]): [string, unknown] => [
+        key,
+        change(part),
+      ]);
+      const made = types.find((type) => makesRange(node, type));
+      return { ...Object.fromEntries(parts), ...(made && { schema: madeName(made)?.schema }) };
     }
     const found = isBuiltInType(node) ? undefined : find(node.schema, node.name);
     return { ...node, schema: (found && madeName(found)?.schema) ?? node.schema };
   };
   return change(expr) as Expr;
+}
+
+/** Whether it is a call of the function that has the name of a range type. */
+function makesRange(node: object, type: SqlType): node is FunctionCall {
+  const { kind, schema, name } = node as Partial<FunctionCall>;
+  const made = kind === 'function call' && isMadeRange(type) ? madeName(type) : undefined;
+  return made !== undefined && made.name === name && made.schema === (schema ?? made.schema);
 }
 
 /** `labels`: as the binder has found them in the text. */
@@ -39,6 +58,7 @@ export function withTypeRenamed(
   const change = (node: unknown): unknown => {
     if (Array.isArray(node)) return node.map(change);
     if (typeof node !== 'object' || node === null) return node;
+    if (makesRange(node, before)) return { ...node, schema: now.schema, args: change(node.args) };
     if (isTypeName(node)) {
       const isMeant = node.name === old.name && node.schema === old.schema;
       return isMeant ? { ...node, schema: now.schema, name: now.name } : node;

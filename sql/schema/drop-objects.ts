@@ -41,6 +41,7 @@ import { dropStatistics } from './column-groups.ts';
 import { dependentsOfRoutine } from './routines/routine-changes.ts';
 import { removeRoutine, shownRoutine } from './routines/stored-routines.ts';
 import { isOwnable } from '../catalog/descriptors.ts';
+import { isMultirange } from './range-types.ts';
 
 export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void> {
   if (statement.objectType === 'schema') {
@@ -241,6 +242,7 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
   const dependents = objects
     .filter((object) => object.kind !== 'sequence' || object.ownedBy === undefined)
     .filter(({ id }) => !isFixedOid(id))
+    .filter((object) => object.kind !== 'type' || !isMultirange(object))
     .filter(
       (object) => object.kind !== 'table' || !gone.has(object.family?.places?.[0]?.parentId ?? 0),
     )

@@ -14,6 +14,7 @@ import type { SchemaEditor } from './schema-change.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { operatorClassOf } from './index-methods.ts';
 import { outputName } from '../binder/output-name.ts';
+import { rangeMadeBy } from './named-types.ts';
 
 export function* indexColumnsOf(
   editor: SchemaEditor,
@@ -27,7 +28,7 @@ export function* indexColumnsOf(
   }
   const columns: IndexColumn[] = [];
   for (const element of elements.map(withCollateOutside)) {
-    const { type, ...value } = indexedValue(editor, table, element);
+    const { type, ...value } = yield* indexedValue(editor, table, element);
     const { descending, nullsFirst = descending } = element;
     const collation = element.collation && (yield* findCollation(editor, element.collation, type));
     const isOfValue = collation?.oid === collationOf(type);
@@ -50,18 +51,22 @@ export function namesOfElements(elements: readonly IndexElement[]): string[] {
   });
 }
 
-function indexedValue(
+function* indexedValue(
   editor: SchemaEditor,
   table: TableDescriptor,
   element: IndexElement,
-): Pick<IndexColumn, 'columnId' | 'expression'> & { readonly type: SqlType } {
+): Steps<Pick<IndexColumn, 'columnId' | 'expression'> & { readonly type: SqlType }> {
   const name = nameOfElement(element);
   if (name !== undefined) {
     const column = table.columns.find((each) => each.name === name && !each.isHidden);
     if (column !== undefined) return { columnId: column.id, type: column.type };
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${name}" does not exist`);
   }
-  const expression = editor.ports.expressions.indexExpression(must(element.expr), table);
+  const expr = must(element.expr);
+  // From then on the index holds this type, as that of its expression.
+  const range = yield* rangeMadeBy(editor, expr);
+  const checks = range ? [...table.checks, { name: '', sql: '', types: [range] }] : table.checks;
+  const expression = editor.ports.expressions.indexExpression(expr, { ...table, checks });
   const { type } = expression;
   // ORDER BY would find its own expression here, and take the index for an order that it has not.
   if (type.collation?.isExplicit === true && type.collation.locale !== undefined) {

@@ -13,7 +13,7 @@ import type { AlterType, CreateType, Drop, ObjectMove } from '../parser/ast-sche
 import type { QualifiedName } from '../parser/ast.ts';
 import { TYPES_OF_EXTENSIONS, isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName, typeByName } from '../types/sql-type.ts';
+import { displayName, subtypeOf, typeByName } from '../types/sql-type.ts';
 import { alterAttributes, defineAttributes } from './composite-types.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
@@ -23,35 +23,36 @@ import { changeOwner, ownedByUser } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-change.ts';
 import { dependentsOf, dropType, shownType } from './type-dependents.ts';
+import { defineRange, isMultirange } from './range-types.ts';
 
 export function* createType(editor: SchemaEditor, statement: CreateType): Steps<void> {
   const { name } = statement.name;
   const schema = yield* editor.creationSchema(statement.name);
   yield* mustBeFree(editor, schema, name);
   const id = yield* editor.newObjectId();
-  const own = yield* defined(editor, id, statement);
-  yield* editor.takeName(schema, typeKeyName(name), { kind: 'type', id });
+  const own = yield* defined(editor, { id, schema }, statement);
   const owned = yield* ownedByUser(editor, 'T', schema);
-  yield* editor.writeType({
-    kind: 'type',
-    id,
-    schema,
-    name,
-    version: 1,
-    labels: [],
-    ...own,
-    ...owned,
-  });
+  const multirange = own.ranges?.multirange;
+  for (const made of [{ oid: id, name }, ...(multirange === undefined ? [] : [multirange])]) {
+    if (made === multirange) yield* mustBeFree(editor, schema, made.name);
+    yield* editor.takeName(schema, typeKeyName(made.name), { kind: 'type', id: made.oid });
+    const base = { kind: 'type', id: made.oid, schema, name: made.name, version: 1 } as const;
+    yield* editor.writeType({ ...base, labels: [], ...own, ...owned });
+  }
 }
 
 function* defined(
   editor: SchemaEditor,
-  id: number,
+  { id, schema }: Pick<TypeDescriptor, 'id' | 'schema'>,
   { name, definition }: CreateType,
 ): Steps<Partial<TypeDescriptor>> {
   switch (definition.kind) {
     case 'enum':
       return { labels: yield* defineLabels(editor, id, definition.labels) };
+    case 'range':
+      return {
+        ranges: yield* defineRange(editor, { id, schema, name: name.name }, definition.options),
+      };
     case 'composite':
       return yield* defineAttributes(editor, definition.attributes);
     case 'domain':
@@ -94,7 +95,8 @@ export function* alterType(editor: SchemaEditor, statement: AlterType): Steps<vo
   switch (change.kind) {
     case 'add value':
     case 'rename value':
-      if ((domain ?? attributes) !== undefined || isFixedOid(type.id)) throw wrongKind();
+      if ((domain ?? attributes ?? type.ranges) !== undefined || isFixedOid(type.id))
+        throw wrongKind();
       return yield* alterLabels(editor, type, change);
     case 'attributes':
       if (attributes === undefined) throw wrongKind();
@@ -149,7 +151,7 @@ function* moveType(editor: SchemaEditor, type: TypeDescriptor, move: ObjectMove)
   if (move.kind === 'owner to') return yield* changeOwner(editor, type, move.name);
   const isRenamed = move.kind === 'rename';
   // Only a schema that is renamed takes the type of an extension along.
-  if (isRenamed && isFixedOid(type.id)) {
+  if (isRenamed && (isFixedOid(type.id) || type.ranges !== undefined)) {
     throw notSupported(`renaming type ${type.name} is not supported`);
   }
   const name = isRenamed ? move.name.name : type.name;
@@ -237,6 +239,7 @@ export function* dropTypes(
     if (statement.objectType === 'domain' && type.domain === undefined) throw notDomain(name);
     yield* editor.mustLetDrop(type);
     if (isFixedOid(type.id)) throw belongsToExtension(type);
+    if (isMultirange(type)) throw belongsToRange(editor, type);
     found.push(type);
   }
   const [only] = found;
@@ -249,6 +252,15 @@ export function* dropTypes(
   }
   yield* dropDependents(editor, target, dependents, statement.cascade);
   for (const type of found) yield* dropType(editor, type);
+}
+
+function belongsToRange(editor: SchemaEditor, type: TypeDescriptor): SqlError {
+  const [own, range] = [typeOf(type), subtypeOf(typeOf(type))].map((of) => shownType(editor, of));
+  return new SqlError(
+    SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
+    `cannot drop type ${own} because type ${range} requires it`,
+    { hint: `You can drop type ${range} instead.` },
+  );
 }
 
 function belongsToExtension({ name }: TypeDescriptor): SqlError {

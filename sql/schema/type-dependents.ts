@@ -15,6 +15,9 @@ import type { SchemaEditor } from './schema-change.ts';
 import { holdersOf, tellHolders } from './type-holders.ts';
 import { readersAsDependents } from './view-changes.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
+import { rangeTypesOf } from '../catalog/held-types.ts';
+import { dropOneIndex } from './drop-index.ts';
+import { multirangeOfType } from './range-types.ts';
 
 /** `gone`: what is dropped itself. */
 export function* dependentsOf(
@@ -25,7 +28,9 @@ export function* dependentsOf(
   const on = `type ${shownType(editor, typeOf(type))}`;
   // NB: views that read the columns, too, are gone by the time these are dropped.
   const views = yield* readersAsDependents(editor, type, on, gone);
-  return [...views, ...(yield* holdersAsDependents(editor, type, gone))];
+  const multirange = yield* multirangeOfType(editor, type);
+  const others = multirange === undefined ? [] : yield* dependentsOf(editor, multirange, gone);
+  return [...others, ...views, ...(yield* holdersAsDependents(editor, type, gone))];
 }
 
 export function* holdersAsDependents(
@@ -88,6 +93,12 @@ function partsOfTable(editor: SchemaEditor, table: TableDescriptor, meant: Meant
     });
     found.push({ what: `constraint ${name} on ${of}`, on, drop });
   }
+  for (const index of table.indexes) {
+    const on = meant(rangeTypesOf(index));
+    const what = index.isConstraint ? `constraint ${index.name} on ${of}` : `index ${index.name}`;
+    if (on !== undefined)
+      found.push({ what, on, drop: () => dropOneIndex(editor, table, index, true) });
+  }
   return found;
 }
 
@@ -146,4 +157,6 @@ export function* dropType(editor: SchemaEditor, { id }: TypeDescriptor): Steps<v
   yield* catalog.removeName(type.schema, typeKeyName(type.name));
   yield* catalog.remove(id);
   yield* tellHolders(editor, type, undefined);
+  const multirange = yield* multirangeOfType(editor, type);
+  if (multirange !== undefined) yield* dropType(editor, multirange);
 }

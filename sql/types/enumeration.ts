@@ -49,19 +49,16 @@ export function enumOidOf(oid: number): number {
   return oid >= ENUM_ARRAYS && oid < 2 * ENUM_ARRAYS ? oid - ENUM_ARRAYS : oid;
 }
 
-/** Enum types, and those of extensions. */
-export function isOfCatalog({ name, oid }: Pick<SqlType, 'name' | 'oid'>): boolean {
-  return name === 'enum' || isFixedOid(oid);
+/** Enum types, range types that somebody made, and those of extensions. */
+export function isOfCatalog({ name, oid, enumeration }: SqlType): boolean {
+  return name === 'enum' || enumeration !== undefined || isFixedOid(oid);
 }
 
 /** Types that say more than their OID: rows, enum types, domains, and arrays of them. Nothing is remembered by their OIDs. */
-export function hasOwnParts({ name, oid, element, domain }: SqlType): boolean {
+export function hasOwnParts(type: SqlType): boolean {
+  const { name, element, domain } = type;
   if (domain !== undefined) return true;
-  return (
-    isOfCatalog({ name, oid }) ||
-    name === 'record' ||
-    (element !== undefined && hasOwnParts(element))
-  );
+  return isOfCatalog(type) || name === 'record' || (element !== undefined && hasOwnParts(element));
 }
 
 /** In the order of their codes. */

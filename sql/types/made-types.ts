@@ -7,7 +7,8 @@
  */
 import type { Datum } from './datum.ts';
 import type { RecordField, SqlType } from './sql-type.ts';
-import { arrayOf, withoutDomain } from './sql-type.ts';
+import { arrayOf, multirangeTypeOf, withoutDomain } from './sql-type.ts';
+import { must } from '../../src/base/assert.ts';
 
 export interface DomainCheck {
   readonly oid: number;
@@ -39,6 +40,28 @@ export interface MadeName {
 }
 
 export type Domain = DomainDefinition & MadeName;
+
+/** What CREATE TYPE ... AS RANGE says. The two types are in one schema; the subtype is a built-in one. */
+export interface RangeDefinition {
+  readonly subtype: SqlType;
+  readonly range: Omit<MadeName, 'schema'>;
+  readonly multirange: Omit<MadeName, 'schema'>;
+}
+
+/** The one of the two that has the OID. */
+export function madeRangeType(ranges: RangeDefinition, schema: string, oid: number): SqlType {
+  const { subtype, range, multirange } = ranges;
+  const enumeration = { schema, name: range.name, labels: [] };
+  const type: SqlType = {
+    name: 'range',
+    oid: range.oid,
+    modifier: -1,
+    subtype,
+    multirange,
+    enumeration,
+  };
+  return oid === range.oid ? type : must(multirangeTypeOf(type));
+}
 
 export function domainType(domain: Domain): SqlType {
   return { ...domain.base, domain };
@@ -175,4 +198,9 @@ export function isSameLayout(a: SqlType, b: SqlType): boolean {
       return other !== undefined && other.id === id && isSameLayout(type, other.type);
     })
   );
+}
+
+/** A range or multirange type of the catalog: a function has its name. */
+export function isMadeRange({ subtype, enumeration, domain }: SqlType): boolean {
+  return subtype !== undefined && enumeration !== undefined && domain === undefined;
 }

@@ -70,6 +70,8 @@ export interface SqlType {
   readonly element?: SqlType;
   /** Of a range: the type of its bounds. Of a multirange: that of its ranges. */
   readonly subtype?: SqlType;
+  /** Of a range type of the catalog: its multirange type. */
+  readonly multirange?: { readonly oid: number; readonly name: string };
   /** Of rows. */
   readonly fields?: readonly RecordField[];
   /** Of a composite type, and of rows of a table or view: its name, and where that is. */
@@ -77,7 +79,7 @@ export interface SqlType {
   readonly schema?: string;
   /** Of a domain; all else is as of its base type, `oid` too: see `typeOid`. */
   readonly domain?: Domain;
-  /** Of types that the catalog keeps: enum types, and citext. */
+  /** Of types that the catalog keeps: enum and range types, and those of extensions. */
   readonly enumeration?: Enumeration;
   /** Of texts; missing: they are compared by code points, and nothing says so. */
   readonly collation?: TypeCollation;
@@ -289,9 +291,10 @@ const CATALOG_FACTS_BY_OID = new Map(
 
 function factsOf(type: SqlType): TypeFacts {
   const { name, oid } = type;
-  if (name === 'enum') {
+  if (name === 'enum' || (type.subtype !== undefined && isOfCatalog(type))) {
     const display = quoteIdentifier(enumerationOf(type).name);
-    return { category: 'E', isPreferred: false, length: 4, display, array: ENUM_ARRAYS + oid };
+    const [category, length] = name === 'enum' ? (['E', 4] as const) : (['R', -1] as const);
+    return { category, isPreferred: false, length, display, array: ENUM_ARRAYS + oid };
   }
   if (type.relation !== undefined) {
     const display = quoteIdentifier(type.relation);
@@ -364,7 +367,7 @@ export function catalogNameOf(type: SqlType): string {
     case 'opaque':
     case 'range':
     case 'multirange':
-      return factsOf(type).display;
+      return type.enumeration?.name ?? factsOf(type).display;
     case 'module':
       return moduleOf(type).name;
     default:
@@ -491,7 +494,10 @@ export function boundTypeOf(type: SqlType): SqlType {
 }
 
 export function multirangeTypeOf(range: SqlType): SqlType | undefined {
-  return MULTIRANGES.find(({ subtype }) => subtype?.oid === range.oid);
+  const { multirange: made } = range;
+  if (made === undefined) return MULTIRANGES.find(({ subtype }) => subtype?.oid === range.oid);
+  const enumeration = { ...enumerationOf(range), name: made.name };
+  return { name: 'multirange', oid: made.oid, modifier: -1, subtype: range, enumeration };
 }
 
 export function isArrayType(type: SqlType): boolean {

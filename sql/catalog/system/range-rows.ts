@@ -3,9 +3,18 @@ import { MULTIRANGES, boundTypeOf, subtypeOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { SystemRow } from './system-row.ts';
 import { collationOf, operatorClassOf } from './type-facts.ts';
+import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
+import { typeOf } from '../descriptors.ts';
 
 export function builtInRangeRows(): Iterable<SystemRow> {
   return MULTIRANGES.map(rangeRow);
+}
+
+export function madeRangeRows({ types }: SchemaSnapshot): Iterable<SystemRow> {
+  return types
+    .map(typeOf)
+    .filter(({ name, domain }) => name === 'multirange' && !domain)
+    .map(rangeRow);
 }
 
 function rangeRow(multirange: SqlType): SystemRow {

@@ -149,7 +149,7 @@ function checkedFlags(flags: Datum): string {
 }
 
 /** The functions that have the names of a multirange type and of its range type. */
-function constructorsOf(multirange: SqlType): FunctionEntry[] {
+export function constructorsOf(multirange: SqlType): FunctionEntry[] {
   const range = subtypeOf(multirange);
   const bound = subtypeOf(range);
   const order = new BoundOrder(range);

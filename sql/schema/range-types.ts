@@ -1,0 +1,97 @@
+/** CREATE TYPE ... AS RANGE: what the descriptors of a range type and of its multirange type both say. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { TypeDescriptor } from '../catalog/descriptors.ts';
+import { noOperatorClass } from '../catalog/operator-classes.ts';
+import { resolveTypeName } from '../catalog/type-names.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { RangeOption } from '../parser/ast-types.ts';
+import type { TypeName } from '../parser/ast.ts';
+import { madeTypesIn } from '../types/made-types.ts';
+import type { RangeDefinition } from '../types/made-types.ts';
+import { categoryOf, displayName, withModifier } from '../types/sql-type.ts';
+import { truncateName } from '../types/text-format.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { isComparable } from '../types/compare.ts';
+
+/** `subtype_diff` helps only PostgreSQL's kind of index. */
+const OPTIONS = ['subtype', 'subtype_diff', 'multirange_type_name', 'collation'];
+const OPTIONS_NOT_THERE = ['canonical', 'subtype_opclass'];
+
+export function* defineRange(
+  editor: SchemaEditor,
+  { id: oid, schema, name }: Pick<TypeDescriptor, 'id' | 'schema' | 'name'>,
+  options: readonly RangeOption[],
+): Steps<RangeDefinition> {
+  const given = optionsByName(options);
+  const written = given.get('subtype');
+  if (written === undefined) {
+    throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'type attribute "subtype" is required');
+  }
+  const subtype = withModifier(resolveTypeName(written, yield* editor.typesFor(written)), -1);
+  if (madeTypesIn([subtype]).length > 0 || (subtype.element ?? subtype).name === 'reg') {
+    throw notSupported(
+      `ranges of type ${displayName(subtype)} are not supported`,
+      'Use a built-in type.',
+    );
+  }
+  if (!isComparable(subtype)) {
+    const hint =
+      'You must specify an operator class for the range type ' +
+      'or define a default operator class for the subtype.';
+    throw noOperatorClass('btree', subtype, undefined).with({ hint });
+  }
+  const collation = given.get('collation')?.name;
+  if (collation !== undefined && categoryOf(subtype) !== 'S') {
+    const message = 'range collation specified but subtype does not support collation';
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
+  }
+  if (collation !== undefined && !['C', 'POSIX', 'default'].includes(collation)) {
+    throw notSupported('ranges in the order of a language are not supported');
+  }
+  const multirange = given.get('multirange_type_name');
+  if ((multirange?.schema ?? schema) !== schema) {
+    throw notSupported('a multirange type in another schema than its range type is not supported');
+  }
+  const derived = name.includes('range')
+    ? name.replace('range', 'multirange')
+    : `${name}_multirange`;
+  return {
+    subtype,
+    range: { oid, name },
+    multirange: {
+      oid: yield* editor.newObjectId(),
+      name: multirange?.name ?? truncateName(derived),
+    },
+  };
+}
+
+function optionsByName(options: readonly RangeOption[]): ReadonlyMap<string, TypeName> {
+  const given = new Map<string, TypeName>();
+  for (const { name, value } of options) {
+    if (OPTIONS_NOT_THERE.includes(name))
+      throw notSupported(`${name} of a range type is not supported`);
+    if (!OPTIONS.includes(name)) {
+      throw new SqlError(SQLSTATE.SYNTAX_ERROR, `type attribute "${name}" not recognized`);
+    }
+    if (given.has(name))
+      throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'conflicting or redundant options');
+    given.set(name, value);
+  }
+  return given;
+}
+
+/** It comes and goes with its range type. */
+export function isMultirange({ id, ranges }: TypeDescriptor): boolean {
+  return ranges?.multirange.oid === id;
+}
+
+/** Undefined for what is no range type. */
+export function* multirangeOfType(
+  editor: SchemaEditor,
+  type: TypeDescriptor,
+): Steps<TypeDescriptor | undefined> {
+  if (type.ranges === undefined || isMultirange(type)) return undefined;
+  const found = yield* editor.ports.catalog.descriptorInTxn(type.ranges.multirange.oid);
+  return found?.kind === 'type' ? found : undefined;
+}
