@@ -9,6 +9,7 @@ import type { ObjectNames, ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './socket-address.ts';
 import type { PartitionHooks } from './partition-functions.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
+import type { RecordField } from '../types/sql-type.ts';
 
 /** Sequences, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {
@@ -141,6 +142,16 @@ export interface NotificationHooks {
 
 export type BackendSignal = 'cancel' | 'terminate';
 
+export type TextRow = readonly (string | null)[];
+
+export interface QueryResult {
+  readonly columns: readonly RecordField[];
+  readonly rows: readonly TextRow[];
+}
+
+/** It says the texts of queries, and is given their results. */
+export type QueryingWork<T> = Generator<string, T, QueryResult>;
+
 export interface EvalContext extends ReadContext {
   readonly objectNames: CatalogAnswers;
   /** Start of the statement, microseconds since 2000-01-01 UTC. `transactionMicros` is what now() says. */
@@ -192,6 +203,8 @@ export interface EvalContext extends ReadContext {
   changeSetting(name: string, value: string | null, isLocal: boolean): string;
   /** What a function of a user gives; its rows as an array. */
   callRoutine(call: RoutineCall, args: readonly Datum[]): Datum;
+  /** What the work gives. It is done once, however often the expression is evaluated. */
+  withQueries<T>(work: () => QueryingWork<T>): T;
   readonly sequences: SequenceHooks;
   readonly advisory: AdvisoryHooks;
   /**

@@ -1,5 +1,5 @@
 /**
- * Functions of extensions that are built in: uuid-ossp, pgcrypto, and the reset of pg_stat_statements.
+ * Functions of extensions that are built in: uuid-ossp, pgcrypto, tablefunc, and the reset of pg_stat_statements.
  * They are there whether or not CREATE EXTENSION has been said.
  */
 import { SqlError } from '../errors/sql-error.ts';
@@ -17,6 +17,7 @@ import { ARMOR_HEADERS, ENCRYPTION_FUNCTIONS } from './crypto/encryption-functio
 import type { SetEntry } from './set-functions.ts';
 import { TRIGRAM_FAMILY } from './families/trigrams.ts';
 import { isHstoreFunction } from './families/hstore.ts';
+import { NORMAL_RAND, QUERYING_SETS } from './tablefunc/table-functions.ts';
 
 const VOLATILE = { volatility: 'volatile' } as const;
 /** From 1582-10-15 to 2000-01-01, in units of 100 ns. */
@@ -141,7 +142,7 @@ export const EXTENSION_FUNCTIONS: readonly FunctionEntry[] = [
   ...ENCRYPTION_FUNCTIONS,
   ...RESETS,
 ];
-export const EXTENSION_SETS: readonly SetEntry[] = [ARMOR_HEADERS];
+export const EXTENSION_SETS: readonly SetEntry[] = [ARMOR_HEADERS, NORMAL_RAND, ...QUERYING_SETS];
 const NAMES = new Set(
   [...EXTENSION_FUNCTIONS, ...EXTENSION_SETS, ...(TRIGRAM_FAMILY.functions ?? [])]
     .map(({ name }) => name)

@@ -44,6 +44,7 @@ export const EXTENSIONS: ReadonlyMap<string, Extension> = new Map([
   ],
   ['pgcrypto', { version: '1.3', comment: 'cryptographic functions' }],
   ['plpgsql', { version: '1.0', comment: 'PL/pgSQL procedural language' }],
+  ['tablefunc', { version: '1.0', comment: 'rows as columns, trees in tables, normal numbers' }],
   ['unaccent', { version: '1.1', comment: 'text search dictionary that removes accents' }],
   ['uuid-ossp', { version: '1.1', comment: 'generate universally unique identifiers (UUIDs)' }],
 ]);

@@ -115,4 +115,5 @@ export const NO_SESSION: EvalContext = {
   blockingPids: noSession,
   sleep: noSession,
   callRoutine: noSession,
+  withQueries: noSession,
 };

@@ -42,6 +42,7 @@ import { bytesIn } from '../catalog/temporary/temporary-rows.ts';
 import { tableIdOf } from '../../src/kv/keyspace.ts';
 import type { KvReads } from '../../src/kv/kv-client.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
+import type { QueryingWork } from '../functions/eval-context.ts';
 
 const COMPUTED_MAX = 1000;
 /** Longer is as good as for ever, and more than a timer takes. */
@@ -296,6 +297,10 @@ export class SessionEvalContext implements EvalContext {
     this.#ctx.block.isFresh = false;
     changeSetting(this.#ctx, name, value ?? undefined, isLocal);
     return this.#ctx.settings.show(name);
+  }
+
+  withQueries<T>(work: () => QueryingWork<T>): T {
+    return this.#ctx.routines.withQueries(work, this.reads);
   }
 
   callRoutine(call: RoutineCall, args: readonly Datum[]): Datum {

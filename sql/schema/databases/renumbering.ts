@@ -1,6 +1,6 @@
 /**
  * Stored descriptors with other ids, for the copy of a database. Nothing is known of their kinds: a number is taken for the
- * id of a descriptor where it is one of the template's, and its field is called `id` or `oid`, or ends in `Id`, `Ids`,
+ * id of a descriptor where it is one of the template's, and its field is called `id`, `oid` or `routine`, or ends in `Id`, `Ids`,
  * `Oid` or `Oids`. So that is how fields that refer to other descriptors have to be called. Columns and indexes, whose ids
  * count within their table, are told by their names too. OIDs of all that has no descriptor stay as they are.
  */
@@ -9,7 +9,7 @@ import { enumOidOf } from '../../types/enumeration.ts';
 /** New ids by old ones. */
 export type Renumbering = ReadonlyMap<number, number>;
 
-const OF_OBJECT = /^(id|oid)$|(Id|Oid)s?$/;
+const OF_OBJECT = /^(id|oid|routine)$|(Id|Oid)s?$/;
 const WITHIN_TABLE = /^next|([cC]olumn|[iI]ndex)Ids?$/;
 /** Fields whose values have an `id` that counts within their table or type. */
 const PARTS = new Set(['columns', 'fields', 'primary', 'indexes']);

@@ -38,6 +38,8 @@ import { commitBlock, endUndone } from '../statements/transaction-statements.ts'
 import type { TransactionBlock } from '../transaction-block.ts';
 import { bindHeld, holds, planHeld } from './held-bindings.ts';
 import { runPlanned, runUtility } from './nested-statements.ts';
+import type { QueryingWork } from '../../functions/eval-context.ts';
+import { NestedQueries } from './nested-queries.ts';
 
 /** Calls within each other. */
 const DEPTH_MAX = 1000;
@@ -58,6 +60,7 @@ export class RoutineRunner implements RoutineHost {
   readonly #ctx: SessionContext;
   readonly #statements: StatementRunner;
   readonly #breather: Breather;
+  readonly #queries: NestedQueries;
   /** The innermost last. */
   readonly #running: Running[] = [];
   /** Of the statements that are at changing rows, and call routines meanwhile. */
@@ -71,6 +74,7 @@ export class RoutineRunner implements RoutineHost {
     this.#ctx = ctx;
     this.#statements = statements;
     this.#breather = new Breather(ctx);
+    this.#queries = new NestedQueries(ctx);
   }
 
   get isRunning(): boolean {
@@ -99,6 +103,15 @@ export class RoutineRunner implements RoutineHost {
   /** Within an expression. `reads`: what its statement reads. Rows come as an array. */
   call(call: RoutineCall, args: readonly Datum[], reads: KvReads | undefined): Datum {
     return once(call.routine.name, () => this.#call(call, args, reads, false));
+  }
+
+  /** The same for a function of the system that runs queries. */
+  withQueries<T>(work: () => QueryingWork<T>, reads: KvReads | undefined): T {
+    return once('queries', () => {
+      const evalContext = new SessionEvalContext(this.#ctx);
+      const caller = { evalContext, isVolatile: false, reads, isOneOfMany: false };
+      return this.#queries.answer(work(), caller, this.heldBytes());
+    });
   }
 
   perform(call: RoutineCall, args: readonly Datum[], mayCommit: boolean): Steps<Datum> {

@@ -1,0 +1,87 @@
+/** Queries that a function of the system is given as texts (tablefunc): run as those of a stable function of a user are. */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { Variables } from '../../binder/variables.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
+import { rowBytes } from '../../exec/memory-budget.ts';
+import { Breather } from '../../exec/operator.ts';
+import type { QueryResult, QueryingWork, TextRow } from '../../functions/eval-context.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { HeldBytes, NestedRows, StatementText } from '../../routines/host.ts';
+import { inStatement, outcomeOf } from '../../routines/statement.ts';
+import { encodeText } from '../../types/text-format.ts';
+import { parsedText } from '../run/long-texts.ts';
+import { plannedOf } from '../run/planned-runner.ts';
+import type { SessionContext } from '../session-context.ts';
+import { planHeld } from './held-bindings.ts';
+import type { Caller } from './nested-statements.ts';
+import { runPlanned } from './nested-statements.ts';
+
+/** Such functions within the queries of each other. */
+const DEPTH_MAX = 8;
+const NO_VARIABLES: Variables = { types: [], conflict: 'use_column', named: () => undefined };
+
+export class NestedQueries {
+  readonly #ctx: SessionContext;
+  readonly #breather: Breather;
+  #depth = 0;
+
+  constructor(ctx: SessionContext) {
+    this.#ctx = ctx;
+    this.#breather = new Breather(ctx);
+  }
+
+  /** `held`: all rows count until the work has ended. */
+  *answer<T>(work: QueryingWork<T>, caller: Caller, held: HeldBytes): Steps<T> {
+    if (this.#depth >= DEPTH_MAX) {
+      throw new SqlError(SQLSTATE.STATEMENT_TOO_COMPLEX, 'stack depth limit exceeded', {
+        hint: `Functions that are given queries may lie ${DEPTH_MAX} deep in each other.`,
+      });
+    }
+    this.#depth++;
+    try {
+      let step = work.next();
+      while (step.done !== true) {
+        if (this.#breather.isDue()) yield* this.#breather.giveWay();
+        step = work.next(yield* inStatement(this.#result(step.value, caller, held), step.value));
+      }
+      return step.value;
+    } finally {
+      this.#depth--;
+      held.reset();
+    }
+  }
+
+  *#result(text: string, caller: Caller, held: HeldBytes): Steps<QueryResult> {
+    const rows: TextRow[] = [];
+    const opening = this.#open(text, caller);
+    const { columns = [] } = yield* outcomeOf(opening, Infinity, function* (row, fields) {
+      const texts = yield* evaluating(() =>
+        fields.map(({ type }, i) => {
+          const value = row[i] ?? null;
+          return value === null ? null : encodeText(type, value, caller.evalContext);
+        }),
+      );
+      held.add(rowBytes(texts));
+      rows.push(texts);
+    });
+    return { columns, rows };
+  }
+
+  *#open(text: string, caller: Caller): Steps<NestedRows> {
+    const ctx = this.#ctx;
+    const [parsed, ...more] = parsedText(ctx, text);
+    if (parsed === undefined || more.length > 0 || plannedOf(parsed.statement) === undefined) {
+      throw notSupported('this function takes one query, and no other statement');
+    }
+    const plan = (): Steps<Plan> => planOf(ctx, { text, parsed });
+    const variables = (): Variables => NO_VARIABLES;
+    const statement = { text, parsed, variables, plan, parameters: [], isInterleaved: false };
+    return yield* runPlanned(ctx, statement, caller);
+  }
+}
+
+function* planOf(ctx: SessionContext, statement: StatementText): Steps<Plan> {
+  return (yield* planHeld(ctx, statement, NO_VARIABLES)).value;
+}
