@@ -52,9 +52,16 @@ import { namedIfPrinted } from './named-oids.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { bindRoutineCall, withRoutines } from './routine-calls.ts';
 import { bindRangeConstructor } from './range-constructors.ts';
+import type { ResolveAggregate } from './derived-calls.ts';
+import { bindOwnAggregate, meansAggregate } from './derived-calls.ts';
 
 export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const ofRoutines = (routines: readonly RoutineDescriptor[]): Scalar => {
+    if (meansAggregate(binder, call, routines)) {
+      return bindOwnAggregate(binder, call, routines, (resolve) =>
+        bindAnyAggregate(binder, call, resolve),
+      );
+    }
     const bound = bindRoutineCall(binder, call, routines);
     refuseAggregateSyntax(binder, call);
     return bound;
@@ -73,14 +80,8 @@ function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const isSet = isSetFunctionName(name);
   const { over } = call;
   if (call.withinGroup.length > 0) return bindOrderedAggregate(binder, call);
-  if (isAggregateName(name)) {
-    if (over === undefined) return bindAggregate(binder, call);
-    return bindWindowCall(binder, call, over, () => {
-      const { aggregate, args, filter } = aggregateParts(binder, binder, call);
-      binder.ctx.calls(aggregate);
-      return { fn: aggregate, args, filter };
-    });
-  }
+  if (isAggregateName(name))
+    return bindAnyAggregate(binder, call, (types) => resolveAggregate(name, types));
   if (isWindowFunctionName(name)) {
     const bind = (): ReturnType<typeof windowParts> => windowParts(binder, call);
     if (over !== undefined) return bindWindowCall(binder, call, over, bind);
@@ -237,7 +238,12 @@ interface AggregateParts {
 }
 
 /** `inner` binds the arguments. */
-function aggregateParts(binder: ExprBinder, inner: ExprBinder, call: FunctionCall): AggregateParts {
+function aggregateParts(
+  binder: ExprBinder,
+  inner: ExprBinder,
+  call: FunctionCall,
+  resolve: ResolveAggregate,
+): AggregateParts {
   const { ctx } = binder;
   if (call.argNames.length > 0) {
     throw ctx.refused('named arguments of aggregates are not supported', call.position);
@@ -260,7 +266,7 @@ function aggregateParts(binder: ExprBinder, inner: ExprBinder, call: FunctionCal
       : undefinedFunction(`${name}()`).at(ctx.text, position);
   }
   const types = placed.map(({ scalar }) => scalar.type);
-  const aggregate = ctx.at(position, () => resolveAggregate(name, types));
+  const aggregate = ctx.at(position, () => resolve(types));
   if (aggregate.ofSorted !== undefined) throw missingOrder(ctx, call);
   const args = placed.map((arg, i) =>
     finishUnknown(ctx, {
@@ -310,10 +316,25 @@ function windowParts(
   return { fn, args, filter };
 }
 
-function bindAggregate(binder: ExprBinder, call: FunctionCall): Scalar {
+/** Over a group, or over a window. */
+function bindAnyAggregate(
+  binder: ExprBinder,
+  call: FunctionCall,
+  resolve: ResolveAggregate,
+): Scalar {
+  const { over } = call;
+  if (over === undefined) return bindAggregate(binder, call, resolve);
+  return bindWindowCall(binder, call, over, () => {
+    const { aggregate, args, filter } = aggregateParts(binder, binder, call, resolve);
+    binder.ctx.calls(aggregate);
+    return { fn: aggregate, args, filter };
+  });
+}
+
+function bindAggregate(binder: ExprBinder, call: FunctionCall, resolve: ResolveAggregate): Scalar {
   const { ctx, scope } = binder;
   const inner = binder.within(scope.in(AGGREGATE_ARGUMENT));
-  const { placed, aggregate, args, filter } = aggregateParts(binder, inner, call);
+  const { placed, aggregate, args, filter } = aggregateParts(binder, inner, call, resolve);
   ctx.calls(aggregate, 'aggregate');
   const orderBy = call.orderBy.map((item) => bindSortItem(inner, item));
   checkDistinctOrder(binder, call, placed, orderBy);

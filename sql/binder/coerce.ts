@@ -36,6 +36,7 @@ import { isSameLayout } from '../types/made-types.ts';
 import { ROW, callOf, rowOfType } from './call-of.ts';
 import { asBaseValue, checkedAs, isChecked } from './domain-values.ts';
 import { shippedOid } from '../types/search/shipped.ts';
+import { byOwnCast } from './own-casts.ts';
 
 /** An expression with the place that errors about it point at. */
 export interface Placed {
@@ -144,7 +145,9 @@ function converted(
     return isCollated ? { ...typed, type: { ...typed.type, collation } } : typed;
   }
   const cast = findCast(from, to, context);
-  return cast === undefined ? undefined : applyCast(ctx, scalar, cast);
+  if (cast !== undefined) return applyCast(ctx, scalar, cast);
+  const own = byOwnCast(ctx, scalar, to, context);
+  return own && converted(ctx, { scalar: own, position }, to, context);
 }
 
 function coerceUnknown(

@@ -55,6 +55,7 @@ import { checkedAs } from './domain-values.ts';
 import { BIT } from '../types/modules/bit-string.ts';
 import { isExtensionOperator } from '../functions/extension-functions.ts';
 import { rowVariable } from './variables.ts';
+import { withOwnOperators } from './derived-calls.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -103,9 +104,9 @@ export class ExpressionBinder implements ExprBinder {
       case 'column ref':
         return bindColumnRef(this, expr);
       case 'unary':
-        return this.#unary(expr);
+        return withOwnOperators(this, expr, () => this.#unary(expr));
       case 'binary':
-        return this.#binary(expr);
+        return withOwnOperators(this, expr, () => this.#binary(expr));
       case 'not':
         return {
           kind: 'not',
@@ -253,6 +254,7 @@ export class ExpressionBinder implements ExprBinder {
     for (; first.kind === 'binary'; first = first.left) {
       const isOfSystem = first.schema === undefined || first.schema === 'pg_catalog';
       if (!isOfSystem && !isExtensionOperator(first.operator)) {
+        if (first !== expr) break;
         throw this.ctx.refused('operators of other schemas are not supported', first.position);
       }
       chain.push(first);

@@ -68,7 +68,8 @@ export class QueryNotes {
     this.#changes.set(name, { schema });
   }
 
-  routine(call: FunctionCall, routine: RoutineDescriptor): void {
+  /** `call`: the call or operation that names it. */
+  routine(call: object, routine: RoutineDescriptor): void {
     this.#routines.set(routine.id, routine);
     this.#changes.set(call, { schema: routine.schema });
   }

@@ -13,7 +13,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isAggregateName } from '../functions/aggregates.ts';
 import { isExtensionFunction } from '../functions/extension-functions.ts';
-import type { ResolvedSetFunction, ScalarImpl } from '../functions/function-types.ts';
+import type { ResolvedSetFunction } from '../functions/function-types.ts';
 import { isScalarFunctionName, isSetFunctionName } from '../functions/scalar-functions.ts';
 import { isWindowFunctionName } from '../functions/window-functions.ts';
 import type { Expr, FunctionCall, FunctionTable } from '../parser/ast.ts';
@@ -32,6 +32,7 @@ import { checkArgumentNames } from './named-arguments.ts';
 import { chooseRoutine } from './routine-choice.ts';
 import { Scope } from './scope.ts';
 import { addSetCall } from './set-calls.ts';
+import { routineScalar, signatureOf } from './routine-scalars.ts';
 
 type Routines = readonly RoutineDescriptor[];
 
@@ -151,36 +152,8 @@ export function bindRoutineCall(
   return inlined(binder, call, args) ?? routineScalar(ctx, call, args);
 }
 
-function routineScalar(ctx: BindContext, call: RoutineCall, args: readonly Scalar[]): Scalar {
-  const { isStrict, volatility } = call.routine;
-  ctx.runs(volatility);
-  const impl: ScalarImpl = (values, evalContext) => evalContext.callRoutine(call, values);
-  return {
-    kind: 'call',
-    type: call.result,
-    fn: { ...signatureOf(call, args), isStrict, impl },
-    args,
-  };
-}
-
 function isOpen({ oid, fields = [] }: SqlType): boolean {
   return oid === RECORD.oid && fields.length === 0;
-}
-
-function signatureOf(
-  call: RoutineCall,
-  args: readonly Scalar[],
-): Omit<ResolvedSetFunction, 'rows'> {
-  const { schema, name, volatility } = call.routine;
-  return {
-    // NB: with its schema, so that nobody takes it for one of the system.
-    name: `${schema}.${name}`,
-    routine: call.routine,
-    argTypes: args.map(({ type }) => type),
-    argCasts: args.map(() => undefined),
-    resultType: call.result,
-    volatility,
-  };
 }
 
 /** One that gives a value gives it as its only row. */

@@ -59,7 +59,8 @@ export function chooseRoutine(
     return name === undefined ? displayName(type) : `${name} => ${displayName(type)}`;
   });
   const signature = `${shown}(${list.join(', ')})`;
-  if (choice.kind !== 'found' || hasTwin) throw noChoice(word, signature, choice.kind === 'none');
+  if (choice.kind !== 'found' || hasTwin)
+    throw noChoice(word === 'aggregate' ? 'function' : word, signature, choice.kind === 'none');
   const { routine, declared, places, isSpread } = choice.overload;
   if (routine.word !== word) throw wrongWord(word, signature);
   const close = (type: DeclaredType): SqlType =>

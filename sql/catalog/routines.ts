@@ -6,6 +6,7 @@
 import type { Volatility } from '../functions/function-types.ts';
 import type {
   ParameterMode,
+  RoutineWord,
   TriggerEvent,
   TriggerFiring,
   TriggerTiming,
@@ -14,6 +15,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../types/sql-type.ts';
 import type { ConstraintTiming } from './descriptors.ts';
 import type { Owned } from './roles/rights.ts';
+import type { Derivation, Folding } from './derived-routines.ts';
 
 export interface RoutineParameter {
   readonly name?: string | undefined;
@@ -23,13 +25,13 @@ export interface RoutineParameter {
   readonly defaultSql?: string | undefined;
 }
 
-export interface RoutineDescriptor extends Owned {
+export interface RoutineDescriptor extends Owned, Derivation {
   readonly kind: 'routine';
   readonly id: number;
   readonly schema: string;
   readonly name: string;
   readonly version: number;
-  readonly word: 'function' | 'procedure';
+  readonly word: Exclude<RoutineWord, 'routine'>;
   readonly parameters: readonly RoutineParameter[];
   /** With several parameters that give something, `record`. */
   readonly result: SqlType;
@@ -90,6 +92,8 @@ export interface RoutineCall {
   readonly types: readonly SqlType[];
   /** Of a value, or of each row. */
   readonly result: SqlType;
+  /** Of an aggregate, whose one argument is then what has been gathered. */
+  readonly folding?: Folding;
 }
 
 /** Routines have names of their own, as types and collations have. */

@@ -44,6 +44,7 @@ import { TEXT_LIST_FUNCTIONS } from './text-lists.ts';
 import { UNICODE_FUNCTIONS } from './unicode-functions.ts';
 import { takingArray } from './variadic.ts';
 import { FAMILIES } from './families/all-families.ts';
+import { OPERATOR_FUNCTIONS } from './operator-functions.ts';
 
 const SCALARS = byName<FunctionEntry>([
   ...ARRAY_FUNCTIONS,
@@ -63,6 +64,7 @@ const SCALARS = byName<FunctionEntry>([
   ...JSON_FUNCTIONS,
   ...ADVISORY_FUNCTIONS,
   ...ENUM_FUNCTIONS,
+  ...OPERATOR_FUNCTIONS,
   ...STORED_SIZE_FUNCTIONS,
   ...PATH_FUNCTIONS,
   ...EXTENSION_FUNCTIONS,

@@ -68,6 +68,12 @@ import {
 import { inheritanceRows, partitionedTableRows } from './family-rows.ts';
 import { extensionMemberRows } from './extension-members.ts';
 import { columnGroupRows } from './statistics-rows.ts';
+import {
+  aggregateRows,
+  derivedDependencyParts,
+  ownCastRows,
+  ownOperatorRows,
+} from './derived-rows.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -108,7 +114,9 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_attribute: [ofRelations(columnRows), ofTypes(attributeRows)],
   pg_auth_members: [ofRoles(memberRows)],
   pg_authid: [ofRoles(roleRows)],
-  pg_cast: [ofServer(castRows)],
+  pg_aggregate: [ofSchema(aggregateRows)],
+  pg_cast: [ofServer(castRows), ofSchema(ownCastRows)],
+  pg_operator: [ofSchema(ownOperatorRows)],
   pg_class: [ofRelations(classRows), ofTypes(compositeClassRows)],
   pg_collation: [ofServer(collationRows), ofSchema(madeCollationRows)],
   pg_constraint: [ofRelations(constraintRows), ofTypes(domainConstraintRows)],
@@ -116,6 +124,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_db_role_setting: [ofRoles(roleSettingRows)],
   pg_default_acl: [ofSchema(defaultPrivilegeRows)],
   pg_depend: [
+    derivedDependencyParts,
     ofSchema(extensionMemberRows),
     ofSchema(extensionDependencyRows),
     ofRelations(dependencyRows),

@@ -3,13 +3,20 @@ import type { Expr, FunctionCall, Identifier, QualifiedName, TypeName } from './
 import type { FunctionName } from './ast-roles.ts';
 import type { ObjectMove } from './ast-schema.ts';
 import type { ResetVariable, SetVariable } from './ast-statement.ts';
+import type { CreateDerived } from './ast-derived.ts';
 
 /** Those that change the catalog. */
 export type RoutineStatement =
-  CreateRoutine | AlterRoutine | DropRoutine | CreateTrigger | RenameTrigger | DropTrigger;
+  | CreateDerived
+  | CreateRoutine
+  | AlterRoutine
+  | DropRoutine
+  | CreateTrigger
+  | RenameTrigger
+  | DropTrigger;
 
-/** 'routine' is either. */
-export type RoutineWord = 'function' | 'procedure' | 'routine';
+/** 'routine' is any of the first two, or an aggregate. */
+export type RoutineWord = 'function' | 'procedure' | 'routine' | 'aggregate' | 'operator' | 'cast';
 /** 'table': a column of RETURNS TABLE. */
 export type ParameterMode = 'in' | 'out' | 'inout' | 'variadic' | 'table';
 

@@ -7,13 +7,12 @@ import type {
   ParameterDefinition,
   ParameterMode,
   RoutineOption,
-  RoutineWord,
   TypeOfColumn,
 } from './ast-routine.ts';
 import type { Statement } from './ast-statement.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
-import { TriggerGrammar } from './grammar-trigger.ts';
+import { DerivedGrammar } from './grammar-derived.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 
@@ -23,15 +22,19 @@ const OBJECTS: ReadonlySet<TokenType> = new Set([
   K.function,
   K.procedure,
   K.routine,
+  K.aggregate,
+  K.cast,
   K.trigger,
   K.constraint,
 ]);
 /** What may follow a type of one word. */
 const BEHIND_TYPES: ReadonlySet<TokenType> = new Set([K.array, K.default]);
 
-export abstract class RoutineGrammar extends TriggerGrammar {
+export abstract class RoutineGrammar extends DerivedGrammar {
   /** Behind CREATE, ALTER or DROP. */
   protected isRoutineSecond(): boolean {
+    // Not OPERATOR CLASS or FAMILY.
+    if (this.isSecond(K.operator)) return ![K.class, K.family].includes(this.LA(3).tokenType);
     return OBJECTS.has(this.LA(this.isSecond(K.or) ? 4 : 2).tokenType);
   }
 
@@ -46,6 +49,9 @@ export abstract class RoutineGrammar extends TriggerGrammar {
           return this.OR1([
             { ALT: () => this.SUBRULE(this.createRoutine, opening) },
             { ALT: () => this.SUBRULE(this.createTrigger, opening) },
+            { ALT: () => this.SUBRULE(this.createAggregate, opening) },
+            { ALT: () => this.SUBRULE(this.createOperator, { ARGS: [position] }) },
+            { ALT: () => this.SUBRULE(this.createCast, { ARGS: [position] }) },
           ]);
         },
       },
@@ -355,8 +361,8 @@ export abstract class RoutineGrammar extends TriggerGrammar {
   protected readonly alterRoutine: Rule<Statement, [position: number]> = this.RULE(
     'alterRoutine',
     (position: number): Statement => {
-      const word = this.SUBRULE(this.functionWord) as RoutineWord;
-      const target = this.SUBRULE(this.functionName);
+      const word = this.SUBRULE(this.routineWord);
+      const target = this.SUBRULE(this.routineTarget, { ARGS: [word] });
       const move = this.OPTION({
         GATE: () => !this.isNext(K.set) || this.isSecond(K.schema),
         DEF: () => this.SUBRULE(this.objectMove),
@@ -373,12 +379,12 @@ export abstract class RoutineGrammar extends TriggerGrammar {
   protected readonly dropRoutine: Rule<Statement, [position: number]> = this.RULE(
     'dropRoutine',
     (position: number): Statement => {
-      const word = this.SUBRULE(this.functionWord) as RoutineWord;
+      const word = this.SUBRULE(this.routineWord);
       const ifExists = this.SUBRULE(this.ifExists);
       const targets: FunctionName[] = [];
       this.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
-        DEF: () => targets.push(this.SUBRULE(this.functionName)),
+        DEF: () => targets.push(this.SUBRULE(this.routineTarget, { ARGS: [word] })),
       });
       const cascade = this.SUBRULE(this.dropBehavior);
       return { kind: 'drop routine', word, ifExists, targets, cascade, position };

@@ -99,8 +99,7 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
     case 'function':
     case 'procedure':
     case 'routine': {
-      const word = objectType === 'aggregate' ? undefined : objectType;
-      const own = word && (yield* findRoutine(editor, word, { name: named, args: statement.args }));
+      const own = yield* findRoutine(editor, objectType, { name: named, args: statement.args });
       if (own === undefined) {
         yield* keep(CLASS.function, yield* findFunction(editor, { ...statement, objectType }));
         return;

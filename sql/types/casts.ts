@@ -132,6 +132,11 @@ export function mustFindCast(from: SqlType, to: SqlType, context: CastContext): 
   return cast;
 }
 
+/** Whether a cast that is made for the one context applies in the other. */
+export function isAllowedIn(least: CastContext, context: CastContext): boolean {
+  return RANK[context] >= RANK[least];
+}
+
 export function canCoerce(from: SqlType, to: SqlType, context: CastContext): boolean {
   if (from.oid === to.oid || from.name === 'unknown') return true;
   return RANK[context] >= neededRank(from, to);

@@ -22,9 +22,8 @@ export function* findRoutine(
 ): Steps<RoutineDescriptor | undefined> {
   const named = yield* routinesNamed(editor, name.schema, name.name);
   const shown = shownName(name);
-  const isOfWord = (routine: RoutineDescriptor): boolean =>
-    word === 'routine' || routine.word === word;
-  if (args === undefined || args === '*') {
+  const isOfWord = (routine: RoutineDescriptor): boolean => isMeantBy(word, routine);
+  if (args === undefined) {
     const [found, ...others] = named.filter(isOfWord);
     const isTwin = (other: RoutineDescriptor): boolean =>
       found !== undefined && areSameTypes(inputTypes(other), inputTypes(found));
@@ -36,7 +35,7 @@ export function* findRoutine(
   if (named.length === 0) return undefined;
   const types = yield* withNamesInTxn(editor, (names) => {
     try {
-      return args.map((type) => bindDeclaredType(contextIn('', names), type));
+      return (args === '*' ? [] : args).map((type) => bindDeclaredType(contextIn('', names), type));
     } catch (error) {
       throw error instanceof SqlError ? error.unplaced() : error;
     }
@@ -53,7 +52,10 @@ export function* findRoutine(
   );
   if (found === undefined || isOfWord(found)) return found;
   const signature = `${shown}(${types.map(displayName).join(', ')})`;
-  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${signature} is not a ${word}`);
+  throw new SqlError(
+    SQLSTATE.WRONG_OBJECT_TYPE,
+    `${signature} is not ${word === 'aggregate' ? 'an' : 'a'} ${word}`,
+  );
 }
 
 export function* routinesIn(
@@ -64,8 +66,11 @@ export function* routinesIn(
   const all = schemas.length === 0 ? [] : yield* ports.catalog.all();
   return all
     .filter((each) => each.kind === 'routine')
-    .filter(
-      (routine) =>
-        schemas.includes(routine.schema) && (word === 'routine' || routine.word === word),
-    );
+    .filter((routine) => schemas.includes(routine.schema) && isMeantBy(word, routine));
+}
+
+/** An aggregate is a function, too. */
+function isMeantBy(word: RoutineWord, routine: RoutineDescriptor): boolean {
+  if (word === 'routine') return routine.word !== 'operator' && routine.word !== 'cast';
+  return routine.word === word || (word === 'function' && routine.word === 'aggregate');
 }

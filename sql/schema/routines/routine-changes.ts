@@ -26,6 +26,18 @@ function* mustRoutine(
   if (found !== undefined) return found;
   const { name, args } = target;
   if (name.schema !== undefined) yield* editor.mustSchema(name.schema);
+  if (word === 'operator' || word === 'cast') {
+    const types = typeof args === 'object' ? args.map((type) => type.name) : [];
+    throw word === 'cast'
+      ? new SqlError(
+          SQLSTATE.UNDEFINED_OBJECT,
+          `cast from type ${types.join(' to type ')} does not exist`,
+        )
+      : new SqlError(
+          SQLSTATE.UNDEFINED_FUNCTION,
+          `operator does not exist: ${types.toSpliced(-1, 0, name.name).join(' ')}`,
+        );
+  }
   const parts = name.schema === undefined ? [name.name] : [name.schema, name.name];
   yield* findFunction(editor, { objectType: word, name: parts, on: undefined, args });
   throw notSupported(`changing ${word} ${name.name} of the system is not supported`);
@@ -72,6 +84,11 @@ export function* dropRoutines(editor: SchemaEditor, statement: DropRoutine): Ste
   for (const target of statement.targets) {
     const found = yield* routineToDrop(editor, statement, target);
     if (found === undefined) continue;
+    if (statement.word === 'function' && found.word === 'aggregate') {
+      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${found.name}" is an aggregate function`, {
+        hint: 'Use DROP AGGREGATE to drop aggregate functions.',
+      });
+    }
     yield* editor.mustLetDrop(found, { kind: found.word, name: found.name });
     routines.push(found);
   }

@@ -7,9 +7,10 @@ import type { OverloadsDescriptor, RoutineDescriptor } from '../../catalog/routi
 import { inputTypes, routineKeyName, routineSignature } from '../../catalog/routines.ts';
 import { enumOidOf } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { typeOid } from '../../types/sql-type.ts';
+import { displayName, typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
+import { calleeIds } from '../../catalog/derived-routines.ts';
 
 export function* findOverloads(
   { ports: { catalog } }: SchemaEditor,
@@ -52,13 +53,17 @@ export function* twinOf(
 
 /** As messages name it: `function f(integer)`. */
 export function shownRoutine(editor: SchemaEditor, routine: RoutineDescriptor): string {
-  return `function ${routineSignature(routine, editor.shown(routine))}`;
+  const { word } = routine;
+  if (word === 'cast') return `cast from ${inputTypes(routine).map(displayName).join(' to ')}`;
+  const signature = routineSignature(routine, editor.shown(routine));
+  if (word !== 'operator') return `function ${signature}`;
+  return `operator ${routine.parameters.length === 1 ? signature.replace('(', '(NONE,') : signature}`;
 }
 
 export function* addRoutine(editor: SchemaEditor, routine: RoutineDescriptor): Steps<void> {
   yield* editor.writeType(routine);
   yield* changeOverloads(editor, routine, (ids) => [...ids, routine.id]);
-  for (const id of typeIdsOf(routine)) yield* editor.ports.catalog.writeUse(id, routine.id);
+  for (const id of usedIds(routine)) yield* editor.ports.catalog.writeUse(id, routine.id);
 }
 
 /** It keeps its types. */
@@ -70,6 +75,9 @@ export function* replaceRoutine(
   const { id } = before;
   const after = { ...before, ...changes, id, version: before.version + 1 };
   yield* editor.writeType(after);
+  const [had, has] = [usedIds(before), usedIds(after)];
+  for (const used of had) if (!has.includes(used)) yield* editor.ports.catalog.removeUse(used, id);
+  for (const used of has) if (!had.includes(used)) yield* editor.ports.catalog.writeUse(used, id);
   if (after.schema !== before.schema || after.name !== before.name) {
     yield* changeOverloads(editor, before, (ids) => ids.filter((other) => other !== id));
     yield* changeOverloads(editor, after, (ids) => [...ids, id]);
@@ -83,7 +91,7 @@ export function* removeRoutine(editor: SchemaEditor, routine: RoutineDescriptor)
   if ((yield* catalog.descriptorInTxn(routine.id)) === undefined) return;
   yield* remove(editor, routine.id);
   yield* changeOverloads(editor, routine, (ids) => ids.filter((id) => id !== routine.id));
-  for (const id of typeIdsOf(routine)) yield* catalog.removeUse(id, routine.id);
+  for (const id of usedIds(routine)) yield* catalog.removeUse(id, routine.id);
 }
 
 function* remove({ ports: { catalog, txn, lock } }: SchemaEditor, id: number): Steps<void> {
@@ -124,9 +132,13 @@ export function* routinesTaking(
 }
 
 /** Of the descriptors of the types and relations whose values it takes or gives. */
-export function typeIdsOf({ parameters, result }: RoutineDescriptor): readonly number[] {
-  const ids = [result, ...parameters.map(({ type }) => type)].map((type) =>
-    enumOidOf(typeOid(type)),
+export function typeIdsOf({ parameters, result, aggregate }: RoutineDescriptor): readonly number[] {
+  const ids = [result, aggregate?.stateType ?? result, ...parameters.map(({ type }) => type)].map(
+    (type) => enumOidOf(typeOid(type)),
   );
   return [...new Set(ids)].filter((id) => id >= FIRST_OBJECT_ID);
+}
+
+function usedIds(routine: RoutineDescriptor): readonly number[] {
+  return [...typeIdsOf(routine), ...calleeIds(routine)];
 }

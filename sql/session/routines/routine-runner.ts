@@ -40,6 +40,7 @@ import { bindHeld, holds, planHeld } from './held-bindings.ts';
 import { runPlanned, runUtility } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
+import { fold } from '../../routines/folding.ts';
 
 /** Calls within each other. */
 const DEPTH_MAX = 1000;
@@ -124,6 +125,7 @@ export class RoutineRunner implements RoutineHost {
     reads: KvReads | undefined,
     mayCommit: boolean,
   ): Steps<Datum> {
+    if (call.folding !== undefined) return yield* fold(this, call.folding, args[0] ?? null);
     const { id, name } = call.routine;
     const routine = id === ANONYMOUS_ID ? call.routine : yield* this.routine(id, name);
     const activation = activationOf(

@@ -53,6 +53,7 @@ import type { RoutineStatement } from '../../parser/ast-routine.ts';
 import { createRoutine } from '../../schema/routines/create-routine.ts';
 import { alterRoutine, dropRoutines } from '../../schema/routines/routine-changes.ts';
 import { makeEditor } from './session-editor.ts';
+import { createDerived } from '../../schema/routines/create-derived.ts';
 
 export type SchemaStatement =
   | RoleStatement
@@ -225,6 +226,10 @@ function apply(
       return dropObjects(editor, statement);
     case 'truncate':
       return truncate(editor, statement);
+    case 'create aggregate':
+    case 'create operator':
+    case 'create cast':
+      return createDerived(editor, statement);
     case 'create routine':
       return createRoutine(editor, statement);
     case 'alter routine':

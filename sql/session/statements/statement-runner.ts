@@ -308,6 +308,9 @@ export class StatementRunner {
       case 'drop':
       case 'truncate':
       case 'create routine':
+      case 'create aggregate':
+      case 'create operator':
+      case 'create cast':
       case 'alter routine':
       case 'drop routine':
       case 'create trigger':

@@ -1,0 +1,38 @@
+/** Casts that users have made: they are looked for where the system has none for the context. */
+import type { Scalar } from '../algebra/scalar.ts';
+import { CAST_NAME } from '../parser/ast-derived.ts';
+import type { CastContext } from '../types/casts.ts';
+import { isAllowedIn, mustFindCast } from '../types/casts.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { UNKNOWN, typeOid, withModifier } from '../types/sql-type.ts';
+import { encodeText } from '../types/text-format.ts';
+import type { BindContext } from './bind-context.ts';
+import { routineScalar } from './routine-scalars.ts';
+
+/** The value as one of `to`, but for its modifier. */
+export function byOwnCast(
+  ctx: BindContext,
+  value: Scalar,
+  to: SqlType,
+  context: CastContext,
+): Scalar | undefined {
+  const from = value.type;
+  const found = ctx.catalog.routines?.(CAST_NAME.schema, CAST_NAME.name).find(({ parameters }) => {
+    return parameters.every(({ type }, i) => typeOid(type) === typeOid(i === 0 ? from : to));
+  });
+  if (found?.cast === undefined || !isAllowedIn(found.cast.context, context)) return undefined;
+  ctx.notes?.routine({}, found);
+  const type = withModifier(to, -1);
+  const { by } = found.cast;
+  if (by === undefined) {
+    const read = mustFindCast(UNKNOWN, type, 'explicit');
+    const apply: typeof read.apply = (datum, format) =>
+      read.apply(encodeText(from, datum, format), format);
+    const cast = { from, to: type, isRelabel: false, isImmutable: false, apply };
+    return { kind: 'cast', type, operand: value, cast };
+  }
+  const routine = ctx.catalog.byId(by.oid);
+  if (routine?.kind !== 'routine') return undefined;
+  ctx.catalog.dependOn?.(routine);
+  return routineScalar(ctx, { routine, types: [from], result: type }, [value]);
+}

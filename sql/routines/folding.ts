@@ -1,0 +1,74 @@
+/** An aggregate of a user over the rows that have been gathered for it, each step an evaluation of its own. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { Folding } from '../catalog/derived-routines.ts';
+import type { Compiled } from '../compile/frame.ts';
+import { NO_ROW } from '../compile/frame.ts';
+import { compileIn, frameOf } from '../compile/row-expressions.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { RoutineHost } from './host.ts';
+
+interface Fold {
+  readonly initial: Compiled | undefined;
+  readonly step: Compiled;
+  readonly final: Compiled;
+  /** By their first row: the frames of a window that only grows go on where the last has ended. */
+  readonly ended: WeakMap<ArrayValue, Progress>;
+}
+
+interface Progress {
+  count: number;
+  last: ArrayValue | undefined;
+  /** Undefined: the first value is to be it. */
+  state: Datum | undefined;
+}
+
+const folds = new WeakMap<Folding, Fold>();
+
+function foldOf(folding: Folding): Fold {
+  let fold = folds.get(folding);
+  if (fold === undefined) {
+    const { initial, step, final } = folding;
+    fold = {
+      initial: initial && compileIn(initial, []),
+      step: compileIn(step, []),
+      final: compileIn(final, []),
+      ended: new WeakMap(),
+    };
+    folds.set(folding, fold);
+  }
+  return fold;
+}
+
+/** `gathered`: an array with the arguments of each row; NULL where there is none. */
+export function* fold(host: RoutineHost, folding: Folding, gathered: Datum): Steps<Datum> {
+  const { initial, step, final, ended } = foldOf(folding);
+  const { isStrict } = folding;
+  const rows = ((gathered as ArrayValue | null)?.elements ?? []) as readonly ArrayValue[];
+  const value = (compiled: Compiled, parameters: readonly Datum[]): Datum =>
+    compiled(NO_ROW, frameOf(host.evalContext, parameters));
+  const next = (state: Datum | undefined, args: readonly Datum[]): Datum | undefined => {
+    if (isStrict && (state === null || args.includes(null))) return state;
+    return isStrict && state === undefined ? args[0] : value(step, [state ?? null, ...args]);
+  };
+  const [first] = rows;
+  const known = first && ended.get(first);
+  let progress = known !== undefined && rows[known.count - 1] === known.last ? known : undefined;
+  let result: Datum = null;
+  yield* host.repeat(() => {
+    if (progress === undefined) {
+      progress = { count: 0, last: undefined, state: initial && value(initial, []) };
+      return true;
+    }
+    const row = rows[progress.count];
+    if (row === undefined) {
+      result = value(final, [progress.state ?? null]);
+      if (first !== undefined) ended.set(first, progress);
+      return false;
+    }
+    progress.state = next(progress.state, row.elements);
+    progress.last = row;
+    progress.count++;
+    return true;
+  });
+  return result;
+}

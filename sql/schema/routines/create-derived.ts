@@ -1,0 +1,263 @@
+/** CREATE AGGREGATE, CREATE OPERATOR and CREATE CAST. What only helps PostgreSQL to plan is accepted, and not kept. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { bindDeclaredType } from '../../binder/declared-types.ts';
+import type { AggregateDefinition } from '../../catalog/derived-routines.ts';
+import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
+import { ROUTINE_DEFAULTS, isPolymorphic } from '../../catalog/routines.ts';
+import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
+import { contextIn } from '../../compile/row-expressions.ts';
+import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { resolveBinary, resolveUnary } from '../../functions/operators.ts';
+import type { CreateAggregate, CreateCast, CreateDerived } from '../../parser/ast-derived.ts';
+import type { CreateOperator, DefinitionOption } from '../../parser/ast-derived.ts';
+import { CAST_NAME } from '../../parser/ast-derived.ts';
+import type { ParameterDefinition } from '../../parser/ast-routine.ts';
+import type { TypeName } from '../../parser/ast.ts';
+import { parseExpression } from '../../parser/parse.ts';
+import { canCoerce } from '../../types/casts.ts';
+import { madeName, namedPart } from '../../types/made-types.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { categoryOf, displayName, isStringCategory, withModifier } from '../../types/sql-type.ts';
+import { decodeText } from '../../types/text-format.ts';
+import { withNamesInTxn } from '../names-in-txn.ts';
+import { ownedByUser } from '../roles/owners.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import { refuse } from '../schema-change.ts';
+import { mustCallee } from './callees.ts';
+import { invalidDefinition } from './routine-options.ts';
+import { addRoutine, areSameTypes, replaceRoutine, twinOf } from './stored-routines.ts';
+
+type Own = Pick<
+  RoutineDescriptor,
+  'word' | 'parameters' | 'result' | 'aggregate' | 'operator' | 'cast'
+>;
+
+export function* createDerived(editor: SchemaEditor, statement: CreateDerived): Steps<void> {
+  const isCast = statement.kind === 'create cast';
+  const schema = isCast ? 'pg_catalog' : yield* editor.creationSchema(statement.name);
+  const { name } = isCast ? CAST_NAME : statement.name;
+  const own = yield* defined(editor, statement);
+  const bodiless = {
+    language: 'sql',
+    body: '',
+    returnsSet: false,
+    volatility: 'immutable',
+  } as const;
+  const routine = { ...ROUTINE_DEFAULTS, ...bodiless, id: 0, schema, name, cost: 1, ...own };
+  const before = yield* twinOf(editor, routine);
+  if (before === undefined) {
+    const owned = yield* ownedByUser(editor, 'f', schema);
+    yield* addRoutine(editor, { ...routine, ...owned, id: yield* editor.newObjectId(schema) });
+    return;
+  }
+  if (statement.kind !== 'create aggregate' || !statement.orReplace) throw duplicate(routine);
+  yield* editor.mustOwn(before, { kind: 'function', name });
+  if (before.word !== 'aggregate') {
+    const detail = `"${name}" is a ${before.word}.`;
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, 'cannot change routine kind', { detail });
+  }
+  if (!areSameTypes([before.result], [own.result])) {
+    throw invalidDefinition('cannot change return type of existing function');
+  }
+  yield* replaceRoutine(editor, before, own);
+}
+
+function defined(editor: SchemaEditor, statement: CreateDerived): Steps<Own> {
+  switch (statement.kind) {
+    case 'create aggregate':
+      return aggregateOf(editor, statement);
+    case 'create operator':
+      return operatorOf(editor, statement);
+    case 'create cast':
+      return castOf(editor, statement);
+  }
+}
+
+function duplicate({ word, name, parameters }: RoutineDescriptor): SqlError {
+  if (word === 'cast') return duplicateCast(parameters.map(({ type }) => type));
+  const message =
+    word === 'operator'
+      ? `operator ${name} already exists`
+      : `function "${name}" already exists with same argument types`;
+  return new SqlError(SQLSTATE.DUPLICATE_FUNCTION, message);
+}
+
+function duplicateCast(types: readonly SqlType[]): SqlError {
+  const message = `cast from type ${types.map(displayName).join(' to type ')} already exists`;
+  return new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+}
+
+function typeOf(editor: SchemaEditor, written: ParameterDefinition['type']): Steps<SqlType> {
+  return withNamesInTxn(editor, (names) => {
+    try {
+      return withModifier(bindDeclaredType(contextIn('', names), written), -1);
+    } catch (error) {
+      throw error instanceof SqlError ? error.unplaced() : error;
+    }
+  });
+}
+
+function optionOf(
+  options: readonly DefinitionOption[],
+  ...names: string[]
+): DefinitionOption | undefined {
+  return options.findLast(({ name }) => names.includes(name));
+}
+
+/** Of a type or function, also where it is written as a string. */
+function nameOf(options: readonly DefinitionOption[], ...names: string[]): TypeName | undefined {
+  const { named, text } = optionOf(options, ...names) ?? {};
+  const parsed = text === undefined ? undefined : parseExpression(`NULL::${text}`);
+  return parsed?.kind === 'cast' ? parsed.type : named;
+}
+
+function required<T>(value: T | undefined, what: string): T {
+  if (value === undefined) throw invalidDefinition(`${what} must be specified`);
+  return value;
+}
+
+function* aggregateOf(editor: SchemaEditor, statement: CreateAggregate): Steps<Own> {
+  const { options } = statement;
+  const state = required(nameOf(options, 'stype', 'stype1'), 'aggregate stype');
+  const stepName = required(nameOf(options, 'sfunc', 'sfunc1'), 'aggregate sfunc');
+  const parameters = yield* aggregateParameters(editor, statement);
+  const types = parameters.map(({ type }) => type);
+  const stateType = yield* typeOf(editor, state);
+  if (isPolymorphic(stateType) && !types.some(isPolymorphic)) {
+    throw invalidDefinition('cannot determine transition data type');
+  }
+  const isPseudo = (type: SqlType): boolean => categoryOf(type) === 'P' && !isPolymorphic(type);
+  refuse([stateType, ...types].some(isPseudo), 'an aggregate with such a pseudo-type');
+  const step = yield* mustCallee(editor, stepName, [stateType, ...types]);
+  if (!areSameTypes([step.result], [stateType])) {
+    const wanted = displayName(stateType);
+    throw datatypeMismatch(`return type of transition function ${stepName.name} is not ${wanted}`);
+  }
+  const said = optionOf(options, 'initcond', 'initcond1');
+  const initial = said?.text ?? said?.named?.name;
+  if (initial !== undefined && !isPolymorphic(stateType))
+    decodeText(stateType, initial, FOLD_CONTEXT);
+  if (step.callee.isStrict && initial === undefined && types[0]?.oid !== stateType.oid) {
+    throw invalidDefinition(
+      'must not omit initial value when transition function is strict and transition type is not compatible with input type',
+    );
+  }
+  const extra = optionOf(options, 'finalfunc_extra');
+  const isFinalExtra = extra !== undefined && extra.text !== 'false';
+  const finalName = nameOf(options, 'finalfunc');
+  const finalTypes = [stateType, ...(isFinalExtra ? types : [])];
+  const final = finalName && (yield* mustCallee(editor, finalName, finalTypes));
+  const aggregate: AggregateDefinition = {
+    step: step.callee,
+    stateType,
+    initial,
+    final: final?.callee,
+    isFinalExtra,
+  };
+  return { word: 'aggregate', parameters, result: final?.result ?? stateType, aggregate };
+}
+
+function* aggregateParameters(
+  editor: SchemaEditor,
+  { parameters, options }: CreateAggregate,
+): Steps<RoutineParameter[]> {
+  if (parameters === undefined) {
+    const { text, named } = required(optionOf(options, 'basetype'), 'aggregate input type');
+    if ((text ?? named?.name)?.toLowerCase() === 'any') return [];
+    return [
+      {
+        mode: 'in',
+        type: yield* typeOf(editor, required(nameOf(options, 'basetype'), 'aggregate input type')),
+      },
+    ];
+  }
+  const found: RoutineParameter[] = [];
+  for (const { name, mode, type, default: value } of parameters) {
+    refuse(mode !== 'in' || value !== undefined, 'an aggregate with other than plain arguments');
+    found.push({ name, mode, type: yield* typeOf(editor, type) });
+  }
+  return found;
+}
+
+function* operatorOf(editor: SchemaEditor, { name, options }: CreateOperator): Steps<Own> {
+  const functionName = required(nameOf(options, 'function', 'procedure'), 'operator function');
+  const left = nameOf(options, 'leftarg');
+  const right = required(nameOf(options, 'rightarg'), 'operator right argument type');
+  const types: SqlType[] = [];
+  for (const each of left === undefined ? [right] : [left, right])
+    types.push(yield* typeOf(editor, each));
+  const { callee, result } = yield* mustCallee(editor, functionName, types);
+  if (isOfSystem(name.name, types)) {
+    const message = `an operator ${name.name} for types that one of the system takes is not supported`;
+    throw notSupported(message, 'Give it another name.');
+  }
+  const parameters = types.map((type) => ({ mode: 'in' as const, type }));
+  return { word: 'operator', parameters, result, operator: callee };
+}
+
+/** Those of the system come first. */
+function isOfSystem(symbol: string, [first, second]: readonly SqlType[]): boolean {
+  try {
+    if (first !== undefined && second !== undefined) resolveBinary(symbol, first, second);
+    else if (first !== undefined) resolveUnary(symbol, first);
+    return true;
+  } catch (error) {
+    if (error instanceof SqlError) return error.sqlState !== SQLSTATE.UNDEFINED_FUNCTION;
+    throw error;
+  }
+}
+
+function* castOf(editor: SchemaEditor, statement: CreateCast): Steps<Own> {
+  const { by, context } = statement;
+  const [from, to] = [yield* typeOf(editor, statement.from), yield* typeOf(editor, statement.to)];
+  yield* mustOwnEither(editor, from, to);
+  refuse(
+    [from, to].some((type) => categoryOf(type) === 'P' || type.domain),
+    'a cast of a pseudo-type or domain',
+  );
+  if (from.oid === to.oid) {
+    const message = 'source data type and target data type are the same';
+    throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
+  }
+  if (by === 'nothing')
+    throw notSupported('a cast WITHOUT FUNCTION is not supported', 'Write WITH INOUT.');
+  // Through text there is one already, which is used where it is allowed.
+  const isByText = isStringCategory(from) !== isStringCategory(to);
+  if (canCoerce(from, to, 'explicit') && !isByText) throw duplicateCast([from, to]);
+  const parameters = [from, to].map((type) => ({ mode: 'in' as const, type }));
+  if (by === 'inout') return { word: 'cast', parameters, result: to, cast: { context } };
+  refuse(
+    isByText,
+    'a cast to or from a text by a function',
+    'Write WITH INOUT, or call the function.',
+  );
+  refuse(
+    typeof by.args === 'object' && by.args.length !== 1,
+    'a cast function of several arguments',
+  );
+  const { callee, types, result } = yield* mustCallee(editor, by.name, [from]);
+  refuse(
+    callee.name !== undefined || types.some(isPolymorphic),
+    'a cast by this function',
+    'Call it in a function of your own.',
+  );
+  if (!areSameTypes([result], [to])) {
+    const message =
+      'return data type of cast function must match or be binary-coercible to target data type';
+    throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
+  }
+  return { word: 'cast', parameters, result: to, cast: { context, by: callee } };
+}
+
+function* mustOwnEither(editor: SchemaEditor, from: SqlType, to: SqlType): Steps<void> {
+  const rights = yield* editor.rights();
+  if (rights.isSuperuser) return;
+  for (const type of [from, to]) {
+    const made = madeName(namedPart(type));
+    const found = made && (yield* editor.ports.catalog.descriptorInTxn(made.oid));
+    if (found !== undefined && 'owner' in found && rights.owns(found)) return;
+  }
+  const message = `must be owner of type ${displayName(from)} or type ${displayName(to)}`;
+  throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
+}
