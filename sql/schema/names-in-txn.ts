@@ -8,7 +8,7 @@ import { CatalogMiss } from '../catalog/catalog-names.ts';
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
 import { asRelation, collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
 import { typeKeyName } from '../catalog/descriptors.ts';
-import { systemRelationInPath } from '../catalog/system/system-table.ts';
+import { systemRelationBehind, systemRelationInPath } from '../catalog/system/system-table.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
@@ -52,7 +52,7 @@ class NamesInTxn implements CatalogNames {
 
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
     const system = systemRelationInPath(this.#editor.ports.searchPath, schema, name);
-    return system ?? asRelation(this.#named(schema, name));
+    return system ?? asRelation(this.#named(schema, name)) ?? systemRelationBehind(schema, name);
   }
 
   readonly type: FindType = (schema, name) => {

@@ -15,7 +15,7 @@ import { moveRoutine } from './routines/routine-changes.ts';
 
 /** 42P06 for a name that is taken, 42939 for one that only schemas of the system have. */
 export function* mustBeFreeSchema(editor: SchemaEditor, name: string): Steps<void> {
-  if (yield* editor.ports.catalog.hasSchema(name)) {
+  if (!name.startsWith('pg_') && (yield* editor.ports.catalog.hasSchema(name))) {
     throw new SqlError(SQLSTATE.DUPLICATE_SCHEMA, `schema "${name}" already exists`);
   }
   if (!name.startsWith('pg_')) return;

@@ -9,7 +9,14 @@ import { createSchema } from './create-objects.ts';
 import { SchemaEditor } from './schema-change.ts';
 
 /** In the order in which they are made, so that one may name another that is written behind it. */
-const KINDS = ['create sequence', 'create table', 'create view', 'create index', 'grant'] as const;
+const KINDS = [
+  'create sequence',
+  'create table',
+  'create view',
+  'create index',
+  'create trigger',
+  'grant',
+] as const;
 
 type Element = Extract<Statement, { kind: (typeof KINDS)[number] }>;
 
@@ -41,7 +48,7 @@ export function* createSchemaWith(
 function asElement(statement: Statement): Element {
   if (KINDS.some((kind) => kind === statement.kind)) return statement as Element;
   throw syntaxError(
-    'CREATE SCHEMA can make sequences, tables, views and indexes, and grant privileges',
+    'CREATE SCHEMA can make sequences, tables, views, indexes and triggers, and grant privileges',
   );
 }
 
@@ -54,6 +61,7 @@ function placedIn(schema: string, element: Element): Element {
     );
   };
   if (element.kind === 'grant') return element;
-  if (element.kind === 'create index') return { ...element, table: placed(element.table) };
+  if (element.kind === 'create index' || element.kind === 'create trigger')
+    return { ...element, table: placed(element.table) };
   return { ...element, name: placed(element.name) };
 }

@@ -21,7 +21,7 @@ import { rightsOf } from '../catalog/roles/rights.ts';
 import { withRightsOf } from '../catalog/roles/rights-now.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
-import { systemRelationInPath } from '../catalog/system/system-table.ts';
+import { systemRelationBehind, systemRelationInPath } from '../catalog/system/system-table.ts';
 import { TxnCatalog } from '../catalog/txn-catalog.ts';
 import { NO_TYPES, isBuiltInType } from '../catalog/type-names.ts';
 import { enumOidOf, hasOwnParts } from '../types/enumeration.ts';
@@ -70,7 +70,7 @@ export function* findRelation(
   const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
   const system = systemRelationInPath(schemas, schema, name);
   if (system !== undefined) return system;
-  return asRelation(yield* findNamed(ctx, schema, name));
+  return asRelation(yield* findNamed(ctx, schema, name)) ?? systemRelationBehind(schema, name);
 }
 
 /** `name`: as the catalog has it, see `keyNameOf`. */
@@ -184,7 +184,11 @@ export class StatementNames implements CatalogNames, RightsPort {
     if (schema !== undefined && this.user?.canUse(schema) === false && this.hasSchema(schema)) {
       throw permissionDenied('schema', schema);
     }
-    return systemRelationInPath(searchPath, schema, name) ?? asRelation(this.#named(schema, name));
+    return (
+      systemRelationInPath(searchPath, schema, name) ??
+      asRelation(this.#named(schema, name)) ??
+      systemRelationBehind(schema, name)
+    );
   }
 
   /** Enum types and collations that the statement names, and the roles where rights were asked for. */

@@ -71,6 +71,14 @@ export function systemRelationInPath(
   return path.indexOf('pg_catalog') > first ? undefined : systemRelation('pg_catalog', name);
 }
 
+/** What a name stands for that no schema of the path has: one of pg_catalog, wherever the path names that. */
+export function systemRelationBehind(
+  schema: string | undefined,
+  name: string,
+): SystemRelation | undefined {
+  return schema === undefined ? systemRelation('pg_catalog', name) : undefined;
+}
+
 export function systemRelations(): readonly SystemRelation[] {
   return [...DEFINITIONS.values()].map(relationOf);
 }

@@ -21,7 +21,7 @@ import { createIndex } from '../../schema/create-objects.ts';
 import { dropObjects, truncate } from '../../schema/drop-objects.ts';
 import { changePolicies } from '../../schema/policies.ts';
 import type { NamedBuild } from '../../schema/index-build.ts';
-import { SchemaEditor } from '../../schema/schema-change.ts';
+import type { SchemaEditor } from '../../schema/schema-change.ts';
 import { renameSchema } from '../../schema/rename-schema.ts';
 import { alterSequence, createSequence } from '../../schema/sequence-change.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
