@@ -98,8 +98,11 @@ function ofRoles(rows: (roles: RolesDescriptor) => Iterable<SystemRow>): PartsOf
   return ({ roles }) => [{ origin: roles, id: 0, rows: () => rows(roles) }];
 }
 
-function ofSchema(rows: (schema: SchemaSnapshot) => Iterable<SystemRow>): PartsOf {
-  return (schema) => [{ origin: schema, id: 0, rows: () => rows(schema) }];
+/** NB: once for a table, whose parts are told apart by their origins. */
+function ofSchema(...all: readonly ((schema: SchemaSnapshot) => Iterable<SystemRow>)[]): PartsOf {
+  return (schema) => [
+    { origin: schema, id: 0, rows: () => all.flatMap((rows) => [...rows(schema)]) },
+  ];
 }
 
 /** The same in every schema. */
@@ -125,8 +128,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_default_acl: [ofSchema(defaultPrivilegeRows)],
   pg_depend: [
     derivedDependencyParts,
-    ofSchema(extensionMemberRows),
-    ofSchema(extensionDependencyRows),
+    ofSchema(extensionMemberRows, extensionDependencyRows),
     ofRelations(dependencyRows),
     ofTypes(typeDependencyRows),
   ],

@@ -263,9 +263,14 @@ export abstract class ChangeGrammar extends QueryGrammar {
           ALT: () => {
             const token = this.CONSUME(T.ColumnName);
             const name = valueOf(token);
-            const expr = this.OPTION(() =>
-              this.SUBRULE(this.callTail, { ARGS: [[name], token.startOffset] }),
-            );
+            const expr = this.OPTION(() => {
+              const parts = [name];
+              this.MANY(() => {
+                this.CONSUME(T.Dot);
+                parts.push(valueOf(this.CONSUME(T.ColumnLabel)));
+              });
+              return this.SUBRULE(this.callTail, { ARGS: [parts, token.startOffset] });
+            });
             return { column: expr === undefined ? name : undefined, expr };
           },
         },

@@ -25,8 +25,8 @@ import { incomparable, intervalSpan, trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/decimal.ts';
 import { moduleOf } from '../types/modules/all-modules.ts';
-import { keptAs, numericScale, characterLimit, elementOf, fieldsOf } from '../types/sql-type.ts';
-import { rescale } from '../types/decimal.ts';
+import { keptAs, characterLimit, elementOf, fieldsOf } from '../types/sql-type.ts';
+import { numericScale, rescale } from '../types/decimal.ts';
 import { JsonbNode } from '../types/json/jsonb-node.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import {

@@ -18,9 +18,7 @@ import type {
   StorageParameter,
 } from '../parser/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast.ts';
-import type { Collation } from '../types/collation.ts';
 import { checkLocale } from '../types/collation.ts';
-import type { SqlType } from '../types/sql-type.ts';
 import { TEXT } from '../types/sql-type.ts';
 import { dropColumn } from './columns-gone.ts';
 import type { Dependent } from './dependents.ts';
@@ -30,6 +28,7 @@ import { changeOwner, ownedByUser } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-change.ts';
 import { readersAsDependents, viewsOf } from './view-changes.ts';
+import { findCollation } from './find-collation.ts';
 
 const OPTIONS = new Set([
   'locale',
@@ -120,16 +119,6 @@ function read(
 
 function wrongDefinition(message: string): SqlError {
   return new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
-}
-
-/** Of the system, or made; 42704 if there is none. */
-export function* findCollation(
-  editor: SchemaEditor,
-  name: QualifiedName,
-  type: SqlType = TEXT,
-): Steps<Collation> {
-  const made = yield* editor.findCollation(name.schema, name.name);
-  return collationFor(name.name, type, made && collationOfDescriptor(made));
 }
 
 function* mustFind(editor: SchemaEditor, name: QualifiedName): Steps<CollationDescriptor> {

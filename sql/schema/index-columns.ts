@@ -9,7 +9,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { IndexElement } from '../parser/ast-change.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { findCollation } from './collations.ts';
+import { findCollation } from './find-collation.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { operatorClassOf } from './index-methods.ts';

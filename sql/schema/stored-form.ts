@@ -1,6 +1,7 @@
 /** Which changes of a column's type leave what is stored as it is. */
 import type { SqlType } from '../types/sql-type.ts';
-import { numericPrecision, numericScale, sameType, typeOid } from '../types/sql-type.ts';
+import { numericPrecision, numericScale } from '../types/decimal.ts';
+import { sameType, typeOid } from '../types/sql-type.ts';
 
 /** Every value of a column is one of the other type as well, and has the same form in rows and keys. */
 export function isOnlyWidened(from: SqlType, to: SqlType): boolean {

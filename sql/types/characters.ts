@@ -81,3 +81,20 @@ export function normalizeUuid(text: string): string | undefined {
   if (match?.[2] === undefined || (match[1] === '') !== (match[3] === '')) return undefined;
   return formatUuid(Buffer.from(match[2].replaceAll('-', ''), 'hex'));
 }
+
+/** Code point order. UTF-16 order differs only where a surrogate meets a unit from U+E000 up. */
+export function compareText(a: string, b: string): number {
+  const length = Math.min(a.length, b.length);
+  // Most pairs differ at once, which is sooner seen than asked (===) where a text is a slice or a concatenation.
+  for (let i = 0; i < length; i++) {
+    const x = a.charCodeAt(i);
+    const y = b.charCodeAt(i);
+    if (x === y) continue;
+    if (x >= 0xd800 && y >= 0xd800) {
+      const xIsSurrogate = x < 0xe000;
+      if (xIsSurrogate !== y < 0xe000) return xIsSurrogate ? 1 : -1;
+    }
+    return x - y;
+  }
+  return a.length - b.length;
+}

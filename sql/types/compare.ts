@@ -11,7 +11,7 @@ import type { Decimal } from './decimal.ts';
 import type { ArrayValue, Datum, Interval } from './datum.ts';
 import type { SqlType } from './sql-type.ts';
 import { must } from '../../src/base/assert.ts';
-import { lowerCase } from './characters.ts';
+import { compareText, lowerCase } from './characters.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { JsonbNode } from './json/jsonb-node.ts';
@@ -19,6 +19,8 @@ import { compareJsonb, jsonbKey } from './json/jsonb-order.ts';
 import { compareIn } from './collation.ts';
 import { moduleOf } from './modules/all-modules.ts';
 import { BYTEA, keptAs, withoutCollation, displayName, elementOf, fieldsOf } from './sql-type.ts';
+
+export { compareText };
 
 export type Comparator = (a: Datum, b: Datum) => number;
 
@@ -200,23 +202,6 @@ export function isComparable(type: SqlType): boolean {
     (type.name !== 'module' || moduleOf(type).order !== 'none') &&
     parts.every((part) => part === undefined || isComparable(part))
   );
-}
-
-/** Code point order. UTF-16 order differs only where a surrogate meets a unit from U+E000 up. */
-export function compareText(a: string, b: string): number {
-  const length = Math.min(a.length, b.length);
-  // Most pairs differ at once, which is sooner seen than asked (===) where a text is a slice or a concatenation.
-  for (let i = 0; i < length; i++) {
-    const x = a.charCodeAt(i);
-    const y = b.charCodeAt(i);
-    if (x === y) continue;
-    if (x >= 0xd800 && y >= 0xd800) {
-      const xIsSurrogate = x < 0xe000;
-      if (xIsSurrogate !== y < 0xe000) return xIsSurrogate ? 1 : -1;
-    }
-    return x - y;
-  }
-  return a.length - b.length;
 }
 
 export function compareFloats(a: number, b: number): number {

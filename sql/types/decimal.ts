@@ -5,9 +5,9 @@
  *
  * Limits: 131,072 digits before the point and 16,383 after it (22003).
  */
+import { assert } from '../../src/base/assert.ts';
 import { SqlError, divisionByZero, invalidTextRepresentation } from '../errors/sql-error.ts';
 import { trimSpace } from './characters.ts';
-import { numericPrecision, numericScale } from './sql-type.ts';
 
 export interface Decimal {
   readonly kind: 'finite' | 'nan' | 'infinity' | '-infinity';
@@ -441,4 +441,15 @@ function orderOf(value: Decimal): number {
       : value.kind === 'finite'
         ? 0
         : -1;
+}
+
+export function numericPrecision(modifier: number): number {
+  assert(modifier >= 4, 'numeric has no precision');
+  return ((modifier - 4) >> 16) & 0xffff;
+}
+
+/** The declared scale, which may be negative: eleven bits, sign extended. */
+export function numericScale(modifier: number): number {
+  assert(modifier >= 4, 'numeric has no scale');
+  return (((modifier - 4) & 0x7ff) ^ 1024) - 1024;
 }

@@ -17,6 +17,7 @@ import { typeOfModule } from './modules/type-module.ts';
 import type { TypeModule } from './modules/type-module.ts';
 import type { Domain } from './made-types.ts';
 import { BIT } from './modules/bit-string.ts';
+import { numericPrecision, numericScale } from './decimal.ts';
 
 export type TypeName =
   | 'bool'
@@ -665,17 +666,6 @@ export function displayName(type: SqlType): string {
 /** The declared length in characters of a varchar or bpchar, or -1. */
 export function characterLimit(type: SqlType): number {
   return type.modifier < 4 ? -1 : type.modifier - 4;
-}
-
-export function numericPrecision(modifier: number): number {
-  assert(modifier >= 4, 'numeric has no precision');
-  return ((modifier - 4) >> 16) & 0xffff;
-}
-
-/** The declared scale, which may be negative: eleven bits, sign extended. */
-export function numericScale(modifier: number): number {
-  assert(modifier >= 4, 'numeric has no scale');
-  return (((modifier - 4) & 0x7ff) ^ 1024) - 1024;
 }
 
 export function categoryOf(type: SqlType): TypeCategory {

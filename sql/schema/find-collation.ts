@@ -1,0 +1,19 @@
+/** The collation that a statement names. */
+import type { Steps } from '../../src/base/steps.ts';
+import { collationFor } from '../catalog/collations.ts';
+import { collationOfDescriptor } from '../catalog/descriptors.ts';
+import type { QualifiedName } from '../parser/ast.ts';
+import type { Collation } from '../types/collation.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { TEXT } from '../types/sql-type.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+/** Of the system, or made; 42704 if there is none. */
+export function* findCollation(
+  editor: SchemaEditor,
+  name: QualifiedName,
+  type: SqlType = TEXT,
+): Steps<Collation> {
+  const made = yield* editor.findCollation(name.schema, name.name);
+  return collationFor(name.name, type, made && collationOfDescriptor(made));
+}
