@@ -28,10 +28,12 @@ import { Scope, valueOf } from './scope.ts';
 import type { ChangeKind } from './view-writes.ts';
 import { changeableQuery } from './view-writes.ts';
 import { inView } from './views.ts';
-import { isPartitioned } from '../catalog/family-tree.ts';
+import { isPartitioned, tablesOf } from '../catalog/family-tree.ts';
 import { hiddenOfTarget } from './families.ts';
 import { must } from '../../src/base/assert.ts';
 import type { ColumnDescriptor } from '../catalog/descriptors.ts';
+import { hasInsteadOf } from '../catalog/triggered-views.ts';
+import { insteadTarget } from './instead-targets.ts';
 
 export interface ChangeTarget extends Target {
   /** By which the statement knows it. */
@@ -85,6 +87,7 @@ function tableTarget(
   // New rows go down to partitions, and never to other children.
   const target = bindTarget(ctx, table, alias, kind === 'insert' ? !isPartitioned(table) : only);
   const levels = [{ ctx, relation: table, columns: target.columns }];
+  if (tablesOf(target.scan).some(({ triggers }) => triggers !== undefined)) ctx.runs('volatile');
   const hidden = hiddenOfTarget(ctx, target);
   const tables = target.tables.map((each) => ({ ...each, hidden }));
   return {
@@ -112,6 +115,12 @@ function viewTarget(
   how: How & { readonly isCascaded: boolean },
 ): ChangeTarget {
   const { kind, alias } = how;
+  if (hasInsteadOf(view, kind)) {
+    ctx.runs('volatile');
+    const target = insteadTarget(ctx, view, alias);
+    const levels = [{ ctx, relation: view, columns: target.columns }];
+    return { ...target, kind, name: view.name, isView: true, conditions: [], checks: [], levels };
+  }
   const access = ctx.reads(view, true);
   const { select, from } = changeableQuery(view, kind);
   const own = inView(ctx, view, access);

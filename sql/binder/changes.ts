@@ -31,6 +31,8 @@ import { bindRowSubquery } from './predicates.ts';
 import { bindWriteTarget, placedValue, targetValue } from './write-targets.ts';
 import { generatedDetail, generatedFrom } from '../catalog/generated.ts';
 import { bindDefault } from './defaults.ts';
+import { isTableOfView } from '../catalog/triggered-views.ts';
+import { withOwnKeys } from './instead-targets.ts';
 
 /** RETURNING: what it gives, and which table columns these plainly are. */
 export interface BoundReturning {
@@ -69,7 +71,7 @@ export function bindUpdate(
     set,
     viewChecks: target.checks,
     policyChecks: policyChecks(target, 'update'),
-    source: withQueries(statement.with, outer, { ...visible, targets }),
+    source: withQueries(statement.with, outer, lockedRows(target, { ...visible, targets })),
     returning: returning?.items,
   };
   return { change, returning };
@@ -103,10 +105,18 @@ export function bindDelete(
   const change: DeleteChange = {
     kind: 'delete',
     scan: target.scan,
-    source: withQueries(statement.with, outer, visibleTargets(source, target, 'delete')),
+    source: withQueries(
+      statement.with,
+      outer,
+      lockedRows(target, visibleTargets(source, target, 'delete')),
+    ),
     returning: returning?.items,
   };
   return { change, returning };
+}
+
+function lockedRows({ scan }: ChangeTarget, lock: LockRel): Rel {
+  return isTableOfView(scan.table) ? withOwnKeys(lock.input, scan.keyColumn) : lock;
 }
 
 export function scopeOf(from: BoundFrom, outer: Scope): Scope {

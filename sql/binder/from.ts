@@ -44,6 +44,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { tableOidOf, withTree } from './families.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
+import { transitionTable } from './variables.ts';
 
 /** A relation and what it is called. */
 export interface BoundFrom {
@@ -187,6 +188,8 @@ function lateral(outer: Scope, before: BoundFrom | undefined): Scope {
 function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Scope): BoundFrom {
   const { name, alias } = item;
   const cte = name.schema === undefined ? outer.ctes.get(name.name) : undefined;
+  const transition = cte === undefined ? transitionTable(ctx, item) : undefined;
+  if (transition !== undefined) return bindFunctionTable(ctx, transition, outer);
   if (cte === undefined) {
     const found = ctx.relation(name);
     const table = (item.isDefinition === true ? definitionOf(found) : undefined) ?? found;

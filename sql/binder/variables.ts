@@ -2,7 +2,8 @@
 import type { Scalar } from '../algebra/scalar.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { ColumnRef } from '../parser/ast.ts';
+import type { ColumnRef, FunctionCall, FunctionTable, TableRef } from '../parser/ast.ts';
+import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import type { Scope, ScopeColumn } from './scope.ts';
@@ -14,8 +15,29 @@ export interface Variables {
   readonly conflict: 'error' | 'use_variable' | 'use_column';
   /** A variable or a field of one; `$1` is a name. */
   named(parts: readonly string[]): Scalar | undefined;
-  /** The array of the rows of a transition table. */
-  table?(name: string): Scalar | undefined;
+}
+
+/** Before the name of a transition table, it makes that of the variable with the array of its rows. */
+export const ROWS_OF = '\0';
+
+/** What a name in FROM stands for, where it is that of a transition table. */
+export function transitionTable(
+  { variables }: BindContext,
+  { name, alias, position }: TableRef,
+): FunctionTable | undefined {
+  if (variables === undefined || name.schema !== undefined) return undefined;
+  const parts = [ROWS_OF + name.name];
+  if (variables.named(parts) === undefined) return undefined;
+  const unnest = parseExpression('pg_catalog.unnest(rows)') as FunctionCall;
+  return {
+    kind: 'function table',
+    call: { ...unnest, args: [{ kind: 'column ref', parts, position }], position },
+    lateral: false,
+    withOrdinality: false,
+    alias: alias ?? { name: name.name, columns: [], position },
+    columnDefinitions: [],
+    position,
+  };
 }
 
 /** Undefined: the name is none of a variable, or a column has it. `column`: throws where there is none. */

@@ -252,6 +252,8 @@ export interface TableDescriptor extends Owned {
   readonly traits?: TableTraits | undefined;
   /** Missing: there are no policies, and they are not enabled. */
   readonly rowSecurity?: RowSecurity | undefined;
+  /** By DISABLE TRIGGER ALL: changes of its rows are nothing to foreign keys. */
+  readonly ignoresForeignKeys?: true | undefined;
   /** In the order of their names, in which they fire. Missing: none. */
   readonly triggers?: readonly TriggerDescriptor[] | undefined;
   readonly comment?: string | undefined;

@@ -13,7 +13,7 @@ import type {
 } from '../parser/ast-routine.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../types/sql-type.ts';
-import type { ConstraintTiming } from './descriptors.ts';
+import type { ConstraintTiming, PolicyCondition } from './descriptors.ts';
 import type { Owned } from './roles/rights.ts';
 import type { Derivation, Folding } from './derived-routines.ts';
 
@@ -67,13 +67,17 @@ export interface TriggerDescriptor {
   readonly name: string;
   readonly timing: TriggerTiming;
   readonly events: readonly TriggerEvent[];
-  /** Of UPDATE OF; empty: all. */
-  readonly columnIds: readonly number[];
+  /** The names in UPDATE OF; empty: all. */
+  readonly columns: readonly string[];
   readonly isForEachRow: boolean;
-  /** SQL of a condition over `old` and `new`. */
-  readonly when?: string | undefined;
+  /** Over `old` and `new`, by the names that their columns have now. */
+  readonly when?: PolicyCondition | undefined;
   /** Of a function of the system, its name. */
   readonly routine: number | string;
+  /** No older one is to run. */
+  readonly routineVersion?: number | undefined;
+  /** Of a partition: the trigger of its parent that this is a copy of. */
+  readonly parentOid?: number | undefined;
   readonly args: readonly string[];
   readonly firing: TriggerFiring;
   /** The names of its transition tables. */
@@ -83,6 +87,12 @@ export interface TriggerDescriptor {
   readonly constraint?:
     { readonly oid: number; readonly timing?: ConstraintTiming | undefined } | undefined;
   readonly comment?: string | undefined;
+}
+
+/** The ids of its function, and of what its condition names. */
+export function usedByTrigger({ routine, when }: TriggerDescriptor): readonly number[] {
+  const named = when?.uses.map(({ relationId }) => relationId) ?? [];
+  return typeof routine === 'number' ? [routine, ...named] : named;
 }
 
 /** A routine as it is called in one place: what it leaves open is known there. */

@@ -8,6 +8,8 @@ import type { CatalogNames } from './catalog-names.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from './descriptors.ts';
 import { columnsByName, typeOf } from './descriptors.ts';
 import { systemRelations } from './system/system-table.ts';
+import { listArray } from '../types/array.ts';
+import type { Datum, Row } from '../types/datum.ts';
 
 const rowTypes = new WeakMap<Descriptor, SqlType>();
 
@@ -52,4 +54,9 @@ export function currentType(catalog: CatalogNames, oid: number): SqlType | undef
   const found = catalog.byId(id);
   if (found !== undefined) catalog.dependOn?.(found);
   return typeOrArray(found, oid);
+}
+
+/** A table's row as a value of its type. */
+export function recordOf({ columns }: TableDescriptor, row: Row): Datum {
+  return listArray(row.filter((_value, i) => columns[i]?.isHidden !== true));
 }

@@ -61,6 +61,7 @@ export class TableBuilder {
   referencedBy: readonly Referrer[];
   rowSecurity: RowSecurity | undefined;
   triggers: TableDescriptor['triggers'];
+  ignoresForeignKeys: TableDescriptor['ignoresForeignKeys'];
   statistics: TableStatistics | undefined;
   analyses: TableDescriptor['analyses'];
   parameters: TableDescriptor['parameters'];
@@ -83,6 +84,7 @@ export class TableBuilder {
     this.referencedBy = table.referencedBy ?? [];
     this.rowSecurity = table.rowSecurity;
     this.triggers = table.triggers;
+    this.ignoresForeignKeys = table.ignoresForeignKeys;
     this.statistics = table.statistics;
     this.analyses = table.analyses;
     this.parameters = table.parameters;
@@ -380,6 +382,7 @@ export class TableBuilder {
       nextIndexId: this.#nextIndexId,
       rowSecurity: this.rowSecurity,
       triggers: this.triggers,
+      ignoresForeignKeys: this.ignoresForeignKeys,
       statistics: this.statistics,
       analyses: this.analyses,
       parameters: this.parameters,

@@ -69,6 +69,7 @@ export const FOLD_CONTEXT: EvalContext = {
   inSteps: noSession,
   sleep: noSession,
   callRoutine: noSession,
+  triggerDepth: noSession,
   withQueries: noSession,
   notifications: { notify: noSession, channels: [], usage: noSession },
   advisory: { lock: noSession, unlock: noSession, unlockAll: noSession },

@@ -106,6 +106,21 @@ class Inserter {
     if (this.#rows.length === 0) return;
     const { rows, lines } = yield* this.#completed();
     const { writer } = this.#target;
+    if (writer.approver === undefined) return yield* this.#write(rows, lines);
+    const held = { rows: [] as Row[], lines: [] as number[] };
+    const flush = (): Steps<void> => this.#write(held.rows.splice(0), held.lines.splice(0));
+    for (const [i, row] of rows.entries()) {
+      const approved = yield* writer.approver.insert(row, flush);
+      if (approved === undefined) continue;
+      held.rows.push(writer.completed(approved));
+      held.lines.push(lines[i] ?? 0);
+    }
+    yield* flush();
+  }
+
+  *#write(rows: readonly Row[], lines: readonly number[]): Steps<void> {
+    if (rows.length === 0) return;
+    const { writer } = this.#target;
     try {
       yield* writer.insert(rows, false);
     } catch (error) {

@@ -7,6 +7,7 @@ import type { Key } from '../../src/base/span.ts';
 import type { ConstraintTiming } from '../catalog/descriptors.ts';
 import type { Row } from '../types/datum.ts';
 import type { GoneRow } from './referential-changes.ts';
+import type { Firing } from './triggers/trigger-host.ts';
 
 /** A constraint as far as its time is concerned. */
 export interface TimedConstraint {
@@ -16,7 +17,7 @@ export interface TimedConstraint {
 
 /**
  * Rows of `table` whose foreign key leads nowhere; a row that is gone, of which it is not known who refers to it; or one
- * that has its key in common with others.
+ * that has its key in common with others; or what a constraint trigger is to fire for.
  */
 export type Unchecked = {
   readonly constraint: TimedConstraint;
@@ -24,6 +25,7 @@ export type Unchecked = {
   readonly table: number;
 } & (
   | { readonly kind: 'key'; readonly row: Row }
+  | { readonly kind: 'trigger'; readonly firing: Firing }
   | { readonly kind: 'reference'; readonly rowKeys: readonly Key[] }
   | { readonly kind: 'gone'; readonly referenced: number; readonly row: GoneRow }
 );

@@ -13,7 +13,7 @@ import { run, wait } from '../../src/base/steps.ts';
 import type { KvRow } from '../../src/kv/kv-client.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/family-tree.ts';
-import { isPartitioned, rowAt } from '../catalog/family-tree.ts';
+import { isPartitioned, rowAt, tablesOf } from '../catalog/family-tree.ts';
 import { SqlError, notSupported, viewViolation } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Datum, Row } from '../types/datum.ts';
@@ -29,7 +29,15 @@ import {
 } from './partition-routes.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
-import type { RowConflict, RowWriter, TableWriter, WriterPorts } from './table-writer.ts';
+import type {
+  RowApprover,
+  RowConflict,
+  RowWriter,
+  TableWriter,
+  WriterPorts,
+} from './table-writer.ts';
+import { rowOfRoot } from './triggers/statement-triggers.ts';
+import type { Flush } from './triggers/trigger-host.ts';
 
 /** `checks`: of views, over the parent's rows. */
 export interface FamilyPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -60,12 +68,15 @@ interface Failure {
 
 export class FamilyWriter implements RowWriter {
   readonly table: TableDescriptor;
+  readonly approver: RowApprover | undefined;
   failedRow = 0;
   readonly #tree: Member;
   readonly #ports: FamilyPorts;
   readonly #writers = new Map<Member, TableWriter>();
   /** Partitioned tables that are known to be in force. */
   readonly #entered = new Set<Member>();
+  /** The last row that triggers have made, with the columns that the parent does not have. */
+  #approved: { readonly key: Key; readonly row: Row } | undefined;
   /** What `conflictOf` was asked about last. */
   #proposed: (Routed & { readonly given: Row }) | undefined;
 
@@ -73,6 +84,43 @@ export class FamilyWriter implements RowWriter {
     this.table = tree.table;
     this.#tree = tree;
     this.#ports = ports;
+    const hasTriggers = tablesOf({ table: tree.table, tree }).some(({ triggers }) => triggers);
+    this.approver = hasTriggers ? this.#approverOfMembers() : undefined;
+  }
+
+  /** Those of the table that has the row are asked, with the row as that has it. */
+  #approverOfMembers(): RowApprover {
+    return {
+      insert: (row, flush) => this.#approveInsert(row, flush),
+      update: (...asked) => this.#approveUpdate(...asked),
+      remove: (key, before) => this.#approveRemoval(key, before),
+    };
+  }
+
+  *#approveInsert(given: Row, flush: Flush | undefined): Steps<Row | undefined> {
+    const { member, writer, row } = yield* this.#routed(this.completed(given));
+    if (writer.approver === undefined) return given;
+    const approved = yield* writer.approver.insert(row, flush);
+    if (approved === undefined) return undefined;
+    const made = this.completed(rowOfRoot(this.table, member, approved));
+    if (leafFor(this.#tree, made) === member) return withHidden(this.table, made, given);
+    const message =
+      'moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported';
+    throw notSupported(message);
+  }
+
+  *#approveUpdate(key: Key, before: Row, after: Row, flush?: Flush): Steps<Row | undefined> {
+    const { member, writer, row } = yield* this.#stored(key, before);
+    if (writer.approver === undefined) return after;
+    const approved = yield* writer.approver.update(key, row, changed(member, row, after), flush);
+    if (approved === undefined) return undefined;
+    this.#approved = { key, row: approved };
+    return withHidden(this.table, rowOfRoot(this.table, member, approved), after);
+  }
+
+  *#approveRemoval(key: Key, before: Row): Steps<boolean> {
+    const { writer, row } = yield* this.#stored(key, before);
+    return writer.approver === undefined || (yield* writer.approver.remove(key, row));
   }
 
   completed(row: Row): Row {
@@ -181,8 +229,9 @@ export class FamilyWriter implements RowWriter {
     const { member, writer, row } = from;
     const isStaying = !isPartitioned(this.table) || leafFor(this.#tree, after) === member;
     try {
-      if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, row, after)));
-      else yield* this.#move(key, from, after);
+      const own = this.#approved?.key === key ? this.#approved.row : row;
+      if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, own, after)));
+      else yield* this.#move(key, from, before, after);
     } catch (error) {
       throw this.#asOfParent(error, after);
     }
@@ -196,13 +245,20 @@ export class FamilyWriter implements RowWriter {
     return error.with({ detail: rowDetail(this.table, row, this.#ports.format) });
   }
 
-  *#move(key: Key, from: Routed, after: Row): Steps<void> {
+  *#move(key: Key, from: Routed, before: Row, after: Row): Steps<void> {
     if (this.#proposed !== undefined) {
       throw notSupported('invalid ON UPDATE specification').with({
         detail: 'The result tuple would appear in a different partition than the original tuple.',
       });
     }
-    const { writer, row } = yield* this.#routed(after);
+    if (!(yield* this.#approveRemoval(key, before))) return;
+    const approved =
+      this.approver === undefined ? after : yield* this.#approveInsert(after, undefined);
+    if (approved === undefined) {
+      yield* wait(from.writer.remove(key, from.row));
+      return;
+    }
+    const { writer, row } = yield* this.#routed(approved);
     yield* wait(from.writer.remove(key, from.row, { table: writer.table, row }));
     yield* writer.insert([row], false);
     this.#ports.count(writer.table.id, 1);
@@ -271,6 +327,11 @@ export class FamilyWriter implements RowWriter {
     }
     return writer;
   }
+}
+
+/** The row ids of a parent and its members are not the same. */
+function withHidden({ columns }: TableDescriptor, row: Row, was: Row): Row {
+  return row.map((value, i) => (columns[i]?.isHidden === true ? (was[i] ?? null) : value));
 }
 
 /** A member's row with the values of the root's. */

@@ -49,6 +49,11 @@ import {
 } from './family-references.ts';
 import { exclusionViolation } from './exclusion-errors.ts';
 import { exclusionOf } from './exclusion.ts';
+import type { TriggerEvent } from '../parser/ast-routine.ts';
+import { RowChanger } from './triggers/row-changer.ts';
+import { TriggerWatcher } from './triggers/row-triggers.ts';
+import { StatementTriggers } from './triggers/statement-triggers.ts';
+import type { TriggerHost } from './triggers/trigger-host.ts';
 
 /** What is known of tables that a statement does not name. */
 export interface RelatedTables {
@@ -62,6 +67,7 @@ export interface RelatedTables {
   defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
   /** Whether the user may see all of its rows. */
   maySee(table: TableDescriptor): boolean;
+  readonly triggers: TriggerHost;
   /** Of the transaction. */
   readonly deferred: DeferredConstraints;
 }
@@ -86,8 +92,9 @@ function isEmpty({ gone, written, claimed }: Round): boolean {
   return gone.length === 0 && written.length === 0 && claimed.length === 0;
 }
 
-/** Whether there is something to be checked when rows have been inserted. */
+/** Whether there is something to be checked or fired when rows have been inserted. */
 export function checksNewRows(table: TableDescriptor): boolean {
+  if (table.triggers !== undefined) return true;
   return table.foreignKeys.length > 0 || table.indexes.some(isCheckedAfterwards);
 }
 
@@ -104,6 +111,8 @@ export function isReferredTo(table: TableDescriptor): boolean {
 }
 
 export class ReferentialWork {
+  /** They fire when foreign keys have been served. */
+  readonly triggers: StatementTriggers;
   readonly #ports: ReferentialPorts;
   readonly #changes = new Map<number, ReferentialChanges>();
   /** Of partitioned tables that are referred to. */
@@ -111,10 +120,19 @@ export class ReferentialWork {
 
   constructor(ports: ReferentialPorts) {
     this.#ports = ports;
+    const { tables } = ports;
+    const deferred = (): DeferredConstraints => tables.deferred;
+    this.triggers = new StatementTriggers({ ...ports, host: tables.triggers, deferred });
   }
 
   /** To be told of the changes of a table. */
   *changesOf(table: TableDescriptor): Steps<RowWatcher> {
+    const { triggers } = this;
+    const watcher = yield* this.#watcherOf(table);
+    return triggers.watches(table) ? new TriggerWatcher(triggers, table, watcher) : watcher;
+  }
+
+  *#watcherOf(table: TableDescriptor): Steps<RowWatcher> {
     const own = yield* this.#changesIn(table);
     if (!isReferredToAbove(table)) return own;
     const above: Above[] = [];
@@ -151,7 +169,8 @@ export class ReferentialWork {
     const keys = codecOf(table).indexes.filter(
       ({ index }) => hasRows && isCheckedAfterwards(index),
     );
-    const links = { outgoing, incoming, keys };
+    const isIgnoring = table.ignoresForeignKeys === true || tables.triggers.isReplica;
+    const links = isIgnoring ? { outgoing: [], incoming: [], keys } : { outgoing, incoming, keys };
     const changes = new ReferentialChanges(links, { ctx, deferred }, (written) =>
       this.#missing(written),
     );
@@ -184,6 +203,11 @@ export class ReferentialWork {
 
   /** Throws 23503 for the first row that violates a foreign key. */
   *finish(): Steps<void> {
+    yield* this.#serveKeys();
+    yield* this.triggers.finish();
+  }
+
+  *#serveKeys(): Steps<void> {
     const { deferred } = this.#ports.tables;
     for (;;) {
       const rounds = [...this.#changes.values()].map((changes) => changes.take());
@@ -249,6 +273,7 @@ export class ReferentialWork {
     const violations: Violation[] = [];
     const excluding: Pick<ClaimedKey, 'index' | 'row'>[] = [];
     for (const [order, each] of unchecked.entries()) {
+      if (each.kind === 'trigger') continue;
       if (each.kind === 'key') {
         const index = yield* this.#indexOf(each);
         if (index !== undefined && isExclusion(index.index)) {
@@ -279,6 +304,15 @@ export class ReferentialWork {
     const [first] = violations.sort((a, b) => a.order - b.order);
     if (first !== undefined) throw first.error();
     yield* this.#mustBeApart(excluding);
+    for (const each of unchecked) if (each.kind === 'trigger') yield* this.#fireDeferred(each);
+  }
+
+  /** Unless it has been dropped. */
+  *#fireDeferred({ table: id, constraint, firing }: Unchecked & { kind: 'trigger' }): Steps<void> {
+    const { tables } = this.#ports;
+    const table = yield* tables.byId(id);
+    const trigger = table?.triggers?.find((each) => each.constraint?.oid === constraint.oid);
+    if (trigger !== undefined) yield* tables.triggers.fire(trigger, firing);
   }
 
   /** Undefined: the key, or its table, is there no more. */
@@ -420,6 +454,19 @@ export class ReferentialWork {
     gone: readonly GoneRow[],
     action: 'cascade' | 'set null' | 'set default',
   ): Steps<void> {
+    const table = link.from;
+    const columns = link.fromOrdinals.map((ordinal) => must(table.columns[ordinal]).name);
+    const eventOf = ({ after }: GoneRow): TriggerEvent =>
+      action === 'cascade' && after === undefined ? 'delete' : 'update';
+    const change = { table, events: [...new Set(gone.map(eventOf))], columns };
+    yield* this.triggers.around(change, () => this.#changeReferrers(link, gone, action));
+  }
+
+  *#changeReferrers(
+    link: ForeignKeyLink,
+    gone: readonly GoneRow[],
+    action: 'cascade' | 'set null' | 'set default',
+  ): Steps<void> {
     const rows = new Map(gone.map((each) => [each.key, each.before]));
     const successors = new Map(gone.map((each) => [each.key, each.after]));
     const found = new RowStore(new MemoryBudget('referential actions', this.#ports), this.#ports);
@@ -428,14 +475,17 @@ export class ReferentialWork {
     });
     if (found.count === 0) return;
     const writer = yield* this.#writerOf(link.from);
-    this.#ports.tables.countChanges(link.from.id, found.count);
+    const { txn, tables } = this.#ports;
+    tables.countChanges(link.from.id, found.count);
+    const changer = new RowChanger(writer, txn, tables.triggers);
     const breather = new Breather(this.#ports);
     for (let i = 0; i < found.count; i++) {
       const kept = yield* found.get(i);
       const [key, row] = [kept[0] as Key, kept.slice(2)];
       const successor = successors.get(kept[1] as Key);
-      if (action === 'cascade' && successor === undefined) yield* wait(writer.remove(key, row));
-      else {
+      if (action === 'cascade' && successor === undefined) {
+        if (yield* changer.mayRemove({ key, row })) yield* wait(writer.remove(key, row));
+      } else {
         const after =
           action === 'cascade'
             ? link.redirected(row, must(successor), this.#ports.ctx)
@@ -443,7 +493,8 @@ export class ReferentialWork {
                 action,
                 isDelete: successor === undefined,
               });
-        yield* writer.update(key, row, writer.completed(after));
+        const approved = yield* changer.updated({ key, row }, after);
+        if (approved !== undefined) yield* writer.update(key, row, approved);
       }
       yield* breather.after(1);
     }

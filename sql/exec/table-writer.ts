@@ -32,6 +32,7 @@ import { checkOwnRow } from './partition-routes.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
 import { exclusionOf } from './exclusion.ts';
 import { asBuffer, piecesIn } from './entry-values.ts';
+import type { Flush } from './triggers/trigger-host.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -46,8 +47,16 @@ export interface MovedRow {
   readonly row: Row;
 }
 
+/** Asked before a row is made complete and written. It gives the row that is to be; undefined or false: none is. */
+export interface RowApprover {
+  insert(row: Row, flush?: Flush): Steps<Row | undefined>;
+  update(key: Key, before: Row, after: Row, flush?: Flush): Steps<Row | undefined>;
+  remove(key: Key, before: Row): Steps<boolean>;
+}
+
 /** Hears of every row that is written. */
 export interface RowWatcher {
+  readonly approver?: RowApprover | undefined;
   /** `key`: its key. */
   inserted(row: Row, key: Key): void;
   updated(before: Row, after: Row, keys: { readonly before: Key; readonly after: Key }): void;
@@ -101,6 +110,7 @@ interface CheckedRows {
 export type RowWriter = Pick<
   TableWriter,
   | 'table'
+  | 'approver'
   | 'failedRow'
   | 'completed'
   | 'codecAt'
@@ -117,6 +127,7 @@ export type RowWriter = Pick<
 export class TableWriter {
   readonly table: TableDescriptor;
   readonly codec: TableCodec;
+  readonly approver: RowApprover | undefined;
   readonly #ports: WriterPorts;
   /** A row of a batch is locked. */
   #keepsSchema = false;
@@ -126,6 +137,7 @@ export class TableWriter {
   constructor(table: TableDescriptor, ports: WriterPorts) {
     this.table = table;
     this.codec = codecOf(table);
+    this.approver = ports.watcher?.approver;
     this.#ports = ports;
   }
 

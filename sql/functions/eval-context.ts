@@ -205,6 +205,7 @@ export interface EvalContext extends ReadContext {
   callRoutine(call: RoutineCall, args: readonly Datum[]): Datum;
   /** What the work gives. It is done once, however often the expression is evaluated. */
   withQueries<T>(work: () => QueryingWork<T>): T;
+  triggerDepth(): number;
   readonly sequences: SequenceHooks;
   readonly advisory: AdvisoryHooks;
   /**

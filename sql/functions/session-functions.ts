@@ -202,8 +202,8 @@ const SESSION: readonly FunctionEntry[] = [
   ),
   entry('pg_is_in_recovery', [], BOOL, () => false, STABLE),
   entry('current_query', [], TEXT, (_args, ctx) => ctx.queryText, VOLATILE),
-  // There are no triggers, no compiler and no files of logs.
-  entry('pg_trigger_depth', [], INT4, () => 0, STABLE),
+  entry('pg_trigger_depth', [], INT4, (_args, ctx) => ctx.triggerDepth(), STABLE),
+  // There is no compiler, and there are no files of logs.
   entry('pg_jit_available', [], BOOL, () => false, VOLATILE),
   entry('pg_current_logfile', [], TEXT, () => null, VOLATILE),
   entry('pg_current_logfile', [TEXT], TEXT, () => null, {

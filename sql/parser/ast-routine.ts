@@ -135,6 +135,8 @@ export interface SwitchTriggers {
   readonly kind: 'switch triggers';
   /** Undefined: all. */
   readonly name: string | undefined;
+  /** ALL, and not USER. */
+  readonly includesKeys: boolean;
   readonly firing: TriggerFiring;
   readonly position: number;
 }

@@ -9,6 +9,7 @@ import type { Expr, Identifier, QualifiedName, Query, TypeName } from './ast.ts'
 import type { FamilyAction, PartitionBy, PartitionOf } from './ast-partition.ts';
 import type { Tuning } from './ast-upkeep.ts';
 import type { AttributeChange, DomainChange, OfType, TypeDefinition } from './ast-types.ts';
+import type { SwitchTriggers } from './ast-routine.ts';
 
 // ---------------------------------------------------------------------------------------------------------------
 // CREATE, DROP
@@ -378,6 +379,7 @@ export interface AlterTable {
   readonly position: number;
 }
 export type AlterTableAction =
+  | SwitchTriggers
   | FamilyAction
   | {
       readonly kind: 'add column';

@@ -15,6 +15,7 @@ import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 import type { ColumnTuningChange } from './ast-upkeep.ts';
+import type { SwitchTriggers, TriggerFiring } from './ast-routine.ts';
 
 type RowSecurityChange = Extract<AlterTableAction, { kind: 'row security' }>['change'];
 type IdentityChange = Pick<
@@ -148,10 +149,47 @@ export abstract class AlterGrammar extends CreateGrammar {
             return { kind: 'row security', change, position };
           },
         },
+        {
+          GATE: () => this.isSecond(K.trigger) || this.LA(3).tokenType === K.trigger,
+          ALT: () => this.SUBRULE(this.switchTriggers),
+        },
         { GATE: () => this.isFamilyActionNext(), ALT: () => this.SUBRULE(this.familyAction) },
         { ALT: () => ({ kind: 'of type', type: this.SUBRULE(this.typeOfTable), position }) },
         { ALT: () => this.SUBRULE(this.refusedAction, { ARGS: [position] }) },
       ]);
+    },
+  );
+
+  protected readonly switchTriggers: Rule<SwitchTriggers> = this.RULE(
+    'switchTriggers',
+    (): SwitchTriggers => {
+      const position = this.here();
+      const firing = this.OR<TriggerFiring>([
+        { ALT: () => (this.CONSUME(K.disable), 'never') },
+        {
+          ALT: () => {
+            this.CONSUME(K.enable);
+            return this.OR1<TriggerFiring>([
+              { ALT: () => (this.CONSUME(K.replica), 'replica') },
+              { ALT: () => (this.CONSUME(K.always), 'always') },
+              { ALT: () => 'origin' },
+            ]);
+          },
+        },
+      ]);
+      this.CONSUME(K.trigger);
+      const which = this.OR2<Pick<SwitchTriggers, 'name' | 'includesKeys'>>([
+        { ALT: () => (this.CONSUME(K.all), { name: undefined, includesKeys: true }) },
+        { ALT: () => (this.CONSUME(K.user), { name: undefined, includesKeys: false }) },
+        { ALT: () => ({ name: this.SUBRULE(this.identifier).name, includesKeys: false }) },
+      ]);
+      return {
+        kind: 'switch triggers',
+        name: which.name,
+        includesKeys: which.includesKeys,
+        firing,
+        position,
+      };
     },
   );
 

@@ -1,12 +1,6 @@
-/** CREATE, ALTER and DROP TRIGGER, and what ALTER TABLE says of triggers. */
+/** CREATE, ALTER and DROP TRIGGER. */
 import type { Identifier } from './ast.ts';
-import type {
-  CreateTrigger,
-  SwitchTriggers,
-  TriggerEvent,
-  TriggerFiring,
-  TriggerTiming,
-} from './ast-routine.ts';
+import type { CreateTrigger, TriggerEvent, TriggerTiming } from './ast-routine.ts';
 import type { Statement } from './ast-statement.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
@@ -189,33 +183,6 @@ export abstract class TriggerGrammar extends RoleGrammar {
       // Nothing depends on a trigger.
       this.SUBRULE(this.dropBehavior);
       return { kind: 'drop trigger', ifExists, name, table, position };
-    },
-  );
-
-  protected readonly switchTriggers: Rule<SwitchTriggers> = this.RULE(
-    'switchTriggers',
-    (): SwitchTriggers => {
-      const position = this.here();
-      const firing = this.OR<TriggerFiring>([
-        { ALT: () => (this.CONSUME(K.disable), 'never') },
-        {
-          ALT: () => {
-            this.CONSUME(K.enable);
-            return this.OR1<TriggerFiring>([
-              { ALT: () => (this.CONSUME(K.replica), 'replica') },
-              { ALT: () => (this.CONSUME(K.always), 'always') },
-              { ALT: () => 'origin' },
-            ]);
-          },
-        },
-      ]);
-      this.CONSUME(K.trigger);
-      const name = this.OR2<string | undefined>([
-        { ALT: () => (this.CONSUME(K.all), undefined) },
-        { ALT: () => (this.CONSUME(K.user), undefined) },
-        { ALT: () => this.SUBRULE(this.identifier).name },
-      ]);
-      return { kind: 'switch triggers', name, firing, position };
     },
   );
 }

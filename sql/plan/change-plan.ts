@@ -28,6 +28,7 @@ import {
   locatedSource,
   movesEntries,
   refersElsewhere,
+  tableChangeOf,
   withReferences,
   writerFor,
 } from './change-writing.ts';
@@ -39,7 +40,11 @@ import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
 import { pointDelete, pointInsert, pointUpdate, pointUpsert } from './point-plan.ts';
 import { RowsOperator } from '../exec/operators/row-operators.ts';
-import { treeOfChange, writeFamily } from './family-writing.ts';
+import { familyWriter, treeOfChange } from './family-writing.ts';
+import { wait } from '../../src/base/steps.ts';
+import { isTableOfView } from '../catalog/triggered-views.ts';
+import type { ReferentialWork } from '../exec/referential-work.ts';
+import { ViewWriter } from '../exec/triggers/view-writer.ts';
 
 /** A change, ready to run. */
 export interface ChangeNode {
@@ -68,16 +73,32 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   const ofViews = viewChecks(builder, change);
   const checks = [...builder.checksOf(table), ...ofViews];
   const { isLinked, write, ...node } = partsOf(builder, change, checks);
+  const named = tableChangeOf(change);
+  const runWith =
+    (writerOf: (frame: Frame, work: ReferentialWork) => Steps<RowWriter>): ChangeNode['run'] =>
+    (frame) =>
+      withReferences(named, frame, function* (work): Steps<Changed> {
+        return yield* write(frame, yield* writerOf(frame, work));
+      });
+  if (isTableOfView(table)) {
+    const run = runWith((_frame, { triggers }) => wait(new ViewWriter(table, triggers)));
+    return { ...node, point: undefined, run };
+  }
   if (tree !== undefined) {
     const isOnlyInserting = change.kind === 'insert' && change.onConflict?.update === undefined;
     const family = { tree, isOnlyInserting, checksOf: builder.checksOf, viewChecks: ofViews };
-    return { ...node, point: undefined, run: (frame) => writeFamily(family, frame, write) };
+    const run = runWith((frame, work) => wait(familyWriter(family, frame, work)));
+    return { ...node, point: undefined, run };
   }
-  const run = (frame: Frame): Steps<Changed> =>
-    withReferences(isLinked ? table : undefined, frame, (watcher) =>
-      write(frame, writerFor(table, checks, frame, watcher)),
-    );
-  return { ...node, run: (frame) => counted(run(frame), table, frame) };
+  if (!isLinked && table.triggers === undefined) {
+    const run = (frame: Frame): Steps<Changed> =>
+      write(frame, writerFor(table, checks, frame, undefined));
+    return { ...node, run: (frame) => counted(run(frame), table, frame) };
+  }
+  const run = runWith(function* (frame, work): Steps<RowWriter> {
+    return writerFor(table, checks, frame, yield* work.changesOf(table));
+  });
+  return { ...node, point: undefined, run: (frame) => counted(run(frame), table, frame) };
 }
 
 function* counted(run: Steps<Changed>, { id }: TableDescriptor, frame: Frame): Steps<Changed> {
@@ -284,7 +305,8 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeParts {
   const needed = new Set<ColumnId>();
   const { indexes, primaryOrdinals } = codecOf(table);
   const ordinals = [...(isLinked ? primaryOrdinals : []), ...indexes.flatMap((i) => i.ordinals)];
-  for (const ordinal of scan.tree === undefined ? ordinals : scan.columns.keys())
+  const isWhole = scan.tree !== undefined || table.triggers !== undefined;
+  for (const ordinal of isWhole ? scan.columns.keys() : ordinals)
     needed.add(must(scan.columns[ordinal]).id);
   const { source, env, target } = locatedSource(builder, change, needed);
   const work: DeleteWork = {

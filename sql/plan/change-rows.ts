@@ -22,6 +22,7 @@ import type { CompiledPolicy } from './policy-checks.ts';
 import { mustPass } from './policy-checks.ts';
 import { RowStore } from '../exec/spill/row-store.ts';
 import { KeySet } from '../exec/key-map.ts';
+import { RowChanger } from '../exec/triggers/row-changer.ts';
 
 /** A change that is done. */
 export interface Changed {
@@ -109,13 +110,13 @@ export function* insertRows(
   const inserter = new Inserter(work, writer, frame);
   const breather = new Breather(execution, ROWS_PER_WRITE);
   const held = keptRows('INSERT', frame);
-  const readsBefore = execution.together !== undefined;
-  const isReading = work.isReading && !readsBefore;
-  const isHeld = isReading || (work.isSelfReading && !readsBefore);
+  const isReading = work.isReading && !readsBefore(frame);
+  const isHeld = isReading || (work.isSelfReading && !readsBefore(frame));
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       for (const [i, given] of batch.entries()) {
         const row = yield* inserter.rowOf(given, batch.length - i);
+        if (row === undefined) continue;
         if (!isHeld) yield* inserter.add(row);
         else held.add(row);
         if (breather.isDue()) yield* breather.giveWay();
@@ -153,13 +154,19 @@ class Inserter {
     this.#returned = new Returned(work.returning, frame);
   }
 
-  /** `left`: of the rows at hand, with this one. */
-  *rowOf(given: Row, left: number): Steps<Row> {
+  /** `left`: of the rows at hand, with this one. Undefined: a trigger leaves it out. */
+  *rowOf(given: Row, left: number): Steps<Row | undefined> {
     const evaluate = (): Row => rowOfValues(this.#work.values, given, this.#frame);
-    const row = this.#writer.completed(yield* evaluating(evaluate, left));
+    const { approver } = this.#writer;
+    const made = yield* evaluating(evaluate, left);
+    const approved = approver === undefined ? made : yield* approver.insert(made, this.#flush);
+    if (approved === undefined) return undefined;
+    const row = this.#writer.completed(approved);
     yield* this.#mustPass(row);
     return row;
   }
+
+  readonly #flush = (): Steps<void> => this.flush();
 
   *#mustPass(row: Row): Steps<void> {
     try {
@@ -188,7 +195,7 @@ class Inserter {
     yield* this.#writer.insert(rows, isAlone);
     this.#count += rows.length;
     const { returning, isReading } = this.#work;
-    const isReturned = isReading && this.#frame.execution.together === undefined;
+    const isReturned = isReading && !readsBefore(this.#frame);
     if (returning === undefined || isReturned) return;
     for (const row of rows) yield* this.#returned.add(row);
   }
@@ -236,14 +243,17 @@ class Inserter {
     // NB: a row that was met by its own key is locked already.
     const value = known ?? (yield* this.#lockedValue(key));
     const before = this.#writer.rowOf({ key, value });
+    const changer = changerOf(this.#writer, frame);
     const both = [...before, ...row];
     const { where } = update;
     // NB: before anything else is asked of a row that the user may not see.
     yield* mustPass(update.ofOld, before, frame);
     if (where !== undefined && !(yield* evaluating(() => where(both, frame) === true))) return;
     const given = yield* evaluating(() => assigned(before, update.set, both, frame));
-    const after = this.#writer.completed(given);
+    const after = yield* changer.updated({ key, row: before }, given);
+    if (after === undefined) return;
     yield* mustPass(update.ofNew, after, frame);
+    yield* changer.confirm({ key, row: before }, 'updated');
     yield* this.#writer.update(key, before, after);
     this.#touched.add(this.#writer.keyOf(after));
     this.#count++;
@@ -295,24 +305,30 @@ export function* updateRows(
   frame: Frame,
 ): Steps<Changed> {
   const { target } = work;
+  const changer = changerOf(writer, frame);
   const rows = yield* targetRows(source, target, frame);
   const returned = new Returned(work.returning, frame);
   const breather = new Breather(frame.execution, ROWS_PER_WRITE);
   /** Of each row what it was, what it becomes, and its key. */
   const held = keptRows('UPDATE', frame);
   const { together } = frame.execution;
-  const isHeld = work.isReading && together === undefined;
+  const isHeld = work.isReading && !readsBefore(frame);
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = yield* rows.get(i);
     const before = target.columns.map((slot) => row[slot] ?? null);
     const given = yield* evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
-    const after = writer.completed(given);
     // NB: the expressions may have read, and so run, another change.
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
+    const read = { key, row: before };
+    const after = yield* changer.updated(read, given);
+    if (after === undefined) continue;
     count++;
-    yield* mustPass(work.policies, after, frame);
+    if (work.policies.length > 0) {
+      yield* mustPass(work.policies, after, frame);
+      yield* changer.confirm(read, 'updated');
+    }
     if (isHeld) held.add([...before, ...after, key]);
     else yield* writer.update(key, before, after);
     if (work.returning !== undefined) yield* returned.add(replaced(row, target, after));
@@ -349,19 +365,21 @@ export function* deleteRows(
   frame: Frame,
 ): Steps<Changed> {
   const { target } = work;
+  const changer = changerOf(writer, frame);
   const rows = yield* targetRows(source, target, frame);
   const returned = new Returned(work.returning, frame);
   const breather = new Breather(frame.execution, ROWS_PER_WRITE);
   const { together } = frame.execution;
-  const isReturned = work.isReading && together === undefined;
+  const isReturned = work.isReading && !readsBefore(frame);
   if (isReturned) yield* returned.addAll(rows, breather);
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = yield* rows.get(i);
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
-    count++;
     const before = target.columns.map((slot) => row[slot] ?? null);
+    if (!(yield* changer.mayRemove({ key, row: before, slots: target.columns }))) continue;
+    count++;
     yield* wait(writer.remove(key, before));
     if (!isReturned) yield* returned.add(row);
     yield* breather.after(1);
@@ -392,6 +410,15 @@ function* targetRows(source: Operator, target: TargetSlots, frame: Frame): Steps
     budget.reset();
   }
   return rows;
+}
+
+/** Whether what it reads is what there was before the statement, whatever has been written since. */
+function readsBefore({ execution }: Frame): boolean {
+  return execution.together !== undefined || execution.reads !== undefined;
+}
+
+export function changerOf(writer: RowWriter, frame: Frame): RowChanger {
+  return new RowChanger(writer, transactionOf(frame), frame.execution.related.triggers);
 }
 
 function transactionOf({ execution }: Frame): KvTxn {

@@ -18,6 +18,7 @@ import type { Row } from '../types/datum.ts';
 import type { Changed, SetWork, TargetSlots } from './change-rows.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import type { PlanNode } from './plan-node.ts';
+import type { TableChange } from '../exec/triggers/statement-triggers.ts';
 
 /** A check constraint over a table's rows. */
 export interface TableCheck {
@@ -31,17 +32,37 @@ export function compileSet(set: readonly Assignment[], env: RowEnv): SetWork[] {
   return set.map(({ ordinal, expr }) => ({ ordinal, value: env.compile(expr) }));
 }
 
-/** Runs a change, and then what foreign keys ask for. `table`: undefined where they have nothing to do with it. */
+/** Runs a change between its statement triggers, and then what foreign keys and other triggers ask for. */
 export function* withReferences(
-  table: TableDescriptor | undefined,
+  change: TableChange,
   frame: Frame,
-  run: (watcher: RowWatcher | undefined) => Steps<Changed>,
+  run: (work: ReferentialWork) => Steps<Changed>,
 ): Steps<Changed> {
-  if (table === undefined) return yield* run(undefined);
   const work = referentialWork(frame);
-  const changed = yield* run(yield* work.changesOf(table));
+  const changed = yield* work.triggers.around(change, () => run(work));
   if (frame.execution.together === undefined) yield* work.finish();
   return changed;
+}
+
+/** As its triggers see it. */
+export function tableChangeOf(change: Change): TableChange {
+  const { table, tree } = change.kind === 'insert' ? change : change.scan;
+  const steps = stepsOf(change);
+  const set = steps.flatMap((step) => step.set ?? []);
+  return {
+    table,
+    tree,
+    events: EVENTS.filter((event) => steps.some(({ kind }) => kind === event)),
+    columns: set.map(({ ordinal }) => must(table.columns[ordinal]).name),
+  };
+}
+
+const EVENTS = ['insert', 'update', 'delete'] as const;
+
+function stepsOf(change: Change): readonly { kind: string; set?: readonly Assignment[] }[] {
+  if (change.kind === 'merge') return change.cases.map(({ action }) => action);
+  const set = change.kind === 'insert' ? change.onConflict?.update?.set : undefined;
+  return set === undefined ? [change] : [change, { kind: 'update', set }];
 }
 
 export function referentialWork(frame: Frame): ReferentialWork {

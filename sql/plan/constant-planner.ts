@@ -53,6 +53,7 @@ import { typesHeldBy } from '../catalog/held-types.ts';
 import { valueAsNow } from '../types/made-types.ts';
 import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
+import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
 
 export class ConstantPlanner {
   readonly #checks = new WeakMap<TableDescriptor, readonly TableCheck[]>();
@@ -162,6 +163,11 @@ export class ConstantPlanner {
         const notes = new QueryNotes();
         const { columns } = bindTopQuery(contextIn(text, catalog, notes), query);
         return { columns, query: notes.fixed(query), uses: notes.uses() };
+      },
+      triggerCondition: (expr, table, trigger, catalog) => {
+        const notes = new QueryNotes();
+        bindTriggerCondition(contextIn(text, catalog, notes), table, trigger, expr);
+        return { sql: printExpression(notes.fixed(expr)), uses: notes.uses() };
       },
       policyCondition: (expr, table, catalog) => policyCondition(expr, table, text, catalog),
       conversion: (table, column, type, using) =>

@@ -7,10 +7,10 @@ import { txnOf } from '../compile/frame.ts';
 import { FamilyWriter } from '../exec/family-writer.ts';
 import { checksKeys, checksNewRows } from '../exec/referential-work.ts';
 import type { RowWriter, TableWriter } from '../exec/table-writer.ts';
-import type { Changed } from './change-rows.ts';
 import type { TableCheck } from './change-writing.ts';
-import { compiledChecks, referentialWork, writerFor } from './change-writing.ts';
+import { compiledChecks, writerFor } from './change-writing.ts';
 import type { PlanBuilder } from './plan-builder.ts';
+import type { ReferentialWork } from '../exec/referential-work.ts';
 
 /** Undefined: it changes one table. */
 export function treeOfChange(change: Change): Member | undefined {
@@ -24,15 +24,13 @@ export interface FamilyChange {
   readonly viewChecks: readonly TableCheck[];
 }
 
-/** Runs it, and then what foreign keys ask for. */
-export function* writeFamily(
+export function familyWriter(
   { tree, isOnlyInserting, checksOf, viewChecks }: FamilyChange,
   frame: Frame,
-  write: (frame: Frame, writer: RowWriter) => Steps<Changed>,
-): Steps<Changed> {
+  references: ReferentialWork,
+): RowWriter {
   const { execution } = frame;
-  const references = referentialWork(frame);
-  const writer = new FamilyWriter(tree, {
+  return new FamilyWriter(tree, {
     txn: txnOf(frame),
     lock: execution.lock,
     format: execution.evalContext,
@@ -42,11 +40,9 @@ export function* writeFamily(
     count: (tableId, rows) => execution.related.countChanges(tableId, rows),
     *writerOf(table): Steps<TableWriter> {
       const isLinked = isOnlyInserting ? checksNewRows(table) : checksKeys(table);
-      const watcher = isLinked ? yield* references.changesOf(table) : undefined;
+      const isWatched = isLinked || references.triggers.watches(table);
+      const watcher = isWatched ? yield* references.changesOf(table) : undefined;
       return writerFor(table, checksOf(table), frame, watcher);
     },
   });
-  const changed = yield* write(frame, writer);
-  if (execution.together === undefined) yield* references.finish();
-  return changed;
 }

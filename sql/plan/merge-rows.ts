@@ -16,10 +16,11 @@ import { lockRowsAt } from '../exec/operators/scan-operators.ts';
 import type { RowWriter } from '../exec/table-writer.ts';
 import type { Row } from '../types/datum.ts';
 import type { Changed, InsertWork, SetWork, TargetSlots } from './change-rows.ts';
-import { assigned, rowOfValues } from './change-rows.ts';
+import { assigned, changerOf, rowOfValues } from './change-rows.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { mustPass } from './policy-checks.ts';
 import type { CodecAt } from '../exec/operators/scan-operators.ts';
+import type { RowChanger } from '../exec/triggers/row-changer.ts';
 
 export interface MergeWork {
   /** In rows without a match the key is NULL. */
@@ -77,6 +78,7 @@ class Merger {
   readonly #work: MergeWork;
   readonly #writer: RowWriter;
   readonly #frame: Frame;
+  readonly #changer: RowChanger;
   #inserted: Row[] = [];
   count = 0;
 
@@ -84,6 +86,7 @@ class Merger {
     this.#work = work;
     this.#writer = writer;
     this.#frame = frame;
+    this.#changer = changerOf(writer, frame);
   }
 
   *add(rows: readonly Row[]): Steps<void> {
@@ -94,10 +97,7 @@ class Merger {
     }
     yield* this.#lock(chosen);
     try {
-      for (const each of chosen) {
-        yield* this.#do(each);
-        this.count++;
-      }
+      for (const each of chosen) if (yield* this.#do(each)) this.count++;
     } catch (error) {
       // What a row before it collides with comes first.
       if (error instanceof SqlError) yield* this.flush();
@@ -136,32 +136,42 @@ class Merger {
     yield* lockRowsAt(txnOf(this.#frame), [...keys].sort(), codecAt, lock);
   }
 
-  *#do({ row, rule }: Chosen): Steps<void> {
+  readonly #flush = (): Steps<void> => this.flush();
+
+  /** False: a trigger leaves the row out. */
+  *#do({ row, rule }: Chosen): Steps<boolean> {
     const { step, ofTarget, ofNew } = rule;
     const frame = this.#frame;
     if (step.kind === 'insert') {
       const given = yield* evaluating(() => rowOfValues(step.values, row, frame));
-      const made = this.#writer.completed(given);
+      const { approver } = this.#writer;
+      const approved = approver === undefined ? given : yield* approver.insert(given, this.#flush);
+      if (approved === undefined) return false;
+      const made = this.#writer.completed(approved);
       yield* mustPass(ofNew, made, frame);
       this.#inserted.push(made);
       if (this.#inserted.length >= BATCH_ROWS) yield* this.flush();
-      return;
+      return true;
     }
     const key = this.#keyOf(row);
-    if (key === null) return;
+    if (key === null) return true;
     if (frame.execution.together?.written.has(key) === true) throw secondTime();
     const before = this.#work.target.columns.map((slot) => row[slot] ?? null);
     yield* mustPass(ofTarget, before, frame);
     if (step.kind === 'update') {
       const given = yield* evaluating(() => assigned(before, step.set, row, frame));
-      const after = this.#writer.completed(given);
+      const after = yield* this.#changer.updated({ key, row: before }, given, this.#flush);
+      if (after === undefined) return false;
       yield* mustPass(ofNew, after, frame);
-      if (step.isMoving) yield* this.flush();
+      yield* this.#changer.confirm({ key, row: before }, 'updated');
+      if (step.isMoving || this.#writer.table.triggers !== undefined) yield* this.flush();
       yield* this.#writer.update(key, before, after);
     } else {
       yield* this.flush();
+      if (!(yield* this.#changer.mayRemove({ key, row: before }))) return false;
       yield* wait(this.#writer.remove(key, before));
     }
+    return true;
   }
 }
 

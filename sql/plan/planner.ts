@@ -66,6 +66,7 @@ import { treeOfChange } from './family-writing.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { materializedOf, mustBePopulated } from '../catalog/table-kinds.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { isTableOfView } from '../catalog/triggered-views.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
@@ -469,5 +470,6 @@ function tablesIn(rel: Rel): TableDescriptor[] {
       ? tablesOf({ table: tableOf(part.change), tree: treeOfChange(part.change) })
       : [];
   });
-  return [...new Set([...changed, ...scansIn(rel).flatMap(tablesOf)])];
+  const all = new Set([...changed, ...scansIn(rel).flatMap(tablesOf)]);
+  return [...all].filter((table) => !isTableOfView(table));
 }

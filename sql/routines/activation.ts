@@ -110,6 +110,12 @@ export class Activation {
     this.store(slot, type, value);
   }
 
+  /** The same for a value that its caller holds anyway. */
+  given(slot: number, type: SqlType, value: Datum): void {
+    this.declaredTypes[slot] = this.types[slot] = type;
+    this.values[slot] = value;
+  }
+
   store(slot: number, type: SqlType, value: Datum): void {
     this.types[slot] = type;
     this.values[slot] = value;

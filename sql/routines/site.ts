@@ -15,6 +15,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import { isAlike, isAnyRecord } from './conversions.ts';
 import type { Held } from './host.ts';
+import { ROWS_OF } from '../binder/variables.ts';
 
 /** For other search paths, users, or types of records. */
 const VARIANTS_MAX = 8;
@@ -41,6 +42,11 @@ export class SeenVariables implements Variables {
   }
 
   named(parts: readonly string[]): Scalar | undefined {
+    const [first = ''] = parts;
+    if (first.startsWith(ROWS_OF)) {
+      const slot = this.#tables?.get(first.slice(ROWS_OF.length));
+      return slot === undefined ? undefined : this.slot(slot);
+    }
     const found = findVariable(this.#names, parts, ({ slot }) => {
       return this.slot(slot).type.name === 'record';
     });
@@ -51,11 +57,6 @@ export class SeenVariables implements Variables {
       if (value === undefined) throw noField(variable.name, row.type, field);
       return value;
     }, this.slot(variable.slot));
-  }
-
-  table(name: string): Scalar | undefined {
-    const slot = this.#tables?.get(name);
-    return slot === undefined ? undefined : this.slot(slot);
   }
 
   slot(index: number): Scalar {

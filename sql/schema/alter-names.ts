@@ -17,6 +17,7 @@ import { generatedFrom } from '../catalog/generated.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import { sqlWithNames } from './create-view.ts';
+import { renameInTriggers } from './triggers/stored-triggers.ts';
 
 interface Alteration {
   readonly editor: SchemaEditor;
@@ -109,6 +110,7 @@ export function renameColumn(alteration: Alteration, from: string, to: string): 
       generatedSql: user.generatedSql && renamed(user.generatedSql),
     });
   }
+  renameInTriggers(builder, { from, to }, renamed);
   const { family } = builder;
   if (family?.key !== undefined) {
     const columns = family.key.columns.map(({ expression, ...key }) => {

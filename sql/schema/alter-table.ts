@@ -78,6 +78,13 @@ import { descendantsOf } from './family-links.ts';
 import { mustBeInRanges } from '../catalog/temporary/kept-apart.ts';
 import { refuseForTypedTable, setTableType } from './typed-tables.ts';
 import { kindOf } from '../catalog/table-kinds.ts';
+import {
+  keptTriggers,
+  otherTriggers,
+  shownTrigger,
+  triggersNaming,
+} from './triggers/stored-triggers.ts';
+import { switchTriggers } from './triggers/trigger-changes.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -231,6 +238,9 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
       return alterConstraint(alteration, action);
     case 'validate constraint':
       return validateConstraint(alteration, action.name.name);
+    case 'switch triggers':
+      yield* switchTriggers(alteration.editor, builder, action);
+      return true;
     case 'row security':
       changeRowSecurity(builder, action);
       return true;
@@ -454,6 +464,13 @@ function* dropUsers(
     };
     dependents.push({ what: `column ${name} of table ${editor.shown(before)}`, on: target, drop });
   }
+  for (const trigger of triggersNaming(builder, column.name)) {
+    const drop = function* (): Steps<void> {
+      builder.triggers = keptTriggers(otherTriggers(builder, trigger));
+    };
+    if (trigger.parentOid !== undefined) yield* drop();
+    else dependents.push({ what: shownTrigger(editor, before, trigger), on: target, drop });
+  }
   for (const place of ownPoliciesNaming(before, column.id)) {
     // This table is written at the end.
     const drop = function* (): Steps<void> {
@@ -543,6 +560,11 @@ function* dropConstraint(
   }
   if (builder.foreignKeys.some((key) => key.name === name)) {
     builder.foreignKeys = builder.foreignKeys.filter((key) => key.name !== name);
+    return true;
+  }
+  const trigger = builder.triggers?.find((each) => each.name === name && each.constraint);
+  if (trigger !== undefined) {
+    builder.triggers = keptTriggers(otherTriggers(builder, trigger));
     return true;
   }
   yield* dropReferences(alteration, action);
@@ -647,6 +669,12 @@ function* refuseUsed(
     const place = `policy ${policy.policy.name} on table ${editor.shown(policy.table)}`;
     throw notSupported('cannot alter type of a column used in a policy definition').with({
       detail: `${place} depends on column "${column.name}"`,
+    });
+  }
+  const [trigger] = triggersNaming(table, column.name);
+  if (trigger !== undefined) {
+    throw notSupported('cannot alter type of a column used in a trigger definition').with({
+      detail: `${shownTrigger(editor, table, trigger)} depends on column "${column.name}"`,
     });
   }
   const [view] = yield* viewsOf(editor, table.id, column.id);

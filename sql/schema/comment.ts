@@ -26,6 +26,7 @@ import { TableBuilder } from '../catalog/table-builder.ts';
 import { commentOnStatistics } from './column-groups.ts';
 import { findRoutine } from './routines/named-routines.ts';
 import { replaceRoutine } from './routines/stored-routines.ts';
+import { commentOnTrigger } from './triggers/trigger-changes.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const { objectType, name, position } = statement;
@@ -54,9 +55,11 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
     case 'policy':
       yield* commentOnPolicy(editor, nameOf(statement.on ?? [], position), named.name, text);
       return;
+    case 'trigger':
+      yield* commentOnTrigger(editor, nameOf(statement.on ?? [], position), named.name, text);
+      return;
     case 'constraint':
-    case 'rule':
-    case 'trigger': {
+    case 'rule': {
       const on = nameOf(statement.on ?? [], position);
       const table = yield* mustRelation(editor, on);
       yield* editor.mustOwn(table.descriptor, { kind: 'relation', name: on.name });

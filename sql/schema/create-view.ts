@@ -58,6 +58,7 @@ export function* createView(editor: SchemaEditor, statement: CreateView): Steps<
     uses: bound.uses,
     ...options,
     comment: before?.comment,
+    triggers: before?.triggers,
   };
   if (before === undefined) {
     yield* editor.mustHaveNoType(schema, view.name);

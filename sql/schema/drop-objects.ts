@@ -300,8 +300,20 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
  * after.
  */
 export function* truncate(editor: SchemaEditor, statement: Truncate): Steps<void> {
+  const tables = yield* tablesToEmpty(editor, statement);
+  yield* editor.ports.truncating(tables, () => empty(editor, tables, statement));
+}
+
+function* empty(
+  editor: SchemaEditor,
+  tables: readonly TableDescriptor[],
+  statement: Truncate,
+): Steps<void> {
   const { catalog } = editor.ports;
-  for (const table of yield* tablesToEmpty(editor, statement)) {
+  for (const { id } of tables) {
+    // A trigger may have changed it.
+    const table = yield* catalog.descriptorInTxn(id);
+    if (table?.kind !== 'table') continue;
     const builder = TableBuilder.change(table);
     builder.renewIndexes();
     yield* editor.writeTable(builder.finish());

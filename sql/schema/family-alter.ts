@@ -23,6 +23,7 @@ import { invalidTable, mismatch, mustBeNoKey, passedChecks, wrongTable } from '.
 import { referencesTo } from './foreign-keys.ts';
 import { indexesIn } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import type { TriggerDescriptor } from '../catalog/routines.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 
@@ -265,6 +266,12 @@ function* forChild(
     case 'rename constraint': {
       const isPassed = passedChecks(passing.before).some(({ name }) => name === action.from.name);
       return isPassed && !isSeen ? action : undefined;
+    }
+    case 'switch triggers': {
+      const isCopy = ({ name, parentOid }: TriggerDescriptor): boolean =>
+        parentOid !== undefined && name === action.name;
+      const isMeant = action.name === undefined ? isPartition(child) : child.triggers?.some(isCopy);
+      return isMeant === true ? action : undefined;
     }
     case 'set default':
     case 'set not null':

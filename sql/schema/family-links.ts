@@ -144,6 +144,8 @@ export function* unlink(editor: SchemaEditor, parentId: number, childId: number)
     builder.primary = own(builder.primary);
     builder.indexes = builder.indexes.map(own);
     builder.foreignKeys = builder.foreignKeys.map(own);
+    const triggers = builder.triggers?.filter(({ parentOid }) => parentOid === undefined);
+    builder.triggers = triggers?.length === 0 ? undefined : triggers;
   });
 }
 

@@ -19,6 +19,7 @@ import { indexesIn, passForeignKeys, passIndexes } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import type { Reference } from './foreign-keys.ts';
 import { verifyReference } from './foreign-keys.ts';
+import { passTriggers } from './triggers/partition-triggers.ts';
 
 export function* settleFamilies(editor: SchemaEditor): Steps<void> {
   const { catalog, unsettled } = editor.ports;
@@ -47,6 +48,7 @@ function concerned(table: TableDescriptor, before: TableDescriptor | undefined):
       foreignKeys,
       referencedBy,
       indexesIn(each),
+      each.triggers,
       family?.key,
       family?.places,
     ]);
@@ -72,6 +74,7 @@ function* passDown(
         passPlaces(alteration, parent),
         yield* passIndexes(alteration, parent, child.family?.places === undefined),
         passForeignKeys(alteration, parent, unverified),
+        yield* passTriggers(editor, alteration.builder, parent),
       );
     }
     return changes.includes(true);

@@ -69,6 +69,8 @@ import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-id
 import { mustStay } from '../catalog/temporary/kept-apart.ts';
 import { definitionOf, kindOf, materializedOf } from '../catalog/table-kinds.ts';
 import type { OverloadsDescriptor, RoutineDescriptor } from '../catalog/routines.ts';
+import { usedByTrigger } from '../catalog/routines.ts';
+import type { CreateTrigger } from '../parser/ast-routine.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -132,6 +134,13 @@ export interface SchemaExpressions {
   /** Throws `CatalogMiss` for what `names` does not know yet. */
   view(query: Query, names: CatalogNames): BoundView;
   /** Likewise. */
+  triggerCondition(
+    expr: Expr,
+    table: TableDescriptor,
+    trigger: CreateTrigger,
+    names: CatalogNames,
+  ): PolicyCondition;
+  /** Likewise. */
   policyCondition(expr: Expr, table: TableDescriptor, names: CatalogNames): PolicyCondition;
   /** A conversion of a column's values: `USING expr`, or the assignment cast. */
   conversion(
@@ -189,6 +198,8 @@ export interface SchemaPorts {
   notice(sqlState: string, message: string, detail?: string): void;
   warn(sqlState: SqlState, message: string, hint?: string): void;
   readonly user: ActingUser;
+  /** Between the triggers of the tables. */
+  truncating(tables: readonly TableDescriptor[], truncate: () => Steps<void>): Steps<void>;
   /** Throws for what is wrong with the body of a routine that has been written. */
   checkBody(routine: RoutineDescriptor): Steps<void>;
   /** Whether a statement that has called a routine, which runs this one, is at changing rows of the table. */
@@ -476,6 +487,8 @@ export class SchemaEditor {
     // NB: the fence first: it waits for other schema changes and moves the snapshot past them.
     const before = yield* catalog.descriptorInTxn(table.id);
     const known = before?.kind === 'table' ? before : undefined;
+    const isReshaped = known !== undefined && !isSameShape(known, table);
+    if (isReshaped && this.ports.isChanging(table.id)) this.mustBeChecked(table, 'alter');
     const keepsReads = known !== undefined && onlyAdds(known, table);
     yield* wait(txn.bumpFence({ tableId: table.id, version: table.version, keepsReads }, lock));
     yield* catalog.write(table);
@@ -578,8 +591,12 @@ export class SchemaEditor {
     yield* wait(txn.delete(catalog.keys.sequence(sequence.stateId), undefined));
   }
 
-  /** 55006 for a table whose rows are still to be looked at. */
+  /** 55006 for a table whose rows are being changed, or still to be looked at. */
   mustBeChecked({ id, name }: TableDescriptor, command: string): void {
+    if (this.ports.isChanging(id)) {
+      const why = 'because it is being used by active queries in this session';
+      throw new SqlError(SQLSTATE.OBJECT_IN_USE, `cannot ${command} "${name}" ${why}`);
+    }
     if (!this.ports.hasUnchecked(id)) return;
     throw new SqlError(
       SQLSTATE.OBJECT_IN_USE,
@@ -639,17 +656,26 @@ export interface Found {
   readonly descriptor: RelationDescriptor;
 }
 
-function readByView({ uses = [] }: ViewDescriptor): readonly number[] {
-  return uses.map(({ relationId }) => relationId);
+function readByView({ uses = [], triggers = [] }: ViewDescriptor): readonly number[] {
+  return [...uses.map(({ relationId }) => relationId), ...triggers.flatMap(usedByTrigger)];
 }
 
 function readByTable(table: TableDescriptor): readonly number[] {
   const view = definitionOf(table);
-  return view === undefined ? readByPolicies(table) : readByView(view);
+  if (view !== undefined) return readByView(view);
+  return [...readByPolicies(table), ...(table.triggers ?? []).flatMap(usedByTrigger)];
 }
 
 function droppedFence(tableId: number): NewFence {
   return { tableId, version: 0, keepsReads: false };
+}
+
+/** Rows that are written by the one are right for the other. */
+function isSameShape(before: TableDescriptor, after: TableDescriptor): boolean {
+  const shapeOf = ({ columns, primary, indexes, checks, foreignKeys }: TableDescriptor): string =>
+    [columns, [primary, ...indexes]].map((all) => all.map(({ id }) => id)).join(';') +
+    [...checks, ...foreignKeys].map(({ name }) => name).join();
+  return shapeOf(before) === shapeOf(after);
 }
 
 /** What was read of the table by its old descriptor is still there, and read in the same way, by the same users. */

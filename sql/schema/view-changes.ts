@@ -15,6 +15,7 @@ import { cannotAlter } from './table-tuning.ts';
 import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
 import { setViewDefault, setViewOptions } from './view-settings.ts';
 import { removeRoutine, routinesTaking, shownRoutine } from './routines/stored-routines.ts';
+import { triggersAsDependents } from './triggers/stored-triggers.ts';
 
 /** ALTER VIEW, which ALTER TABLE does too. */
 export function* alterView(
@@ -132,6 +133,7 @@ export function* readersAsDependents(
       });
       yield* gather(routine.id, what);
     }
+    if (needed === undefined) found.push(...(yield* triggersAsDependents(editor, id, name, seen)));
     for (const place of yield* policiesNaming(editor, id, needed)) {
       if (!seen.has(place.table.id)) found.push(policyAsDependent(editor, place, name));
     }

@@ -26,6 +26,9 @@ export const NO_RELATED: RelatedTables = {
   checksOf: noSession,
   defaultOf: noSession,
   maySee: noSession,
+  get triggers(): never {
+    return noSession();
+  },
   get deferred(): never {
     return noSession();
   },
@@ -115,5 +118,6 @@ export const NO_SESSION: EvalContext = {
   blockingPids: noSession,
   sleep: noSession,
   callRoutine: noSession,
+  triggerDepth: noSession,
   withQueries: noSession,
 };

@@ -61,6 +61,7 @@ import type { KeptPlans } from './run/temporary-plans.ts';
 import { temporaryPlans } from './run/temporary-plans.ts';
 import type { RoutineRunner } from './routines/routine-runner.ts';
 import { must } from '../../src/base/assert.ts';
+import { TriggerRunner } from './routines/trigger-runner.ts';
 
 /** See `NodeDatabases`. */
 export interface KnownDatabases {
@@ -173,6 +174,7 @@ export class SessionContext {
   /** The node's, until the session has temporary objects. */
   kept: KeptPlans;
   block: TransactionBlock | undefined;
+  readonly triggers = new TriggerRunner(this);
   /** Given by the session, which has what runs their statements. */
   runner: RoutineRunner | undefined;
   /** Of the running message. */

@@ -307,6 +307,10 @@ export class SessionEvalContext implements EvalContext {
     return this.#ctx.routines.call(call, args, this.reads);
   }
 
+  triggerDepth(): number {
+    return this.#ctx.triggers.depth;
+  }
+
   get sequences(): SequenceHooks {
     return this.#ctx.sequences;
   }

@@ -64,6 +64,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
       view: () => {
         throw new Error('views are tested with whole sessions');
       },
+      triggerCondition: (expr) => ({ sql: printExpression(expr), uses: [] }),
       policyCondition: (expr) => ({ sql: printExpression(expr), uses: [] }),
       conversion: () => () => null,
       valueCheck: () => () => undefined,
@@ -73,6 +74,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     buildLater: undefined,
     hasUnchecked: () => false,
     isChanging: () => false,
+    truncating: (_tables, truncate) => truncate(),
     checkBody: () => wait(undefined),
     currentSetting: () => '',
     uniqueInt: () => kv.uniqueInt(),

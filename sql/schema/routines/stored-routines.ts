@@ -11,6 +11,7 @@ import { displayName, typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
 import { calleeIds } from '../../catalog/derived-routines.ts';
+import { tellTriggers } from '../triggers/stored-triggers.ts';
 
 export function* findOverloads(
   { ports: { catalog } }: SchemaEditor,
@@ -75,6 +76,7 @@ export function* replaceRoutine(
   const { id } = before;
   const after = { ...before, ...changes, id, version: before.version + 1 };
   yield* editor.writeType(after);
+  yield* tellTriggers(editor, after);
   const [had, has] = [usedIds(before), usedIds(after)];
   for (const used of had) if (!has.includes(used)) yield* editor.ports.catalog.removeUse(used, id);
   for (const used of has) if (!had.includes(used)) yield* editor.ports.catalog.writeUse(used, id);

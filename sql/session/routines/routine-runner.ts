@@ -41,6 +41,7 @@ import { runPlanned, runUtility } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
 import { fold } from '../../routines/folding.ts';
+import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
 
 /** Calls within each other. */
 const DEPTH_MAX = 1000;
@@ -69,6 +70,8 @@ export class RoutineRunner implements RoutineHost {
   #evalContext: SessionEvalContext | undefined;
   /** That it was made with. */
   #config: SessionConfig | undefined;
+  /** Of the statement whose trigger is running, until that looks at a table. */
+  #flush: Flush | undefined;
   #cursorCount = 0;
 
   constructor(ctx: SessionContext, statements: StatementRunner) {
@@ -127,27 +130,51 @@ export class RoutineRunner implements RoutineHost {
   ): Steps<Datum> {
     if (call.folding !== undefined) return yield* fold(this, call.folding, args[0] ?? null);
     const { id, name } = call.routine;
-    const routine = id === ANONYMOUS_ID ? call.routine : yield* this.routine(id, name);
+    const routine = id === ANONYMOUS_ID ? call.routine : yield* this.routine(id, 0, name);
     const activation = activationOf(
       this,
       routine === call.routine ? call : { ...call, routine },
       args,
     );
     activation.mayCommit = mayCommit && !routine.isSecurityDefiner && routine.settings.length === 0;
-    yield* this.run(routine, activation, reads);
+    yield* this.#run(routine, activation, reads);
     return routine.returnsSet ? listArray(activation.rows) : activation.result;
   }
 
-  /** As it is now. */
-  *routine(id: number, name = String(id)): Steps<RoutineDescriptor> {
+  /** As it is now, in a version that is at least this. */
+  *routine(id: number, version = 0, name = String(id)): Steps<RoutineDescriptor> {
     const { catalog } = this.#block;
-    const known = catalog.isPrivate ? undefined : this.#ctx.shared.catalogCache.byId(id);
+    const { catalogCache } = this.#ctx.shared;
+    if ((catalogCache.byId(id)?.version ?? version) < version) catalogCache.forget(id);
+    const known = catalog.isPrivate ? undefined : catalogCache.byId(id);
     const found = known ?? (yield* catalog.byId(id));
     if (found?.kind === 'routine') return found;
     throw new SqlError(SQLSTATE.UNDEFINED_FUNCTION, `function ${name} does not exist`);
   }
 
-  *run(routine: RoutineDescriptor, activation: Activation, callerReads?: KvReads): Steps<void> {
+  *runTrigger(
+    routine: RoutineDescriptor,
+    activation: Activation,
+    { table, flush }: Firing,
+  ): Steps<void> {
+    this.#changing.push([table]);
+    this.#flush = flush;
+    try {
+      yield* this.#run(routine, activation);
+    } finally {
+      this.#flush = undefined;
+      this.#changing.pop();
+    }
+  }
+
+  /** Its failure is that of the statement whose rows they are: no handler is open yet. */
+  *#writeHeldRows(): Steps<void> {
+    const flush = this.#flush;
+    this.#flush = undefined;
+    if (flush !== undefined) yield* flush();
+  }
+
+  *#run(routine: RoutineDescriptor, activation: Activation, callerReads?: KvReads): Steps<void> {
     const running = this.#running;
     if (running.length >= DEPTH_MAX) {
       throw new SqlError(SQLSTATE.STATEMENT_TOO_COMPLEX, 'stack depth limit exceeded', {
@@ -220,6 +247,7 @@ export class RoutineRunner implements RoutineHost {
   }
 
   *execute(statement: NestedStatement): Steps<NestedRows> {
+    if (this.#flush !== undefined) yield* this.#writeHeldRows();
     const { isVolatile = true, reads } = this.#running.at(-1) ?? {};
     const isOneOfMany = ++this.#block.nestedCount > FEW_STATEMENTS;
     const caller = { evalContext: this.evalContext, isVolatile, reads, isOneOfMany };
@@ -232,6 +260,7 @@ export class RoutineRunner implements RoutineHost {
   }
 
   subtransaction(): Subtransaction {
+    if (this.#flush !== undefined) waitFor(this.#writeHeldRows());
     const block = this.#block;
     const { settings } = this.#ctx;
     block.savepoint(SAVEPOINT, settings);

@@ -30,7 +30,8 @@ export function openPlan(
   opening: Opening,
 ): Steps<RowStream | undefined> {
   const opened = open(ctx, plan, opening);
-  if (plan.calls === 'nothing') return opened;
+  // NB: foreign keys may lead any change to a table with triggers.
+  if (plan.calls === 'nothing' && plan.isReadOnly) return opened;
   return ctx.routines.around(plan.isReadOnly ? [] : plan.tables, opened);
 }
 

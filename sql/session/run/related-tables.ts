@@ -16,13 +16,18 @@ import { rightsOf } from '../../catalog/roles/rights.ts';
 
 export function relatedTables(ctx: SessionContext): RelatedTables {
   const { planner, catalogCache } = ctx.shared;
+  const { triggers } = ctx;
   return {
     *byId(id: number): Steps<TableDescriptor | undefined> {
       const found = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
       return found?.kind === 'table' ? found : undefined;
     },
     forget: (id) => catalogCache.forget(id),
-    countChanges: (id, rows) => ctx.block?.changes.add(id, rows),
+    triggers,
+    countChanges(id, rows): void {
+      ctx.block?.changes.add(id, rows);
+      if (rows > 0 && ctx.runner?.isRunning === true) triggers.noteWritten(id);
+    },
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),
       ...table.checks.map((check) => ({

@@ -199,11 +199,6 @@ export const MACHINERY_SETTINGS: readonly SettingDefinition[] = [
   fixed('default_with_oids', 'off'),
   fixed('exit_on_error', 'off'),
   fixed('quote_all_identifiers', 'off'),
-  fixed(
-    'session_replication_role',
-    'origin',
-    enumerated('session_replication_role', 'origin', ['origin', 'replica', 'local']),
-  ),
   fixed('timezone_abbreviations', 'Default', text('timezone_abbreviations', 'Default')),
   fixed('transform_null_equals', 'off'),
   // As src/env/node/tcp-sockets.ts has it for all.

@@ -88,6 +88,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
     ...enumerated('client_min_messages', 'notice', MESSAGE_LEVELS),
     parse: parseMessageLevel,
   },
+  enumerated('session_replication_role', 'origin', ['origin', 'replica', 'local']),
   bool('row_security', 'on'),
   text('session_authorization', '', true),
   text('role', 'none'),

@@ -51,6 +51,8 @@ export interface SessionConfig {
   readonly isDefaultReadOnly: boolean;
   /** Off: an error where policies would leave out rows. */
   readonly isRowSecurityOn: boolean;
+  /** By `session_replication_role`: foreign keys are off, and other triggers fire. */
+  readonly isReplica: boolean;
 }
 
 const CUSTOM_NAME = /^[a-z_][a-z0-9_$]*(\.[a-z_][a-z0-9_$]*)+$/;
@@ -334,6 +336,7 @@ export class Settings {
       minMessageLevel: this.show('client_min_messages'),
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
       isRowSecurityOn,
+      isReplica: this.show('session_replication_role') === 'replica',
     };
   }
 }

@@ -48,6 +48,9 @@ function deferrableOids(
       .flatMap((table): (TimedConstraint & { readonly name: string })[] => [
         ...table.foreignKeys,
         ...table.checks,
+        ...(table.triggers ?? []).flatMap(({ name: trigger, constraint }) => {
+          return constraint === undefined ? [] : { ...constraint, name: trigger };
+        }),
         ...[table.primary, ...table.indexes]
           .filter((index) => index.isConstraint)
           .map(({ name: index, constraintOid: oid, timing }) => ({ name: index, oid, timing })),

@@ -45,6 +45,8 @@ import { FamilyWriter } from '../../exec/family-writer.ts';
 import type { RowWriter } from '../../exec/table-writer.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { materializedOf } from '../../catalog/table-kinds.ts';
+import { hasInsteadOf, isTableOfView, tableOfView } from '../../catalog/triggered-views.ts';
+import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -129,6 +131,7 @@ function* tableToCopy(
     );
   }
   if (found?.kind !== 'view') return yield* findTable(ctx, name);
+  if (direction === 'to' && hasInsteadOf(found, 'insert')) return tableOfView(found);
   const message = `cannot copy ${direction} view "${name.name}"`;
   const hint =
     direction === 'from'
@@ -161,7 +164,6 @@ function* copyIn(
     const message = 'COPY FROM not supported with row-level security';
     throw notSupported(message, 'Use INSERT statements instead.');
   }
-  const writer = yield* writerInto(ctx, into, evalContext);
   const defaults = table.columns.flatMap((column, ordinal) => {
     if (ordinals.includes(ordinal)) return [];
     if (column.isHidden) return [{ ordinal, evaluate: () => shared.kv.uniqueInt() }];
@@ -174,14 +176,17 @@ function* copyIn(
     statement.where === undefined
       ? undefined
       : planner.condition(table, statement.where, job.text, evalContext);
-  // NB: what the client sends comes once.
-  mode.pin();
-  const input = mode.sink.copyIn(format.format, ordinals.length);
-  const target = { writer, ordinals, defaults, where };
   const warn = (message: string, hint: string): void =>
     ctx.notice(mode.sink, { severity: 'WARNING', sqlState: SQLSTATE.WARNING, message, hint });
   const ports = { ...execPorts(ctx), format: evalContext, warn };
-  const count = yield* copyFrom(target, input, format, ports);
+  const change = { table, tree, events: ['insert'], columns: [] } as const;
+  const count = yield* references.triggers.around(change, function* (): Steps<number> {
+    const writer = yield* writerInto(ctx, into, evalContext);
+    // NB: what the client sends comes once.
+    mode.pin();
+    const input = mode.sink.copyIn(format.format, ordinals.length);
+    return yield* copyFrom({ writer, ordinals, defaults, where }, input, format, ports);
+  });
   yield* references.finish();
   if (tree === undefined) block.changes.add(table.id, count);
   return `COPY ${count}`;
@@ -196,9 +201,11 @@ function* writerInto(
   const ports = { txn, lock: lockOptions(ctx), format, isInBlock };
   const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {
     const checks = relatedTables(ctx).checksOf(each, format);
-    const watcher = checksNewRows(each) ? yield* references.changesOf(each) : undefined;
+    const isWatched = checksNewRows(each) || references.triggers.watches(each);
+    const watcher = isWatched ? yield* references.changesOf(each) : undefined;
     return new TableWriter(each, { ...ports, checks, watcher });
   };
+  if (isTableOfView(table)) return new ViewWriter(table, references.triggers);
   if (tree === undefined) return yield* writerOf(table);
   return new FamilyWriter(tree, {
     ...ports,

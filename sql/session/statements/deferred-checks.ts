@@ -6,16 +6,25 @@ import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
+import { sequenceNames } from '../table-lookup.ts';
 
 export function* checkDeferred(
   ctx: SessionContext,
   block: TransactionBlock,
   isCommitting: boolean,
 ): Steps<void> {
-  const unchecked = block.deferred.take(isCommitting);
-  if (unchecked.length === 0) return;
-  const check = (): Steps<void> => referentialWork(ctx, block).check(unchecked);
-  yield* restarting(ctx, check, () => true);
+  // NB: what triggers do may leave more.
+  for (
+    let due = block.deferred.take(isCommitting);
+    due.length > 0;
+    due = block.deferred.take(isCommitting)
+  ) {
+    const check = (): Steps<void> =>
+      ctx.routines.around([], referentialWork(ctx, block).check(due));
+    if (!ctx.routines.isRunning) ctx.sequences.begin(sequenceNames(ctx));
+    yield* restarting(ctx, check, () => true);
+    if (ctx.sequences.isInUse) yield* ctx.sequences.end();
+  }
 }
 
 export function referentialWork(ctx: SessionContext, block: TransactionBlock): ReferentialWork {

@@ -54,6 +54,11 @@ import { createRoutine } from '../../schema/routines/create-routine.ts';
 import { alterRoutine, dropRoutines } from '../../schema/routines/routine-changes.ts';
 import { makeEditor } from './session-editor.ts';
 import { createDerived } from '../../schema/routines/create-derived.ts';
+import {
+  createTrigger,
+  dropTrigger,
+  renameTrigger,
+} from '../../schema/triggers/trigger-changes.ts';
 
 export type SchemaStatement =
   | RoleStatement
@@ -128,7 +133,7 @@ export function* runSchemaStatement(
     });
     yield* isAboutDatabase(statement)
       ? runDatabaseStatement(ctx, { editor, block }, statement, isFirst)
-      : apply(editor, statement);
+      : ctx.routines.around([], apply(editor, statement));
     yield* settleFamilies(editor);
     for (const notice of notices) ctx.notice(sink, notice);
     return tagOf(statement);
@@ -237,9 +242,11 @@ function apply(
     case 'drop routine':
       return dropRoutines(editor, statement);
     case 'create trigger':
+      return createTrigger(editor, statement);
     case 'alter trigger':
+      return renameTrigger(editor, statement);
     case 'drop trigger':
-      throw notSupported(`${tagOf(statement)} is not supported`);
+      return dropTrigger(editor, statement);
     case 'create policy':
     case 'alter policy':
     case 'drop policy':

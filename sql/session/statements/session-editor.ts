@@ -13,6 +13,9 @@ import { settingOf } from './setting-statements.ts';
 import type { Job } from './statement-runner.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import { checkBody } from '../routines/routine-statements.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { referentialWork } from './deferred-checks.ts';
 
 interface EditorHooks {
   readonly note: (notice: Notice) => void;
@@ -45,6 +48,7 @@ export function makeEditor(
     warn: (sqlState, message, hint) =>
       note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
     user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
+    truncating: (tables, truncate) => truncating(ctx, block, tables, truncate),
     checkBody: (routine) => checkBody(ctx, routine, job.text),
     isChanging: (tableId) => ctx.runner?.isChanging(tableId) === true,
     currentSetting: (name) => ctx.settings.show(name),
@@ -76,4 +80,19 @@ export function makeEditor(
       }
     },
   });
+}
+
+/** All BEFORE triggers fire before the first table is emptied. */
+function* truncating(
+  ctx: SessionContext,
+  block: TransactionBlock,
+  tables: readonly TableDescriptor[],
+  truncate: () => Steps<void>,
+): Steps<void> {
+  if (tables.every(({ triggers }) => triggers === undefined)) return yield* truncate();
+  const { triggers } = referentialWork(ctx, block);
+  const changes = tables.map((table) => ({ table, events: ['truncate'], columns: [] }) as const);
+  for (const change of changes) yield* triggers.around(change, () => wait(undefined));
+  yield* truncate();
+  yield* triggers.finish();
 }

@@ -1,0 +1,70 @@
+/** A view as the target of a change that INSTEAD OF triggers make: its rows are what its query gives. */
+import { must } from '../../src/base/assert.ts';
+import type { ProjectRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
+import { outputColumns } from '../algebra/rel.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import type { ViewDescriptor } from '../catalog/descriptors.ts';
+import { tableOfView } from '../catalog/triggered-views.ts';
+import { BYTEA } from '../types/sql-type.ts';
+import type { BindContext } from './bind-context.ts';
+import { columnScalar } from './bind-context.ts';
+import { constant } from './coerce.ts';
+import type { Target } from './from.ts';
+import { bindView } from './views.ts';
+
+export function insteadTarget(
+  ctx: BindContext,
+  view: ViewDescriptor,
+  alias: string | undefined,
+): Target {
+  const table = tableOfView(view);
+  const access = ctx.reads(view, true);
+  const own = table.columns.map(({ name, type }) => ctx.newColumn(name, type));
+  const shown = alias ?? view.name;
+  const keyColumn = ctx.newColumn('(key)', BYTEA);
+  const scan: ScanRel = {
+    kind: 'scan',
+    table,
+    alias: shown,
+    asOf: undefined,
+    columns: own,
+    keyColumn,
+  };
+  const visible = own.filter((_column, i) => table.columns[i]?.isHidden !== true);
+  const columns = visible.map((column, i) => {
+    return { name: column.name, column, tableId: view.id, columnNumber: i + 1 };
+  });
+  if (access !== undefined) access.columns = columns;
+  const query = bindView(ctx, view, access);
+  const items = own.map((column) => {
+    const at = visible.indexOf(column);
+    const expr = at < 0 ? constant(column.type, null) : columnScalar(must(query.columns[at]));
+    return { column, expr };
+  });
+  const schema = alias === undefined ? view.schema : undefined;
+  return {
+    rel: { kind: 'project', input: query.rel, items },
+    scan,
+    columns,
+    policies: undefined,
+    access,
+    tables: [{ alias: shown, schema, relation: view, columns }],
+  };
+}
+
+/** In place of locks. Rows of a view have no keys: each gets one of its own, so that none counts as met before. */
+export function withOwnKeys(input: Rel, keyColumn: RelColumn): ProjectRel {
+  let count = 0;
+  const fn = {
+    name: 'row of view',
+    argTypes: [],
+    argCasts: [],
+    resultType: BYTEA,
+    isStrict: false,
+    volatility: 'volatile',
+    impl: () => String(++count),
+  } as const;
+  const key: Scalar = { kind: 'call', type: BYTEA, fn, args: [] };
+  const items = outputColumns(input).map((column) => ({ column, expr: columnScalar(column) }));
+  return { kind: 'project', input, items: [...items, { column: keyColumn, expr: key }] };
+}

@@ -1,0 +1,93 @@
+/**
+ * What stands between the reading of a row and its change. BEFORE triggers have their say.
+ *
+ * A statement writes a row, and its entries in indexes, by what it has read of it. A function or trigger that it has set off
+ * may have changed the row meanwhile: then the statement fails, as in Postgres.
+ */
+import type { Key } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { KvTxn } from '../../../src/kv/kv-client.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Row } from '../../types/datum.ts';
+import { codecOf } from '../table-codec.ts';
+import type { RowWriter } from '../table-writer.ts';
+import type { Flush, TriggerHost } from './trigger-host.ts';
+
+type Verb = 'updated' | 'deleted';
+
+interface RowAsRead {
+  readonly key: Key;
+  readonly row: Row;
+  /** Negative for columns that were not read. Missing: all were. */
+  readonly slots?: readonly number[];
+}
+
+/** To be made before the rows are read. */
+export class RowChanger {
+  readonly #txn: KvTxn;
+  readonly #host: TriggerHost;
+  readonly #writer: RowWriter;
+  readonly #since: number;
+
+  constructor(writer: RowWriter, txn: KvTxn, host: TriggerHost) {
+    this.#txn = txn;
+    this.#host = host;
+    this.#writer = writer;
+    this.#since = host.writeCount;
+  }
+
+  /** The row as it is to be written, complete; undefined: it stays as it is. */
+  *updated(read: RowAsRead, given: Row, flush?: Flush): Steps<Row | undefined> {
+    const { approver } = this.#writer;
+    if (this.#mayBeOvertaken) yield* this.#mustBeAsRead(read, 'updated');
+    if (approver === undefined) return this.#writer.completed(given);
+    const count = this.#host.writeCount;
+    const approved = yield* approver.update(read.key, read.row, given, flush);
+    if (approved === undefined) return undefined;
+    if (this.#host.writeCount !== count) yield* this.#mustBeAsRead(read, 'updated');
+    return this.#writer.completed(approved);
+  }
+
+  *mayRemove(read: RowAsRead): Steps<boolean> {
+    const { approver } = this.#writer;
+    if (this.#mayBeOvertaken) yield* this.#mustBeAsRead(read, 'deleted');
+    if (approver === undefined) return true;
+    const count = this.#host.writeCount;
+    if (!(yield* approver.remove(read.key, read.row))) return false;
+    if (this.#host.writeCount !== count) yield* this.#mustBeAsRead(read, 'deleted');
+    return true;
+  }
+
+  /** Just before the row is written, where functions may have run since it was approved. */
+  *confirm(read: RowAsRead, verb: Verb): Steps<void> {
+    if (this.#mayBeOvertaken) yield* this.#mustBeAsRead(read, verb);
+  }
+
+  get #mayBeOvertaken(): boolean {
+    return this.#host.writeCount !== this.#since;
+  }
+
+  *#mustBeAsRead({ key, row, slots }: RowAsRead, verb: Verb): Steps<void> {
+    const { table, fence } = this.#writer.codecAt(key);
+    if (!this.#host.hasWritten(table.id, this.#since)) return;
+    const value = yield* wait(this.#txn.get(key, fence));
+    if (value !== undefined) {
+      const now = this.#writer.rowOf({ key, value });
+      const read = now.map((each, i) => ((slots?.[i] ?? 0) < 0 ? null : each));
+      const codec = codecOf(this.#writer.table);
+      const then = Buffer.from(codec.encodeValue(row));
+      if (then.equals(codec.encodeValue(read))) return;
+    }
+    throw new SqlError(
+      SQLSTATE.TRIGGERED_DATA_CHANGE_VIOLATION,
+      `tuple to be ${verb} was already modified by an operation triggered by the current command`,
+      {
+        hint:
+          'Consider using an AFTER trigger instead of a BEFORE trigger ' +
+          'to propagate changes to other rows.',
+      },
+    );
+  }
+}

@@ -1,0 +1,48 @@
+/** Changes of a view with INSTEAD OF triggers: these are asked as BEFORE triggers are, and then nothing is left to write. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import type { Row } from '../../types/datum.ts';
+import type { TableCodec } from '../table-codec.ts';
+import { codecOf } from '../table-codec.ts';
+import type { RowApprover, RowWriter } from '../table-writer.ts';
+import { ApprovingTriggers } from './row-triggers.ts';
+import type { StatementTriggers } from './statement-triggers.ts';
+
+function noStoredRows(): never {
+  throw notSupported('ON CONFLICT is not supported on a view with an INSTEAD OF trigger');
+}
+
+function done(): Steps<void> {
+  return wait(undefined);
+}
+
+export class ViewWriter implements RowWriter {
+  /** See `tableOfView`. */
+  readonly table: TableDescriptor;
+  readonly approver: RowApprover;
+  readonly failedRow = 0;
+
+  constructor(table: TableDescriptor, triggers: StatementTriggers) {
+    this.table = table;
+    this.approver = new ApprovingTriggers(triggers, table, 'instead of');
+  }
+
+  completed(row: Row): Row {
+    return row;
+  }
+
+  codecAt(): TableCodec {
+    return codecOf(this.table);
+  }
+
+  readonly insert = done;
+  readonly update = done;
+  readonly remove = (): undefined => undefined;
+  readonly keyOf = noStoredRows;
+  readonly rowOf = noStoredRows;
+  readonly checkRow = noStoredRows;
+  readonly conflictOf = noStoredRows;
+  readonly insertChecked = noStoredRows;
+}

@@ -1,0 +1,43 @@
+/** The trigger functions of the system. */
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { TriggerDescriptor } from '../catalog/routines.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { TriggerEvent } from '../parser/ast-routine.ts';
+import type { Row } from '../types/datum.ts';
+import { encodeText } from '../types/text-format.ts';
+import type { EvalContext } from './eval-context.ts';
+
+export interface TriggerCall {
+  readonly trigger: TriggerDescriptor;
+  readonly table: TableDescriptor;
+  readonly event: TriggerEvent;
+  readonly old?: Row | undefined;
+  readonly new?: Row | undefined;
+}
+
+export interface TriggerFunction {
+  /** In PostgreSQL. */
+  readonly oid: number;
+  /** Undefined: the row is left out. */
+  run(call: TriggerCall, ctx: EvalContext): Row | undefined;
+}
+
+function suppressRedundant(call: TriggerCall, ctx: EvalContext): Row | undefined {
+  const { trigger, table, old, new: row } = call;
+  if (old === undefined || row === undefined || trigger.timing !== 'before') {
+    const message =
+      'suppress_redundant_updates_trigger: must be called before update, for each row';
+    throw new SqlError(SQLSTATE.TRIGGER_PROTOCOL_VIOLATED, message);
+  }
+  const isSame = table.columns.every(({ type, generatedSql }, i) => {
+    const [a = null, b = null] = [old[i], row[i]];
+    if (a === b || generatedSql !== undefined) return true;
+    return a !== null && b !== null && encodeText(type, a, ctx) === encodeText(type, b, ctx);
+  });
+  return isSame ? undefined : row;
+}
+
+export const TRIGGER_FUNCTIONS: ReadonlyMap<string, TriggerFunction> = new Map([
+  ['suppress_redundant_updates_trigger', { oid: 1291, run: suppressRedundant }],
+]);

@@ -1,0 +1,37 @@
+/** Each partition has a copy of the row triggers of its parent, which fires for its rows. */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import type { TableBuilder } from '../../catalog/table-builder.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import { keptTriggers } from './stored-triggers.ts';
+
+/** True: they have changed. A copy is enabled and disabled on its own. */
+export function* passTriggers(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  parent: TableDescriptor,
+): Steps<boolean> {
+  const had = builder.triggers ?? [];
+  const triggers = had.filter(({ parentOid }) => parentOid === undefined);
+  for (const trigger of parent.triggers ?? []) {
+    if (!trigger.isForEachRow) continue;
+    if (triggers.some(({ name }) => name === trigger.name)) {
+      const message = `trigger "${trigger.name}" for relation "${builder.name}" already exists`;
+      throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+    }
+    const known = had.find(({ parentOid }) => parentOid === trigger.oid);
+    const copy: TriggerDescriptor = {
+      ...trigger,
+      oid: known?.oid ?? (yield* editor.newObjectId(builder.schema)),
+      firing: (known ?? trigger).firing,
+      comment: known?.comment,
+      parentOid: trigger.oid,
+    };
+    triggers.push(copy);
+  }
+  builder.triggers = keptTriggers(triggers);
+  return JSON.stringify(builder.triggers ?? []) !== JSON.stringify(had);
+}

@@ -1,0 +1,216 @@
+/** CREATE, ALTER and DROP TRIGGER, ENABLE and DISABLE, and their comments. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { denied, permissionDenied } from '../../catalog/roles/denials.ts';
+import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import { isTriggerFunction } from '../../catalog/routines.ts';
+import { systemRelationInPath } from '../../catalog/system/system-table.ts';
+import type { TableBuilder } from '../../catalog/table-builder.ts';
+import { tableOfView } from '../../catalog/triggered-views.ts';
+import { SqlError, notSupported, undefinedFunction } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
+import type { CreateTrigger, DropTrigger, RenameTrigger } from '../../parser/ast-routine.ts';
+import type { SwitchTriggers } from '../../parser/ast-routine.ts';
+import type { QualifiedName } from '../../parser/ast.ts';
+import { tableWithId } from '../family-links.ts';
+import { withNamesInTxn } from '../names-in-txn.ts';
+import { findRoutine } from '../routines/named-routines.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import { shownName } from '../schema-change.ts';
+import type { Triggered } from './stored-triggers.ts';
+import { otherTriggers, shownTrigger, writeTriggers } from './stored-triggers.ts';
+import { checkTrigger } from './trigger-rules.ts';
+
+export function* createTrigger(editor: SchemaEditor, statement: CreateTrigger): Steps<void> {
+  const { name, timing, events, isForEachRow, args, transitions } = statement;
+  const relation = yield* mustRelation(editor, statement.table);
+  yield* editor.mustHave(relation, 't', []);
+  checkTrigger(relation, statement);
+  const when = yield* conditionOf(editor, relation, statement);
+  const routine = yield* functionOf(editor, statement.routine);
+  const before = relation.triggers?.find((each) => each.name === name);
+  if (before !== undefined) mustLetReplace(relation, before, statement);
+  yield* writeTriggers(editor, relation, [
+    ...otherTriggers(relation, statement),
+    {
+      oid: before?.oid ?? (yield* editor.newObjectId(relation.schema)),
+      name,
+      timing,
+      events,
+      columns: statement.columns.map((column) => column.name),
+      isForEachRow,
+      when,
+      ...routine,
+      args,
+      firing: 'origin',
+      oldTable: transitions.find(({ isNew }) => !isNew)?.name,
+      newTable: transitions.find(({ isNew }) => isNew)?.name,
+      constraint: yield* constraintOf(editor, relation, statement),
+      comment: before?.comment,
+    },
+  ]);
+}
+
+function* constraintOf(
+  editor: SchemaEditor,
+  { schema }: Triggered,
+  { constraint }: CreateTrigger,
+): Steps<TriggerDescriptor['constraint']> {
+  if (constraint === undefined) return undefined;
+  const oid = yield* editor.newObjectId(schema);
+  if (constraint.isDeferred) return { oid, timing: 'deferred' };
+  return constraint.isDeferrable ? { oid, timing: 'immediate' } : { oid };
+}
+
+function mustLetReplace(
+  relation: Triggered,
+  { name, constraint, parentOid }: TriggerDescriptor,
+  statement: CreateTrigger,
+): void {
+  if (!statement.orReplace) throw duplicate(relation, name);
+  if (parentOid !== undefined) throw duplicate(relation, name, 'is an internal or a child trigger');
+  if (constraint !== undefined) throw duplicate(relation, name, 'is a constraint trigger');
+  if (statement.constraint === undefined) return;
+  throw notSupported('CREATE OR REPLACE CONSTRAINT TRIGGER is not supported');
+}
+
+function duplicate(relation: Triggered, name: string, why = 'already exists'): SqlError {
+  const message = `trigger "${name}" for relation "${relation.name}" ${why}`;
+  return new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+}
+
+function* conditionOf(
+  editor: SchemaEditor,
+  relation: Triggered,
+  statement: CreateTrigger,
+): Steps<TriggerDescriptor['when']> {
+  const { when } = statement;
+  if (when === undefined) return undefined;
+  const table = relation.kind === 'view' ? tableOfView(relation) : relation;
+  const { expressions } = editor.ports;
+  return yield* withNamesInTxn(editor, (names) =>
+    expressions.triggerCondition(when, table, statement, names),
+  );
+}
+
+function* functionOf(
+  editor: SchemaEditor,
+  name: QualifiedName,
+): Steps<Pick<TriggerDescriptor, 'routine' | 'routineVersion'>> {
+  const isOfSystem = (name.schema ?? 'pg_catalog') === 'pg_catalog';
+  if (isOfSystem && TRIGGER_FUNCTIONS.has(name.name)) return { routine: name.name };
+  const routine = yield* findRoutine(editor, 'function', { name, args: [] });
+  if (routine === undefined) {
+    throw undefinedFunction(`${shownName(name)}()`).with({ hint: undefined });
+  }
+  if (!(yield* editor.rights()).privileges('f', routine).includes('X')) {
+    throw permissionDenied('function', routine.name);
+  }
+  if (isTriggerFunction(routine)) return { routine: routine.id, routineVersion: routine.version };
+  const message = `function ${shownName(name)} must return type trigger`;
+  throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
+}
+
+function* mustRelation(editor: SchemaEditor, name: QualifiedName): Steps<Triggered> {
+  if (systemRelationInPath(editor.ports.searchPath, name.schema, name.name) !== undefined) {
+    throw denied(`permission denied: "${name.name}" is a system catalog`);
+  }
+  const found = yield* editor.find(name);
+  if (found === undefined) throw yield* editor.missing(name);
+  const { kind, descriptor } = found;
+  if (kind === descriptor.kind && descriptor.kind !== 'sequence') return descriptor;
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `relation "${name.name}" cannot have triggers`, {
+    detail: `This operation is not supported for ${kind === 'index' ? 'indexes' : `${kind}s`}.`,
+  });
+}
+
+function mustTrigger(
+  relation: Pick<Triggered, 'name' | 'triggers'>,
+  name: string,
+): TriggerDescriptor {
+  const found = relation.triggers?.find((each) => each.name === name);
+  if (found !== undefined) return found;
+  const message = `trigger "${name}" for table "${relation.name}" does not exist`;
+  throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+}
+
+export function* dropTrigger(editor: SchemaEditor, statement: DropTrigger): Steps<void> {
+  const { name, table: on, ifExists } = statement;
+  if (ifExists && (yield* editor.find(on)) === undefined) {
+    editor.ports.notice('00000', `relation "${shownName(on)}" does not exist, skipping`);
+    return;
+  }
+  const relation = yield* mustRelation(editor, on);
+  if (ifExists && relation.triggers?.some((each) => each.name === name) !== true) {
+    const what = `trigger "${name}" for relation "${shownName(on)}"`;
+    editor.ports.notice('00000', `${what} does not exist, skipping`);
+    return;
+  }
+  const trigger = mustTrigger(relation, name);
+  yield* editor.mustOwn(relation, { kind: 'relation', name: relation.name });
+  const whole = yield* parentTriggerOf(editor, relation, trigger);
+  if (whole !== undefined) {
+    throw new SqlError(
+      SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
+      `cannot drop ${shownTrigger(editor, relation, trigger)} because ${whole} requires it`,
+      { hint: `You can drop ${whole} instead.` },
+    );
+  }
+  yield* writeTriggers(editor, relation, otherTriggers(relation, trigger));
+}
+
+/** As messages name the one that a partition has this one from. */
+function* parentTriggerOf(
+  editor: SchemaEditor,
+  relation: Triggered,
+  trigger: TriggerDescriptor,
+): Steps<string | undefined> {
+  const [parentId] = (relation.kind === 'table' && relation.family?.parentIds) || [];
+  if (trigger.parentOid === undefined || parentId === undefined) return undefined;
+  return shownTrigger(editor, yield* tableWithId(editor, parentId), trigger);
+}
+
+export function* renameTrigger(editor: SchemaEditor, statement: RenameTrigger): Steps<void> {
+  const { name, newName } = statement;
+  const relation = yield* mustRelation(editor, statement.table);
+  yield* editor.mustOwn(relation);
+  const trigger = mustTrigger(relation, name);
+  if (trigger.parentOid !== undefined) {
+    const message = `cannot rename trigger "${name}" on table "${relation.name}"`;
+    throw notSupported(message, 'Rename the trigger on the partitioned table instead.');
+  }
+  const others = otherTriggers(relation, trigger);
+  if (others.some((each) => each.name === newName)) throw duplicate(relation, newName);
+  yield* writeTriggers(editor, relation, [...others, { ...trigger, name: newName }]);
+}
+
+export function* commentOnTrigger(
+  editor: SchemaEditor,
+  on: QualifiedName,
+  name: string,
+  comment: string | undefined,
+): Steps<void> {
+  const relation = yield* mustRelation(editor, on);
+  const trigger = mustTrigger(relation, name);
+  yield* editor.mustOwn(relation, { kind: 'relation', name: relation.name });
+  const others = otherTriggers(relation, trigger);
+  yield* writeTriggers(editor, relation, [...others, { ...trigger, comment }]);
+}
+
+/** To PostgreSQL foreign keys are triggers too: ALL switches them with the others, for a superuser. */
+export function* switchTriggers(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  { name, includesKeys, firing }: SwitchTriggers,
+): Steps<void> {
+  if (name !== undefined) mustTrigger(builder, name);
+  builder.triggers = builder.triggers?.map((each) => {
+    return name === undefined || each.name === name ? { ...each, firing } : each;
+  });
+  if (!includesKeys) return;
+  const hasKeys = builder.foreignKeys.length > 0 || builder.finish().referencedBy !== undefined;
+  if (hasKeys && !(yield* editor.rights()).isSuperuser) {
+    throw denied(`permission denied: foreign keys of "${builder.name}" are system triggers`);
+  }
+  builder.ignoresForeignKeys = hasKeys && firing === 'never' ? true : undefined;
+}
