@@ -9,7 +9,7 @@ export interface Point {
   readonly y: number;
 }
 
-export interface Circle {
+interface Circle {
   readonly center: Point;
   readonly radius: number;
 }

@@ -32,7 +32,7 @@ const REFERENCES = new RegExp(`&(?:#(\\d+|x[0-9a-fA-F]+);|(${NAME});)?`, 'gu');
 const NO_CHARACTER = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
 const DEPTH_MAX = 256;
 
-export interface XmlDeclaration {
+interface XmlDeclaration {
   readonly version: string;
   readonly standalone: string | undefined;
   /** Of its text. */
