@@ -208,8 +208,11 @@ export class ExpressionBinder implements ExprBinder {
   #parameter(number: number, position: number): Scalar {
     const { ctx } = this;
     const index = number - 1;
-    if (ctx.variables === undefined)
-      return { kind: 'parameter', type: ctx.parameters.typeOf(index), index };
+    if (ctx.variables === undefined) {
+      const type = ctx.parameters.typeOf(index);
+      // The client may have declared it to be of a domain.
+      return checkedAs(ctx, { kind: 'parameter', type, index }, type);
+    }
     const found = ctx.variables.named([`$${number}`]);
     if (found !== undefined) return found;
     throw ctx.error(SQLSTATE.UNDEFINED_PARAMETER, `there is no parameter $${number}`, position);

@@ -18,7 +18,7 @@ export interface ValueCheck {
 /** Undefined: all values pass. */
 export type CheckerOf = (type: SqlType) => ValueCheck | undefined;
 
-export interface DomainCondition {
+interface DomainCondition {
   readonly isImmutable: boolean;
   readonly test: (value: Datum, ctx: EvalContext) => Datum;
 }

@@ -78,7 +78,7 @@ export abstract class DerivedGrammar extends TriggerGrammar {
         {
           GATE: () =>
             [T.IntegerLiteral, T.DecimalLiteral].some((n) => this.isNext(n) || this.isSecond(n)),
-          ALT: () => ({ text: String(this.SUBRULE(this.signedNumber)) }),
+          ALT: () => ({ text: this.SUBRULE(this.signedNumber) }),
         },
         { ALT: () => ({ text: valueOf(this.CONSUME(T.InfixOperator)) }) },
         { ALT: () => ({ text: valueOf(this.CONSUME(K.true)) }) },

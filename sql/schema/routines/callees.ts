@@ -17,7 +17,7 @@ import { areSameTypes, routinesNamed } from './stored-routines.ts';
 
 type Name = Pick<QualifiedName, 'schema' | 'name'>;
 
-export interface FoundCallee {
+interface FoundCallee {
   readonly callee: Callee;
   readonly types: readonly SqlType[];
   readonly result: SqlType;
