@@ -75,8 +75,8 @@ export class FamilyWriter implements RowWriter {
   readonly #writers = new Map<Member, TableWriter>();
   /** Partitioned tables that are known to be in force. */
   readonly #entered = new Set<Member>();
-  /** The last row that triggers have made, with the columns that the parent does not have. */
-  #approved: { readonly key: Key; readonly row: Row } | undefined;
+  /** Rows that triggers have made, with the columns that the parent does not have, until they are written. */
+  readonly #approved = new Map<Key, Row>();
   /** What `conflictOf` was asked about last. */
   #proposed: (Routed & { readonly given: Row }) | undefined;
 
@@ -104,6 +104,12 @@ export class FamilyWriter implements RowWriter {
     if (approved === undefined) return undefined;
     const made = this.completed(rowOfRoot(this.table, member, approved));
     if (leafFor(this.#tree, made) === member) return withHidden(this.table, made, given);
+    const isOfParent = member.table.triggers?.some(({ parentOid }) => parentOid !== undefined);
+    try {
+      if (isOfParent !== true) checkPlace(member.table, approved, this.#ports.format);
+    } catch (error) {
+      throw this.#asOfParent(error, made);
+    }
     const message =
       'moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported';
     throw notSupported(message);
@@ -111,11 +117,25 @@ export class FamilyWriter implements RowWriter {
 
   *#approveUpdate(key: Key, before: Row, after: Row, flush?: Flush): Steps<Row | undefined> {
     const { member, writer, row } = yield* this.#stored(key, before);
-    if (writer.approver === undefined) return after;
-    const approved = yield* writer.approver.update(key, row, changed(member, row, after), flush);
+    const given = changed(member, row, after);
+    const approved = writer.approver
+      ? yield* writer.approver.update(key, row, given, flush)
+      : given;
     if (approved === undefined) return undefined;
-    this.#approved = { key, row: approved };
-    return withHidden(this.table, rowOfRoot(this.table, member, approved), after);
+    if (writer.approver && member.ordinals.includes(-1)) this.#approved.set(key, approved);
+    const made = withHidden(this.table, rowOfRoot(this.table, member, approved), after);
+    if (this.#stays(member, made) || this.#proposed !== undefined) return made;
+    // A row that moves is deleted and inserted, too. If only the second is refused, it is gone.
+    if (!(yield* this.#approveRemoval(key, before))) return undefined;
+    const moved = yield* this.#approveInsert(made, flush);
+    if (moved !== undefined) return moved;
+    const value = yield* wait(this.#ports.txn.get(key, writer.codec.fence));
+    if (value !== undefined) yield* wait(writer.remove(key, writer.rowOf({ key, value })));
+    return undefined;
+  }
+
+  #stays(member: Member, row: Row): boolean {
+    return !isPartitioned(this.table) || leafFor(this.#tree, row) === member;
   }
 
   *#approveRemoval(key: Key, before: Row): Steps<boolean> {
@@ -227,11 +247,12 @@ export class FamilyWriter implements RowWriter {
   *update(key: Key, before: Row, after: Row): Steps<void> {
     const from = yield* this.#stored(key, before);
     const { member, writer, row } = from;
-    const isStaying = !isPartitioned(this.table) || leafFor(this.#tree, after) === member;
+    const isStaying = this.#stays(member, after);
+    const own = this.#approved.get(key) ?? row;
+    this.#approved.delete(key);
     try {
-      const own = this.#approved?.key === key ? this.#approved.row : row;
       if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, own, after)));
-      else yield* this.#move(key, from, before, after);
+      else yield* this.#move(key, from, after);
     } catch (error) {
       throw this.#asOfParent(error, after);
     }
@@ -245,20 +266,13 @@ export class FamilyWriter implements RowWriter {
     return error.with({ detail: rowDetail(this.table, row, this.#ports.format) });
   }
 
-  *#move(key: Key, from: Routed, before: Row, after: Row): Steps<void> {
+  *#move(key: Key, from: Routed, after: Row): Steps<void> {
     if (this.#proposed !== undefined) {
       throw notSupported('invalid ON UPDATE specification').with({
         detail: 'The result tuple would appear in a different partition than the original tuple.',
       });
     }
-    if (!(yield* this.#approveRemoval(key, before))) return;
-    const approved =
-      this.approver === undefined ? after : yield* this.#approveInsert(after, undefined);
-    if (approved === undefined) {
-      yield* wait(from.writer.remove(key, from.row));
-      return;
-    }
-    const { writer, row } = yield* this.#routed(approved);
+    const { writer, row } = yield* this.#routed(after);
     yield* wait(from.writer.remove(key, from.row, { table: writer.table, row }));
     yield* writer.insert([row], false);
     this.#ports.count(writer.table.id, 1);

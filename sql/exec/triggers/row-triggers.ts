@@ -90,6 +90,7 @@ export class TriggerWatcher implements RowWatcher {
   removed(row: Row, moved?: MovedRow): void {
     this.#next.removed(row, moved);
     this.#statement.add(this.#after.delete, row, undefined);
+    if (moved !== undefined) this.#statement.addMove(this.#after.update, row, moved);
   }
 
   rest(): Steps<void> {

@@ -17,6 +17,7 @@ import type { ExecPorts } from '../operator.ts';
 import { Breather } from '../operator.ts';
 import { RowStore } from '../spill/row-store.ts';
 import type { Firing, Transition, TriggerHost } from './trigger-host.ts';
+import type { MovedRow } from '../table-writer.ts';
 
 /** What a statement may do to the table that it names. */
 export interface TableChange {
@@ -145,6 +146,12 @@ export class StatementTriggers {
     if (this.#listeners.at(-1) !== after) this.#listeners.push(after);
     this.#queue ??= new RowStore(new MemoryBudget('triggers', this.#ports), this.#ports);
     this.#queue.add([this.#listeners.length - 1, ...(old ?? []), ...(row ?? [])]);
+  }
+
+  /** A row has left its partition: to the table that the statement names it has been updated. */
+  addMove(from: Listeners, old: Row, { table, row }: MovedRow): void {
+    this.#keep(from, old, undefined);
+    this.#keep({ ...from, table }, undefined, row);
   }
 
   /** For the transition tables of the table that the statement names. */
