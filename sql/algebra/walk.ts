@@ -8,7 +8,6 @@ import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } 
 import { outputColumns } from './rel.ts';
 import { namesObjects } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
-import { isOfTextSearch } from '../types/search/shipped.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -193,8 +192,7 @@ export function asksForNames(scalar: Scalar): boolean {
     if (s.kind === 'call') return s.fn.asksForNames === true;
     return (
       s.kind === 'cast' &&
-      // The configurations of text search that are mostly meant need no catalog.
-      ((namesObjects(s.type) && !isOfTextSearch(s.type.oid)) || namesObjects(s.operand.type)) &&
+      (namesObjects(s.type) || namesObjects(s.operand.type)) &&
       !s.cast.isImmutable
     );
   });

@@ -54,6 +54,7 @@ import { bindRoutineCall, withRoutines } from './routine-calls.ts';
 import { bindRangeConstructor } from './range-constructors.ts';
 import type { ResolveAggregate } from './derived-calls.ts';
 import { bindOwnAggregate, meansAggregate } from './derived-calls.ts';
+import { withConfiguration } from './search-calls.ts';
 
 export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const ofRoutines = (routines: readonly RoutineDescriptor[]): Scalar => {
@@ -100,7 +101,7 @@ function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {
   );
   const bound = fieldAsCall(binder, call, args) ?? bindFunction(binder, call, args);
   refuseAggregateSyntax(binder, call);
-  return bound;
+  return withConfiguration(ctx, bound, written[0]);
 }
 
 /** Of a call for which users have made nothing. */

@@ -28,6 +28,8 @@ import { madeName, namedPart } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { routineKeyName } from '../catalog/routines.ts';
+import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
+import { configurationKeyName } from '../catalog/search-objects.ts';
 
 export class QueryNotes {
   readonly #relations: {
@@ -37,6 +39,7 @@ export class QueryNotes {
   readonly #needed = new Set<ColumnId>();
   readonly #types = new Map<number, MadeName>();
   readonly #routines = new Map<number, RoutineDescriptor>();
+  readonly #configurations = new Map<number, ConfigurationDescriptor>();
   readonly #collations = new Map<number, Collation>();
   /** What is different in a node of the tree. */
   readonly #changes = new Map<unknown, object>();
@@ -72,6 +75,12 @@ export class QueryNotes {
   routine(call: object, routine: RoutineDescriptor): void {
     this.#routines.set(routine.id, routine);
     this.#changes.set(call, { schema: routine.schema });
+  }
+
+  /** `value`: what the literal is to say. */
+  configuration(literal: Expr, value: string, made: ConfigurationDescriptor): void {
+    this.#configurations.set(made.id, made);
+    this.#changes.set(literal, { value });
   }
 
   needs(column: RelColumn): void {
@@ -112,6 +121,9 @@ export class QueryNotes {
     }
     for (const [relationId, { schema, name }] of this.#routines) {
       uses.set(relationId, { relationId, schema, name: routineKeyName(name), columns: [] });
+    }
+    for (const [relationId, { schema, name }] of this.#configurations) {
+      uses.set(relationId, { relationId, schema, name: configurationKeyName(name), columns: [] });
     }
     for (const { relation, columns } of this.#relations) {
       if (isSystemRelation(relation)) continue;

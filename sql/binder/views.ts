@@ -22,6 +22,8 @@ import { typeOid, withModifier } from '../types/sql-type.ts';
 import { currentType } from '../catalog/row-types.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { routineKeyName } from '../catalog/routines.ts';
+import type { FindConfiguration } from '../catalog/search-objects.ts';
+import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
 
 const queries = new WeakMap<ViewDescriptor, Query>();
 
@@ -92,6 +94,14 @@ export class NamesThen implements CatalogNames {
   dependOn(found: Descriptor): void {
     this.#now.dependOn?.(found);
   }
+
+  readonly configuration: FindConfiguration = (schema, name) => {
+    const key = configurationKeyName(name);
+    const use = this.#uses.find((each) => each.schema === schema && each.name === key);
+    const found = asConfiguration(use && this.byId(use.relationId));
+    if (found !== undefined) this.dependOn(found);
+    return found;
+  };
 
   readonly collation: FindCollation = (schema, name) => {
     const key = collationKeyName(name);

@@ -3,6 +3,7 @@ import type { Collation } from '../types/collation.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Descriptor, RelationDescriptor, ViewUseColumn } from './descriptors.ts';
 import type { RoutineDescriptor } from './routines.ts';
+import type { FindConfiguration } from './search-objects.ts';
 
 export interface CatalogNames {
   /** The relation of a name: undefined when there is none. Throws `CatalogMiss` when that is not known yet. */
@@ -11,6 +12,8 @@ export interface CatalogNames {
   type: FindType;
   /** Likewise the collation. */
   collation: FindCollation;
+  /** Likewise the configuration of text search. Missing: it is looked up when the statement runs. */
+  configuration?: FindConfiguration;
   /** Likewise the routines of a name, those of the first schemas first. Missing: there are none. */
   routines?(schema: string | undefined, name: string): readonly RoutineDescriptor[];
   /** Likewise; missing: nobody knows. */

@@ -19,6 +19,7 @@ import { withDerivedOids } from './part-oids.ts';
 import { holdsType, madeTypesIn, partsOf } from '../types/made-types.ts';
 import { typesHeldBy } from './held-types.ts';
 import { isExclusion } from './exclusion.ts';
+import { isSearchObject } from './search-objects.ts';
 
 const FORMAT = 1;
 /** Of tables with foreign keys, or that others refer to: whoever does not know what these ask of writers is not to write. */
@@ -49,7 +50,7 @@ const FORMAT_WITH_OWN_TYPES = 11;
 /** Of what has columns of ranges or of the types of modules, or exclusion constraints. */
 const FORMAT_WITH_MORE_TYPES = 12;
 
-/** Of tables with inverted indexes: who does not know them would keep them as ordered ones. */
+/** Of tables with inverted indexes, which others would keep as ordered ones; and of the objects of text search. */
 const FORMAT_WITH_INVERTED = 13;
 
 /** Of generated columns, unique NULLs, materialized views, defaults of views: others would write what they must not. */
@@ -60,7 +61,8 @@ const FORMAT_OF_FAMILIES = 15;
 
 /** What a name stands for. An index is found through its table. */
 export interface NameEntry {
-  readonly kind: 'table' | 'sequence' | 'index' | 'view' | 'type' | 'collation' | 'overloads';
+  readonly kind:
+    'table' | 'sequence' | 'index' | 'view' | 'type' | 'collation' | 'search' | 'overloads';
   /** The descriptor's id: of the table for an index. */
   readonly id: number;
 }
@@ -97,6 +99,7 @@ function formatOf(descriptor: Descriptor): number {
   }
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;
   if (descriptor.kind === 'sequence') return FORMAT;
+  if (isSearchObject(descriptor)) return FORMAT_WITH_INVERTED;
   if (descriptor.kind === 'routine' || descriptor.kind === 'overloads') return FORMAT_OF_ROUTINES;
   if (descriptor.triggers !== undefined) return FORMAT_OF_ROUTINES;
   if (descriptor.kind === 'table' && descriptor.family !== undefined) return FORMAT_OF_FAMILIES;

@@ -24,6 +24,8 @@ import type { ColumnGroup, ColumnTuning } from './tuning.ts';
 import type { IndexMethod } from './operator-classes.ts';
 import type { OverloadsDescriptor, RoutineDescriptor, TriggerDescriptor } from './routines.ts';
 import { routineKeyName } from './routines.ts';
+import type { ConfigurationDescriptor, SearchDescriptor } from './search-objects.ts';
+import { searchKeyName } from './search-objects.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -34,6 +36,8 @@ export interface ColumnDescriptor {
   readonly defaultSql: string | undefined;
   /** GENERATED ALWAYS AS: SQL text over the other columns of the row. */
   readonly generatedSql?: string | undefined;
+  /** Of text search, those that it names and somebody has made. */
+  readonly configurations?: readonly ConfigurationDescriptor[] | undefined;
   /** Of either. */
   readonly defaultOid?: number | undefined;
   readonly tuning?: ColumnTuning | undefined;
@@ -80,6 +84,8 @@ export interface NamedClass {
 }
 
 export interface IndexExpression {
+  /** As those of a generated column. */
+  readonly configurations?: readonly ConfigurationDescriptor[] | undefined;
   /** Without the table's name. */
   readonly sql: string;
   readonly type: SqlType;
@@ -451,6 +457,7 @@ export type Descriptor =
   | RelationDescriptor
   | TypeDescriptor
   | CollationDescriptor
+  | SearchDescriptor
   | RoutineDescriptor
   | OverloadsDescriptor
   | RolesDescriptor;
@@ -460,6 +467,8 @@ export function asRelation(found: Descriptor | undefined): RelationDescriptor | 
   switch (found?.kind) {
     case 'type':
     case 'collation':
+    case 'text search configuration':
+    case 'text search dictionary':
     case 'routine':
     case 'overloads':
     case 'roles':
@@ -485,6 +494,8 @@ export function keyNameOf({ kind, name, id }: Descriptor): string {
   // No name leads to it.
   if (kind === 'routine') return `${routineKeyName(name)}\0${id}`;
   if (kind === 'collation') return collationKeyName(name);
+  if (kind === 'text search configuration' || kind === 'text search dictionary')
+    return searchKeyName(kind, name);
   return kind === 'type' ? typeKeyName(name) : name;
 }
 

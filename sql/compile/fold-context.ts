@@ -1,5 +1,5 @@
 /** The surroundings of what is computed without a session: immutable functions and casts, which ask for none of it. */
-import { internalError } from '../errors/sql-error.ts';
+import { notSupported, internalError } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 
@@ -37,6 +37,13 @@ export const FOLD_CONTEXT: EvalContext = {
     resultOf: noSession,
     functionDefinition: noSession,
     comment: noSession,
+    get search(): never {
+      const hint = 'Name it in the call.';
+      throw notSupported(
+        'a text search configuration that is not shipped cannot be computed here',
+        hint,
+      );
+    },
     get privileges(): never {
       return noSession();
     },

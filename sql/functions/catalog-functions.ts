@@ -211,7 +211,9 @@ const VISIBILITY: readonly FunctionEntry[] = [
     always(`pg_${what}_is_visible`, [OID], BOOL, true),
   ),
   ...['config', 'dict', 'parser', 'template'].map((what) =>
-    always(`pg_ts_${what}_is_visible`, [OID], BOOL, true),
+    asking(`pg_ts_${what}_is_visible`, [OID], BOOL, (names, [object]) =>
+      names.search.isVisible(oid(object)),
+    ),
   ),
   asking('pg_statistics_obj_is_visible', [OID], BOOL, (names, [id]) =>
     names.isStatisticsVisible(oid(id)),

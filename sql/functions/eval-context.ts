@@ -10,6 +10,7 @@ import type { Addresses } from './socket-address.ts';
 import type { PartitionHooks } from './partition-functions.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { RecordField } from '../types/sql-type.ts';
+import type { Configuration, Dictionary } from './search/configurations.ts';
 
 /** Sequences, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {
@@ -109,6 +110,14 @@ export interface CatalogAnswers extends ObjectNames {
   comment(catalog: string | undefined, object: number, column: number): string | null;
   readonly privileges: PrivilegeHooks;
   readonly partitions: PartitionHooks;
+  readonly search: SearchHooks;
+}
+
+/** The objects of text search that somebody has made, by their OIDs. */
+interface SearchHooks {
+  configuration(oid: number): Configuration | undefined;
+  dictionary(oid: number): Dictionary | undefined;
+  isVisible(oid: number): boolean;
 }
 
 export interface NamedTable {

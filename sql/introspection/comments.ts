@@ -1,6 +1,6 @@
 /** What COMMENT ON has said, as pg_description lists it. */
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import { CLASS, SHARED_CLASSES } from '../catalog/system/oids.ts';
+import { classOf, CLASS, SHARED_CLASSES } from '../catalog/system/oids.ts';
 import { policiesOf } from './policy-rows.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import { columnNumbers, indexesOf } from './table-parts.ts';
@@ -35,6 +35,7 @@ export function commentsOf(schema: SchemaSnapshot): readonly ObjectComment[] {
     for (const [i, each] of attributes.entries()) add(CLASS.relation, id, each.comment, i + 1);
     for (const each of domain?.checks ?? []) add(CLASS.constraint, each.oid, each.comment);
   }
+  for (const { kind, id, comment } of schema.searchObjects) add(classOf(kind), id, comment);
   for (const { id, comment } of schema.collations) add(CLASS.collation, id, comment);
   for (const { catalog, object, text } of schema.otherComments) add(catalog, object, text);
   return found;

@@ -50,7 +50,7 @@ import { shownView } from './shown-view.ts';
 import { SYSTEM_COLLATIONS } from '../catalog/collations.ts';
 import { identify } from './object-identities.ts';
 import { addressOf } from './object-addresses.ts';
-import { searchNaming } from './search-names.ts';
+import { SearchNames } from './search-names.ts';
 import { PartitionAnswers } from './partition-answers.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
 import { columnGroupText, columnGroupWith } from './statistics-rows.ts';
@@ -66,6 +66,7 @@ export class CatalogObjectNames implements CatalogAnswers {
   readonly #path: readonly string[];
   readonly #namings: ReadonlyMap<number, Naming>;
   readonly privileges: PrivilegeAnswers;
+  readonly search: SearchNames;
   readonly partitions: PartitionAnswers;
   readonly #user: AskingUser;
 
@@ -76,6 +77,7 @@ export class CatalogObjectNames implements CatalogAnswers {
     this.partitions = new PartitionAnswers(schema, (oid) => this.nameOf(REGCOLLATION.oid, oid));
     this.privileges = new PrivilegeAnswers(schema, user, (...name) => this.oidOf(...name));
     this.#path = searchPath.includes('pg_catalog') ? searchPath : ['pg_catalog', ...searchPath];
+    this.search = new SearchNames(schema, this.#path);
     this.#namings = new Map([
       [REGCLASS.oid, this.#relations()],
       [REGTYPE.oid, this.#types()],
@@ -84,8 +86,8 @@ export class CatalogObjectNames implements CatalogAnswers {
       [REGNAMESPACE.oid, this.#schemas()],
       [REGROLE.oid, this.#roles()],
       [REGCOLLATION.oid, this.#collations()],
-      [REGCONFIG.oid, searchNaming(REGCONFIG.oid, 'configuration')],
-      [REGDICTIONARY.oid, searchNaming(REGDICTIONARY.oid, 'dictionary')],
+      [REGCONFIG.oid, this.search.naming(REGCONFIG.oid)],
+      [REGDICTIONARY.oid, this.search.naming(REGDICTIONARY.oid)],
     ]);
   }
 

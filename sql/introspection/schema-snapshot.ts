@@ -23,6 +23,8 @@ import { commentsOf } from './comments.ts';
 import { systemRelations } from '../catalog/system/system-table.ts';
 import { indexesOf } from './table-parts.ts';
 import { SHOWN_TEMPORARY_SCHEMA, TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
+import type { SearchDescriptor } from '../catalog/search-objects.ts';
+import { isSearchObject } from '../catalog/search-objects.ts';
 
 /** A row of pg_class to be: an index is one too. */
 export type Relation = RelationDescriptor | TableIndex;
@@ -64,6 +66,7 @@ export class SchemaSnapshot {
   readonly relations: readonly Relation[];
   readonly types: readonly TypeDescriptor[];
   readonly collations: readonly CollationDescriptor[];
+  readonly searchObjects: readonly SearchDescriptor[];
   readonly roles: RolesDescriptor;
   readonly descriptors: readonly Descriptor[];
   /** As `relations`, but indexes. */
@@ -97,10 +100,11 @@ export class SchemaSnapshot {
     this.#schemaOids = new Map(this.schemas.map(({ name, oid }) => [name, oid]));
     this.types = descriptors.filter((each) => each.kind === 'type');
     this.collations = descriptors.filter((each) => each.kind === 'collation');
+    this.searchObjects = descriptors.filter(isSearchObject);
     this.roles = descriptors.find((each) => each.kind === 'roles') ?? FIRST_ROLES;
     const own = descriptors.map(asRelation).filter((each) => each !== undefined);
     this.withoutIndexes = [...systemRelations(), ...own];
-    const made = [...this.types, ...this.collations];
+    const made = [...this.types, ...this.collations, ...this.searchObjects];
     for (const each of [...this.withoutIndexes, ...made]) this.#byId.set(each.id, each);
     this.relations = this.withoutIndexes.flatMap(withIndexes);
     const keys = this.tables.flatMap((table) => table.foreignKeys);

@@ -1,12 +1,71 @@
-/** The names of text search configurations and dictionaries, for regconfig and regdictionary. */
+/** Text search configurations and dictionaries: their names for regconfig and regdictionary, and what they say. */
+import type { SearchDescriptor } from '../catalog/search-objects.ts';
+import { asConfiguration, dictionaryOfDescriptor } from '../catalog/search-objects.ts';
 import { SqlError } from '../errors/sql-error.ts';
+import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
+import { quoteIdentifier } from '../parser/print.ts';
+import { fullName, relationOfText } from '../schema/sequence-uses.ts';
 import { shippedName, shippedOid } from '../types/search/shipped.ts';
+import { REGCONFIG } from '../types/sql-type.ts';
 import type { Naming } from './object-names.ts';
+import type { SchemaSnapshot } from './schema-snapshot.ts';
 
-export function searchNaming(type: number, what: string): Naming {
-  return {
-    nameOf: (oid) => shippedName(type, oid),
-    oidOf: (text) => shippedOid(type, text),
-    missing: (text) => new SqlError('42704', `text search ${what} "${text}" does not exist`),
-  };
+export class SearchNames {
+  readonly #schema: SchemaSnapshot;
+  readonly #path: readonly string[];
+
+  constructor(schema: SchemaSnapshot, path: readonly string[]) {
+    this.#schema = schema;
+    this.#path = path;
+  }
+
+  configuration(oid: number): Configuration | undefined {
+    return asConfiguration(this.#made(oid))?.mappings;
+  }
+
+  dictionary(oid: number): Dictionary | undefined {
+    const made = this.#made(oid);
+    return made?.kind === 'text search dictionary' ? dictionaryOfDescriptor(made) : undefined;
+  }
+
+  isVisible(oid: number): boolean {
+    const made = this.#made(oid);
+    return made === undefined || this.#path.includes(made.schema);
+  }
+
+  /** `type`: regconfig or regdictionary. */
+  naming(type: number): Naming {
+    const kind = type === REGCONFIG.oid ? 'text search configuration' : 'text search dictionary';
+    return {
+      nameOf: (oid) => {
+        const made = this.#made(oid);
+        if (made?.kind !== kind) return this.#shippedName(type, oid);
+        const isPlain = this.isVisible(oid) && shippedOid(type, made.name) === undefined;
+        return isPlain ? quoteIdentifier(made.name) : fullName(made);
+      },
+      oidOf: (text) => {
+        const { schema, name } = relationOfText(text);
+        const named = this.#schema.descriptors.filter(
+          (each) => each.kind === kind && each.name === name,
+        );
+        const schemas = schema === undefined ? this.#path : [schema];
+        const [made] = schemas.flatMap((each) => named.filter((found) => found.schema === each));
+        return shippedOid(type, text) ?? made?.id;
+      },
+      missing: (text) => new SqlError('42704', `${kind} "${text}" does not exist`),
+    };
+  }
+
+  /** That of an extension is in its schema. */
+  #shippedName(type: number, oid: number): string | undefined {
+    const name = shippedName(type, oid);
+    const extension = this.#schema.extensions.find((each) => each.name === name);
+    return extension === undefined || this.#path.includes(extension.schema)
+      ? name
+      : fullName(extension);
+  }
+
+  #made(oid: number): SearchDescriptor | undefined {
+    return this.#schema.searchObjects.find(({ id }) => id === oid);
+  }
 }

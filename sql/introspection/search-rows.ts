@@ -11,6 +11,9 @@ import {
   SHIPPED_DICTIONARIES,
 } from '../types/search/shipped.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
+import { ownerOf } from '../catalog/roles/rights.ts';
+import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
+import { asConfiguration, dictionaryOfDescriptor } from '../catalog/search-objects.ts';
 
 export const TEMPLATE_OIDS = { simple: 3727, snowball: 13_150, unaccent: 13_299 } as const;
 
@@ -45,6 +48,11 @@ function dictionaryRow({ oid, template, options }: Dictionary): SystemRow {
 }
 
 export function* dictionaryRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const made of schema.searchObjects) {
+    if (made.kind !== 'text search dictionary') continue;
+    const place = { dictname: made.name, dictnamespace: schema.schemaOid(made.schema) };
+    yield { ...dictionaryRow(dictionaryOfDescriptor(made)), ...place, dictowner: ownerOf(made) };
+  }
   for (const [dictname, oid] of SHIPPED_DICTIONARIES) {
     const dictnamespace = namespaceOf(schema, dictname);
     if (dictnamespace === undefined) continue;
@@ -62,6 +70,10 @@ export function* configurationRows(schema: SchemaSnapshot): Iterable<SystemRow> 
   for (const [cfgname, oid] of SHIPPED_CONFIGURATIONS) {
     yield { oid, cfgname, cfgnamespace, cfgowner: BOOTSTRAP, cfgparser: DEFAULT_PARSER_OID };
   }
+  for (const made of madeConfigurations(schema)) {
+    const place = { cfgname: made.name, cfgnamespace: schema.schemaOid(made.schema) };
+    yield { oid: made.id, ...place, cfgowner: ownerOf(made), cfgparser: DEFAULT_PARSER_OID };
+  }
 }
 
 function mappingsOf(mapcfg: number, configuration: Configuration): SystemRow[] {
@@ -72,6 +84,11 @@ function mappingsOf(mapcfg: number, configuration: Configuration): SystemRow[] {
   );
 }
 
-export function* mappingRows(): Iterable<SystemRow> {
+export function* mappingRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const { id, mappings } of madeConfigurations(schema)) yield* mappingsOf(id, mappings);
   for (const [oid, configuration] of CONFIGURATIONS) yield* mappingsOf(oid, configuration);
+}
+
+function madeConfigurations({ searchObjects }: SchemaSnapshot): ConfigurationDescriptor[] {
+  return searchObjects.flatMap((each) => asConfiguration(each) ?? []);
 }

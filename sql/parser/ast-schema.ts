@@ -10,6 +10,7 @@ import type { FamilyAction, PartitionBy, PartitionOf } from './ast-partition.ts'
 import type { Tuning } from './ast-upkeep.ts';
 import type { AttributeChange, DomainChange, OfType, TypeDefinition } from './ast-types.ts';
 import type { SwitchTriggers } from './ast-routine.ts';
+import type { SearchObjectType } from './ast-search.ts';
 
 // ---------------------------------------------------------------------------------------------------------------
 // CREATE, DROP
@@ -351,6 +352,7 @@ export interface Drop {
     | 'schema'
     | 'sequence'
     | 'collation'
+    | SearchObjectType
     | 'type'
     | 'domain'
     | 'view'

@@ -35,6 +35,7 @@ import type {
 import type { UpkeepStatement } from './ast-upkeep.ts';
 import type { DatabaseStatement } from './ast-databases.ts';
 import type { Call, Do, RoutineStatement } from './ast-routine.ts';
+import type { TextSearchStatement } from './ast-search.ts';
 
 export type Statement =
   | Query
@@ -56,6 +57,7 @@ export type Statement =
   | AlterCollation
   | AlterType
   | CreateCollation
+  | TextSearchStatement
   | CreateType
   | PolicyStatement
   | AlterIndexSplit

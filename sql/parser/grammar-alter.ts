@@ -66,6 +66,11 @@ export abstract class AlterGrammar extends CreateGrammar {
         },
       },
       { ALT: () => this.SUBRULE(this.alterStatistics, { ARGS: [position] }) },
+      {
+        GATE: () => this.isSearchObjectNext(),
+        ALT: () => this.SUBRULE(this.alterSearchObject, { ARGS: [position] }),
+        IGNORE_AMBIGUITIES: true,
+      },
       { ALT: () => this.SUBRULE(this.alterCollation, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.refusedObject, { ARGS: ['ALTER', position] }) },
     ]);

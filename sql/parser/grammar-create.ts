@@ -59,6 +59,11 @@ export abstract class CreateGrammar extends TuningGrammar {
       { ALT: () => this.SUBRULE(this.createExtension, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createType, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createDomain, { ARGS: [position] }) },
+      {
+        GATE: () => this.isSearchObjectNext(),
+        ALT: () => this.SUBRULE(this.createSearchObject, { ARGS: [position] }),
+        IGNORE_AMBIGUITIES: true,
+      },
       { ALT: () => this.SUBRULE(this.createCollation, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.createPolicy, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.refusedObject, { ARGS: ['CREATE', position] }) },
@@ -461,7 +466,11 @@ export abstract class CreateGrammar extends TuningGrammar {
   protected readonly drop: Rule<Statement> = this.RULE('drop', (): Statement => {
     const position = this.CONSUME(K.drop).startOffset;
     return this.OR<Statement>([
-      { ALT: () => this.SUBRULE(this.dropObjects, { ARGS: [position] }) },
+      {
+        GATE: () => !this.isNext(K.text) || this.isSearchObjectNext(),
+        ALT: () => this.SUBRULE(this.dropObjects, { ARGS: [position] }),
+        IGNORE_AMBIGUITIES: true,
+      },
       { ALT: () => this.SUBRULE(this.dropExtension, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.dropPolicy, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.refusedObject, { ARGS: ['DROP', position] }) },
@@ -474,6 +483,7 @@ export abstract class CreateGrammar extends TuningGrammar {
       const objectType = this.OR<Drop['objectType']>([
         { ALT: () => (this.CONSUME(K.table), 'table') },
         { ALT: () => (this.CONSUME(K.collation), 'collation') },
+        { ALT: () => this.SUBRULE(this.searchObjectType) },
         { ALT: () => (this.CONSUME(K.index), 'index') },
         { ALT: () => (this.CONSUME(K.schema), 'schema') },
         { ALT: () => (this.CONSUME(K.sequence), 'sequence') },

@@ -3,13 +3,13 @@ import type { Expr, Identifier, QualifiedName } from './ast.ts';
 import type { PolicyCommand } from './ast-policy.ts';
 import type { RoleSpec } from './ast-roles.ts';
 import type { Statement } from './ast-statement.ts';
-import { CollationGrammar } from './grammar-collation.ts';
+import { SearchGrammar } from './grammar-search.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 
-export abstract class PolicyGrammar extends CollationGrammar {
+export abstract class PolicyGrammar extends SearchGrammar {
   protected readonly createPolicy: Rule<Statement, [position: number]> = this.RULE(
     'createPolicy',
     (position: number): Statement => {

@@ -318,7 +318,8 @@ function bindIndexesAgain({ ports }: SchemaEditor, builder: TableBuilder): void 
     columns: index.columns.map((key) => {
       if (key.expression === undefined) return key;
       const expr = parseExpression(key.expression.sql);
-      return { ...key, expression: unplaced(() => ports.expressions.indexExpression(expr, table)) };
+      const bound = unplaced(() => ports.expressions.indexExpression(expr, table));
+      return { ...key, expression: { ...key.expression, ...bound } };
     }),
   }));
   for (const { where } of builder.indexes) {

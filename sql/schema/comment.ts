@@ -27,6 +27,7 @@ import { commentOnStatistics } from './column-groups.ts';
 import { findRoutine } from './routines/named-routines.ts';
 import { replaceRoutine } from './routines/stored-routines.ts';
 import { commentOnTrigger } from './triggers/trigger-changes.ts';
+import { commentOnSearchObject } from './search-objects.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const { objectType, name, position } = statement;
@@ -119,6 +120,7 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
     }
     default: {
       if (objectType === 'collation' && (yield* commentOnCollation(editor, named, text))) return;
+      if (yield* commentOnSearchObject(editor, objectType, named, text)) return;
       const found = namedObject(objectType, named);
       if (found === undefined) {
         throw notSupported(`COMMENT ON ${objectType.toUpperCase()} is not supported`);

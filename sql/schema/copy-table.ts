@@ -90,7 +90,11 @@ export function* copyColumn(
     ...(yield* addPlainColumn(editor, builder, source, copied)),
     isNotNull,
     ...(generatedSql !== undefined &&
-      copied.includes('generated') && { generatedSql, defaultTypes }),
+      copied.includes('generated') && {
+        generatedSql,
+        defaultTypes,
+        configurations: source.configurations,
+      }),
     tuning: tuning && {
       storage: copied.includes('storage') ? tuning.storage : undefined,
       compression: copied.includes('compression') ? tuning.compression : undefined,

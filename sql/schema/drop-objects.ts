@@ -42,6 +42,8 @@ import { dependentsOfRoutine } from './routines/routine-changes.ts';
 import { removeRoutine, shownRoutine } from './routines/stored-routines.ts';
 import { isOwnable } from '../catalog/descriptors.ts';
 import { isMultirange } from './range-types.ts';
+import { isSearchObject } from '../catalog/search-objects.ts';
+import { dependentsOfSearchObject, dropSearchObject, dropSearchObjects } from './search-objects.ts';
 
 export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void> {
   if (statement.objectType === 'schema') {
@@ -54,6 +56,11 @@ export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void>
   }
   if (statement.objectType === 'statistics') {
     yield* dropStatistics(editor, statement);
+    return;
+  }
+  const { objectType } = statement;
+  if (objectType === 'text search configuration' || objectType === 'text search dictionary') {
+    yield* dropSearchObjects(editor, objectType, statement);
     return;
   }
   if (statement.objectType === 'collation') {
@@ -259,6 +266,7 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
           drop: () => removeRoutine(editor, object),
         };
       }
+      if (isSearchObject(object)) return { what, on, drop: () => dropSearchObject(editor, object) };
       if (object.kind === 'collation') {
         return { what, on, drop: () => dropCollation(editor, object) };
       }
@@ -278,6 +286,8 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
     }
     if (object.kind === 'routine')
       dependents.push(...(yield* dependentsOfRoutine(editor, object, gone)));
+    if (isSearchObject(object))
+      dependents.push(...(yield* dependentsOfSearchObject(editor, object, gone)));
     if (object.kind === 'collation') {
       dependents.push(...(yield* dependentsOfCollation(editor, object, gone)));
     }

@@ -22,6 +22,8 @@ import { COUNTING, beginCounting, endCounting, viewsOfExtension } from './counti
 import type { Dependent } from './dependents.ts';
 import { readersAsDependents } from './view-changes.ts';
 import { indexesOfExtension } from './extension-indexes.ts';
+import { SHIPPED_DICTIONARIES } from '../types/search/shipped.ts';
+import { dependentsOfDictionary } from './search-objects.ts';
 
 interface Extension {
   /** Of PostgreSQL's that it answers to. */
@@ -125,13 +127,18 @@ function* typeOfExtension(
   return found?.kind === 'type' ? found : undefined;
 }
 
-/** What reads its views or has its operator classes, and is not `gone`. */
+/** What reads its views or has its operator classes or its dictionary, and is not `gone`. */
 export function* readersOfExtension(
   editor: SchemaEditor,
   extension: ExtensionEntry,
   gone: ReadonlySet<number> = new Set(),
 ): Steps<readonly Dependent[]> {
   const readers = yield* indexesOfExtension(editor, extension.name, gone);
+  const dictionary = SHIPPED_DICTIONARIES.get(extension.name);
+  if (dictionary !== undefined) {
+    const on = `text search dictionary ${extension.name}`;
+    readers.push(...(yield* dependentsOfDictionary(editor, dictionary, on, gone)));
+  }
   for (const view of yield* viewsOfExtension(editor, extension)) {
     readers.push(...(yield* readersAsDependents(editor, view, `view ${editor.shown(view)}`, gone)));
   }

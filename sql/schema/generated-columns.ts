@@ -9,6 +9,7 @@ import type { AlterTableAction, ColumnDefinition } from '../parser/ast-schema.ts
 import type { ColumnRef, Expr } from '../parser/ast.ts';
 import { typesNamedIn } from './named-types.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { withConfigurations } from './search-lookup.ts';
 
 /** Once the table has all its columns: the expression may name those that come later. */
 export function* checkGenerated(
@@ -16,9 +17,14 @@ export function* checkGenerated(
   builder: TableBuilder,
   { name, constraints }: ColumnDefinition,
 ): Steps<void> {
-  const expr = constraints.find((each) => each.kind === 'generated')?.expr;
-  if (expr === undefined) return;
-  const column = { ...builder.mustColumn(name), defaultTypes: yield* typesNamedIn(editor, expr) };
+  const written = constraints.find((each) => each.kind === 'generated')?.expr;
+  if (written === undefined) return;
+  const { expr, configurations } = yield* withConfigurations(editor, written);
+  const column = {
+    ...builder.mustColumn(name),
+    configurations,
+    defaultTypes: yield* typesNamedIn(editor, expr),
+  };
   builder.replaceColumn(column);
   const generatedSql = editor.ports.expressions.generatedSql(expr, builder.finish(), column);
   for (const reference of referencesIn(expr)) {
@@ -62,6 +68,7 @@ export function dropExpression(
     builder.replaceColumn({
       ...column,
       generatedSql: undefined,
+      configurations: undefined,
       defaultOid: undefined,
       defaultTypes: undefined,
     });

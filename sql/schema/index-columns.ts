@@ -15,6 +15,7 @@ import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { operatorClassOf } from './index-methods.ts';
 import { outputName } from '../binder/output-name.ts';
 import { rangeMadeBy } from './named-types.ts';
+import { withConfigurations } from './search-lookup.ts';
 
 export function* indexColumnsOf(
   editor: SchemaEditor,
@@ -62,11 +63,12 @@ function* indexedValue(
     if (column !== undefined) return { columnId: column.id, type: column.type };
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${name}" does not exist`);
   }
-  const expr = must(element.expr);
+  const { expr, configurations } = yield* withConfigurations(editor, must(element.expr));
   // From then on the index holds this type, as that of its expression.
   const range = yield* rangeMadeBy(editor, expr);
   const checks = range ? [...table.checks, { name: '', sql: '', types: [range] }] : table.checks;
-  const expression = editor.ports.expressions.indexExpression(expr, { ...table, checks });
+  const naming = { ...table, checks, configurations };
+  const expression = { ...editor.ports.expressions.indexExpression(expr, naming), configurations };
   const { type } = expression;
   // ORDER BY would find its own expression here, and take the index for an order that it has not.
   if (type.collation?.isExplicit === true && type.collation.locale !== undefined) {

@@ -16,6 +16,9 @@ import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { routineKeyName } from '../catalog/routines.ts';
 import { routinesNamed } from './routines/stored-routines.ts';
+import type { FindConfiguration } from '../catalog/search-objects.ts';
+import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
+import { findMade } from './search-lookup.ts';
 
 /** Beyond these, a name that is found is missing again the next time. */
 const LOOKUPS_MAX = 10_000;
@@ -65,6 +68,10 @@ class NamesInTxn implements CatalogNames {
     return known;
   }
 
+  readonly configuration: FindConfiguration = (schema, name) => {
+    return asConfiguration(this.#named(schema, configurationKeyName(name)));
+  };
+
   readonly collation: FindCollation = (schema, name) => {
     const found = this.#named(schema, collationKeyName(name));
     return found?.kind === 'collation' ? collationOfDescriptor(found) : undefined;
@@ -100,6 +107,14 @@ class NamesInTxn implements CatalogNames {
     if (relation.startsWith(collationKeyName(''))) {
       const name = relation.slice(collationKeyName('').length);
       this.#found.set(key, yield* this.#editor.findCollation(schema, name));
+      return;
+    }
+    if (relation.startsWith(configurationKeyName(''))) {
+      const name = relation.slice(configurationKeyName('').length);
+      this.#found.set(
+        key,
+        yield* findMade(this.#editor, 'text search configuration', { schema, name }),
+      );
       return;
     }
     if (relation.startsWith(typeKeyName(''))) {

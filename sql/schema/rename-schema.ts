@@ -12,6 +12,8 @@ import { withSchemaName } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../catalog/txn-catalog.ts';
 import { moveRoutine } from './routines/routine-changes.ts';
+import { isSearchObject } from '../catalog/search-objects.ts';
+import { moveSearchObject } from './search-objects.ts';
 
 /** 42P06 for a name that is taken, 42939 for one that only schemas of the system have. */
 export function* mustBeFreeSchema(editor: SchemaEditor, name: string): Steps<void> {
@@ -66,6 +68,7 @@ function moveObject(editor: SchemaEditor, object: Descriptor, schema: string): S
     return alterType(editor, { kind: 'alter type', name, change, position });
   if (object.kind === 'routine') return moveRoutine(editor, object, { schema });
   if (object.kind === 'overloads') return nothing();
+  if (isSearchObject(object)) return moveSearchObject(editor, object, change);
   if (object.kind === 'collation') {
     return alterCollation(editor, { kind: 'alter collation', name, change, position });
   }

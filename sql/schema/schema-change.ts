@@ -71,6 +71,7 @@ import { definitionOf, kindOf, materializedOf } from '../catalog/table-kinds.ts'
 import type { OverloadsDescriptor, RoutineDescriptor } from '../catalog/routines.ts';
 import { usedByTrigger } from '../catalog/routines.ts';
 import type { CreateTrigger } from '../parser/ast-routine.ts';
+import type { SearchDescriptor, TableNaming } from '../catalog/search-objects.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -115,7 +116,7 @@ export interface SchemaExpressions {
   checkSql(expr: Expr, table: TableDescriptor): string;
   generatedSql(expr: Expr, table: TableDescriptor, column: ColumnDescriptor): string;
   /** 42P17 for what is not the same at all times. */
-  indexExpression(expr: Expr, table: TableDescriptor): IndexExpression;
+  indexExpression(expr: Expr, table: TableNaming): IndexExpression;
   indexCondition(expr: Expr, table: TableDescriptor): string;
   /** The table once a type within it is another, with expressions that say the same as before. */
   withType(
@@ -471,7 +472,7 @@ export class SchemaEditor {
     for (const schema of schemas) {
       const entry = yield* catalog.nameInTxn(schema, name.name);
       if (entry === undefined) continue;
-      if (entry.kind === 'type' || entry.kind === 'collation') continue;
+      if (entry.kind === 'type' || entry.kind === 'collation' || entry.kind === 'search') continue;
       const descriptor = asRelation(yield* catalog.descriptorInTxn(entry.id));
       if (descriptor === undefined) continue;
       const isMaterialized = entry.kind === 'table' && materializedOf(descriptor) !== undefined;
@@ -623,7 +624,12 @@ export class SchemaEditor {
 
   /** Its fence tells the other nodes. */
   *writeType(
-    type: TypeDescriptor | CollationDescriptor | RoutineDescriptor | OverloadsDescriptor,
+    type:
+      | TypeDescriptor
+      | CollationDescriptor
+      | SearchDescriptor
+      | RoutineDescriptor
+      | OverloadsDescriptor,
   ): Steps<void> {
     const { catalog, txn, lock } = this.ports;
     const { id: tableId, version } = type;

@@ -39,6 +39,8 @@ import { tablesBelow } from '../catalog/family-tree.ts';
 import { isTemporary, pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { routineKeyName } from '../catalog/routines.ts';
+import type { FindConfiguration } from '../catalog/search-objects.ts';
+import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 
@@ -228,6 +230,12 @@ export class StatementNames implements CatalogNames, RightsPort {
   dependOn(found: Descriptor): void {
     if (found.id >= FIRST_OBJECT_ID) this.#types.add(found);
   }
+
+  readonly configuration: FindConfiguration = (schema, name) => {
+    const found = asConfiguration(this.#named(schema, configurationKeyName(name)));
+    if (found !== undefined) this.dependOn(found);
+    return found;
+  };
 
   readonly collation: FindCollation = (schema, name) => {
     const found = this.#named(schema, collationKeyName(name));

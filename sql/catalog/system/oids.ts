@@ -17,6 +17,7 @@ export const CLASS = {
   collation: 3456,
   operatorClass: 2616,
   operatorFamily: 2753,
+  configuration: 3602,
   dictionary: 3600,
   template: 3764,
   policy: 3256,
@@ -28,6 +29,8 @@ export const CLASS = {
 /** The catalog of what has a descriptor. */
 export function classOf(kind: string | undefined): number {
   if (kind === 'type') return CLASS.type;
+  if (kind === 'text search configuration') return CLASS.configuration;
+  if (kind === 'text search dictionary') return CLASS.dictionary;
   return kind === 'collation' ? CLASS.collation : CLASS.relation;
 }
 

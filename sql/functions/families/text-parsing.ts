@@ -44,7 +44,7 @@ import { TEXT_ARRAY } from '../text-lists.ts';
 const STABLE = { volatility: 'stable' } as const;
 
 function current(ctx: EvalContext): Configuration {
-  return configurationOf(currentConfiguration(ctx));
+  return configurationOf(currentConfiguration(ctx), ctx);
 }
 
 /** With a configuration as the first argument, and with that of the session. */
@@ -55,8 +55,8 @@ function configured(
   impl: (configuration: Configuration, args: readonly Datum[]) => Datum,
 ): FunctionEntry[] {
   return [
-    entry(name, [REGCONFIG, ...types], result, ([oid, ...args]) =>
-      impl(configurationOf(oid), args),
+    entry(name, [REGCONFIG, ...types], result, ([oid, ...args], ctx) =>
+      impl(configurationOf(oid, ctx), args),
     ),
     entry(name, types, result, (args, ctx) => impl(current(ctx), args), STABLE),
   ];
@@ -145,8 +145,8 @@ function checkParser(parser: Datum | undefined): void {
 
 const SETS: readonly SetEntry[] = [
   rowsOf('ts_debug', [TEXT], EXPLAINED, ([text], ctx) => explained(current(ctx), text as string)),
-  rowsOf('ts_debug', [REGCONFIG, TEXT], EXPLAINED, ([oid, text]) =>
-    explained(configurationOf(oid), text as string),
+  rowsOf('ts_debug', [REGCONFIG, TEXT], EXPLAINED, ([oid, text], ctx) =>
+    explained(configurationOf(oid, ctx), text as string),
   ),
   ...[TEXT, OID].flatMap((type) => [
     rowsOf('ts_token_type', [type], 'tokid:int4 alias:text description:text', ([parser]) => {
@@ -201,8 +201,8 @@ export const TEXT_PARSING_FAMILY: Family = {
     ...headlines(TEXT, (text, change) => change(text as string)),
     ...[JSON_TYPE, JSONB].flatMap(ofJson),
     entry('get_current_ts_config', [], REGCONFIG, (_, ctx) => currentConfiguration(ctx), STABLE),
-    entry('ts_lexize', [REGDICTIONARY, TEXT], TEXT_ARRAY, ([oid, text]) =>
-      shownLexeme(lexize(dictionaryOf(oid), text as string)),
+    entry('ts_lexize', [REGDICTIONARY, TEXT], TEXT_ARRAY, ([oid, text], ctx) =>
+      shownLexeme(lexize(dictionaryOf(oid, ctx), text as string)),
     ),
     entry('ts_rewrite', [TSQUERY, TEXT], TSQUERY, withoutQueries, { volatility: 'volatile' }),
     entry('unaccent', [TEXT], TEXT, ([text]) => withoutAccents(text as string), STABLE),
@@ -210,7 +210,7 @@ export const TEXT_PARSING_FAMILY: Family = {
       'unaccent',
       [REGDICTIONARY, TEXT],
       TEXT,
-      ([oid, text = null]) => lexize(dictionaryOf(oid), text as string) ?? text,
+      ([oid, text = null], ctx) => lexize(dictionaryOf(oid, ctx), text as string) ?? text,
       STABLE,
     ),
   ],

@@ -1,4 +1,5 @@
 /** Configurations and dictionaries by their OIDs. */
+import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import { NamedOid } from '../../types/datum.ts';
@@ -8,26 +9,42 @@ import type { EvalContext } from '../eval-context.ts';
 import type { Configuration, Dictionary } from './configurations.ts';
 import { CONFIGURATIONS, DICTIONARIES } from './configurations.ts';
 
-function byOid<T>(known: ReadonlyMap<number, T>, what: string, datum: Datum | undefined): T {
-  const oid = datum instanceof NamedOid ? datum.oid : (datum as number);
-  const found = known.get(oid);
-  if (found !== undefined) return found;
+/** An argument that the binder has looked up. */
+export class DefinedConfiguration extends NamedOid {
+  readonly mappings: Configuration;
+
+  constructor(oid: number, name: string, mappings: Configuration) {
+    super(oid, name);
+    this.mappings = mappings;
+  }
+}
+
+function oidIn(datum: Datum | undefined): number {
+  return datum instanceof NamedOid ? datum.oid : (datum as number);
+}
+
+function missing(what: string, oid: number): never {
   throw new SqlError('42704', `text search ${what} with OID ${oid} does not exist`);
 }
 
-export function configurationOf(oid: Datum | undefined): Configuration {
-  return byOid(CONFIGURATIONS, 'configuration', oid);
+export function configurationOf(datum: Datum | undefined, ctx: EvalContext): Configuration {
+  if (datum instanceof DefinedConfiguration) return datum.mappings;
+  const oid = oidIn(datum);
+  return (
+    CONFIGURATIONS.get(oid) ??
+    ctx.objectNames.search.configuration(oid) ??
+    missing('configuration', oid)
+  );
 }
 
-export function dictionaryOf(oid: Datum | undefined): Dictionary {
-  return byOid(DICTIONARIES, 'dictionary', oid);
+export function dictionaryOf(datum: Datum | undefined, ctx: EvalContext): Dictionary {
+  const oid = oidIn(datum);
+  return (
+    DICTIONARIES.get(oid) ?? ctx.objectNames.search.dictionary(oid) ?? missing('dictionary', oid)
+  );
 }
 
-export function configurationNamed(name: string, ctx: EvalContext): number {
-  return shippedOid(REGCONFIG.oid, name) ?? ctx.objectNames.oidOf(REGCONFIG.oid, name);
-}
-
-/** That of the session. */
+/** That of the session, which is a shipped one. */
 export function currentConfiguration(ctx: EvalContext): number {
-  return configurationNamed(ctx.setting('default_text_search_config') ?? '', ctx);
+  return must(shippedOid(REGCONFIG.oid, ctx.setting('default_text_search_config') ?? ''));
 }

@@ -74,7 +74,15 @@ function* dropOwned(editor: SchemaEditor, role: Role, cascade: boolean): Steps<v
   );
   const drop = { kind: 'drop', ifExists: true, concurrently: false, cascade, position: 0 } as const;
   const owned = (yield* descriptorsOf(editor)).filter((object) => isOwnedAlone(object, role));
-  for (const kind of ['view', 'materialized view', 'table', 'sequence', 'type'] as const) {
+  for (const kind of [
+    'view',
+    'materialized view',
+    'table',
+    'sequence',
+    'type',
+    'text search configuration',
+    'text search dictionary',
+  ] as const) {
     const names = owned
       .filter((object) => kindOf(object) === kind)
       .map(({ schema, name }) => ({ catalog: undefined, schema, name, position: 0 }));

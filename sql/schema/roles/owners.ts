@@ -148,6 +148,8 @@ export function* giveTo(editor: SchemaEditor, object: Ownable, owner: number): S
     }
     case 'type':
     case 'collation':
+    case 'text search configuration':
+    case 'text search dictionary':
     case 'routine':
       yield* editor.writeType({ ...object, ...after, version: object.version + 1 });
   }

@@ -6,8 +6,10 @@ import { invalidValue, real } from './setting-kinds.ts';
 
 function parseConfiguration(text: string, name: string): string {
   const shipped = shippedName(REGCONFIG.oid, shippedOid(REGCONFIG.oid, text) ?? 0);
-  if (shipped === undefined) throw invalidValue(name, text);
-  return `pg_catalog.${shipped}`;
+  if (shipped !== undefined) return `pg_catalog.${shipped}`;
+  if (!text.includes('.')) throw invalidValue(name, text);
+  const hint = 'Only a configuration of pg_catalog can be the default. Name others in the call.';
+  throw invalidValue(name, text).with({ hint });
 }
 
 export const SEARCH_SETTINGS: readonly SettingDefinition[] = [

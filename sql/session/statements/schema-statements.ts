@@ -59,6 +59,7 @@ import {
   dropTrigger,
   renameTrigger,
 } from '../../schema/triggers/trigger-changes.ts';
+import { changeSearchObject } from '../../schema/search-objects.ts';
 
 export type SchemaStatement =
   | RoleStatement
@@ -88,6 +89,7 @@ export type SchemaStatement =
           | 'alter type'
           | 'alter collation'
           | 'create collation'
+          | 'text search'
           | 'create type'
           | 'drop'
           | 'truncate';
@@ -223,6 +225,8 @@ function apply(
       return alterType(editor, statement);
     case 'create type':
       return createType(editor, statement);
+    case 'text search':
+      return changeSearchObject(editor, statement);
     case 'create collation':
       return createCollation(editor, statement);
     case 'alter collation':
@@ -286,6 +290,8 @@ function tagOf(statement: SchemaStatement): string {
       return statement.isDomain === true ? 'ALTER DOMAIN' : 'ALTER TYPE';
     case 'truncate':
       return 'TRUNCATE TABLE';
+    case 'text search':
+      return `${statement.action.kind === 'create' ? 'create' : 'alter'} ${statement.objectType}`.toUpperCase();
     case 'create routine':
     case 'alter routine':
     case 'drop routine':

@@ -304,6 +304,7 @@ export class StatementRunner {
       case 'alter type':
       case 'alter collation':
       case 'create collation':
+      case 'text search':
       case 'create type':
       case 'drop':
       case 'truncate':

@@ -36,10 +36,6 @@ export function shippedOid(type: number, text: string): number | undefined {
   return oids?.get(plain?.toLowerCase() ?? quoted);
 }
 
-export function isOfTextSearch(type: number): boolean {
-  return BY_TYPE.has(type);
-}
-
 export function shippedName(type: number, oid: number): string | undefined {
   return [...(BY_TYPE.get(type) ?? [])].find(([, each]) => each === oid)?.[0];
 }

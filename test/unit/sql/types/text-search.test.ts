@@ -7,6 +7,9 @@ import { TSQUERY, TSVECTOR } from '../../../../sql/types/modules/text-search.ts'
 import { parseQuery } from '../../../../sql/types/search/tsquery-parser.ts';
 import { encodeText } from '../../../../sql/types/text-format.ts';
 import { ByteWriter } from '../../../../src/base/bytes.ts';
+import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
+import { vectorUpdater } from '../../../../sql/functions/search/update-trigger.ts';
+import { columnOfText } from '../../../../sql/types/column-text.ts';
 
 it.each([
   [TSVECTOR, `'a':1,3B 'b':16383A 'é'`, '00000003610000020001800362000001ffffc3a9000000'],
@@ -21,6 +24,15 @@ it.each([
   const writer = new ByteWriter();
   encodeBinary(type, value, writer);
   expect(writer.copy().toString('hex')).toBe(hex);
+});
+
+it('makes the vector of a row for a trigger', () => {
+  const columns = ['a:text', 'b:text', 'c:varchar', 'v:tsvector'].map(columnOfText);
+  const update = vectorUpdater(columns, ['v', 'pg_catalog.english', 'a', 'b', 'c'], false);
+  const [, , , vector = null] = update(['fat cats', null, 'the rats', null], FOLD_CONTEXT);
+  expect(encodeText(TSVECTOR, vector, DEFAULT_FORMAT)).toBe(`'cat':2 'fat':1 'rat':4`);
+  expect(() => vectorUpdater(columns, ['v', 'english', 'a'], false)).toThrow('schema-qualified');
+  expect(() => vectorUpdater(columns, ['v', 'a', 'b'], true)).toThrow('not of regconfig type');
 });
 
 it('takes queries of any length, and refuses those that are too deep', () => {

@@ -1,0 +1,58 @@
+/** Calls that name a text search configuration which somebody has made: it is looked up now, and is a constant then. */
+import type { Scalar } from '../algebra/scalar.ts';
+import { DefinedConfiguration } from '../functions/search/lookup.ts';
+import type { Expr, StringLiteral } from '../parser/ast.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { quoteIdentifier } from '../parser/print.ts';
+import { shippedOid } from '../types/search/shipped.ts';
+import { REGCONFIG } from '../types/sql-type.ts';
+import type { BindContext } from './bind-context.ts';
+import { constant } from './coerce.ts';
+
+export interface NamedConfiguration {
+  readonly literal: StringLiteral;
+  readonly schema: string | undefined;
+  readonly name: string;
+}
+
+/** Of an argument of type regconfig, if it is the name of one that is not shipped. */
+export function configurationNamedBy(arg: Expr | undefined): NamedConfiguration | undefined {
+  const literal = arg?.kind === 'cast' ? arg.operand : arg;
+  if (literal?.kind !== 'string' || shippedOid(REGCONFIG.oid, literal.value) !== undefined)
+    return undefined;
+  const expr = parseExpression(literal.value);
+  if (expr.kind !== 'column ref') return undefined;
+  const [name = '', schema] = expr.parts.slice(-2).reverse();
+  return { literal, schema, name };
+}
+
+/** As a literal says it whatever the search path is. */
+export function configurationText(made: {
+  readonly schema: string;
+  readonly name: string;
+}): string {
+  return `${quoteIdentifier(made.schema)}.${quoteIdentifier(made.name)}`;
+}
+
+/** `written`: the first argument of the call. */
+export function withConfiguration(
+  ctx: BindContext,
+  call: Scalar,
+  written: Expr | undefined,
+): Scalar {
+  if (call.kind !== 'call' || call.fn.argTypes[0]?.oid !== REGCONFIG.oid) return call;
+  const [first, ...others] = call.args;
+  const named = configurationNamedBy(written);
+  const made = named && ctx.catalog.configuration?.(named.schema, named.name);
+  if (first?.kind === 'constant' && made === undefined) return call;
+  // NB: also where the session is not asked: other nodes would not know it.
+  const fn = { ...call.fn, asksForNames: true };
+  if (named === undefined || made === undefined) return { ...call, fn };
+  ctx.notes?.configuration(named.literal, configurationText(made), made);
+  const defined = new DefinedConfiguration(made.id, made.name, made.mappings);
+  return {
+    ...call,
+    fn: { ...fn, impl: ([, ...args], session) => call.fn.impl([defined, ...args], session) },
+    args: [constant(REGCONFIG, made.id), ...others],
+  };
+}

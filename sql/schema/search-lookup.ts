@@ -1,0 +1,107 @@
+/** Text search configurations and dictionaries by their names, within the transaction of a schema change. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { configurationNamedBy, configurationText } from '../binder/search-calls.ts';
+import type { ConfigurationDescriptor, SearchDescriptor } from '../catalog/search-objects.ts';
+import {
+  asConfiguration,
+  dictionaryOfDescriptor,
+  isSearchObject,
+  searchKeyName,
+} from '../catalog/search-objects.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
+import { CONFIGURATIONS, DICTIONARIES } from '../functions/search/configurations.ts';
+import type { SearchObjectType } from '../parser/ast-search.ts';
+import type { Expr } from '../parser/ast.ts';
+import { SHIPPED_CONFIGURATIONS, SHIPPED_DICTIONARIES } from '../types/search/shipped.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+interface Name {
+  readonly schema: string | undefined;
+  readonly name: string;
+}
+
+export function* findMade(
+  editor: SchemaEditor,
+  kind: SearchObjectType,
+  { schema, name }: Name,
+): Steps<SearchDescriptor | undefined> {
+  const { catalog, searchPath } = editor.ports;
+  for (const each of schema === undefined ? searchPath : [schema]) {
+    const entry = yield* catalog.nameInTxn(each, searchKeyName(kind, name));
+    const found = entry && (yield* catalog.descriptorInTxn(entry.id));
+    if (isSearchObject(found)) return found;
+  }
+  return undefined;
+}
+
+export function notThere(kind: string, { schema, name }: Name): SqlError {
+  const shown = schema === undefined ? name : `${schema}.${name}`;
+  return new SqlError(SQLSTATE.UNDEFINED_OBJECT, `${kind} "${shown}" does not exist`);
+}
+
+/** Whether a name of that schema may be one that PostgreSQL ships. `unaccent` needs its extension. */
+export function* mayBeShipped({ ports }: SchemaEditor, { schema, name }: Name): Steps<boolean> {
+  if (name !== 'unaccent') return schema === undefined || schema === 'pg_catalog';
+  const extension = (yield* ports.catalog.extensions()).find((each) => each.name === name);
+  return extension !== undefined && (schema ?? extension.schema) === extension.schema;
+}
+
+export function* shippedNamed(
+  editor: SchemaEditor,
+  kind: SearchObjectType,
+  name: Name,
+): Steps<number | undefined> {
+  const oids = kind === 'text search dictionary' ? SHIPPED_DICTIONARIES : SHIPPED_CONFIGURATIONS;
+  return (yield* mayBeShipped(editor, name)) ? oids.get(name.name) : undefined;
+}
+
+export function* mustConfiguration(editor: SchemaEditor, name: Name): Steps<Configuration> {
+  const kind = 'text search configuration';
+  const oid = yield* shippedNamed(editor, kind, name);
+  if (oid !== undefined) return must(CONFIGURATIONS.get(oid));
+  const made = yield* findMade(editor, kind, name);
+  if (made?.kind !== kind) throw notThere(kind, name);
+  return made.mappings;
+}
+
+export function* mustDictionary(editor: SchemaEditor, name: Name): Steps<Dictionary> {
+  const kind = 'text search dictionary';
+  const oid = yield* shippedNamed(editor, kind, name);
+  if (oid !== undefined) return must(DICTIONARIES.get(oid));
+  const made = yield* findMade(editor, kind, name);
+  if (made?.kind !== kind) throw notThere(kind, name);
+  return dictionaryOfDescriptor(made);
+}
+
+/** With the number of their arguments where the first is a configuration. */
+const CONFIGURED = /^(to_tsvector 2|jsonb?_to_tsvector 3|\w*to_tsquery 2)$/;
+
+function callsIn(node: unknown): Extract<Expr, { kind: 'function call' }>[] {
+  if (typeof node !== 'object' || node === null) return [];
+  const expr = node as Expr;
+  const isOne =
+    expr.kind === 'function call' && CONFIGURED.test(`${expr.name} ${expr.args.length}`);
+  return [...(isOne ? [expr] : []), ...Object.values(node).flatMap(callsIn)];
+}
+
+/** An expression that a table is to keep: with the schemas of the configurations that it names, and with these. */
+export function* withConfigurations(
+  editor: SchemaEditor,
+  written: Expr,
+): Steps<{ readonly expr: Expr; readonly configurations: ConfigurationDescriptor[] | undefined }> {
+  const kind = 'text search configuration';
+  const expr = callsIn(written).length === 0 ? written : structuredClone(written);
+  const configurations: ConfigurationDescriptor[] = [];
+  for (const { args } of callsIn(expr)) {
+    const named = configurationNamedBy(args[0]);
+    if (named === undefined) continue;
+    const made = asConfiguration(yield* findMade(editor, kind, named));
+    if (made === undefined) throw notThere(kind, named);
+    Object.assign(named.literal, { value: configurationText(made) });
+    configurations.push(made);
+  }
+  return { expr, configurations: configurations.length === 0 ? undefined : configurations };
+}

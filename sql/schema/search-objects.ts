@@ -1,0 +1,267 @@
+/**
+ * CREATE, ALTER and DROP TEXT SEARCH CONFIGURATION and DICTIONARY. A configuration that an index or a generated column holds
+ * does not change: what is stored would not be what it makes of the rows any more.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { ConfigurationDescriptor, SearchDescriptor } from '../catalog/search-objects.ts';
+import {
+  asConfiguration,
+  dictionaryOfDescriptor,
+  searchKeyName,
+} from '../catalog/search-objects.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Drop, ObjectMove } from '../parser/ast-schema.ts';
+import type { SearchObjectType, SearchOption, TextSearchStatement } from '../parser/ast-search.ts';
+import type { QualifiedName } from '../parser/ast.ts';
+import { dropColumn } from './columns-gone.ts';
+import type { Dependent } from './dependents.ts';
+import { dropDependents } from './dependents.ts';
+import { dropOneIndex } from './drop-index.ts';
+import { changeOwner, ownedByUser } from './roles/owners.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { changedMappings, newDictionary, newMappings, withOptions } from './search-definitions.ts';
+import { findMade, notThere, shippedNamed } from './search-lookup.ts';
+import { readersAsDependents, viewsOf } from './view-changes.ts';
+
+export function* changeSearchObject(
+  editor: SchemaEditor,
+  statement: TextSearchStatement,
+): Steps<void> {
+  const { objectType, name, action } = statement;
+  if (action.kind === 'create') return yield* create(editor, statement, action.options);
+  const before = yield* mustFind(editor, objectType, name);
+  yield* editor.mustOwn(before);
+  const version = before.version + 1;
+  if ('name' in action) yield* moveSearchObject(editor, before, action);
+  else if ('tokens' in action && before.kind === 'text search configuration') {
+    const mappings = yield* changedMappings(editor, before.mappings, action);
+    yield* writeUnheld(editor, { ...before, mappings, version });
+  } else if ('options' in action && before.kind === 'text search dictionary') {
+    const after = { ...before, ...withOptions(before, action.options), version };
+    yield* editor.writeType(after);
+    for (const user of yield* configurationsWith(editor, after.id)) {
+      const mappings = Object.entries(user.mappings).map(([kind, list]) => {
+        return [
+          kind,
+          list.map((each) => (each.oid === after.id ? dictionaryOfDescriptor(after) : each)),
+        ] as const;
+      });
+      yield* writeUnheld(editor, {
+        ...user,
+        mappings: Object.fromEntries(mappings),
+        version: user.version + 1,
+      });
+    }
+  }
+}
+
+function* create(
+  editor: SchemaEditor,
+  { objectType: kind, name: written }: TextSearchStatement,
+  options: readonly SearchOption[],
+): Steps<void> {
+  const { name } = written;
+  const schema = yield* editor.creationSchema(written);
+  const definition =
+    kind === 'text search dictionary'
+      ? { kind, ...(yield* newDictionary(editor, options)) }
+      : { kind, mappings: yield* newMappings(editor, options) };
+  if (yield* editor.isNameTaken(schema, searchKeyName(kind, name))) {
+    const index = kind === 'text search dictionary' ? 'dict_dictname' : 'config_cfgname';
+    const message = `duplicate key value violates unique constraint "pg_ts_${index}_index"`;
+    throw new SqlError(SQLSTATE.UNIQUE_VIOLATION, message);
+  }
+  const id = yield* editor.newObjectId();
+  yield* editor.takeName(schema, searchKeyName(kind, name), { kind: 'search', id });
+  const { owner } = yield* ownedByUser(editor, 'T', undefined);
+  yield* editor.writeType({
+    ...definition,
+    id,
+    schema,
+    name,
+    version: 1,
+    ...(owner !== undefined && { owner }),
+  });
+}
+
+function* findOwn(
+  editor: SchemaEditor,
+  kind: SearchObjectType,
+  name: QualifiedName,
+): Steps<SearchDescriptor | undefined> {
+  if ((yield* shippedNamed(editor, kind, name)) === undefined)
+    return yield* findMade(editor, kind, name);
+  throw notSupported(
+    `changing ${kind} "${name.name}" is not supported`,
+    'Make one of your own that is like it.',
+  );
+}
+
+function* mustFind(
+  editor: SchemaEditor,
+  kind: SearchObjectType,
+  name: QualifiedName,
+): Steps<SearchDescriptor> {
+  const found = yield* findOwn(editor, kind, name);
+  if (found === undefined) throw notThere(kind, name);
+  return found;
+}
+
+function* writeUnheld(editor: SchemaEditor, after: SearchDescriptor): Steps<void> {
+  const [holder] = yield* holdersOf(editor, after, new Set());
+  if (holder !== undefined) {
+    const message = `changing ${holder.on} is not supported while ${holder.what} uses it`;
+    throw notSupported(message, 'Drop that, and make it again afterwards.');
+  }
+  yield* editor.writeType(after);
+}
+
+export function* moveSearchObject(
+  editor: SchemaEditor,
+  before: SearchDescriptor,
+  move: ObjectMove,
+): Steps<void> {
+  if (move.kind === 'owner to') return yield* changeOwner(editor, before, move.name);
+  const { kind, id } = before;
+  const name = move.kind === 'rename' ? move.name.name : before.name;
+  const schema =
+    move.kind === 'rename' ? before.schema : yield* editor.schemaToMoveTo(move.name.name);
+  if (move.kind === 'set schema' && schema === before.schema) return;
+  const [view] = yield* viewsOf(editor, id);
+  if (view !== undefined) {
+    const message = `renaming a ${kind} that a view names is not supported: ${editor.shown(view)}`;
+    throw notSupported(message, 'Drop the view, and make it again afterwards.');
+  }
+  if (yield* editor.isNameTaken(schema, searchKeyName(kind, name))) {
+    const message = `${kind} "${name}" already exists in schema "${schema}"`;
+    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+  }
+  yield* editor.ports.catalog.removeName(before.schema, searchKeyName(kind, before.name));
+  yield* editor.takeName(schema, searchKeyName(kind, name), { kind: 'search', id });
+  yield* writeUnheld(editor, { ...before, schema, name, version: before.version + 1 });
+}
+
+/** False: it is none that somebody has made. */
+export function* commentOnSearchObject(
+  editor: SchemaEditor,
+  kind: string,
+  name: QualifiedName,
+  comment: string | undefined,
+): Steps<boolean> {
+  const isOne = kind === 'text search configuration' || kind === 'text search dictionary';
+  const before = isOne ? yield* findOwn(editor, kind, name) : undefined;
+  if (before === undefined) return false;
+  yield* editor.mustOwn(before);
+  yield* editor.writeType({ ...before, comment, version: before.version + 1 });
+  return true;
+}
+
+function* configurationsWith(
+  editor: SchemaEditor,
+  dictionary: number,
+): Steps<ConfigurationDescriptor[]> {
+  return (yield* editor.ports.catalog.all())
+    .flatMap((each) => asConfiguration(each) ?? [])
+    .filter(({ mappings }) =>
+      Object.values(mappings)
+        .flat()
+        .some(({ oid }) => oid === dictionary),
+    );
+}
+
+/** Indexes and generated columns, of tables that are not `gone`. */
+function* holdersOf(
+  editor: SchemaEditor,
+  held: SearchDescriptor,
+  gone: ReadonlySet<number>,
+): Steps<Dependent[]> {
+  const on = `${held.kind} ${editor.shown(held)}`;
+  const holds = (
+    part: { readonly configurations?: readonly { id: number }[] | undefined } | undefined,
+  ): boolean => part?.configurations?.some(({ id }) => id === held.id) === true;
+  return (yield* editor.ports.catalog.all()).flatMap((table): Dependent[] => {
+    if (table.kind !== 'table' || gone.has(table.id)) return [];
+    const indexes = table.indexes.filter(({ columns }) =>
+      columns.some(({ expression }) => holds(expression)),
+    );
+    return [
+      ...indexes.map((index) => ({
+        what: `index ${editor.shown({ schema: table.schema, name: index.name })}`,
+        on,
+        drop: () => dropOneIndex(editor, table, index, true),
+      })),
+      ...table.columns.filter(holds).map(({ name }) => ({
+        what: `column ${name} of table ${editor.shown(table)}`,
+        on,
+        drop: () => dropColumn(editor, table, name),
+      })),
+    ];
+  });
+}
+
+/** Configurations that map to it, and what needs these. `on`: what it is called. */
+export function* dependentsOfDictionary(
+  editor: SchemaEditor,
+  oid: number,
+  on: string,
+  gone: ReadonlySet<number>,
+): Steps<Dependent[]> {
+  const dependents: Dependent[] = [];
+  for (const user of yield* configurationsWith(editor, oid)) {
+    if (gone.has(user.id)) continue;
+    dependents.push({
+      what: `${user.kind} ${editor.shown(user)}`,
+      on,
+      drop: () => dropSearchObject(editor, user),
+    });
+    dependents.push(...(yield* dependentsOfSearchObject(editor, user, gone)));
+  }
+  return dependents;
+}
+
+/** `gone`: what is dropped itself. */
+export function* dependentsOfSearchObject(
+  editor: SchemaEditor,
+  object: SearchDescriptor,
+  gone: ReadonlySet<number>,
+): Steps<readonly Dependent[]> {
+  const on = `${object.kind} ${editor.shown(object)}`;
+  if (object.kind === 'text search dictionary')
+    return yield* dependentsOfDictionary(editor, object.id, on, gone);
+  return [
+    ...(yield* holdersOf(editor, object, gone)),
+    ...(yield* readersAsDependents(editor, object, on, gone)),
+  ];
+}
+
+export function* dropSearchObjects(
+  editor: SchemaEditor,
+  kind: SearchObjectType,
+  statement: Drop,
+): Steps<void> {
+  for (const name of statement.names) {
+    const found = yield* findOwn(editor, kind, name);
+    if (found === undefined) {
+      if (!statement.ifExists) throw notThere(kind, name);
+      editor.ports.notice('00000', `${notThere(kind, name).message}, skipping`);
+      continue;
+    }
+    yield* editor.mustLetDrop(found);
+    const dependents = yield* dependentsOfSearchObject(editor, found, new Set());
+    yield* dropDependents(editor, `${kind} ${editor.shown(found)}`, dependents, statement.cascade);
+    yield* dropSearchObject(editor, found);
+  }
+}
+
+export function* dropSearchObject(
+  editor: SchemaEditor,
+  { kind, id, schema, name }: SearchDescriptor,
+): Steps<void> {
+  const { catalog, txn, lock } = editor.ports;
+  if ((yield* catalog.descriptorInTxn(id)) === undefined) return;
+  yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
+  yield* catalog.removeName(schema, searchKeyName(kind, name));
+  yield* catalog.remove(id);
+}
