@@ -7,6 +7,7 @@ import type { TriggerEvent } from '../parser/ast-routine.ts';
 import type { Row } from '../types/datum.ts';
 import { encodeText } from '../types/text-format.ts';
 import type { EvalContext } from './eval-context.ts';
+import { vectorUpdater } from './search/update-trigger.ts';
 
 export interface TriggerCall {
   readonly trigger: TriggerDescriptor;
@@ -38,6 +39,19 @@ function suppressRedundant(call: TriggerCall, ctx: EvalContext): Row | undefined
   return isSame ? undefined : row;
 }
 
+function updateVector(isByColumn: boolean): TriggerFunction['run'] {
+  return ({ trigger, table, new: row }, ctx) => {
+    if (row === undefined || trigger.timing !== 'before') {
+      const message =
+        'tsvector_update_trigger: must be fired before INSERT or UPDATE, for each row';
+      throw new SqlError(SQLSTATE.TRIGGER_PROTOCOL_VIOLATED, message);
+    }
+    return vectorUpdater(table.columns, trigger.args, isByColumn)(row, ctx);
+  };
+}
+
 export const TRIGGER_FUNCTIONS: ReadonlyMap<string, TriggerFunction> = new Map([
   ['suppress_redundant_updates_trigger', { oid: 1291, run: suppressRedundant }],
+  ['tsvector_update_trigger', { oid: 3752, run: updateVector(false) }],
+  ['tsvector_update_trigger_column', { oid: 3753, run: updateVector(true) }],
 ]);

@@ -83,7 +83,8 @@ export class TriggerRunner implements TriggerHost {
     const { routines } = this.#ctx;
     if (typeof trigger.routine === 'string') {
       const call = { ...firing, trigger };
-      return must(TRIGGER_FUNCTIONS.get(trigger.routine)).run(call, routines.evalContext);
+      const builtIn = must(TRIGGER_FUNCTIONS.get(trigger.routine));
+      return yield* evaluating(() => builtIn.run(call, routines.evalContext));
     }
     const { table } = firing;
     const routine = yield* routines.routine(trigger.routine, trigger.routineVersion);

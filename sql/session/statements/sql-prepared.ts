@@ -16,6 +16,8 @@ import type { SessionContext } from '../session-context.ts';
 import { typesFor } from '../table-lookup.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { Job, RunMode } from './statement-runner.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
+import type { Datum } from '../../types/datum.ts';
 
 /** What is needed of the runner: it describes, and it runs what a name stands for. */
 export interface Runner {
@@ -87,9 +89,11 @@ export function* executedJob(
     );
   }
   const evalContext = new SessionEvalContext(ctx);
-  const parameters = statement.args.map((arg, i) =>
-    ctx.shared.planner.argument(arg, i + 1, parameterTypes[i] ?? UNKNOWN, job.text)(evalContext),
-  );
+  const parameters: Datum[] = [];
+  for (const [i, arg] of statement.args.entries()) {
+    const value = ctx.shared.planner.argument(arg, i + 1, parameterTypes[i] ?? UNKNOWN, job.text);
+    parameters.push(yield* evaluating(() => value(evalContext)));
+  }
   const { text, parsed } = prepared;
   return parsed === undefined ? undefined : { text, parsed, parameters, prepared };
 }
