@@ -9,7 +9,7 @@ import { REGCONFIG } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import { constant } from './coerce.ts';
 
-export interface NamedConfiguration {
+interface NamedConfiguration {
   readonly literal: StringLiteral;
   readonly schema: string | undefined;
   readonly name: string;

@@ -6,6 +6,7 @@ import type { Configuration, Dictionary } from '../functions/search/configuratio
 import type { SearchObjectType } from '../parser/ast-search.ts';
 import type { Descriptor, TableDescriptor } from './descriptors.ts';
 import type { Owned } from './roles/rights.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 interface Made extends Owned {
   readonly id: number;
@@ -63,7 +64,19 @@ export interface TableNaming extends TableDescriptor {
   readonly configurations?: readonly ConfigurationDescriptor[] | undefined;
 }
 
-export function configurationsHeldBy(table: TableNaming): readonly ConfigurationDescriptor[] {
+/** Where an expression of a table is bound: the configurations that it can name. */
+export function findHeld(table: TableNaming): FindConfiguration {
+  return (schema, name) => {
+    const found = configurationsHeldBy(table).find(
+      (each) => each.schema === schema && each.name === name,
+    );
+    if (found !== undefined) return found;
+    const hint = 'Of the expressions of a table only those of indexes and generated columns can.';
+    throw notSupported(`text search configuration "${name}" cannot be named here`, hint);
+  };
+}
+
+function configurationsHeldBy(table: TableNaming): readonly ConfigurationDescriptor[] {
   const expressions = table.indexes.flatMap(({ columns }) =>
     columns.map(({ expression }) => expression),
   );

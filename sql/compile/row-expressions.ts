@@ -28,8 +28,8 @@ import { OuterColumns, RowEnv } from './row-env.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import { checkersBy } from '../functions/value-checks.ts';
 import { typesHeldBy } from '../catalog/held-types.ts';
-import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
-import { configurationsHeldBy } from '../catalog/search-objects.ts';
+import type { FindConfiguration } from '../catalog/search-objects.ts';
+import { findHeld } from '../catalog/search-objects.ts';
 
 function noQuery(): never {
   throw notSupported('a query is not supported here');
@@ -40,11 +40,10 @@ export function contextOf(
   text: string,
   types: readonly SqlType[] = [],
   parameterTypes: readonly SqlType[] = [],
-  configurations: readonly ConfigurationDescriptor[] = [],
+  configuration: FindConfiguration = () => undefined,
 ): BindContext {
   const catalog: CatalogNames = {
-    configuration: (schema, name) =>
-      configurations.find((each) => each.schema === schema && each.name === name),
+    configuration,
     relation: noQuery,
     byId: noQuery,
     type: typesOf(types),
@@ -110,7 +109,7 @@ export function bindOverRow(
   clause: string,
   bind: (binder: ExpressionBinder) => Scalar,
 ): BoundOverRow {
-  const ctx = contextOf(text, typesHeldBy(table), [], configurationsHeldBy(table));
+  const ctx = contextOf(text, typesHeldBy(table), [], findHeld(table));
   const target = bindTarget(ctx, table);
   const { tables, columns } = target;
   const scalar = bind(new ExpressionBinder(ctx, new Scope({ tables, columns }).in(clause)));

@@ -5,7 +5,7 @@ import type { Operand, Query } from '../../types/search/tsquery.ts';
 import { findLexemes, positionOf, weightOf } from '../../types/search/tsvector.ts';
 
 /** Positions, which rise. Undefined: it is there, and nobody knows where. */
-export type Whereabouts = (operand: Operand) => readonly number[] | undefined;
+type Whereabouts = (operand: Operand) => readonly number[] | undefined;
 
 export function isMatch(query: Query, find: Whereabouts): boolean {
   switch (query.kind) {

@@ -14,7 +14,7 @@ import { WordReader } from '../../types/search/word-reader.ts';
 import type { Configuration } from './configurations.ts';
 import { lexemesIn } from './configurations.ts';
 
-export type QueryReader = (configuration: Configuration, text: string) => Query | undefined;
+type QueryReader = (configuration: Configuration, text: string) => Query | undefined;
 
 function phraseIn(
   configuration: Configuration,

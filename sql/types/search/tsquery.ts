@@ -26,7 +26,7 @@ interface Junction {
 }
 
 /** From left to right. */
-export interface Phrase {
+interface Phrase {
   readonly kind: 'phrase';
   readonly operands: readonly Query[];
   /** Behind each operand but the last. */

@@ -8,7 +8,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum } from '../datum.ts';
 import { WORD_BYTES_MAX, WordReader, isSpace, quotedWord } from './word-reader.ts';
 
-export interface Lexeme {
+interface Lexeme {
   readonly word: string;
   readonly places: readonly number[];
 }
@@ -124,7 +124,7 @@ export function lexemesOf(vector: Datum): Lexeme[] {
 }
 
 /** A lexeme that was looked for. */
-export interface FoundLexeme {
+interface FoundLexeme {
   /** Tells it from the others of its vector, in their order. */
   readonly at: number;
   readonly places: readonly number[];
