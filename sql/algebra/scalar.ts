@@ -103,6 +103,8 @@ export interface CallScalar {
   readonly type: SqlType;
   readonly fn: ResolvedFunction;
   readonly args: readonly Scalar[];
+  /** Of a user's function that is one expression, in place of `fn.impl`: the arguments are its parameters. */
+  readonly body?: Scalar | undefined;
 }
 export interface LogicalScalar {
   readonly kind: 'and' | 'or';

@@ -8,6 +8,7 @@ import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } 
 import { outputColumns } from './rel.ts';
 import { namesObjects } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -537,4 +538,14 @@ const freeByRel = new WeakMap<Rel, ReadonlySet<ColumnId>>();
 function callsVolatileSet(rel: Rel): boolean {
   if (rel.kind !== 'function' && rel.kind !== 'project set') return false;
   return rel.calls.some(({ fn }) => fn.routine?.volatility === 'volatile');
+}
+
+/** Those that have to be run for it, in a session. */
+export function routinesCalledBy(scalar: Scalar): RoutineDescriptor[] {
+  const found: RoutineDescriptor[] = [];
+  someScalar(scalar, (part) => {
+    if (part.kind === 'call' && part.fn.routine !== undefined) found.push(part.fn.routine);
+    return false;
+  });
+  return found;
 }

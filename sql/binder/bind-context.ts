@@ -65,6 +65,8 @@ export interface BindOptions {
   readonly top?: TopWith | undefined;
   /** Where the query is to be kept. */
   readonly notes?: QueryNotes | undefined;
+  /** False: nobody will look whether the functions that it was bound with are still the same. */
+  readonly isInlining?: boolean;
   /** Of the routine that it stands in. */
   readonly variables?: Variables | undefined;
   /** Missing: it is not run, or not for a user. */
@@ -76,6 +78,9 @@ interface Statement {
   /** The names of today, whatever those of a view are. */
   readonly catalog: CatalogNames;
   calls: Calls;
+  /** False: functions are called, whatever they are. */
+  readonly isInlining: boolean;
+  readonly inlined: Set<RoutineDescriptor>;
   inlinedCount: number;
   lastId: number;
   relations: number;
@@ -150,6 +155,8 @@ export class BindContext {
     const statement = within?.statement ?? {
       catalog: options.catalog,
       calls: 'nothing',
+      isInlining: options.isInlining ?? options.notes === undefined,
+      inlined: new Set(),
       inlinedCount: 0,
       lastId: 0,
       relations: 0,
@@ -251,7 +258,7 @@ export class BindContext {
     const statement = this.#statement;
     const inlined = [...this.#inlined, routine];
     const isTooMuch = inlined.length > INLINED_DEPTH_MAX || ++statement.inlinedCount > INLINED_MAX;
-    if (isTooMuch || this.notes !== undefined || this.#inlined.includes(routine)) return undefined;
+    if (isTooMuch || !statement.isInlining || this.#inlined.includes(routine)) return undefined;
     const catalog = hasNames ? statement.catalog : NO_NAMES;
     return this.#inOther({ text: routine.body, catalog, variables }, inlined);
   }
@@ -278,6 +285,20 @@ export class BindContext {
     const statement = this.#statement;
     if (statement.calls !== 'volatile')
       statement.calls = volatility === 'volatile' ? volatility : 'stable';
+  }
+
+  /** Its body stands in the place of a call. */
+  inlines(routine: RoutineDescriptor): void {
+    this.#statement.inlined.add(routine);
+  }
+
+  get inlinedRoutines(): readonly RoutineDescriptor[] {
+    return [...this.#statement.inlined];
+  }
+
+  /** No function of a user has to do with it. */
+  get isWithoutRoutines(): boolean {
+    return this.#statement.calls === 'nothing' && this.#statement.inlined.size === 0;
   }
 
   get routineCalls(): Calls {

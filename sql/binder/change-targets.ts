@@ -34,6 +34,7 @@ import { must } from '../../src/base/assert.ts';
 import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 import { hasInsteadOf } from '../catalog/triggered-views.ts';
 import { insteadTarget } from './instead-targets.ts';
+import { routinesAmong } from '../catalog/called-routines.ts';
 
 export interface ChangeTarget extends Target {
   /** By which the statement knows it. */
@@ -87,7 +88,11 @@ function tableTarget(
   // New rows go down to partitions, and never to other children.
   const target = bindTarget(ctx, table, alias, kind === 'insert' ? !isPartitioned(table) : only);
   const levels = [{ ctx, relation: table, columns: target.columns }];
-  if (tablesOf(target.scan).some(({ triggers }) => triggers !== undefined)) ctx.runs('volatile');
+  for (const { triggers, checks } of tablesOf(target.scan)) {
+    if (triggers !== undefined) ctx.runs('volatile');
+    const called = routinesAmong(checks.flatMap(({ types = [] }) => types));
+    for (const { volatility } of called) ctx.runs(volatility);
+  }
   const hidden = hiddenOfTarget(ctx, target);
   const tables = target.tables.map((each) => ({ ...each, hidden }));
   return {

@@ -12,6 +12,8 @@ import { Scope } from './scope.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { checkedAs } from './domain-values.ts';
 import { defaultSqlOf } from '../catalog/held-types.ts';
+import { routinesCalledBy } from '../algebra/walk.ts';
+import { routinesOf } from '../catalog/called-routines.ts';
 
 /** That of its domain, or else NULL, where there is none. Errors do not point into the statement, which does not have the text. */
 export function bindDefault(
@@ -23,13 +25,15 @@ export function bindDefault(
   if (column.generatedSql !== undefined) return constant(type, null);
   const text = defaultSqlOf(column);
   if (text === undefined) return checkedAs(ctx, constant(type, null), type);
+  const named = [type, ...(column.defaultTypes ?? [])];
   const own = new BindContext({
     text,
     parameters: new ParameterTypes([]),
     catalog: {
       relation: () => undefined,
       byId: () => undefined,
-      type: typesOf([type, ...(column.defaultTypes ?? [])]),
+      type: typesOf(named),
+      routines: routinesOf(named),
       collation: SYSTEM_ONLY,
     },
     evalContext: ctx.evalContext,
@@ -40,7 +44,9 @@ export function bindDefault(
   });
   const binder = new ExpressionBinder(own, new Scope().in('DEFAULT expressions'));
   try {
-    return coerceToColumn(own, binder.placed(parseExpression(text)), column);
+    const value = coerceToColumn(own, binder.placed(parseExpression(text)), column);
+    for (const { volatility } of routinesCalledBy(value)) ctx.runs(volatility);
+    return value;
   } catch (error) {
     throw error instanceof SqlError ? error.unplaced() : error;
   }

@@ -4,19 +4,20 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
-import { isImmutable, isVolatile, mayWait } from '../algebra/walk.ts';
+import { asksForNames, isImmutable, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
 import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
 import { isInput } from '../catalog/routines.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, internalError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast.ts';
 import type { ParsedStatement, Statement } from '../parser/ast-statement.ts';
-import { parseStatements } from '../parser/parse.ts';
+import { parseExpression, parseStatements } from '../parser/parse.ts';
 import { asStatements } from '../parser/standard-body.ts';
 import { finishUnknown, tryCoerce } from './coerce.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { fieldNamed } from './rows.ts';
 import { Scope } from './scope.ts';
 import type { Variables } from './variables.ts';
+import { signatureOf } from './routine-scalars.ts';
 
 interface BodyStatement {
   readonly text: string;
@@ -57,32 +58,95 @@ function hasQuery(node: unknown): boolean {
 /** Undefined: it is to be called. */
 export function inlined(
   binder: ExprBinder,
-  { routine, result }: RoutineCall,
+  call: RoutineCall,
   args: readonly Scalar[],
 ): Scalar | undefined {
+  const { routine, result } = call;
   const { language, returnsSet, isStrict, isSecurityDefiner, settings, standardPath } = routine;
   const isPlain = !returnsSet && !isStrict && !isSecurityDefiner && settings.length === 0;
   if (language !== 'sql' || !isPlain || result.fields !== undefined) return undefined;
+  const uses = args.map(() => 0);
+  // The names of a standard body are not those of this session's path.
+  const scalar = boundBody(
+    binder,
+    call,
+    argumentsOf(routine, args, uses),
+    standardPath === undefined,
+  );
+  const isAsOften = args.every((arg, i) => uses[i] === 1 || isFree(arg, must(uses[i])));
+  return scalar !== undefined && isAsOften && isAsSaid(routine, scalar, args) ? scalar : undefined;
+}
+
+/**
+ * An immutable function that is one expression, and cannot stand in the place of its call: it is still computed without a
+ * session, as entries of indexes have to be. Undefined: it is to be called.
+ */
+export function enclosed(
+  binder: ExprBinder,
+  call: RoutineCall,
+  args: readonly Scalar[],
+): Scalar | undefined {
+  const { routine, result } = call;
+  const { volatility, isStrict, isSecurityDefiner, settings, standardPath } = routine;
+  const isPlain = !isSecurityDefiner && settings.every(([name]) => name === 'search_path');
+  if (volatility !== 'immutable' || !isPlain || result.fields !== undefined) return undefined;
+  const parameters = args.map(({ type }, index): Scalar => ({ kind: 'parameter', type, index }));
+  const variables = argumentsOf(
+    routine,
+    parameters,
+    args.map(() => 0),
+  );
+  const hasNames = standardPath === undefined && settings.length === 0;
+  const body = boundBody(binder, call, variables, hasNames);
+  if (body === undefined || isVolatile(body) || mayWait(body) || someScalar(body, asksSession)) {
+    return undefined;
+  }
+  const impl = (): never => {
+    throw internalError('a function with a body has no other code');
+  };
+  const fn = { ...signatureOf(call, args), routine: undefined, isStrict, impl };
+  return { kind: 'call', type: result, fn, args, body };
+}
+
+/** For more than how values are written. */
+function asksSession(scalar: Scalar): boolean {
+  if (asksForNames(scalar)) return true;
+  if (scalar.kind !== 'call' || scalar.fn.volatility === 'immutable') return false;
+  return !FORMATTING.test(scalar.fn.name);
+}
+
+const FORMATTING =
+  /^(array_to_|concat|format$|quote_|unaccent|to_(char|date|number|timestamp|json)|jsonb?_build_|row_to_json|date_(part|trunc)|extract|timezone)/;
+
+/** Undefined: it is not one expression, or the call has to say what is wrong with it. */
+function boundBody(
+  binder: ExprBinder,
+  { routine, result }: RoutineCall,
+  variables: Variables,
+  hasNames: boolean,
+): Scalar | undefined {
   try {
-    const [only, other] = statementsOf(routine);
-    const expr = only && other === undefined ? onlyExpression(only.parsed.statement) : undefined;
-    const uses = args.map(() => 0);
-    const variables = argumentsOf(routine, args, uses);
-    // The names of a standard body are not those of this session's path.
-    const ctx = expr && binder.ctx.inRoutine(routine, variables, standardPath === undefined);
+    const expr = expressionOf(routine);
+    const ctx = expr && binder.ctx.inRoutine(routine, variables, hasNames);
     if (expr === undefined || ctx === undefined) return undefined;
     const placed = binder.within(new Scope(), ctx).placed(expr);
-    const value = { ...placed, scalar: finishUnknown(ctx, placed) };
-    const scalar = tryCoerce(ctx, value, result, 'assignment');
-    const isAsOften = args.every((arg, i) => uses[i] === 1 || isFree(arg, must(uses[i])));
-    return scalar !== undefined && isAsOften && isAsSaid(routine, scalar, args)
-      ? scalar
-      : undefined;
+    return tryCoerce(ctx, { ...placed, scalar: finishUnknown(ctx, placed) }, result, 'assignment');
   } catch (error) {
-    // The call says what is wrong.
     if (error instanceof SqlError) return undefined;
     throw error;
   }
+}
+
+const RETURN_ALONE = /^\s*begin\s+return\b([^;]+);\s*end\s*;?\s*$/i;
+
+function expressionOf(routine: RoutineDescriptor): Expr | undefined {
+  if (routine.language === 'sql') {
+    const [only, other] = statementsOf(routine);
+    return only && other === undefined ? onlyExpression(only.parsed.statement) : undefined;
+  }
+  const [, sql] = RETURN_ALONE.exec(routine.body) ?? [];
+  const expr = sql === undefined ? undefined : parseExpression(sql);
+  return hasQuery(expr) ? undefined : expr;
 }
 
 /** `uses` counts how often each is named. */

@@ -27,7 +27,7 @@ import { callOf } from './call-of.ts';
 import { coerceArgument, tryCoerce } from './coerce.ts';
 import { definedType, rowType } from './column-definitions.ts';
 import type { ExprBinder } from './expr-binder.ts';
-import { inlined } from './inlining.ts';
+import { enclosed, inlined } from './inlining.ts';
 import { checkArgumentNames } from './named-arguments.ts';
 import { chooseRoutine } from './routine-choice.ts';
 import { Scope } from './scope.ts';
@@ -149,7 +149,10 @@ export function bindRoutineCall(
     );
   }
   if (routine.returnsSet) return addSetCall(binder, written, setFunctionOf(ctx, call, args), args);
-  return inlined(binder, call, args) ?? routineScalar(ctx, call, args);
+  const expression = inlined(binder, call, args) ?? enclosed(binder, call, args);
+  if (expression === undefined) return routineScalar(ctx, call, args);
+  ctx.inlines(routine);
+  return expression;
 }
 
 function isOpen({ oid, fields = [] }: SqlType): boolean {

@@ -20,6 +20,7 @@ import { holdsType, madeTypesIn, partsOf } from '../types/made-types.ts';
 import { typesHeldBy } from './held-types.ts';
 import { isExclusion } from './exclusion.ts';
 import { isSearchObject } from './search-objects.ts';
+import { routinesAmong } from './called-routines.ts';
 
 const FORMAT = 1;
 /** Of tables with foreign keys, or that others refer to: whoever does not know what these ask of writers is not to write. */
@@ -91,6 +92,12 @@ export function decodeDescriptor(bytes: Uint8Array): Descriptor {
 }
 
 /** The first that has all that is in it. */
+function hasToDoWithRoutines(relation: TableDescriptor | ViewDescriptor): boolean {
+  if (relation.triggers !== undefined || routinesAmong(typesHeldBy(relation)).length > 0)
+    return true;
+  return relation.kind === 'table' && relation.ignoresForeignKeys === true;
+}
+
 function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'roles') return FORMAT_OF_ROLES;
   if (descriptor.kind === 'type') {
@@ -101,7 +108,7 @@ function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'sequence') return FORMAT;
   if (isSearchObject(descriptor)) return FORMAT_WITH_INVERTED;
   if (descriptor.kind === 'routine' || descriptor.kind === 'overloads') return FORMAT_OF_ROUTINES;
-  if (descriptor.triggers !== undefined) return FORMAT_OF_ROUTINES;
+  if (hasToDoWithRoutines(descriptor)) return FORMAT_OF_ROUTINES;
   if (descriptor.kind === 'table' && descriptor.family !== undefined) return FORMAT_OF_FAMILIES;
   if (hasDerivedParts(descriptor)) return FORMAT_WITH_DERIVED;
   if (descriptor.kind === 'table' && descriptor.indexes.some((index) => index.isInverted)) {

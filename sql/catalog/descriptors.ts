@@ -89,6 +89,8 @@ export interface IndexExpression {
   /** Without the table's name. */
   readonly sql: string;
   readonly type: SqlType;
+  /** Those of the catalog that it names. */
+  readonly types?: readonly SqlType[] | undefined;
 }
 
 export interface IndexDescriptor {
@@ -104,6 +106,8 @@ export interface IndexDescriptor {
   readonly parameters?: readonly string[] | undefined;
   /** SQL of a condition: there are entries only of rows for which it is true. */
   readonly where?: string | undefined;
+  /** Those of the catalog that it names. */
+  readonly whereTypes?: readonly SqlType[] | undefined;
   /** INCLUDE: columns that have no part in its key. */
   readonly includedIds?: readonly number[] | undefined;
   /** NULLS NOT DISTINCT: in a unique index NULL is a value like others. */

@@ -1,7 +1,12 @@
 /** The types that a descriptor has within it: of its columns or attributes, its base type, those that its expressions name. */
-import { isMadeRange, madeTypesIn, partsOf } from '../types/made-types.ts';
+import { madeTypesIn, partsOf } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { ColumnDescriptor, Descriptor, IndexDescriptor } from './descriptors.ts';
+import type {
+  ColumnDescriptor,
+  Descriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from './descriptors.ts';
 import { typeOf } from './descriptors.ts';
 
 export function typesHeldBy(holder: Descriptor | undefined): readonly SqlType[] {
@@ -10,7 +15,8 @@ export function typesHeldBy(holder: Descriptor | undefined): readonly SqlType[] 
       return [
         ...holder.columns.flatMap(({ type, defaultTypes = [] }) => [type, ...defaultTypes]),
         ...holder.checks.flatMap(({ types = [] }) => types),
-        ...holder.indexes.flatMap(rangeTypesOf),
+        ...holder.indexes.flatMap(typesOfIndex),
+        ...typesOfPartitionKey(holder),
       ];
     case 'view':
       return holder.columns.map(({ type }) => type);
@@ -21,10 +27,21 @@ export function typesHeldBy(holder: Descriptor | undefined): readonly SqlType[] 
   }
 }
 
-/** Those of the catalog that its expressions make values of. */
-export function rangeTypesOf({ columns }: IndexDescriptor): readonly SqlType[] {
-  const types = columns.flatMap(({ expression }) => expression?.type ?? []);
-  return types.filter(isMadeRange);
+/** Those of the catalog that its expressions name. */
+export function typesOfIndex({ columns, whereTypes = [] }: IndexDescriptor): readonly SqlType[] {
+  return [...columns.flatMap(({ expression }) => expression?.types ?? []), ...whereTypes];
+}
+
+export function typesOfPartitionKey({ family }: TableDescriptor): readonly SqlType[] {
+  return (family?.key?.columns ?? []).flatMap(({ expression }) => expression?.types ?? []);
+}
+
+/** For binding an expression that the table does not have yet. */
+export function alsoHolding(
+  table: TableDescriptor,
+  types: readonly SqlType[] | undefined,
+): TableDescriptor {
+  return { ...table, checks: [...table.checks, { name: '', sql: '', types }] };
 }
 
 /** Ids of the composite types, tables and views whose rows are somewhere within these. */

@@ -190,6 +190,7 @@ function compileChain(scalar: ChainScalar, env: CompileEnv): Compiled {
 function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
   const args = scalar.args.map((arg) => compileScalar(arg, env));
   const { impl, isStrict } = scalar.fn;
+  const body = scalar.body && compileScalar(scalar.body, env);
   return (row, frame) => {
     const values: Datum[] = new Array<Datum>(args.length);
     let hasNull = false;
@@ -198,7 +199,9 @@ function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
       if (value === null) hasNull = true;
       values[i] = value;
     }
-    return hasNull && isStrict ? null : impl(values, frame.ctx);
+    if (hasNull && isStrict) return null;
+    if (body === undefined) return impl(values, frame.ctx);
+    return body(row, { ...frame, parameters: values, memo: new Map() });
   };
 }
 

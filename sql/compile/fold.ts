@@ -13,6 +13,7 @@ import { NO_ROW } from './frame.ts';
 import { resolveBinary } from '../functions/operators.ts';
 import { DATE } from '../types/sql-type.ts';
 import { MICROS_PER_DAY } from '../types/calendar.ts';
+import { isImmutable } from '../algebra/walk.ts';
 
 export function foldConstants(rel: Rel, ctx: EvalContext): Rel {
   const inside = mapInputs(rel, (input) => foldConstants(input, ctx));
@@ -92,7 +93,9 @@ function fixedParts(scalar: Scalar): readonly Scalar[] {
 
 function differsByRow(scalar: Scalar): boolean {
   return scalar.kind === 'call'
-    ? scalar.fn.volatility !== 'immutable' || scalar.fn.routine !== undefined
+    ? scalar.fn.volatility !== 'immutable' ||
+        scalar.fn.routine !== undefined ||
+        scalar.body !== undefined
     : ['column', 'subquery', 'tested'].includes(scalar.kind);
 }
 
@@ -134,6 +137,7 @@ function isFoldable(scalar: Scalar): boolean {
       return false;
     case 'call':
       if (scalar.fn.routine !== undefined) return false;
+      if (scalar.body !== undefined && !isImmutable(scalar.body)) return false;
       return scalar.fn.volatility === 'immutable' && hasConstantOperands(scalar);
     case 'unary':
     case 'binary':

@@ -1,5 +1,5 @@
 /** Expressions over a table's row that ask nothing of a session: checks, conditions of COPY, what indexes are made of. */
-import { hasSubquery, isImmutable } from '../algebra/walk.ts';
+import { routinesCalledBy, hasSubquery, isImmutable } from '../algebra/walk.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import type { Target } from '../binder/from.ts';
@@ -30,6 +30,7 @@ import { checkersBy } from '../functions/value-checks.ts';
 import { typesHeldBy } from '../catalog/held-types.ts';
 import type { FindConfiguration } from '../catalog/search-objects.ts';
 import { findHeld } from '../catalog/search-objects.ts';
+import { routinesOf } from '../catalog/called-routines.ts';
 
 function noQuery(): never {
   throw notSupported('a query is not supported here');
@@ -45,8 +46,9 @@ export function contextOf(
   const catalog: CatalogNames = {
     configuration,
     relation: noQuery,
-    byId: noQuery,
+    byId: () => undefined,
     type: typesOf(types),
+    routines: routinesOf(types),
     collation: SYSTEM_ONLY,
   };
   return contextIn(text, catalog, undefined, parameterTypes);
@@ -141,6 +143,7 @@ export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types }) => {
   const compiled = compileIn(scalar, [value]);
   return {
     isImmutable: isImmutable(scalar),
+    routine: routinesCalledBy(scalar)[0],
     test: (given, ctx) => compiled([given], frameOf(ctx)),
   };
 });

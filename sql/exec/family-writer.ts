@@ -38,6 +38,7 @@ import type {
 } from './table-writer.ts';
 import { rowOfRoot } from './triggers/statement-triggers.ts';
 import type { Flush } from './triggers/trigger-host.ts';
+import { evaluating } from './evaluation-wait.ts';
 
 /** `checks`: of views, over the parent's rows. */
 export interface FamilyPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -174,7 +175,7 @@ export class FamilyWriter implements RowWriter {
     for (const [place, given] of rows.entries()) {
       try {
         const { member, writer, row } = yield* this.#routed(given);
-        this.checkRow(given);
+        yield* evaluating(() => this.checkRow(given));
         const share = shares.get(member) ?? { writer, rows: [], places: [] };
         shares.set(member, share);
         share.rows.push(row);
@@ -215,7 +216,7 @@ export class FamilyWriter implements RowWriter {
   ): Steps<RowConflict | undefined> {
     const { member, writer, row } = yield* this.#routed(given);
     this.#proposed = { member, writer, row, given };
-    writer.checkRow(row);
+    yield* evaluating(() => writer.checkRow(row));
     return yield* writer.conflictOf(row, arbiters && this.#partsOf(arbiters, member), locks);
   }
 
@@ -256,7 +257,7 @@ export class FamilyWriter implements RowWriter {
     } catch (error) {
       throw this.#asOfParent(error, after);
     }
-    this.checkRow(after);
+    yield* evaluating(() => this.checkRow(after));
     this.#ports.count(member.table.id, 1);
   }
 

@@ -188,16 +188,16 @@ export class TableRewrite implements SchemaRows {
     const codec = codecOf(table);
     const holds = this.#ports.checkPredicate(table, check);
 
-    yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
-      for (const row of rows) {
-        if (holds(codec.readRow(row))) continue;
+    yield* this.#eachBatch(table, codec.fence, (rows) =>
+      evaluatingEach(rows, (row) => {
+        if (holds(codec.readRow(row))) return;
         throw new SqlError(
           SQLSTATE.CHECK_VIOLATION,
           `check constraint "${check.name}" of relation "${table.name}" is violated by some row`,
           { schema: table.schema, table: table.name, constraint: check.name },
         );
-      }
-    });
+      }),
+    );
   }
 
   *holdsOfAll(table: TableDescriptor, holds: (row: Row) => boolean): Steps<boolean> {

@@ -21,7 +21,7 @@ import {
   uniqueViolation,
   viewViolation,
 } from '../errors/sql-error.ts';
-import type { SqlError } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import { keyDetail, rowDetail } from './constraint-details.ts';
@@ -33,6 +33,7 @@ import { isExclusion } from '../catalog/exclusion.ts';
 import { exclusionOf } from './exclusion.ts';
 import { asBuffer, piecesIn } from './entry-values.ts';
 import type { Flush } from './triggers/trigger-host.ts';
+import { evaluating, evaluatingEach } from './evaluation-wait.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -160,7 +161,7 @@ export class TableWriter {
     return this.codec.readRow(stored);
   }
 
-  /** NOT NULL, CHECK, and the bounds of a partition. */
+  /** NOT NULL, CHECK, and the bounds of a partition. Where checks call routines, within an evaluation. */
   checkRow(row: Row): void {
     const { columns } = this.table;
     for (let i = 0; i < columns.length; i++) {
@@ -184,7 +185,7 @@ export class TableWriter {
 
   /** Inserts rows that have to be new: 23505 for the first that is not. `locks`: one row, whose keys are locked. */
   *insert(rows: readonly Row[], locks: boolean): Steps<void> {
-    const { claims, owners, failure } = this.#checkRows(rows);
+    const { claims, owners, failure } = yield* this.#checkRows(rows);
     const first = failure?.row === 0 ? undefined : rows[0];
     const { lock } = this.#ports;
     const claiming = { ...lock, isClaim: true };
@@ -206,18 +207,21 @@ export class TableWriter {
   }
 
   /** Up to the first row that fails its checks: what a row before it collides with comes first. */
-  #checkRows(rows: readonly Row[]): CheckedRows {
+  *#checkRows(rows: readonly Row[]): Steps<CheckedRows> {
     const claims: Claim[] = [];
     const owners: number[] = [];
-    for (let i = 0; i < rows.length; i++) {
-      const row = rows[i] ?? [];
-      try {
+    let at = 0;
+    try {
+      yield* evaluatingEach(rows, (row) => {
         this.checkRow(row);
-      } catch (error) {
-        return { claims, owners, failure: { row: i, error } };
-      }
-      this.#claims(row, claims);
-      while (owners.length < claims.length) owners.push(i);
+        this.#claims(row, claims);
+        while (owners.length < claims.length) owners.push(at);
+        at++;
+      });
+    } catch (error) {
+      if (!(error instanceof SqlError)) throw error;
+      claims.length = owners.length;
+      return { claims, owners, failure: { row: at, error } };
     }
     return { claims, owners, failure: undefined };
   }
@@ -272,7 +276,8 @@ export class TableWriter {
 
   /** Replaces a row; `key` is its key now. The caller has locked it. */
   *update(key: Key, before: Row, after: Row): Steps<void> {
-    this.checkRow(after);
+    if (this.#ports.checks.length === 0) this.checkRow(after);
+    else yield* evaluating(() => this.checkRow(after));
     const { txn } = this.#ports;
     const { codec } = this;
     const oldPieces = codec.piecesOfKey(key);

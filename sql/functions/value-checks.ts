@@ -7,10 +7,13 @@ import { hasDomains } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { displayName, withoutDomain } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
 
 export interface ValueCheck {
   /** It says the same at all times. */
   readonly isImmutable: boolean;
+  /** One of those that it calls: it may have to wait. */
+  readonly routine?: RoutineDescriptor | undefined;
   /** 23502, 23514. */
   readonly run: (value: Datum, ctx: EvalContext) => void;
 }
@@ -18,8 +21,7 @@ export interface ValueCheck {
 /** Undefined: all values pass. */
 export type CheckerOf = (type: SqlType) => ValueCheck | undefined;
 
-interface DomainCondition {
-  readonly isImmutable: boolean;
+interface DomainCondition extends Omit<ValueCheck, 'run'> {
   readonly test: (value: Datum, ctx: EvalContext) => Datum;
 }
 
@@ -49,7 +51,7 @@ function partChecks({ element, fields = [] }: SqlType, checkerOf: CheckerOf): Va
       if (element === undefined) check.run(elements[at] ?? null, ctx);
       else for (const each of elements) check.run(each, ctx);
     };
-    return [{ isImmutable: check.isImmutable, run }];
+    return [{ ...check, run }];
   });
 }
 
@@ -68,14 +70,14 @@ function ownChecks(type: SqlType, compile: CompileCondition): ValueCheck[] {
     domain.checks
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
       .map((check): ValueCheck => {
-        const { isImmutable, test } = compile(domain, check);
+        const { test, ...traits } = compile(domain, check);
         const run: ValueCheck['run'] = (value, ctx) => {
           if (test(value, ctx) !== false) return;
           const message = `value for domain ${shown} violates check constraint "${check.name}"`;
           const fields = { ...place, constraint: check.name };
           throw new SqlError(SQLSTATE.CHECK_VIOLATION, message, fields);
         };
-        return { isImmutable, run };
+        return { ...traits, run };
       }),
   );
   const isNotNull = domains.some((domain) => domain.isNotNull);
@@ -86,6 +88,7 @@ function allOf(checks: readonly ValueCheck[]): ValueCheck | undefined {
   if (checks.length < 2) return checks[0];
   return {
     isImmutable: checks.every(({ isImmutable }) => isImmutable),
+    routine: checks.find(({ routine }) => routine !== undefined)?.routine,
     run(value, ctx): void {
       for (const { run } of checks) run(value, ctx);
     },

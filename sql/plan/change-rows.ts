@@ -211,7 +211,7 @@ class Inserter {
 
   *#insertOr(row: Row, conflict: ConflictWork): Steps<void> {
     const writer = this.#writer;
-    writer.checkRow(row);
+    yield* evaluating(() => writer.checkRow(row));
     const found = yield* writer.conflictOf(row, conflict.arbiters, true);
     if (found === undefined) {
       yield* wait(writer.insertChecked(row));

@@ -4,7 +4,14 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
-import { hasSubquery, isVolatile, mayWait, someScalar, isImmutable } from '../algebra/walk.ts';
+import {
+  hasSubquery,
+  isVolatile,
+  mayWait,
+  routinesCalledBy,
+  someScalar,
+  isImmutable,
+} from '../algebra/walk.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { bindTarget } from '../binder/from.ts';
 import { bindTime } from '../binder/as-of.ts';
@@ -124,7 +131,7 @@ export class ConstantPlanner {
         return printExpression(withTypeSchemas(expr, typesHeldBy(table)));
       },
       generatedSql: (expr, table, column) => {
-        if (!isImmutable(bindGenerated(table, column, expr, text).scalar)) {
+        if (!isAlwaysSame(bindGenerated(table, column, expr, text).scalar)) {
           throw new SqlError(
             SQLSTATE.INVALID_OBJECT_DEFINITION,
             'generation expression is not immutable',
@@ -134,12 +141,12 @@ export class ConstantPlanner {
       },
       indexExpression: (expr, table) => {
         const { scalar } = bindValue(table, expr, text, 'index expressions');
-        mustBeImmutable(isImmutable(scalar), 'expression');
+        mustBeImmutable(isAlwaysSame(scalar), 'expression');
         return { sql: textInIndex(withTypeSchemas(expr, typesHeldBy(table))), type: scalar.type };
       },
       indexCondition: (expr, table) => {
         mustBeImmutable(
-          isImmutable(bindRow(table, expr, text, 'index predicates').scalar),
+          isAlwaysSame(bindRow(table, expr, text, 'index predicates').scalar),
           'predicate',
         );
         return textInIndex(withTypeSchemas(expr, typesHeldBy(table)));
@@ -189,6 +196,17 @@ export class ConstantPlanner {
     }
     return known;
   }
+}
+
+/** Of what is computed without a session. */
+function isAlwaysSame(scalar: Scalar): boolean {
+  if (!isImmutable(scalar)) return false;
+  const [routine] = routinesCalledBy(scalar);
+  if (routine === undefined) return true;
+  throw notSupported(
+    `function ${routine.name} is not supported in an index or a generated column`,
+    'Its body has to be one expression without a query: SELECT ... in SQL, or RETURN ... in PL/pgSQL.',
+  );
 }
 
 function policyCondition(
@@ -247,10 +265,10 @@ function withType(
     const sql = withTypeRenamed(check.sql, ctx.labels, before, after);
     return { ...check, sql, types: check.types?.map(typeAfter) };
   });
-  const expressionAfter = ({ sql, type }: IndexExpression): IndexExpression => {
+  const expressionAfter = ({ sql, type, types }: IndexExpression): IndexExpression => {
     const { ctx } = bindValue(table, parseExpression(sql), sql, 'index expressions');
     const now = withTypeRenamed(sql, ctx.labels, before, after);
-    return { sql: now, type: typeAfter(type) };
+    return { sql: now, type: typeAfter(type), types: types?.map(typeAfter) };
   };
   const conditionAfter = (sql: string): string => {
     const { ctx } = bindRow(table, parseExpression(sql), sql, 'index predicates');
@@ -259,6 +277,7 @@ function withType(
   const indexes = table.indexes.map((index) => ({
     ...index,
     where: index.where === undefined ? undefined : conditionAfter(index.where),
+    whereTypes: index.whereTypes?.map(typeAfter),
     columns: index.columns.map((column) => {
       const { expression } = column;
       return expression === undefined
@@ -337,7 +356,7 @@ function conversion(
   evalContext: EvalContext,
 ): (row: readonly Datum[]) => Datum {
   const { column, type, using } = change;
-  const ctx = contextOf(text, [type, ...table.columns.map((other) => other.type)]);
+  const ctx = contextOf(text, [type, ...typesHeldBy(table)]);
   const target = bindTarget(ctx, table);
   const { tables, columns } = target;
   const binder = new ExpressionBinder(

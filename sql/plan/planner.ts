@@ -148,10 +148,7 @@ function* planQuery(
   const { views } = ctx;
   const tables = tablesIn(query.rel);
   const isPlain =
-    !needsNames &&
-    ctx.routineCalls === 'nothing' &&
-    views.length === 0 &&
-    !tables.some(isTemporary);
+    !needsNames && ctx.isWithoutRoutines && views.length === 0 && !tables.some(isTemporary);
   const isSingle =
     scans.length === 0 ||
     (scans.length === 1 && scans.every((scan) => scan.isSingleRequest) && !readsLate(rel));
@@ -165,6 +162,7 @@ function* planQuery(
     isReadOnly: !changes && !locks && !someInRel(rel, writesState),
     hasChangesWithin: changes,
     calls: ctx.routineCalls,
+    inlined: ctx.inlinedRoutines,
     command: changes ? 'SELECT' : locks ? 'SELECT FOR UPDATE' : 'nextval()',
     isLatestRead:
       isSingle &&
@@ -372,7 +370,7 @@ function* planChange(
   // NB: another node would plan a program for a user who sees all rows.
   const isPlain =
     !needsNames &&
-    ctx.routineCalls === 'nothing' &&
+    ctx.isWithoutRoutines &&
     ctx.views.length === 0 &&
     !ctx.hasPolicies &&
     !tables.some(isTemporary);
@@ -390,6 +388,7 @@ function* planChange(
     hasChangesWithin: changes,
     isLatestRead: false,
     calls: ctx.routineCalls,
+    inlined: ctx.inlinedRoutines,
     command: change.kind.toUpperCase(),
     isReversible: false,
     cursorKeys: [],

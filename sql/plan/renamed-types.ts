@@ -17,10 +17,15 @@ import {
 } from '../types/made-types.ts';
 import { decodeText, encodeText } from '../types/text-format.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { isSystemFunctionName } from '../binder/routine-calls.ts';
+import { routinesAmong } from '../catalog/called-routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { inputTypes } from '../catalog/routines.ts';
 
-/** The expression as the catalog keeps it: types of the catalog, which are within `types`, have their schemas. */
+/** The expression as the catalog keeps it: types and functions of the catalog, which are within `types`, have their schemas. */
 export function withTypeSchemas(expr: Expr, types: readonly SqlType[]): Expr {
   const find = typesOf(types);
+  const routines = routinesAmong(types);
   const change = (node: unknown): unknown => {
     if (Array.isArray(node)) return node.map(change);
     if (typeof node !== 'object' || node === null) return node;
@@ -29,13 +34,21 @@ export function withTypeSchemas(expr: Expr, types: readonly SqlType[]): Expr {
         key,
         change(part),
       ]);
-      const made = types.find((type) => makesRange(node, type));
-      return { ...Object.fromEntries(parts), ...(made && { schema: madeName(made)?.schema }) };
+      const range = types.find((type) => makesRange(node, type));
+      const made = range ? madeName(range) : routines.find((routine) => calls(node, routine));
+      return { ...Object.fromEntries(parts), ...(made && { schema: made.schema }) };
     }
     const found = isBuiltInType(node) ? undefined : find(node.schema, node.name);
     return { ...node, schema: (found && madeName(found)?.schema) ?? node.schema };
   };
   return change(expr) as Expr;
+}
+
+/** Of a name that the system has too, by the number of its arguments. */
+function calls(node: object, routine: RoutineDescriptor): boolean {
+  const { kind, schema, name, args } = node as Partial<FunctionCall>;
+  if (kind !== 'function call' || schema !== undefined || name !== routine.name) return false;
+  return !isSystemFunctionName(name) || args?.length === inputTypes(routine).length;
 }
 
 /** Whether it is a call of the function that has the name of a range type. */

@@ -27,6 +27,7 @@ import type { ResultColumn } from '../session/session-api.ts';
 import type { StatisticsOf } from '../optimize/optimizer.ts';
 import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
 
 export type PlannedStatement = Query | RowStatement;
 
@@ -140,6 +141,8 @@ export interface Plan {
   /** It changes rows in its WITH: tables are to be read as they are when it begins. */
   readonly hasChangesWithin: boolean;
   readonly calls: Calls;
+  /** Functions whose bodies are part of it. */
+  readonly inlined: readonly RoutineDescriptor[];
   /** What it is called where it is not allowed: `UPDATE`, `SELECT FOR UPDATE`. */
   readonly command: string;
   /** One point or one span of one table: may run as a latest read (TXN-3). */

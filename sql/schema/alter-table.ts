@@ -68,7 +68,7 @@ import { needsColumn } from '../catalog/index-parts.ts';
 import { isOnlyWidened } from './stored-form.ts';
 import { resolveTypeName, writtenType } from '../catalog/type-names.ts';
 import { alterView, readersAsDependents, viewsOf } from './view-changes.ts';
-import { defaultSqlOf } from '../catalog/held-types.ts';
+import { alsoHolding, defaultSqlOf } from '../catalog/held-types.ts';
 import { hasDomains } from '../types/made-types.ts';
 import { generatedFrom } from '../catalog/generated.ts';
 import { codecOf } from '../exec/table-codec.ts';
@@ -85,6 +85,7 @@ import {
   triggersNaming,
 } from './triggers/stored-triggers.ts';
 import { switchTriggers } from './triggers/trigger-changes.ts';
+import { typesNamedIn } from './named-types.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -634,7 +635,13 @@ function* setType(alteration: Alteration, action: Action<'set type'>): Steps<voi
   yield* mustUseType(editor, type);
   yield* refuseUsed(editor, before, column);
   mustLetConvert(builder, column, action.using !== undefined);
-  const convert = editor.ports.expressions.conversion(before, column, type, action.using);
+  const inUsing = action.using && (yield* typesNamedIn(editor, action.using, before.columns));
+  const convert = editor.ports.expressions.conversion(
+    alsoHolding(before, inUsing),
+    column,
+    type,
+    action.using,
+  );
   if (column.identity !== undefined) yield* setIdentityType(editor, column, type);
   else if (column.defaultSql !== undefined) checkDefaultType(editor, column, type);
   if (action.using === undefined && isOnlyWidened(column.type, type)) {

@@ -3,7 +3,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { CreateIndex, CreateSchema } from '../parser/ast-schema.ts';
 import { chooseName } from '../catalog/constraint-names.ts';
 import { noteBuild } from './index-build.ts';
-import { indexColumnsOf, namesOfElements } from './index-columns.ts';
+import { indexConditionOf, indexColumnsOf, namesOfElements } from './index-columns.ts';
 import { mustBeFreeSchema } from './rename-schema.ts';
 import { newOwner } from './roles/role-names.ts';
 import { ownedBy, withObject } from './roles/owners.ts';
@@ -31,10 +31,8 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     return;
   }
   const builder = TableBuilder.change(table);
-  const { expressions } = editor.ports;
   const columns = yield* indexColumnsOf(editor, table, statement.elements, method);
-  const where =
-    statement.where === undefined ? undefined : expressions.indexCondition(statement.where, table);
+  const condition = yield* indexConditionOf(editor, table, statement.where);
   const names = namesOfElements(statement.elements);
   const included = statement.include.map((column) => column.name);
   const parts = { table: table.name, columns: [...names, ...included], label: 'idx' };
@@ -47,7 +45,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     name,
     isUnique,
     columns,
-    where,
+    ...condition,
     isConstraint: false,
     lacksParts:
       (statement.only && isPartitioned(table) && childIdsOf(table).length > 0) || undefined,

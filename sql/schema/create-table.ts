@@ -39,6 +39,7 @@ import { exclusionIndexOf } from './exclusion.ts';
 import { namesOfElements } from './index-columns.ts';
 import { onCommitOf, schemaOfNew } from './temporary-objects.ts';
 import { columnsOfType } from './typed-tables.ts';
+import { alsoHolding } from '../catalog/held-types.ts';
 
 /** Undefined: it is there already. `inherit` gives it the columns of its parents, and leaves what is still to be done. */
 export function* createTable(
@@ -369,8 +370,8 @@ function* addCheck(
   isEmpty: boolean,
 ): Steps<void> {
   const { expressions } = editor.ports;
-  const types = yield* typesNamedIn(editor, check.expr);
-  const table = { ...builder.finish(), checks: [{ name: '', sql: '', types }] };
+  const types = yield* typesNamedIn(editor, check.expr, builder.columns);
+  const table = alsoHolding(builder.finish(), types);
   const sql = expressions.checkSql(check.expr, table);
   const columns = expressions.columnsOf(check.expr);
   if (check.name !== undefined && builder.hasConstraint(check.name)) {

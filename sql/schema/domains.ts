@@ -86,7 +86,7 @@ function* withCheck(
   const isTaken = (name: string): boolean => domain.checks.some((other) => other.name === name);
   if (given !== undefined && isTaken(given)) throw duplicate(given, `"${domainName}"`);
   const name = given ?? chooseName({ table: domainName, columns: [], label: 'check' }, isTaken);
-  const types = yield* typesNamedIn(editor, expr);
+  const types = yield* typesNamedIn(editor, expr, [{ name: 'value', type: domain.base }]);
   const sql = domainCheckSql(expr, domain.base, types);
   const oid = yield* editor.newObjectId();
   const check = { oid, name, sql, types, isNotValidated: notValid || undefined };

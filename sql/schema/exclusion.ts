@@ -11,7 +11,7 @@ import { resolveBinary } from '../functions/operators.ts';
 import type { ExcludeConstraint } from '../parser/ast-schema.ts';
 import { displayName } from '../types/sql-type.ts';
 import { timingOf } from './foreign-keys.ts';
-import { indexColumnsOf } from './index-columns.ts';
+import { indexConditionOf, indexColumnsOf } from './index-columns.ts';
 import { methodOf, methodParts } from './index-methods.ts';
 import { indexOptionsOf } from './index-options.ts';
 import type { SchemaEditor } from './schema-change.ts';
@@ -40,7 +40,7 @@ export function* exclusionIndexOf(
     isUnique: false,
     isConstraint: true,
     columns: inSearchOrder(columns),
-    where: where && editor.ports.expressions.indexCondition(where, table),
+    ...(yield* indexConditionOf(editor, table, where)),
     timing: timingOf(constraint),
     ...indexOptionsOf(table, constraint),
     ...methodParts(table, columns, method, storage),

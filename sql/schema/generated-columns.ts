@@ -23,7 +23,7 @@ export function* checkGenerated(
   const column = {
     ...builder.mustColumn(name),
     configurations,
-    defaultTypes: yield* typesNamedIn(editor, expr),
+    defaultTypes: yield* typesNamedIn(editor, expr, builder.columns),
   };
   builder.replaceColumn(column);
   const generatedSql = editor.ports.expressions.generatedSql(expr, builder.finish(), column);

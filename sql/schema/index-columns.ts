@@ -14,8 +14,11 @@ import type { SchemaEditor } from './schema-change.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { operatorClassOf } from './index-methods.ts';
 import { outputName } from '../binder/output-name.ts';
-import { rangeMadeBy } from './named-types.ts';
+import { typesNamedIn } from './named-types.ts';
 import { withConfigurations } from './search-lookup.ts';
+import { alsoHolding } from '../catalog/held-types.ts';
+import type { IndexDescriptor } from '../catalog/descriptors.ts';
+import type { Expr } from '../parser/ast.ts';
 
 export function* indexColumnsOf(
   editor: SchemaEditor,
@@ -64,11 +67,10 @@ function* indexedValue(
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${name}" does not exist`);
   }
   const { expr, configurations } = yield* withConfigurations(editor, must(element.expr));
-  // From then on the index holds this type, as that of its expression.
-  const range = yield* rangeMadeBy(editor, expr);
-  const checks = range ? [...table.checks, { name: '', sql: '', types: [range] }] : table.checks;
-  const naming = { ...table, checks, configurations };
-  const expression = { ...editor.ports.expressions.indexExpression(expr, naming), configurations };
+  const types = yield* typesNamedIn(editor, expr, table.columns);
+  const naming = { ...alsoHolding(table, types), configurations };
+  const bound = editor.ports.expressions.indexExpression(expr, naming);
+  const expression = { ...bound, configurations, types };
   const { type } = expression;
   // ORDER BY would find its own expression here, and take the index for an order that it has not.
   if (type.collation?.isExplicit === true && type.collation.locale !== undefined) {
@@ -76,4 +78,16 @@ function* indexedValue(
     throw notSupported('COLLATE within this expression of an index is not supported', hint);
   }
   return { columnId: 0, expression, type };
+}
+
+/** WHERE of an index. */
+export function* indexConditionOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  expr: Expr | undefined,
+): Steps<Pick<IndexDescriptor, 'where' | 'whereTypes'>> {
+  if (expr === undefined) return {};
+  const whereTypes = yield* typesNamedIn(editor, expr, table.columns);
+  const where = editor.ports.expressions.indexCondition(expr, alsoHolding(table, whereTypes));
+  return { where, whereTypes };
 }

@@ -1,16 +1,28 @@
-/** Types that expressions name which the catalog is to keep. */
+/** Types and functions that expressions name which the catalog is to keep. */
 import type { Steps } from '../../src/base/steps.ts';
-import type { Expr, TypeName } from '../parser/ast.ts';
+import type { Expr, FunctionCall, TypeName } from '../parser/ast.ts';
 import { typeOid } from '../types/sql-type.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { isSystemFunctionName } from '../binder/routine-calls.ts';
 import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { ExpressionBinder } from '../binder/expression-binder.ts';
+import { QueryNotes } from '../binder/query-notes.ts';
+import { Scope } from '../binder/scope.ts';
+import { signatureType } from '../catalog/called-routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { contextIn } from '../compile/row-expressions.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { withNamesInTxn } from './names-in-txn.ts';
+import { routinesNamed } from './routines/stored-routines.ts';
 
-/** Those of the catalog, which are kept with the expression: see `typesOf`. Undefined: none. */
+type Column = Pick<RecordField, 'name' | 'type'>;
+
+/** Those of the catalog, which are kept with the expression: see `typesOf` and `routinesOf`. Undefined: none. */
 export function* typesNamedIn(
   editor: SchemaEditor,
   expr: Expr,
+  over: readonly Column[] = [],
 ): Steps<readonly SqlType[] | undefined> {
   const found = new Map<number, SqlType>();
   for (const name of typeNamesIn(expr)) {
@@ -21,20 +33,56 @@ export function* typesNamedIn(
     const type = yield* rangeMadeBy(editor, call);
     if (type !== undefined) found.set(type.oid, type);
   }
+  for (const routine of yield* routinesCalledIn(editor, expr, over)) {
+    found.set(routine.id, signatureType(routine));
+  }
   return found.size === 0 ? undefined : [...found.values()];
 }
 
 /** Undefined: it is no call of the function that has the name of a range type. */
-export function* rangeMadeBy(editor: SchemaEditor, expr: Expr): Steps<SqlType | undefined> {
-  if (expr.kind !== 'function call' || isSystemFunctionName(expr.name)) return undefined;
-  const found = yield* editor.findType(expr.schema, typeKeyName(expr.name));
+function* rangeMadeBy(
+  editor: SchemaEditor,
+  { schema, name }: FunctionCall,
+): Steps<SqlType | undefined> {
+  if (isSystemFunctionName(name)) return undefined;
+  const found = yield* editor.findType(schema, typeKeyName(name));
   return found?.ranges === undefined ? undefined : typeOf(found);
 }
 
-function callsIn(node: unknown): readonly Expr[] {
+/** Of users. Where the expression is wrong, all that it may mean: who binds it is to say what is. */
+function* routinesCalledIn(
+  editor: SchemaEditor,
+  expr: Expr,
+  over: readonly Column[],
+): Steps<RoutineDescriptor[]> {
+  const named: RoutineDescriptor[] = [];
+  for (const { schema, name } of callsIn(expr)) {
+    if (schema !== 'pg_catalog') named.push(...(yield* routinesNamed(editor, schema, name)));
+  }
+  if (named.length === 0) return named;
+  const uses = yield* withNamesInTxn(editor, (names) => {
+    const notes = new QueryNotes();
+    const ctx = contextIn('', names, notes);
+    const columns = over.map(({ name, type }) => {
+      return { name, column: ctx.newColumn(name, type), tableId: 0, columnNumber: 0 };
+    });
+    try {
+      new ExpressionBinder(ctx, new Scope({ columns })).bind(expr);
+      return notes.uses();
+    } catch (error) {
+      if (error instanceof SqlError) return undefined;
+      throw error;
+    }
+  });
+  return named.filter(({ id }) => uses?.some(({ relationId }) => relationId === id) !== false);
+}
+
+function callsIn(node: unknown): readonly FunctionCall[] {
   if (typeof node !== 'object' || node === null) return [];
   const within = Object.values(node).flatMap(callsIn);
-  return 'kind' in node && node.kind === 'function call' ? [node as Expr, ...within] : within;
+  return 'kind' in node && node.kind === 'function call'
+    ? [node as FunctionCall, ...within]
+    : within;
 }
 
 function typeNamesIn(node: unknown): readonly TypeName[] {

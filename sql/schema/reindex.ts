@@ -25,16 +25,16 @@ export function* reindex(editor: SchemaEditor, { target, name, options }: Reinde
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${name.name}" is not an index`);
     }
     yield* editor.mustOwn(found.descriptor, { kind: 'index', name: name.name });
-    yield* rebuild(editor, found.descriptor, (index) => index.name === name.name);
+    yield* rebuildIndexes(editor, found.descriptor, (index) => index.name === name.name);
   } else if (target === 'table') {
     const table = yield* editor.mustHaveRows(name);
     yield* editor.mustOwn(table);
-    yield* rebuild(editor, table, () => true);
+    yield* rebuildIndexes(editor, table, () => true);
   } else {
     const rights = yield* editor.rights();
     const tables = yield* tablesIn(editor, target, name.name);
     for (const table of tables.filter((each) => rights.owns(each)))
-      yield* rebuild(editor, table, () => true);
+      yield* rebuildIndexes(editor, table, () => true);
   }
 }
 
@@ -53,7 +53,7 @@ function* tablesIn(
   return tables.filter(({ schema }) => target === 'database' || schema === name);
 }
 
-function* rebuild(
+export function* rebuildIndexes(
   editor: SchemaEditor,
   table: TableDescriptor,
   isMeant: (index: IndexDescriptor) => boolean,

@@ -15,9 +15,13 @@ import type { SchemaEditor } from './schema-change.ts';
 import { holdersOf, tellHolders } from './type-holders.ts';
 import { readersAsDependents } from './view-changes.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
-import { rangeTypesOf } from '../catalog/held-types.ts';
+import { typesOfIndex, typesOfPartitionKey } from '../catalog/held-types.ts';
 import { dropOneIndex } from './drop-index.ts';
 import { multirangeOfType } from './range-types.ts';
+import { isSignature } from '../catalog/called-routines.ts';
+import { callersOf } from './routines/routine-callers.ts';
+import { shownRoutine } from './routines/stored-routines.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 /** `gone`: what is dropped itself. */
 export function* dependentsOf(
@@ -40,10 +44,15 @@ export function* holdersAsDependents(
 ): Steps<readonly Dependent[]> {
   const found: Dependent[] = [];
   const meant: Meant = (types = []) => {
+    if (held.kind === 'routine') {
+      const isCalled = types.some((each) => isSignature(each) && each.routine.id === held.id);
+      return isCalled ? shownRoutine(editor, held) : undefined;
+    }
     const type = types.find((each) => madeName(namedPart(each))?.oid === held.id);
     return type && `type ${shownType(editor, type)}`;
   };
-  for (const holder of yield* holdersOf(editor, held)) {
+  const holders = held.kind === 'routine' ? callersOf(editor, held) : holdersOf(editor, held);
+  for (const holder of yield* holders) {
     if (gone.has(holder.id) || holder.id === held.id) continue;
     if (holder.kind === 'table') found.push(...partsOfTable(editor, holder, meant));
     if (holder.kind !== 'type') continue;
@@ -70,10 +79,11 @@ function partsOfTable(editor: SchemaEditor, table: TableDescriptor, meant: Meant
     return () => changeTable(editor, table.id, change);
   };
   const staying = table.columns.filter(({ type }) => meant([type]) === undefined);
-  for (const { id, name, type, defaultTypes } of table.columns.toReversed()) {
+  for (const { id, name, type, defaultTypes, generatedSql } of table.columns.toReversed()) {
     const isView = materializedOf(table) !== undefined;
     const what = `column ${name} of ${isView ? `materialized view ${editor.shown(table)}` : of}`;
-    const [on, onByDefault] = [meant([type]), meant(defaultTypes)];
+    const onByDefault = meant(defaultTypes);
+    const on = meant([type]) ?? (generatedSql === undefined ? undefined : onByDefault);
     if (on !== undefined) found.push({ what, on, drop: () => dropColumn(editor, table, name) });
     if (on !== undefined || onByDefault === undefined) continue;
     const drop = changing((builder) => {
@@ -93,8 +103,15 @@ function partsOfTable(editor: SchemaEditor, table: TableDescriptor, meant: Meant
     });
     found.push({ what: `constraint ${name} on ${of}`, on, drop });
   }
+  const onByKey = meant(typesOfPartitionKey(table));
+  if (onByKey !== undefined) {
+    const drop = (): never => {
+      throw notSupported(`the partition key of ${of} needs ${onByKey}`, 'Drop the table first.');
+    };
+    found.push({ what: of, on: onByKey, drop });
+  }
   for (const index of table.indexes) {
-    const on = meant(rangeTypesOf(index));
+    const on = meant(typesOfIndex(index));
     const what = index.isConstraint ? `constraint ${index.name} on ${of}` : `index ${index.name}`;
     if (on !== undefined)
       found.push({ what, on, drop: () => dropOneIndex(editor, table, index, true) });

@@ -76,6 +76,8 @@ export class TransactionBlock {
   number: bigint | undefined;
   /** Statements that routines have run in it. */
   nestedCount = 0;
+  /** Ids of those that were seen to be the newest since it began. */
+  routinesInForce: Set<number> | undefined;
   /** What AND CHAIN has begun it with. */
   chainedModes: TransactionModes | undefined;
   #deferred: DeferredConstraints | undefined;

@@ -16,6 +16,7 @@ import { readersAsDependents } from '../view-changes.ts';
 import { findRoutine } from './named-routines.ts';
 import { withOptions } from './routine-options.ts';
 import { removeRoutine, replaceRoutine, shownRoutine, twinOf } from './stored-routines.ts';
+import { holdersAsDependents } from '../type-dependents.ts';
 
 function* mustRoutine(
   editor: SchemaEditor,
@@ -109,12 +110,13 @@ export function* dropAll(
   }
 }
 
-export function dependentsOfRoutine(
+export function* dependentsOfRoutine(
   editor: SchemaEditor,
   routine: RoutineDescriptor,
   gone: ReadonlySet<number>,
 ): Steps<Dependent[]> {
-  return readersAsDependents(editor, routine, shownRoutine(editor, routine), gone);
+  const readers = yield* readersAsDependents(editor, routine, shownRoutine(editor, routine), gone);
+  return [...readers, ...(yield* holdersAsDependents(editor, routine, gone))];
 }
 
 const MISSING: ReadonlySet<string> = new Set([

@@ -12,6 +12,7 @@ import type { SchemaEditor } from '../schema-change.ts';
 import { pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
 import { calleeIds } from '../../catalog/derived-routines.ts';
 import { tellTriggers } from '../triggers/stored-triggers.ts';
+import { tellCallers } from './routine-callers.ts';
 
 export function* findOverloads(
   { ports: { catalog } }: SchemaEditor,
@@ -77,6 +78,7 @@ export function* replaceRoutine(
   const after = { ...before, ...changes, id, version: before.version + 1 };
   yield* editor.writeType(after);
   yield* tellTriggers(editor, after);
+  yield* tellCallers(editor, before, after);
   const [had, has] = [usedIds(before), usedIds(after)];
   for (const used of had) if (!has.includes(used)) yield* editor.ports.catalog.removeUse(used, id);
   for (const used of has) if (!had.includes(used)) yield* editor.ports.catalog.writeUse(used, id);

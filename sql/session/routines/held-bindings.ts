@@ -52,7 +52,7 @@ export function* bindHeld<T>(
       variables?.types ?? (yield* catalog.declared(parameterTypes)),
     );
     const parts = { text, catalog, parameters, evalContext, bindQuery, checkerOf, variables };
-    return use(new BindContext({ ...parts, rights: catalog }));
+    return use(new BindContext({ ...parts, rights: catalog, isInlining: false }));
   });
   return { value, basis: basisOf(ctx, names, []) };
 }

@@ -5,7 +5,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { run, wait } from '../../../src/base/steps.ts';
 import type { KvReads } from '../../../src/kv/kv-client.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+import { KvError, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import type { Variables } from '../../binder/variables.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
@@ -42,6 +42,9 @@ import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
 import { fold } from '../../routines/folding.ts';
 import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { ROW_END, indexPrefix } from '../../../src/kv/keyspace.ts';
+import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 
 /** Calls within each other. */
 const DEPTH_MAX = 1000;
@@ -130,7 +133,7 @@ export class RoutineRunner implements RoutineHost {
   ): Steps<Datum> {
     if (call.folding !== undefined) return yield* fold(this, call.folding, args[0] ?? null);
     const { id, name } = call.routine;
-    const routine = id === ANONYMOUS_ID ? call.routine : yield* this.routine(id, 0, name);
+    const routine = id === ANONYMOUS_ID ? call.routine : yield* this.#inForce(id, name);
     const activation = activationOf(
       this,
       routine === call.routine ? call : { ...call, routine },
@@ -139,6 +142,29 @@ export class RoutineRunner implements RoutineHost {
     activation.mayCommit = mayCommit && !routine.isSecurityDefiner && routine.settings.length === 0;
     yield* this.#run(routine, activation, reads);
     return routine.returnsSet ? listArray(activation.rows) : activation.result;
+  }
+
+  *#inForce(id: number, name: string): Steps<RoutineDescriptor> {
+    for (;;) {
+      const routine = yield* this.routine(id, 0, name);
+      try {
+        yield* this.mustBeInForce(routine);
+        return routine;
+      } catch (error) {
+        if (!(error instanceof SchemaMismatch)) throw error;
+        this.#ctx.shared.catalogCache.forget(id);
+      }
+    }
+  }
+
+  /** Its fence is asked once in a transaction: none that begins after a function was replaced runs the old one. */
+  *mustBeInForce({ id, version }: RoutineDescriptor): Steps<void> {
+    const block = this.#block;
+    if (block.routinesInForce?.has(id) === true || block.catalog.isPrivate || isTemporaryId(id))
+      return;
+    const key = (indexPrefix(id, 1) + ROW_END) as Key;
+    yield* wait(this.#ctx.shared.kv.latestGet(key, { tableId: id, version }, this.#ctx.signal));
+    (block.routinesInForce ??= new Set()).add(id);
   }
 
   /** As it is now, in a version that is at least this. */

@@ -37,6 +37,7 @@ export function openPlan(
 
 function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStream | undefined> {
   const { parameters, isSuspending, past, reads, isOneOfMany = false } = opening;
+  for (const routine of plan.inlined) yield* ctx.routines.mustBeInForce(routine);
   const evalContext = new SessionEvalContext(ctx);
   if (plan.asksForNames) yield* evalContext.findObjects();
   const execution = executionOf(ctx, { parameters, evalContext, isOneOfMany });

@@ -1,0 +1,56 @@
+/**
+ * The functions that an expression of the catalog calls: a default, a check, what an index is made of. They are kept with
+ * it among the types that it names, each as its signature: a record of the types of its parameters and its result. So
+ * whoever has the descriptor can bind the expression, and the signature follows the changes of these types as any record does.
+ */
+import { must } from '../../src/base/assert.ts';
+import { partsOf } from '../types/made-types.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { recordOf } from '../types/sql-type.ts';
+import type { CatalogNames } from './catalog-names.ts';
+import type { RoutineDescriptor } from './routines.ts';
+
+interface Signature extends SqlType {
+  readonly routine: RoutineDescriptor;
+}
+
+export function signatureType(routine: RoutineDescriptor): Signature {
+  const types = [...routine.parameters.map(({ type }) => type), routine.result];
+  const bare = { ...routine, acl: undefined, comment: undefined };
+  return { ...recordOf(types.map((type) => ({ name: '', type }))), routine: bare };
+}
+
+export function isSignature(type: SqlType): type is Signature {
+  return 'routine' in type;
+}
+
+const routines = new WeakMap<Signature, RoutineDescriptor>();
+
+function routineOf(signature: Signature): RoutineDescriptor {
+  let routine = routines.get(signature);
+  if (routine === undefined) {
+    const types = partsOf(signature);
+    const parameters = signature.routine.parameters.map((each, i) => {
+      return { ...each, type: must(types[i]) };
+    });
+    routine = { ...signature.routine, parameters, result: must(types.at(-1)) };
+    routines.set(signature, routine);
+  }
+  return routine;
+}
+
+/** Those that the domains among the types call, too. */
+export function routinesAmong(types: readonly SqlType[]): RoutineDescriptor[] {
+  return types.flatMap((type) =>
+    isSignature(type) ? routineOf(type) : routinesAmong(partsOf(type)),
+  );
+}
+
+export function routinesOf(types: readonly SqlType[]): NonNullable<CatalogNames['routines']> {
+  return (schema, name) => {
+    const named = routinesAmong(types).filter(
+      (each) => each.name === name && each.schema === (schema ?? each.schema),
+    );
+    return [...new Map(named.map((each) => [each.id, each])).values()];
+  };
+}

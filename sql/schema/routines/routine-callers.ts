@@ -1,0 +1,118 @@
+/** Tables and domains whose expressions call a function have it within them: they follow when it changes. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { isSignature, routinesAmong, signatureType } from '../../catalog/called-routines.ts';
+import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { typesHeldBy, typesOfIndex, typesOfPartitionKey } from '../../catalog/held-types.ts';
+import type { RoutineDescriptor } from '../../catalog/routines.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import type { Expr, FunctionCall } from '../../parser/ast.ts';
+import { parseExpression } from '../../parser/parse.ts';
+import { printExpression } from '../../parser/print.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { rebuildIndexes } from '../reindex.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+
+function isAmong(types: readonly SqlType[], { id }: RoutineDescriptor): boolean {
+  return routinesAmong(types).some((each) => each.id === id);
+}
+
+/** In the order in which they were made. */
+export function* callersOf(editor: SchemaEditor, routine: RoutineDescriptor): Steps<Descriptor[]> {
+  const all = yield* editor.ports.catalog.all();
+  return all.filter((holder) => isAmong(typesHeldBy(holder), routine));
+}
+
+export function* tellCallers(
+  editor: SchemaEditor,
+  before: RoutineDescriptor,
+  after: RoutineDescriptor,
+): Steps<void> {
+  const [old, now] = [before, after].map((each) => {
+    return JSON.stringify(signatureType({ ...each, version: 0, owner: 0 }));
+  });
+  if (old === now) return;
+  for (const { id } of yield* callersOf(editor, before)) {
+    // NB: a domain has told those that hold it.
+    const holder = yield* editor.ports.catalog.descriptorInTxn(id);
+    if (holder === undefined) continue;
+    const changed = { ...withRoutineNow(holder, after), version: holder.version + 1 };
+    if (changed.kind === 'view' && holder.kind === 'view') yield* editor.writeView(changed, holder);
+    if (changed.kind === 'type') yield* editor.writeType(changed);
+    if (changed.kind !== 'table') continue;
+    mustStillBind(editor, changed, after);
+    yield* editor.writeTable(changed);
+    if (before.body === after.body && before.isStrict === after.isStrict) continue;
+    if (isAmong(typesOfPartitionKey(changed), after)) {
+      const user = `the partition key of table ${editor.shown(changed)}`;
+      throw notSupported(`cannot change function ${after.name} because ${user} uses it`);
+    }
+    const calls = (index: IndexDescriptor): boolean => isAmong(typesOfIndex(index), after);
+    yield* rebuildIndexes(editor, changed, calls);
+  }
+}
+
+/** Entries of indexes and generated columns are made without a session. */
+function mustStillBind(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  routine: RoutineDescriptor,
+): void {
+  const { expressions } = editor.ports;
+  try {
+    for (const { expression } of table.indexes.flatMap(({ columns }) => columns)) {
+      if (expression !== undefined)
+        expressions.indexExpression(parseExpression(expression.sql), table);
+    }
+    for (const { where } of table.indexes) {
+      if (where !== undefined) expressions.indexCondition(parseExpression(where), table);
+    }
+    for (const column of table.columns) {
+      const { generatedSql: sql } = column;
+      if (sql !== undefined) expressions.generatedSql(parseExpression(sql), table, column);
+    }
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    const user = `an index or a generated column of table ${editor.shown(table)}`;
+    throw notSupported(
+      `cannot change function ${routine.name} in this way because ${user} uses it`,
+    ).with({ detail: `It would fail with: ${error.message}` });
+  }
+}
+
+/** Where descriptors keep SQL, by the field that has what it names. */
+const TEXTS: Readonly<Record<string, readonly string[]>> = {
+  types: ['sql'],
+  whereTypes: ['where'],
+  defaultTypes: ['defaultSql', 'generatedSql'],
+};
+
+/** The same object where there is nothing to change. */
+function withRoutineNow<T>(node: T, now: RoutineDescriptor): T {
+  if (typeof node !== 'object' || node === null || ArrayBuffer.isView(node)) return node;
+  const isOld = (type: SqlType): boolean => isSignature(type) && type.routine.id === now.id;
+  if (isOld(node as unknown as SqlType)) return { ...node, routine: signatureType(now).routine };
+  const parts: [string, unknown][] = Object.entries(node);
+  const changed = parts.map(([key, part]) => [key, withRoutineNow(part, now)] as const);
+  if (changed.every(([, part], i) => part === parts[i]?.[1])) return node;
+  if (Array.isArray(node)) return changed.map(([, part]) => part) as T;
+  const made: Record<string, unknown> = Object.fromEntries(changed);
+  for (const [key, named] of parts) {
+    const [old] = routinesAmong(key in TEXTS ? ((named ?? []) as SqlType[]).filter(isOld) : []);
+    if (old === undefined || (old.schema === now.schema && old.name === now.name)) continue;
+    for (const field of TEXTS[key] ?? []) {
+      const sql = made[field];
+      if (typeof sql !== 'string') continue;
+      made[field] = printExpression(withCallsRenamed(parseExpression(sql), old, now) as Expr);
+    }
+  }
+  return made as T;
+}
+
+function withCallsRenamed(node: unknown, old: RoutineDescriptor, now: RoutineDescriptor): unknown {
+  if (Array.isArray(node)) return node.map((each) => withCallsRenamed(each, old, now));
+  if (typeof node !== 'object' || node === null) return node;
+  const { kind, schema, name } = node as Partial<FunctionCall>;
+  const isMeant = kind === 'function call' && name === old.name && schema === old.schema;
+  const parts = Object.entries(node).map(([key, part]) => [key, withCallsRenamed(part, old, now)]);
+  return { ...Object.fromEntries(parts), ...(isMeant && { schema: now.schema, name: now.name }) };
+}
