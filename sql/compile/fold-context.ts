@@ -31,12 +31,12 @@ export const FOLD_CONTEXT: EvalContext = {
     viewDefinition: noSession,
     statisticsDefinition: noSession,
     isStatisticsVisible: noSession,
-    argumentsOf: noSession,
     identify: noSession,
     addressOf: noSession,
-    resultOf: noSession,
-    functionDefinition: noSession,
     comment: noSession,
+    get routines(): never {
+      return noSession();
+    },
     get search(): never {
       const hint = 'Name it in the call.';
       throw notSupported(

@@ -1,6 +1,6 @@
 /**
  * Functions that tell about objects of the catalog, by their OIDs. What they know they ask of `EvalContext.objectNames`;
- * what Quorate has not (triggers, rules, publications) they answer as PostgreSQL does of an OID that is none.
+ * what Quorate has not (rules, publications) they answer as PostgreSQL does of an OID that is none.
  */
 import { listArray } from '../types/array.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
@@ -39,6 +39,8 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { quoteIdentifier } from '../parser/print.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import { PARTITION_FUNCTIONS } from './partition-functions.ts';
+import { ROUTINE_FUNCTIONS } from './routine-functions.ts';
+import type { FunctionCall } from '../parser/ast.ts';
 
 type Answer = (names: CatalogAnswers, args: readonly Datum[], format: FormatContext) => Datum;
 
@@ -77,6 +79,12 @@ const METHODS_CAN: ReadonlyMap<Datum, readonly string[]> = new Map([
 ]);
 const INDEX_CAN = new Set(['clusterable', 'index_scan', 'bitmap_scan', 'backward_scan']);
 
+/** One expression, or those of an index or of the parameters of a function. */
+function shownList(sql: string, isPretty: boolean): string {
+  const { args } = parseExpression(`list(${sql})`) as FunctionCall;
+  return args.map((each) => shownExpression(each, isPretty)).join(', ');
+}
+
 const DEFINITIONS: readonly FunctionEntry[] = [
   ...[
     [PG_NODE_TREE, OID],
@@ -85,7 +93,7 @@ const DEFINITIONS: readonly FunctionEntry[] = [
     asking('pg_get_expr', argTypes, TEXT, (names, [sql, table, isPretty], format) =>
       /^(FOR VALUES |DEFAULT$)/.test(text(sql))
         ? names.partitions.bound(oid(table), format)
-        : names.shownSql(shownExpression(parseExpression(text(sql)), isPretty === true)),
+        : names.shownSql(shownList(text(sql), isPretty === true)),
     ),
   ),
   asking('pg_get_indexdef', [OID], TEXT, (names, [index]) =>
@@ -105,28 +113,18 @@ const DEFINITIONS: readonly FunctionEntry[] = [
       names.viewDefinition(typeof view === 'string' ? names.oidOf(REGCLASS.oid, view) : oid(view)),
     ),
   ),
-  asking('pg_get_function_arguments', [OID], TEXT, (names, [fn]) => names.argumentsOf(oid(fn))),
-  asking('pg_get_function_identity_arguments', [OID], TEXT, (names, [fn]) =>
-    names.argumentsOf(oid(fn), true),
-  ),
-  asking('pg_get_function_result', [OID], TEXT, (names, [fn]) => names.resultOf(oid(fn))),
   asking('pg_get_userbyid', [OID], NAME, (names, [role]) => {
     const name = names.nameOf(REGROLE.oid, oid(role));
     return /^\d+$/.test(name) ? `unknown (OID=${name})` : name;
   }),
-  ...['triggerdef', 'ruledef'].flatMap((what) => [
-    always(`pg_get_${what}`, [OID], TEXT, null),
-    always(`pg_get_${what}`, [OID, BOOL], TEXT, null),
-  ]),
-  asking('pg_get_functiondef', [OID], TEXT, (names, [fn]) => names.functionDefinition(oid(fn))),
-  always('pg_get_function_sqlbody', [OID], TEXT, null),
+  always('pg_get_ruledef', [OID], TEXT, null),
+  always('pg_get_ruledef', [OID, BOOL], TEXT, null),
   asking('pg_get_statisticsobjdef', [OID], TEXT, (names, [id]) =>
     names.statisticsDefinition(oid(id), true),
   ),
   asking('pg_get_statisticsobjdef_columns', [OID], TEXT, (names, [id]) =>
     names.statisticsDefinition(oid(id), false),
   ),
-  always('pg_get_function_arg_default', [OID, INT4], TEXT, null),
   always('pg_get_replica_identity_index', [REGCLASS], REGCLASS, null),
 ];
 
@@ -207,7 +205,7 @@ const COMMENTS: readonly FunctionEntry[] = [
 const VISIBILITY: readonly FunctionEntry[] = [
   asking('pg_table_is_visible', [OID], BOOL, (names, [table]) => names.isVisible(oid(table))),
   asking('pg_type_is_visible', [OID], BOOL, (names, [type]) => names.isTypeVisible(oid(type))),
-  ...['function', 'operator', 'opclass', 'opfamily', 'collation', 'conversion'].map((what) =>
+  ...['operator', 'opclass', 'opfamily', 'collation', 'conversion'].map((what) =>
     always(`pg_${what}_is_visible`, [OID], BOOL, true),
   ),
   ...['config', 'dict', 'parser', 'template'].map((what) =>
@@ -335,11 +333,11 @@ const PROPERTIES: readonly FunctionEntry[] = [
   asking('pg_index_column_has_property', [REGCLASS, INT4, TEXT], BOOL, (names, args) =>
     names.indexColumnHas(oid(args[0]), args[1] as number, text(args[2])),
   ),
-  asking('pg_relation_is_updatable', [REGCLASS, BOOL], INT4, (names, [table]) =>
-    names.updatableEvents(oid(table)),
+  asking('pg_relation_is_updatable', [REGCLASS, BOOL], INT4, (names, [table, byTriggers]) =>
+    names.updatableEvents(oid(table), byTriggers === true),
   ),
-  asking('pg_column_is_updatable', [REGCLASS, INT2, BOOL], BOOL, (names, [table, column]) =>
-    names.isUpdatableColumn(oid(table), column as number),
+  asking('pg_column_is_updatable', [REGCLASS, INT2, BOOL], BOOL, (names, args) =>
+    names.isUpdatableColumn(oid(args[0]), args[1] as number, args[2] === true),
   ),
   always('pg_relation_is_publishable', [REGCLASS], BOOL, false),
   always('pg_relation_filenode', [REGCLASS], OID, null),
@@ -351,6 +349,7 @@ const PROPERTIES: readonly FunctionEntry[] = [
 export const CATALOG_FUNCTIONS: readonly FunctionEntry[] = [
   ...DEFINITIONS,
   ...PARTITION_FUNCTIONS,
+  ...ROUTINE_FUNCTIONS,
   ...IDENTITIES,
   ...COMMENTS,
   ...VISIBILITY,

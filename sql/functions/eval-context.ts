@@ -11,6 +11,7 @@ import type { PartitionHooks } from './partition-functions.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { RecordField } from '../types/sql-type.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
+import type { RoutineHooks } from './routine-functions.ts';
 
 /** Sequences, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {
@@ -85,8 +86,8 @@ export interface CatalogAnswers extends ObjectNames {
   isVisible(relation: number): boolean | null;
   isTypeVisible(type: number): boolean | null;
   /** The commands that can change rows through it, as bits; 0 for what is not there. */
-  updatableEvents(relation: number): number;
-  isUpdatableColumn(relation: number, column: number): boolean;
+  updatableEvents(relation: number, byTriggers: boolean): number;
+  isUpdatableColumn(relation: number, column: number, byTriggers: boolean): boolean;
   /** An expression that the catalog keeps, with the names that are needed to find what it mentions. */
   shownSql(sql: string): string;
   /** CREATE INDEX, or one of its columns (from 1). */
@@ -101,15 +102,11 @@ export interface CatalogAnswers extends ObjectNames {
   identify(address: ObjectAddress): ObjectIdentity | undefined;
   /** The reverse; 42704 and its kin for what is not there. */
   addressOf(kind: string, names: readonly string[], args: readonly string[]): ObjectAddress;
-  /** `isIdentity`: without what it gives. */
-  argumentsOf(fn: number, isIdentity?: boolean): string | null;
-  resultOf(fn: number): string | null;
-  /** CREATE FUNCTION; 42809 for an aggregate. */
-  functionDefinition(fn: number): string | null;
   /** `column`: 0 for the object itself. `catalog` undefined: of an object of any. */
   comment(catalog: string | undefined, object: number, column: number): string | null;
   readonly privileges: PrivilegeHooks;
   readonly partitions: PartitionHooks;
+  readonly routines: RoutineHooks;
   readonly search: SearchHooks;
 }
 

@@ -35,7 +35,9 @@ export function commentsOf(schema: SchemaSnapshot): readonly ObjectComment[] {
     for (const [i, each] of attributes.entries()) add(CLASS.relation, id, each.comment, i + 1);
     for (const each of domain?.checks ?? []) add(CLASS.constraint, each.oid, each.comment);
   }
-  for (const { kind, id, comment } of schema.searchObjects) add(classOf(kind), id, comment);
+  for (const each of [...schema.searchObjects, ...schema.routines])
+    add(classOf(each), each.id, each.comment);
+  for (const { trigger } of schema.triggers) add(CLASS.trigger, trigger.oid, trigger.comment);
   for (const { id, comment } of schema.collations) add(CLASS.collation, id, comment);
   for (const { catalog, object, text } of schema.otherComments) add(catalog, object, text);
   return found;

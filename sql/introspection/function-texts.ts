@@ -7,6 +7,7 @@ import { allFunctions } from '../catalog/system/function-rows.ts';
 import { ATTRIBUTES, C_NAMES, SQL_BODIES } from './function-sources.ts';
 import { ownedColumnsOf } from '../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
+import { LANGUAGE_OIDS } from './server-rows.ts';
 
 let sources: ReadonlyMap<string, string> | undefined;
 
@@ -63,7 +64,6 @@ function shownAs({ name, argTypes, row }: NamedFunction): Shown {
   return { source, isSql, attributes };
 }
 
-const SQL_LANGUAGE = 14;
 let rows: readonly SystemRow[] | undefined;
 
 export function functionRows(roles: RolesDescriptor): Iterable<SystemRow> {
@@ -74,7 +74,7 @@ export function functionRows(roles: RolesDescriptor): Iterable<SystemRow> {
     const [, parallel = 'unsafe'] = /PARALLEL (\w+)/.exec(attributes) ?? [];
     return {
       ...fn.row,
-      ...(isSql ? { prolang: SQL_LANGUAGE, prosrc: '' } : { prosrc: source }),
+      ...(isSql ? { prolang: LANGUAGE_OIDS.sql, prosrc: '' } : { prosrc: source }),
       provolatile: /^[IS]/.exec(attributes)?.[0].toLowerCase() ?? 'v',
       proparallel: parallel.charAt(0).toLowerCase(),
       proisstrict: attributes.includes('STRICT'),

@@ -48,6 +48,7 @@ export function addressOf(
     case 'collation':
       return at(CLASS.collation, known.oidOf(REGCOLLATION.oid, written(names)));
     case 'function':
+    case 'procedure':
     case 'aggregate':
     case 'routine':
       return at(CLASS.function, known.oidOf(REGPROCEDURE.oid, `${written(names)}(${args.join()})`));

@@ -2,7 +2,7 @@
 import { SYSTEM_COLLATIONS } from '../catalog/collations.ts';
 import type { RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
 import { columnsByName, typeOf } from '../catalog/descriptors.ts';
-import { allFunctions } from '../catalog/system/function-rows.ts';
+import { functionWithOid } from '../catalog/system/function-rows.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { writtenType } from '../catalog/type-names.ts';
@@ -27,6 +27,7 @@ import { accessMethodRows, databaseRows, languageRows, tablespaceRows } from './
 import { indexesOf } from './table-parts.ts';
 import { madeName, namedPart } from '../types/made-types.ts';
 import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
+import { functionNameOf, ownFunction } from './routine-answers.ts';
 
 interface Named {
   readonly oid: number | undefined;
@@ -76,7 +77,15 @@ export const PART_KINDS: readonly (Kind<Relation> & { readonly word: string })[]
       if (of.kind !== 'table') return [];
       const keys = indexesOf(of).filter(({ isConstraint }) => isConstraint);
       const others = [...of.checks, ...of.foreignKeys].map(({ oid, name }) => ({ oid, name }));
-      return [...keys.map(({ constraintOid: oid, name }) => ({ oid, name })), ...others];
+      const triggers = (of.triggers ?? []).map(({ constraint, name }) => ({
+        oid: constraint?.oid,
+        name,
+      }));
+      return [
+        ...keys.map(({ constraintOid: oid, name }) => ({ oid, name })),
+        ...others,
+        ...triggers,
+      ];
     },
   },
   {
@@ -85,6 +94,12 @@ export const PART_KINDS: readonly (Kind<Relation> & { readonly word: string })[]
     catalog: CLASS.policy,
     all: (of) =>
       of.kind === 'table' ? policiesOf(of).map(({ oid, name }) => ({ oid, name })) : [],
+  },
+  {
+    kind: 'trigger',
+    word: 'trigger',
+    catalog: CLASS.trigger,
+    all: (of) => (of.kind === 'table' || of.kind === 'view' ? (of.triggers ?? []) : []),
   },
   {
     kind: 'rule',
@@ -131,7 +146,7 @@ export function identify(
       return type && ofType(shown, type);
     }
     case CLASS.function:
-      return ofFunction(shown, object);
+      return ofFunction(schema, shown, object);
     case CLASS.collation:
       return ofCollation(schema, shown, object);
     case CLASS.defaultAcl:
@@ -232,19 +247,20 @@ function fullTypeName(type: SqlType): string {
   return isWord ? name : `pg_catalog.${name}`;
 }
 
-function ofFunction(shown: ObjectNames, oid: number): ObjectIdentity | undefined {
-  const found = allFunctions().find((each) => each.oid === oid);
+function ofFunction(
+  schema: SchemaSnapshot,
+  shown: ObjectNames,
+  oid: number,
+): ObjectIdentity | undefined {
+  const found = functionNameOf(schema, oid);
   if (found === undefined) return undefined;
-  const whole = inSchema(
-    'function',
-    { schema: 'pg_catalog', name: found.name },
-    shown.nameOf(REGPROCEDURE.oid, oid),
-  );
+  const whole = inSchema('function', found, shown.nameOf(REGPROCEDURE.oid, oid));
   const args = found.argTypes.map((each) => {
-    const type = typeOfOid(each);
+    const type = schema.type(each) ?? typeOfOid(each);
     return type === undefined ? String(each) : fullTypeName(type);
   });
-  const kind = found.row.prokind === 'a' ? 'aggregate' : 'function';
+  const isAggregate = functionWithOid(oid)?.row.prokind === 'a';
+  const kind = ownFunction(schema, oid)?.word ?? (isAggregate ? 'aggregate' : 'function');
   return { ...whole, kind, name: undefined, identity: `${whole.identity}(${args.join()})`, args };
 }
 

@@ -38,10 +38,8 @@ import { madeName, namedPart } from '../types/made-types.ts';
 import { shownDomainCheck } from './shown-sql.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { columnProperty, constraintText, indexText } from './definition-texts.ts';
-import { parameterNames } from '../functions/parameter-names.ts';
-import { functionText } from './function-texts.ts';
-import { allFunctions } from '../catalog/system/function-rows.ts';
-import type { NamedFunction } from '../catalog/system/function-rows.ts';
+import { RoutineAnswers } from './routine-answers.ts';
+import { triggerConstraintText } from './trigger-texts.ts';
 import type { AskingUser } from './privilege-answers.ts';
 import { PrivilegeAnswers } from './privilege-answers.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
@@ -68,6 +66,7 @@ export class CatalogObjectNames implements CatalogAnswers {
   readonly privileges: PrivilegeAnswers;
   readonly search: SearchNames;
   readonly partitions: PartitionAnswers;
+  readonly routines: RoutineAnswers;
   readonly #user: AskingUser;
 
   /** `searchPath`: schemas that names without one are looked for in. */
@@ -78,11 +77,12 @@ export class CatalogObjectNames implements CatalogAnswers {
     this.privileges = new PrivilegeAnswers(schema, user, (...name) => this.oidOf(...name));
     this.#path = searchPath.includes('pg_catalog') ? searchPath : ['pg_catalog', ...searchPath];
     this.search = new SearchNames(schema, this.#path);
+    this.routines = new RoutineAnswers(schema, this.#path, this);
     this.#namings = new Map([
       [REGCLASS.oid, this.#relations()],
       [REGTYPE.oid, this.#types()],
-      [REGPROC.oid, FUNCTIONS],
-      [REGPROCEDURE.oid, SIGNATURES],
+      [REGPROC.oid, this.routines.byName],
+      [REGPROCEDURE.oid, this.routines.bySignature],
       [REGNAMESPACE.oid, this.#schemas()],
       [REGROLE.oid, this.#roles()],
       [REGCOLLATION.oid, this.#collations()],
@@ -148,15 +148,17 @@ export class CatalogObjectNames implements CatalogAnswers {
     return found !== undefined && typeOid(found) === made?.oid;
   }
 
-  updatableEvents(oid: number): number {
+  updatableEvents(oid: number, byTriggers: boolean): number {
     const relation = this.#descriptor(oid);
-    return relation === undefined ? 0 : updatableEvents(relation, (id) => this.#descriptor(id));
+    return relation === undefined
+      ? 0
+      : updatableEvents(relation, (id) => this.#descriptor(id), byTriggers);
   }
 
-  isUpdatableColumn(oid: number, column: number): boolean {
+  isUpdatableColumn(oid: number, column: number, byTriggers: boolean): boolean {
     const relation = this.#descriptor(oid);
     if (relation === undefined) return false;
-    return isUpdatableColumn(relation, column, (id) => this.#descriptor(id));
+    return isUpdatableColumn(relation, column, (id) => this.#descriptor(id), byTriggers);
   }
 
   #descriptor(oid: number): RelationDescriptor | undefined {
@@ -170,9 +172,9 @@ export class CatalogObjectNames implements CatalogAnswers {
     return this.#isFound(relation) ? name : `${quoteIdentifier(relation.schema)}.${name}`;
   }
 
-  /** Sequences and types are kept by their full names. */
+  /** Sequences, types and functions are kept by their full names. */
   shownSql(sql: string): string {
-    return this.#shownTypes(sql).replaceAll(
+    return this.#shownNames(sql).replaceAll(
       /'((?:[^']|'')+)'::regclass/g,
       (whole, literal: string) => {
         const relation = this.relation(literal.replaceAll("''", "'"));
@@ -183,10 +185,15 @@ export class CatalogObjectNames implements CatalogAnswers {
     );
   }
 
-  #shownTypes(sql: string): string {
-    return sql.replaceAll(LITERAL_OR_TYPE, (whole, written: string | undefined) => {
-      if (written === undefined) return whole;
-      const { schema, name } = relationOfText(written);
+  /** Types and functions without their schemas, where they are found without. */
+  #shownNames(sql: string): string {
+    return sql.replaceAll(LITERAL_OR_NAME, (whole, cast?: string, called?: string) => {
+      if (called !== undefined) {
+        const { schema = '', name } = relationOfText(called);
+        return this.routines.areAllIn(schema, name) ? quoteIdentifier(name) : whole;
+      }
+      if (cast === undefined) return whole;
+      const { schema, name } = relationOfText(cast);
       const type = this.#typeNamed(schema, name);
       return type !== undefined && this.isTypeVisible(typeOid(type)) === true
         ? `::${displayName(type)}`
@@ -237,6 +244,10 @@ export class CatalogObjectNames implements CatalogAnswers {
   constraintDefinition(oid: number, isPretty: boolean): string | null {
     const found = this.#schema.constraint(oid);
     if (found === undefined) {
+      const made = [...this.#schema.triggers].find(
+        ({ trigger }) => trigger.constraint?.oid === oid,
+      );
+      if (made !== undefined) return triggerConstraintText(made.trigger);
       const { check } = this.#schema.domainCheck(oid) ?? {};
       return check === undefined ? null : this.shownSql(shownDomainCheck(check, isPretty));
     }
@@ -264,7 +275,7 @@ export class CatalogObjectNames implements CatalogAnswers {
   viewDefinition(oid: number): string | null {
     const view = definitionOf(this.#descriptor(oid));
     if (view === undefined) return null;
-    return ` ${shownView(view, (id) => this.#descriptor(id))};`;
+    return ` ${shownView(view, (id) => this.#schema.descriptor(id))};`;
   }
 
   identify(address: ObjectAddress): ObjectIdentity | undefined {
@@ -273,43 +284,6 @@ export class CatalogObjectNames implements CatalogAnswers {
 
   addressOf(kind: string, names: readonly string[], args: readonly string[]): ObjectAddress {
     return addressOf(this.#schema, this, { kind, names, args });
-  }
-
-  argumentsOf(oid: number, isIdentity = false): string | null {
-    const found = functionOf(oid);
-    if (found === undefined) return null;
-    const { name, argTypes, outputs = [], row } = found;
-    const names = parameterNames(name)?.names ?? [];
-    const last = (row.provariadic ?? 0) === 0 ? argTypes.length : argTypes.length - 1;
-    const inputs = argTypes.map((type, i) => {
-      const words = [
-        ...(i >= last ? ['VARIADIC'] : []),
-        ...(names[i] === undefined ? [] : [names[i]]),
-      ];
-      return [...words, typeName(type)].join(' ');
-    });
-    if (isIdentity) return inputs.join(', ');
-    return [
-      ...inputs,
-      ...outputs.map((field) => `OUT ${quoteIdentifier(field.name)} ${typeName(field.type.oid)}`),
-    ].join(', ');
-  }
-
-  functionDefinition(oid: number): string | null {
-    const found = functionOf(oid);
-    if (found === undefined) return null;
-    if (found.row.prokind === 'a') {
-      const message = `"${found.name}" is an aggregate function`;
-      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
-    }
-    return functionText(found, this.argumentsOf(oid) ?? '', this.resultOf(oid) ?? '');
-  }
-
-  resultOf(oid: number): string | null {
-    const row = functionOf(oid)?.row;
-    if (row === undefined) return null;
-    const type = typeName(row.prorettype as number);
-    return row.proretset === true ? `SETOF ${type}` : type;
   }
 
   comment(catalog: string | undefined, object: number, column: number): string | null {
@@ -399,8 +373,9 @@ export class CatalogObjectNames implements CatalogAnswers {
   }
 }
 
-/** A string, or the full name of a type behind `::`. */
-const LITERAL_OR_TYPE = /'(?:[^']|'')*'|::((?:"(?:[^"]|"")+"|\w+)\.(?:"(?:[^"]|"")+"|\w+))/g;
+const FULL_NAME = /(?:"(?:[^"]|"")+"|\b[a-z_]\w*)\.(?:"(?:[^"]|"")+"|[a-z_]\w*)/.source;
+/** A string, the full name of a type behind `::`, or that of a function. */
+const LITERAL_OR_NAME = new RegExp(`'(?:[^']|'')*'|::(${FULL_NAME})|(${FULL_NAME})(?=\\()`, 'g');
 
 const TYPES: Naming = {
   nameOf: (oid) => {
@@ -423,57 +398,8 @@ function typeNamed(text: string, find: FindType): number | undefined {
   }
 }
 
-const FUNCTIONS: Naming = {
-  nameOf: (oid) => quotedName(functionOf(oid)?.name),
-  oidOf: (text) => {
-    const [found, other] = allFunctions().filter(({ name }) => name === functionName(text));
-    if (other === undefined) return found?.oid;
-    throw new SqlError(SQLSTATE.AMBIGUOUS_FUNCTION, `more than one function named "${text}"`);
-  },
-  missing: (text) => new SqlError('42883', `function "${text}" does not exist`),
-};
-
-const SIGNATURES: Naming = {
-  nameOf: (oid) => {
-    const found = functionOf(oid);
-    return found === undefined ? undefined : signatureOf(found);
-  },
-  oidOf: (text) => {
-    const [, name = '', list = ''] = /^\s*([^(]+?)\s*\((.*)\)\s*$/s.exec(text) ?? [];
-    const written = list.trim() === '' ? [] : splitArguments(list);
-    const types = written.map((each) => TYPES.oidOf(each.trim()));
-    const found = allFunctions().find((each) => {
-      const hasName = each.name === functionName(name) && each.argTypes.length === types.length;
-      return hasName && each.argTypes.every((type, i) => type === types[i]);
-    });
-    return found?.oid;
-  },
-  missing: (text) => new SqlError('42883', `function "${text}" does not exist`),
-};
-
 function spanOf(table: TableDescriptor, index: IndexDescriptor): Span {
   return prefixSpan(indexPrefix(table.id, index.id));
-}
-
-function functionOf(oid: number): NamedFunction | undefined {
-  return allFunctions().find((each) => each.oid === oid);
-}
-
-function signatureOf({ name, argTypes }: NamedFunction): string {
-  return `${quoteIdentifier(name)}(${argTypes.map(typeName).join(',')})`;
-}
-
-/** `numeric(3,2), text` has two parts. */
-function splitArguments(list: string): readonly string[] {
-  return list.split(/,(?![^(]*\))/);
-}
-
-function typeName(oid: number): string {
-  return TYPES.nameOf(oid) ?? String(oid);
-}
-
-function functionName(text: string): string {
-  return relationOfText(text).name;
 }
 
 /** Without quotes: `"My Table"` is called My Table. */

@@ -3,26 +3,24 @@ import { must } from '../../src/base/assert.ts';
 import type {
   PolicyCondition,
   PolicyDescriptor,
-  RelationDescriptor,
+  Descriptor,
   TableDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { asRelation } from '../catalog/descriptors.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { ColumnRef, Expr, Query } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print.ts';
 import type { RelationFacts } from './relation-facts.ts';
-import { withTablesOfToday } from './shown-view.ts';
+import { withNamesOfToday } from './shown-view.ts';
 
 const COMMANDS = { all: '*', select: 'r', insert: 'a', update: 'w', delete: 'd' } as const;
 
 export function* policyRows({ relation: table, others }: RelationFacts): Iterable<SystemRow> {
   if (table.kind !== 'table') return;
-  const relation = (id: number): RelationDescriptor | undefined =>
-    id === table.id ? table : asRelation(others.get(id));
+  const find = (id: number): Descriptor | undefined => (id === table.id ? table : others.get(id));
   const shown = (condition: PolicyCondition | undefined): string | undefined =>
-    condition && shownCondition(table, condition, relation);
+    condition && shownCondition(table, condition, find);
   for (const policy of policiesOf(table)) {
     yield {
       oid: must(policy.oid),
@@ -44,12 +42,12 @@ export function policiesOf({ rowSecurity }: TableDescriptor): readonly PolicyDes
 function shownCondition(
   table: TableDescriptor,
   { sql, uses }: PolicyCondition,
-  relation: (id: number) => RelationDescriptor | undefined,
+  find: (id: number) => Descriptor | undefined,
 ): string {
   const own = uses.find(({ relationId }) => relationId === table.id);
   const expr = parseExpression(sql);
   const named = own === undefined ? expr : withOwnColumns(expr, table, own, false);
-  return printExpression(withTablesOfToday(named, uses, relation));
+  return printExpression(withNamesOfToday(named, uses, find));
 }
 
 /** Columns of the table itself: by their names alone, but within a query. */

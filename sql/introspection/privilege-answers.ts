@@ -23,6 +23,8 @@ import { systemPrivileges } from '../catalog/system/system-privileges.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { parseAclItem } from '../types/acl-item.ts';
+import { functionWithOid } from '../catalog/system/function-rows.ts';
+import { ownFunction } from './routine-answers.ts';
 
 /** Finds OIDs by names, as the types that print them do. */
 export type FindOid = (type: number, text: string) => number;
@@ -229,8 +231,12 @@ export class PrivilegeAnswers implements PrivilegeHooks {
         const oid = named(REGTYPE);
         return types.find(({ id }) => id === oid) ?? ownedObject(roles, 'T', oid);
       }
-      case 'f':
-        return ownedObject(roles, 'f', named(REGPROCEDURE));
+      case 'f': {
+        const oid = named(REGPROCEDURE);
+        return (
+          ownFunction(this.#schema, oid) ?? (functionWithOid(oid) && ownedObject(roles, 'f', oid))
+        );
+      }
       default:
         return {};
     }

@@ -87,6 +87,7 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         relnatts: relation.columns.length,
         relhasrules: true,
         relreplident: 'n',
+        relhastriggers: relation.triggers !== undefined,
         reloptions: viewOptions(relation),
       };
     case 'table':
@@ -104,7 +105,8 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         relnatts: columnNumbers(relation).size,
         relchecks: relation.checks.length,
         relhasindex: indexesOf(relation).length > 0,
-        relhastriggers: relation.foreignKeys.length > 0 || isReferenced,
+        relhastriggers:
+          relation.foreignKeys.length > 0 || isReferenced || relation.triggers !== undefined,
         relrowsecurity: relation.rowSecurity?.isEnabled === true,
         relforcerowsecurity: relation.rowSecurity?.isForced === true,
         relreplident: isSystemRelation(relation)
@@ -477,7 +479,11 @@ export function* extensionDependencyRows({ extensions }: SchemaSnapshot): Iterab
 
 export type Place = readonly [classId: number, oid: number, column?: number];
 
-export function depends(object: Place, on: Place, kind: 'n' | 'a' | 'i' | 'e' | 'P'): SystemRow {
+export function depends(
+  object: Place,
+  on: Place,
+  kind: 'n' | 'a' | 'i' | 'e' | 'P' | 'S',
+): SystemRow {
   const [classid, objid, objsubid = 0] = object;
   const [refclassid, refobjid, refobjsubid = 0] = on;
   return { classid, objid, objsubid, refclassid, refobjid, refobjsubid, deptype: kind };
@@ -586,10 +592,10 @@ function* dependenciesOfView(view: ViewDescriptor, { others }: RelationFacts): I
   yield depends([CLASS.relation, view.id], [CLASS.extension, view.extensionOid], 'e');
 }
 
-function* dependenciesByUses(
+export function* dependenciesByUses(
   object: Place,
   uses: readonly ViewUse[] = [],
-  others: RelationFacts['others'],
+  others: Pick<RelationFacts['others'], 'get'>,
 ): Iterable<SystemRow> {
   for (const { relationId, name, columns } of uses) {
     const other = others.get(relationId);
@@ -597,7 +603,7 @@ function* dependenciesByUses(
     const had = relation === undefined ? [] : columnsByName(relation);
     const needed = columns.filter((column) => column.isNeeded);
     const isRowType = relation !== undefined && name === typeKeyName(name.slice(1));
-    const kind = isRowType ? CLASS.type : classOf(other?.kind);
+    const kind = isRowType ? CLASS.type : classOf(other ?? { kind: 'table' });
     if (needed.length === 0) yield depends(object, [kind, relationId], 'n');
     for (const { id } of needed) {
       const number = had.findIndex((column) => column.id === id) + 1;

@@ -9,6 +9,7 @@ import type {
   RelationDescriptor,
   TableDescriptor,
   TypeDescriptor,
+  ViewDescriptor,
 } from '../catalog/descriptors.ts';
 import { asRelation } from '../catalog/descriptors.ts';
 import { enumOidOf } from '../types/enumeration.ts';
@@ -25,6 +26,8 @@ import { indexesOf } from './table-parts.ts';
 import { SHOWN_TEMPORARY_SCHEMA, TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
 import type { SearchDescriptor } from '../catalog/search-objects.ts';
 import { isSearchObject } from '../catalog/search-objects.ts';
+import type { RoutineDescriptor, TriggerDescriptor } from '../catalog/routines.ts';
+import { CLASS, classOf } from '../catalog/system/oids.ts';
 
 /** A row of pg_class to be: an index is one too. */
 export type Relation = RelationDescriptor | TableIndex;
@@ -51,6 +54,11 @@ export interface TableColumn {
   readonly column: ColumnDescriptor;
 }
 
+export interface RelationTrigger {
+  readonly relation: TableDescriptor | ViewDescriptor;
+  readonly trigger: TriggerDescriptor;
+}
+
 const BUILT_IN: readonly SchemaEntry[] = [
   { name: 'pg_catalog', oid: 11 },
   { name: 'public', oid: 2200, comment: 'standard public schema' },
@@ -67,6 +75,8 @@ export class SchemaSnapshot {
   readonly types: readonly TypeDescriptor[];
   readonly collations: readonly CollationDescriptor[];
   readonly searchObjects: readonly SearchDescriptor[];
+  /** With aggregates, operators and casts. */
+  readonly routines: readonly RoutineDescriptor[];
   readonly roles: RolesDescriptor;
   readonly descriptors: readonly Descriptor[];
   /** As `relations`, but indexes. */
@@ -75,6 +85,8 @@ export class SchemaSnapshot {
   #byOid: ReadonlyMap<number, Relation> | undefined;
   #byName: ReadonlyMap<string, Relation> | undefined;
   #typesByName: ReadonlyMap<string, TypeDescriptor> | undefined;
+  #routinesByName: Map<string, RoutineDescriptor[]> | undefined;
+  #triggers: ReadonlyMap<number, RelationTrigger> | undefined;
   readonly #schemaOids: ReadonlyMap<string, number>;
   #comments: readonly ObjectComment[] | undefined;
   #commentsOf: ReadonlyMap<number, readonly ObjectComment[]> | undefined;
@@ -101,10 +113,11 @@ export class SchemaSnapshot {
     this.types = descriptors.filter((each) => each.kind === 'type');
     this.collations = descriptors.filter((each) => each.kind === 'collation');
     this.searchObjects = descriptors.filter(isSearchObject);
+    this.routines = descriptors.filter((each) => each.kind === 'routine');
     this.roles = descriptors.find((each) => each.kind === 'roles') ?? FIRST_ROLES;
     const own = descriptors.map(asRelation).filter((each) => each !== undefined);
     this.withoutIndexes = [...systemRelations(), ...own];
-    const made = [...this.types, ...this.collations, ...this.searchObjects];
+    const made = [...this.types, ...this.collations, ...this.searchObjects, ...this.routines];
     for (const each of [...this.withoutIndexes, ...made]) this.#byId.set(each.id, each);
     this.relations = this.withoutIndexes.flatMap(withIndexes);
     const keys = this.tables.flatMap((table) => table.foreignKeys);
@@ -115,7 +128,7 @@ export class SchemaSnapshot {
     return this.relations.filter((relation) => relation.kind === 'table');
   }
 
-  /** A relation or type. */
+  /** Of a relation, type, routine or the like. */
   descriptor(id: number): Descriptor | undefined {
     return this.#byId.get(id);
   }
@@ -141,6 +154,32 @@ export class SchemaSnapshot {
     this.#typesByName ??= new Map(this.types.map((each) => [`${each.schema}\0${each.name}`, each]));
     const found = this.#typesByName.get(`${schema}\0${name}`) ?? this.named(schema, name);
     return found?.kind === 'index' ? undefined : typeOfDescriptor(found);
+  }
+
+  /** Functions, procedures and aggregates. */
+  routinesNamed(schema: string, name: string): readonly RoutineDescriptor[] {
+    if (this.#routinesByName === undefined) {
+      this.#routinesByName = new Map();
+      for (const each of this.routines.filter((routine) => classOf(routine) === CLASS.function)) {
+        const key = `${each.schema}\0${each.name}`;
+        this.#routinesByName.set(key, [...(this.#routinesByName.get(key) ?? []), each]);
+      }
+    }
+    const home = schema === SHOWN_TEMPORARY_SCHEMA ? TEMPORARY_SCHEMA : schema;
+    return this.#routinesByName.get(`${home}\0${name}`) ?? [];
+  }
+
+  get triggers(): Iterable<RelationTrigger> {
+    return this.#triggersByOid().values();
+  }
+
+  trigger(oid: number): RelationTrigger | undefined {
+    return this.#triggersByOid().get(oid);
+  }
+
+  #triggersByOid(): ReadonlyMap<number, RelationTrigger> {
+    this.#triggers ??= new Map(this.withoutIndexes.flatMap(triggersOf));
+    return this.#triggers;
   }
 
   /** The composite type that is a relation of this OID. */
@@ -215,6 +254,11 @@ function constraintsOf(table: TableDescriptor): (readonly [number, TableConstrai
     ...keys.map((key) => [key.constraintOid ?? 0, { table, key }] as const),
     ...table.foreignKeys.map((foreignKey) => [foreignKey.oid ?? 0, { table, foreignKey }] as const),
   ];
+}
+
+function triggersOf(relation: RelationDescriptor): (readonly [number, RelationTrigger])[] {
+  if (relation.kind === 'sequence') return [];
+  return (relation.triggers ?? []).map((trigger) => [trigger.oid, { relation, trigger }]);
 }
 
 const relationsOf = new WeakMap<RelationDescriptor, readonly Relation[]>();

@@ -62,7 +62,11 @@ export function* extensionRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   }
 }
 
+export const LANGUAGE_OIDS = { internal: 12, sql: 14, plpgsql: 13563 } as const;
+
 export function* languageRows(): Iterable<SystemRow> {
-  yield { oid: 12, lanname: 'internal', lanowner: OWNER };
-  yield { oid: 14, lanname: 'sql', lanowner: OWNER, lanpltrusted: true };
+  for (const [lanname, oid] of Object.entries(LANGUAGE_OIDS)) {
+    const [lanispl, lanpltrusted] = [lanname === 'plpgsql', lanname !== 'internal'];
+    yield { oid, lanname, lanowner: OWNER, lanispl, lanpltrusted };
+  }
 }

@@ -9,6 +9,7 @@ import { writtenType } from '../catalog/type-names.ts';
 import { shownExpression } from '../parser/print-pretty.ts';
 import type { DomainCheck } from '../types/made-types.ts';
 import { withoutDomain } from '../types/sql-type.ts';
+import type { RoutineParameter } from '../catalog/routines.ts';
 
 const columns = new Map<string, ReadonlySet<string>>();
 const COLUMNS_MAX = 10_000;
@@ -41,6 +42,12 @@ export function shownDefault(column: Defaulted): string {
 
 export function shownDefaultSql(sql: string, type: SqlType): string {
   return show(parseExpression(sql), withoutDomain(type));
+}
+
+/** Undefined: it has none. */
+export function shownParameterDefault({ defaultSql, type }: RoutineParameter): string | undefined {
+  if (defaultSql === 'NULL') return `NULL::${writtenType(type)}`;
+  return defaultSql === undefined ? undefined : shownDefaultSql(defaultSql, type);
 }
 
 /** A string, a quoted name, or what stands for the value in the condition of a domain. */

@@ -1,36 +1,51 @@
 /** The query of a view by the names that what it reads has today, so that it can be made again from its text. */
-import type { FromItem, Query, TableAlias, TableRef } from '../parser/ast.ts';
+import type { FunctionCall, Query, TableAlias, TableRef } from '../parser/ast.ts';
 import { parseStatements } from '../parser/parse.ts';
 import { printQuery } from '../parser/print.ts';
-import type { RelationDescriptor, ViewDescriptor, ViewUse } from '../catalog/descriptors.ts';
-import { columnsByName } from '../catalog/descriptors.ts';
+import type {
+  Descriptor,
+  RelationDescriptor,
+  ViewDescriptor,
+  ViewUse,
+} from '../catalog/descriptors.ts';
+import { asRelation, columnsByName } from '../catalog/descriptors.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { isInput, routineKeyName } from '../catalog/routines.ts';
 
-export function shownView(
-  view: ViewDescriptor,
-  relation: (id: number) => RelationDescriptor | undefined,
-): string {
+type Find = (id: number) => Descriptor | undefined;
+
+export function shownView(view: ViewDescriptor, find: Find): string {
   const { uses = [] } = view;
-  const isAsThen = uses.every((use) => isSame(use, relation(use.relationId)));
-  if (isAsThen) return view.sql;
+  if (uses.every((use) => isSame(use, find(use.relationId)))) return view.sql;
   const [parsed] = parseStatements(view.sql);
-  return printQuery(withTablesOfToday(parsed?.statement, uses, relation) as Query);
+  return printQuery(withNamesOfToday(parsed?.statement, uses, find) as Query);
 }
 
-/** What the catalog keeps of a text, with the names that the relations in it have today. */
-export function withTablesOfToday<T>(
-  node: T,
-  uses: readonly ViewUse[],
-  relation: (id: number) => RelationDescriptor | undefined,
-): T {
-  return rewritten(node, (item) => {
-    const { schema, name } = item.name;
+/** What the catalog keeps of a text, with the names that the relations and functions in it have today. */
+export function withNamesOfToday<T>(node: T, uses: readonly ViewUse[], find: Find): T {
+  return rewritten(node, (part) => {
+    if (part.kind === 'function call') return callOfToday(part, uses, find);
+    const { schema, name } = part.name;
     const use = uses.find((each) => each.schema === schema && each.name === name);
-    const now = use === undefined ? undefined : relation(use.relationId);
-    return use === undefined || now === undefined ? item : withNamesThen(item, use, now);
+    const now = use && asRelation(find(use.relationId));
+    return use === undefined || now === undefined ? part : withNamesThen(part, use, now);
   }) as T;
 }
 
-function isSame(use: ViewUse, now: RelationDescriptor | undefined): boolean {
+/** Several that had one name are told apart by how many arguments they take. */
+function callOfToday(call: FunctionCall, uses: readonly ViewUse[], find: Find): FunctionCall {
+  const routines = uses
+    .filter(({ schema, name }) => schema === call.schema && name === routineKeyName(call.name))
+    .map(({ relationId }) => find(relationId))
+    .filter((each) => each?.kind === 'routine');
+  const fits = ({ parameters }: RoutineDescriptor): boolean =>
+    parameters.filter(isInput).length === call.args.length;
+  const now = routines.find(fits) ?? routines[0];
+  return now === undefined ? call : { ...call, schema: now.schema, name: now.name };
+}
+
+function isSame(use: ViewUse, found: Descriptor | undefined): boolean {
+  const now = asRelation(found);
   if (now?.schema !== use.schema || now.name !== use.name) return false;
   const columns = columnsByName(now);
   return use.columns.every(({ id, name }, i) => columns[i]?.id === id && columns[i].name === name);
@@ -62,11 +77,10 @@ function withNamesThen(item: TableRef, use: ViewUse, now: RelationDescriptor): T
   return { ...item, name, alias: isPlain ? undefined : as };
 }
 
-function rewritten(node: unknown, change: (item: TableRef) => TableRef): unknown {
+function rewritten(node: unknown, change: (part: TableRef | FunctionCall) => unknown): unknown {
   if (Array.isArray(node)) return node.map((each: unknown) => rewritten(each, change));
   if (typeof node !== 'object' || node === null) return node;
-  if ((node as FromItem).kind === 'table ref') return change(node as TableRef);
-  return Object.fromEntries(
-    Object.entries(node).map(([key, value]) => [key, rewritten(value, change)]),
-  );
+  const entries = Object.entries(node).map(([key, value]) => [key, rewritten(value, change)]);
+  const copy = Object.fromEntries(entries) as TableRef | FunctionCall | { kind?: undefined };
+  return copy.kind === 'table ref' || copy.kind === 'function call' ? change(copy) : copy;
 }

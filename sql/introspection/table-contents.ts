@@ -68,12 +68,9 @@ import {
 import { inheritanceRows, partitionedTableRows } from './family-rows.ts';
 import { extensionMemberRows } from './extension-members.ts';
 import { columnGroupRows } from './statistics-rows.ts';
-import {
-  aggregateRows,
-  derivedDependencyParts,
-  ownCastRows,
-  ownOperatorRows,
-} from './derived-rows.ts';
+import { aggregateRows, ownCastRows, ownOperatorRows } from './derived-rows.ts';
+import { routineDependencyRows, routineRows } from './routine-rows.ts';
+import { triggerConstraintRows, triggerDependencyRows, triggerRows } from './trigger-rows.ts';
 
 export interface TablePart {
   /** What its rows are made from. */
@@ -122,13 +119,21 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_operator: [ofSchema(ownOperatorRows)],
   pg_class: [ofRelations(classRows), ofTypes(compositeClassRows)],
   pg_collation: [ofServer(collationRows), ofSchema(madeCollationRows)],
-  pg_constraint: [ofRelations(constraintRows), ofTypes(domainConstraintRows)],
+  pg_constraint: [
+    ofRelations(constraintRows),
+    ofTypes(domainConstraintRows),
+    ofSchema(triggerConstraintRows),
+  ],
   pg_database: [ofRoles(databaseRows)],
   pg_db_role_setting: [ofRoles(roleSettingRows)],
   pg_default_acl: [ofSchema(defaultPrivilegeRows)],
   pg_depend: [
-    derivedDependencyParts,
-    ofSchema(extensionMemberRows, extensionDependencyRows),
+    ofSchema(
+      extensionMemberRows,
+      extensionDependencyRows,
+      routineDependencyRows,
+      triggerDependencyRows,
+    ),
     ofRelations(dependencyRows),
     ofTypes(typeDependencyRows),
   ],
@@ -145,7 +150,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_opfamily: [ofServer(operatorFamilyRows), ofSchema(otherFamilyRows)],
   pg_partitioned_table: [ofRelations(partitionedTableRows)],
   pg_policy: [ofRelations(policyRows)],
-  pg_proc: [ofRoles(functionRows)],
+  pg_proc: [ofRoles(functionRows), ofSchema(routineRows)],
   pg_rewrite: [ofRelations(ruleRows)],
   pg_sequence: [ofRelations(sequenceRows)],
   pg_shdepend: [ofSchema(roleDependencyRows)],
@@ -153,6 +158,7 @@ const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
   pg_statistic: [ofRelations(statisticRows)],
   pg_statistic_ext: [ofRelations(columnGroupRows)],
   pg_tablespace: [ofServer(tablespaceRows)],
+  pg_trigger: [ofRelations(triggerRows)],
   pg_ts_config: [ofSchema(configurationRows)],
   pg_ts_config_map: [ofSchema(mappingRows)],
   pg_ts_dict: [ofSchema(dictionaryRows)],

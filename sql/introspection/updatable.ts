@@ -6,22 +6,36 @@ import type { RelationDescriptor, ViewDescriptor } from '../catalog/descriptors.
 import { columnsByName } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { kindOf } from '../catalog/table-kinds.ts';
+import { hasInsteadOf } from '../catalog/triggered-views.ts';
 
 /** Bits, as PostgreSQL numbers its commands. */
-const DELETE = 16;
-const ALL = 4 + 8 + DELETE;
+const EVENTS = { update: 4, insert: 8, delete: 16 } as const;
+const ALL = EVENTS.update | EVENTS.insert | EVENTS.delete;
 
 type Find = (id: number) => RelationDescriptor | undefined;
 
-export function updatableEvents(relation: RelationDescriptor, find: Find): number {
+/** `byTriggers`: also what INSTEAD OF triggers do. */
+export function updatableEvents(
+  relation: RelationDescriptor,
+  find: Find,
+  byTriggers: boolean,
+): number {
   if (relation.kind === 'table') return kindOf(relation) === 'table' ? ALL : 0;
   if (relation.kind === 'sequence' || isSystemRelation(relation)) return 0;
   const base = baseOf(relation, find);
-  if (base === undefined) return 0;
+  const own = byTriggers ? triggeredEvents(relation) : 0;
+  if (base === undefined) return own;
   const hasColumns = relation.columns.some((_column, i) =>
-    isUpdatableColumn(relation, i + 1, find),
+    isUpdatableColumn(relation, i + 1, find, byTriggers),
   );
-  return updatableEvents(base, find) & (hasColumns ? ALL : DELETE);
+  return own | (updatableEvents(base, find, byTriggers) & (hasColumns ? ALL : EVENTS.delete));
+}
+
+function triggeredEvents(view: ViewDescriptor): number {
+  const events = (['update', 'insert', 'delete'] as const).filter((each) =>
+    hasInsteadOf(view, each),
+  );
+  return events.reduce((bits, event) => bits | EVENTS[event], 0);
 }
 
 /** `number`: from 1. */
@@ -29,8 +43,11 @@ export function isUpdatableColumn(
   relation: RelationDescriptor,
   number: number,
   find: Find,
+  byTriggers: boolean,
 ): boolean {
   if (relation.kind !== 'view' || isSystemRelation(relation)) return kindOf(relation) === 'table';
+  if (byTriggers && hasInsteadOf(relation, 'update') && hasInsteadOf(relation, 'delete'))
+    return true;
   const query = changeable(queryOf(relation));
   const base = baseOf(relation, find);
   if (typeof query === 'string' || base === undefined) return false;
@@ -44,7 +61,7 @@ export function isUpdatableColumn(
   const given = query.from.alias?.columns ?? [];
   const known = then?.find((column, i) => (given[i] ?? column.name) === expr.parts.at(-1));
   const at = columnsByName(base).findIndex(({ id }) => id === known?.id);
-  return at >= 0 && isUpdatableColumn(base, at + 1, find);
+  return at >= 0 && isUpdatableColumn(base, at + 1, find, byTriggers);
 }
 
 /** What the view shows rows of. */

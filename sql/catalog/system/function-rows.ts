@@ -19,6 +19,7 @@ import { functionOid } from './function-oids.ts';
 import type { SystemRow } from './system-row.ts';
 import { WITH_MODIFIER, typeFunctions } from './type-rows.ts';
 import { HSTORE } from '../../types/modules/hstore.ts';
+import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
 
 /** The OIDs of types of arguments and results that no value has. */
 const PSEUDO_TYPES = new Map(
@@ -42,7 +43,7 @@ export interface NamedFunction {
 let functions: readonly NamedFunction[] | undefined;
 
 export function allFunctions(): readonly NamedFunction[] {
-  functions ??= distinct([...signatures(), ...typeInputAndOutput()]);
+  functions ??= distinct([...signatures(), ...typeInputAndOutput(), ...triggerFunctions()]);
   return functions;
 }
 
@@ -57,7 +58,7 @@ export function signatureOf({ name, argTypes }: NamedFunction): string {
 
 let byName: Map<string, NamedFunction[]> | undefined;
 
-function functionsCalled(name: string): readonly NamedFunction[] {
+export function functionsCalled(name: string): readonly NamedFunction[] {
   if (byName === undefined) {
     byName = new Map();
     for (const each of allFunctions()) {
@@ -67,6 +68,13 @@ function functionsCalled(name: string): readonly NamedFunction[] {
     }
   }
   return byName.get(name) ?? [];
+}
+
+let byOid: ReadonlyMap<number, NamedFunction> | undefined;
+
+export function functionWithOid(oid: number): NamedFunction | undefined {
+  byOid ??= new Map(allFunctions().map((each) => [each.oid, each]));
+  return byOid.get(oid);
 }
 
 /** The OID of the one that is called with these types. */
@@ -174,6 +182,13 @@ function* typeInputAndOutput(): Iterable<NamedFunction> {
   for (const name of ['enum_in', 'enum_recv']) yield plain(name, [cstring], anyenum);
   for (const name of ['enum_out', 'enum_send']) yield plain(name, [anyenum], cstring);
   yield plain('array_subscript_handler', [internal], internal);
+}
+
+function* triggerFunctions(): Iterable<NamedFunction> {
+  for (const [name, { oid }] of TRIGGER_FUNCTIONS) {
+    const row = { ...common(oid, name, []), prokind: 'f', provolatile: 'v' };
+    yield { oid, name, argTypes: [], row: { ...row, prorettype: pseudoType('trigger') } };
+  }
 }
 
 function plain(name: string, argTypes: readonly number[], prorettype: number): NamedFunction {

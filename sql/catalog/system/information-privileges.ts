@@ -14,7 +14,7 @@ export const SEEN_CONSTRAINT = `(pg_has_role(c.relowner, 'USAGE')
   OR has_any_column_privilege(c.oid, 'INSERT, UPDATE, REFERENCES'))`;
 export const OWN_RELATION = `pg_has_role(c.relowner, 'USAGE')`;
 
-function yesNo(condition: string): string {
+export function yesNo(condition: string): string {
   return `CASE WHEN ${condition} THEN 'YES' ELSE 'NO' END`;
 }
 
@@ -73,6 +73,26 @@ const SEQUENCES: ViewQuery = {
       WHERE p.classid = 1259 AND p.objid = c.oid AND p.deptype = 'i')`,
 };
 
+/** Of a function `p`. */
+export const ROUTINES = `FROM pg_catalog.pg_proc p
+  JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace`;
+export const SPECIFIC_NAME = {
+  specific_catalog: DATABASE,
+  specific_schema: 'n.nspname',
+  specific_name: `left(p.proname, 62 - length(p.oid::text)) || '_' || p.oid`,
+};
+
+const CALLS: ViewQuery = {
+  columns: {
+    ...grantColumns('p.proowner'),
+    ...SPECIFIC_NAME,
+    routine_catalog: DATABASE,
+    routine_schema: 'n.nspname',
+    routine_name: 'p.proname',
+  },
+  from: `${ROUTINES} ${grantedIn(`COALESCE(p.proacl, acldefault('f', p.proowner))`)}`,
+};
+
 const MEMBERS: ViewQuery = {
   columns: {
     grantee: 'a.rolname',
@@ -109,6 +129,8 @@ export const PRIVILEGE_QUERIES: Readonly<Record<string, ViewQuery>> = {
   role_table_grants: ofRoles(TABLES),
   column_privileges: COLUMNS,
   role_column_grants: ofRoles(COLUMNS),
+  routine_privileges: CALLS,
+  role_routine_grants: ofRoles(CALLS),
   usage_privileges: SEQUENCES,
   role_usage_grants: ofRoles(SEQUENCES),
 };

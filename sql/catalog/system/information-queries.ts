@@ -4,9 +4,11 @@ import {
   PRIVILEGE_QUERIES,
   SEEN_CONSTRAINT,
   SEEN_RELATION,
+  yesNo,
 } from './information-privileges.ts';
 import type { ViewQuery } from './view-query.ts';
 import { DOMAIN_NAME, TYPE_QUERIES, joinType, typeColumns } from './information-types.ts';
+import { ROUTINE_QUERIES, hasInsteadOf } from './information-routines.ts';
 
 const DATABASE = 'current_database()';
 const USER_SCHEMAS = `n.nspname <> 'pg_toast'`;
@@ -15,10 +17,6 @@ const RELATIONS = `FROM pg_catalog.pg_class c
 const CONSTRAINTS = `FROM pg_catalog.pg_constraint o
   JOIN pg_catalog.pg_class c ON c.oid = o.conrelid
   JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace`;
-
-function yesNo(condition: string): string {
-  return `CASE WHEN ${condition} THEN 'YES' ELSE 'NO' END`;
-}
 
 const CAN_INSERT = 'pg_relation_is_updatable(c.oid, false) & 8 = 8';
 
@@ -87,9 +85,9 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
         WHEN 'check_option=local' = ANY (c.reloptions) THEN 'LOCAL' ELSE 'NONE' END`,
       is_updatable: yesNo('pg_relation_is_updatable(c.oid, false) & 20 = 20'),
       is_insertable_into: yesNo(CAN_INSERT),
-      is_trigger_updatable: `'NO'`,
-      is_trigger_deletable: `'NO'`,
-      is_trigger_insertable_into: `'NO'`,
+      is_trigger_updatable: hasInsteadOf(16),
+      is_trigger_deletable: hasInsteadOf(8),
+      is_trigger_insertable_into: hasInsteadOf(4),
     },
     from: `${RELATIONS} WHERE c.relkind = 'v' AND ${SEEN_RELATION}`,
   },
@@ -181,7 +179,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       enforced: `'YES'`,
       nulls_distinct: `CASE WHEN o.contype = 'u' THEN 'YES' END`,
     },
-    from: `${CONSTRAINTS} WHERE o.contype <> 'x' AND ${SEEN_CONSTRAINT}`,
+    from: `${CONSTRAINTS} WHERE o.contype NOT IN ('x', 't') AND ${SEEN_CONSTRAINT}`,
     and: {
       columns: {
         ...NOT_NULL_NAME,
@@ -270,5 +268,6 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
     from: '',
   },
   ...TYPE_QUERIES,
+  ...ROUTINE_QUERIES,
   ...PRIVILEGE_QUERIES,
 };

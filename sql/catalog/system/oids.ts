@@ -4,6 +4,9 @@
 export const CLASS = {
   type: 1247,
   function: 1255,
+  operator: 2617,
+  cast: 2605,
+  trigger: 2620,
   relation: 1259,
   default: 2604,
   rule: 2618,
@@ -26,12 +29,21 @@ export const CLASS = {
   role: 1260,
 } as const;
 
+const CLASSES: Readonly<Record<string, number>> = {
+  type: CLASS.type,
+  collation: CLASS.collation,
+  'text search configuration': CLASS.configuration,
+  'text search dictionary': CLASS.dictionary,
+  function: CLASS.function,
+  procedure: CLASS.function,
+  aggregate: CLASS.function,
+  operator: CLASS.operator,
+  cast: CLASS.cast,
+};
+
 /** The catalog of what has a descriptor. */
-export function classOf(kind: string | undefined): number {
-  if (kind === 'type') return CLASS.type;
-  if (kind === 'text search configuration') return CLASS.configuration;
-  if (kind === 'text search dictionary') return CLASS.dictionary;
-  return kind === 'collation' ? CLASS.collation : CLASS.relation;
+export function classOf(object: { readonly kind: string; readonly word?: string }): number {
+  return CLASSES[object.word ?? object.kind] ?? CLASS.relation;
 }
 
 /** Catalogs of what all databases of a server share. */

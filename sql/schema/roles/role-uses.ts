@@ -17,6 +17,7 @@ import { PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
 import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
 import { kindOf } from '../../catalog/table-kinds.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
+import { routineSignature } from '../../catalog/routines.ts';
 
 export interface RoleUse {
   readonly catalog: number;
@@ -80,9 +81,12 @@ export function* roleUses(sources: UseSources): Iterable<RoleUse> {
 function* allUses(sources: UseSources): Iterable<RoleUse> {
   const { roles, descriptors, shown } = sources;
   for (const descriptor of descriptors) {
-    if (!isOwnable(descriptor)) continue;
-    const what = `${kindOf(descriptor)} ${shown(descriptor)}`;
-    const catalog = classOf(descriptor.kind);
+    const catalog = classOf(descriptor);
+    if (!isOwnable(descriptor) || catalog === CLASS.cast) continue;
+    const what =
+      descriptor.kind === 'routine'
+        ? `${descriptor.operator ? 'operator' : 'function'} ${routineSignature(descriptor, shown(descriptor))}`
+        : `${kindOf(descriptor)} ${shown(descriptor)}`;
     const place = { catalog, object: descriptor.id, column: 0, what };
     yield* usesAt(place, descriptor);
     if (descriptor.kind === 'table') yield* policyTargets(descriptor, what);

@@ -19,6 +19,7 @@ import { SessionUser, USER_SETTINGS, isUserSetting } from '../session-user.ts';
 import { HIDDEN_SETTINGS, SUPERUSER_SETTINGS } from './superuser-settings.ts';
 import { timeFormat } from './time-settings.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
+import { parseSearchPath } from '../../parser/search-path.ts';
 
 type Values = ReadonlyMap<string, string>;
 
@@ -389,16 +390,6 @@ function changed(values: Values, key: string, value: string | undefined): Values
   if (value === undefined) next.delete(key);
   else next.set(key, value);
   return next;
-}
-
-/** `"$user", public, "My Schema"` as names. */
-function parseSearchPath(text: string, user: string): readonly string[] {
-  const names: string[] = [];
-  for (const match of text.matchAll(/"((?:[^"]|"")*)"|([^\s,]+)/g)) {
-    const name = match[1]?.replaceAll('""', '"') ?? (match[2] ?? '').toLowerCase();
-    if (name !== '') names.push(name === '$user' ? user : name);
-  }
-  return names;
 }
 
 function unrecognized(name: string): SqlError {

@@ -1,0 +1,54 @@
+/** Functions that tell about functions, procedures and triggers by their OIDs. */
+import type { Datum } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { BOOL, INT4, OID, TEXT } from '../types/sql-type.ts';
+import type { FunctionEntry } from './function-entry.ts';
+import { entry } from './function-entry.ts';
+
+/** Null: there is none of this OID, or it has no such part. */
+export interface RoutineHooks {
+  /** Whether its name and the types of its arguments lead to it. */
+  isVisible(fn: number): boolean | null;
+  argumentsOf(fn: number, hasDefaults: boolean): string | null;
+  /** `parameter`: from 1, of all that it has. */
+  defaultOf(fn: number, parameter: number): string | null;
+  resultOf(fn: number): string | null;
+  standardBody(fn: number): string | null;
+  /** CREATE FUNCTION; 42809 for an aggregate. */
+  definition(fn: number): string | null;
+  triggerDefinition(trigger: number, isPretty: boolean): string | null;
+}
+
+function asking(
+  name: string,
+  answer: (hooks: RoutineHooks, oid: number, more: Datum | undefined) => Datum,
+  moreTypes: readonly SqlType[] = [],
+  resultType = TEXT,
+): FunctionEntry {
+  return entry(
+    name,
+    [OID, ...moreTypes],
+    resultType,
+    ([oid, more], ctx) => answer(ctx.objectNames.routines, oid as number, more),
+    { volatility: 'stable', asksForNames: true },
+  );
+}
+
+export const ROUTINE_FUNCTIONS: readonly FunctionEntry[] = [
+  asking('pg_function_is_visible', (hooks, fn) => hooks.isVisible(fn), [], BOOL),
+  asking('pg_get_function_arguments', (hooks, fn) => hooks.argumentsOf(fn, true)),
+  asking('pg_get_function_identity_arguments', (hooks, fn) => hooks.argumentsOf(fn, false)),
+  asking('pg_get_function_arg_default', (hooks, fn, at) => hooks.defaultOf(fn, at as number), [
+    INT4,
+  ]),
+  asking('pg_get_function_result', (hooks, fn) => hooks.resultOf(fn)),
+  asking('pg_get_function_sqlbody', (hooks, fn) => hooks.standardBody(fn)),
+  asking('pg_get_functiondef', (hooks, fn) => hooks.definition(fn)),
+  ...[[], [BOOL]].map((types) =>
+    asking(
+      'pg_get_triggerdef',
+      (hooks, id, isPretty) => hooks.triggerDefinition(id, isPretty === true),
+      types,
+    ),
+  ),
+];

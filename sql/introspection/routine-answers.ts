@@ -1,0 +1,247 @@
+/** What is asked of functions by their OIDs, those of the system and of users alike, and their names as regproc and regprocedure. */
+import type { RoutineDescriptor, RoutineParameter } from '../catalog/routines.ts';
+import { inputTypes, isInput } from '../catalog/routines.ts';
+import type { NamedFunction } from '../catalog/system/function-rows.ts';
+import { functionWithOid, functionsCalled } from '../catalog/system/function-rows.ts';
+import { CLASS, classOf } from '../catalog/system/oids.ts';
+import { pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { parameterNames } from '../functions/parameter-names.ts';
+import type { RoutineHooks } from '../functions/routine-functions.ts';
+import { quoteIdentifier } from '../parser/print.ts';
+import { fullName, relationOfText } from '../schema/sequence-uses.ts';
+import type { ObjectNames } from '../types/format-context.ts';
+import { REGTYPE, UNKNOWN, typeOfOid, typeOid } from '../types/sql-type.ts';
+import { functionText } from './function-texts.ts';
+import type { Naming } from './object-names.ts';
+import { routineText } from './routine-texts.ts';
+import type { SchemaSnapshot } from './schema-snapshot.ts';
+import { shownParameterDefault } from './shown-sql.ts';
+import { standardBodyOf } from './standard-bodies.ts';
+import { triggerText } from './trigger-texts.ts';
+
+/** What tells a function from others. */
+export interface FunctionName {
+  readonly oid: number;
+  readonly schema: string;
+  readonly name: string;
+  readonly argTypes: readonly number[];
+}
+
+export interface ShownNames extends ObjectNames {
+  shownSql(sql: string): string;
+}
+
+export class RoutineAnswers implements RoutineHooks {
+  readonly #schema: SchemaSnapshot;
+  readonly #path: readonly string[];
+  readonly #names: ShownNames;
+
+  constructor(schema: SchemaSnapshot, path: readonly string[], names: ShownNames) {
+    this.#schema = schema;
+    this.#path = pathOfRoutines(path);
+    this.#names = names;
+  }
+
+  /** Of regproc. */
+  readonly byName: Naming = {
+    nameOf: (oid) => {
+      const found = functionNameOf(this.#schema, oid);
+      if (found === undefined) return undefined;
+      const isPlain = found.schema === 'pg_catalog' || this.#isOnly(found);
+      return isPlain ? quoteIdentifier(found.name) : fullName(found);
+    },
+    oidOf: (text) => {
+      const [found, other] = this.#candidates(relationOfText(text));
+      if (other === undefined) return found?.oid;
+      throw new SqlError(SQLSTATE.AMBIGUOUS_FUNCTION, `more than one function named "${text}"`);
+    },
+    missing,
+  };
+
+  /** Of regprocedure. */
+  readonly bySignature: Naming = {
+    nameOf: (oid) => {
+      const found = functionNameOf(this.#schema, oid);
+      const types = found?.argTypes.map((type) => this.#typeName(type));
+      return found && `${this.#shownName(found)}(${types?.join()})`;
+    },
+    oidOf: (text) => {
+      const [, name, list = ''] = /^\s*((?:"[^"]*"|[^("])+?)\s*\((.*)\)\s*$/s.exec(text) ?? [];
+      if (name === undefined) {
+        throw new SqlError(SQLSTATE.INVALID_TEXT_REPRESENTATION, 'expected a left parenthesis');
+      }
+      // NB: `numeric(3,2), text` has two parts.
+      const written = list.trim() === '' ? [] : list.split(/,(?![^(]*\))/);
+      const types = written.map((each) => this.#names.oidOf(REGTYPE.oid, each.trim())).join();
+      return this.#candidates(relationOfText(name)).find(
+        ({ argTypes }) => argTypes.join() === types,
+      )?.oid;
+    },
+    missing,
+  };
+
+  isVisible(oid: number): boolean | null {
+    const found = functionNameOf(this.#schema, oid);
+    return found === undefined ? null : this.#isFound(found);
+  }
+
+  /** Whether a call by the name alone has the functions of this schema to choose from, and no others. */
+  areAllIn(schema: string, name: string): boolean {
+    const all = this.#candidates({ schema: undefined, name });
+    return all.length > 0 && all.every((each) => each.schema === schema);
+  }
+
+  argumentsOf(oid: number, hasDefaults: boolean): string | null {
+    const isProcedure = this.#own(oid)?.word === 'procedure';
+    const shown = this.#parameters(oid)
+      ?.filter(({ mode }) => mode !== 'table')
+      .map((parameter) => {
+        const { mode } = parameter;
+        const value = hasDefaults ? this.#shownDefault(parameter) : null;
+        return [
+          ...(mode === 'in' && !isProcedure ? [] : [mode.toUpperCase()]),
+          this.#declared(parameter),
+          ...(value === null ? [] : ['DEFAULT', value]),
+        ].join(' ');
+      });
+    return shown?.join(', ') ?? null;
+  }
+
+  defaultOf(oid: number, number: number): string | null {
+    const parameter = this.#own(oid)?.parameters[number - 1];
+    return parameter !== undefined && isInput(parameter) ? this.#shownDefault(parameter) : null;
+  }
+
+  resultOf(oid: number): string | null {
+    const own = this.#own(oid);
+    if (own?.word === 'procedure') return null;
+    const columns = own?.parameters.filter(({ mode }) => mode === 'table') ?? [];
+    if (columns.length > 0)
+      return `TABLE(${columns.map((each) => this.#declared(each)).join(', ')})`;
+    const row = own && { prorettype: typeOid(own.result), proretset: own.returnsSet };
+    const { prorettype, proretset } = row ?? functionWithOid(oid)?.row ?? {};
+    if (prorettype === undefined) return null;
+    return `${proretset === true ? 'SETOF ' : ''}${this.#typeName(prorettype as number)}`;
+  }
+
+  standardBody(oid: number): string | null {
+    const own = this.#own(oid);
+    const body = own && standardBodyOf(this.#schema, own);
+    return body === undefined ? null : this.#names.shownSql(body.sql);
+  }
+
+  definition(oid: number): string | null {
+    const own = this.#own(oid);
+    const system = functionWithOid(oid);
+    if (own?.word === 'aggregate' || system?.row.prokind === 'a') {
+      const message = `"${(own ?? system)?.name}" is an aggregate function`;
+      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
+    }
+    const [list, result] = [this.argumentsOf(oid, true) ?? '', this.resultOf(oid)];
+    if (own === undefined)
+      return system === undefined ? null : functionText(system, list, result ?? '');
+    return routineText(own, { list, result, standardBody: this.standardBody(oid) });
+  }
+
+  triggerDefinition(oid: number, isPretty: boolean): string | null {
+    const found = this.#schema.trigger(oid);
+    if (found === undefined) return null;
+    const { routine } = found.trigger;
+    const own = typeof routine === 'number' ? functionNameOf(this.#schema, routine) : undefined;
+    const functionName = own === undefined ? String(routine) : this.#shownName(own);
+    return triggerText(this.#schema, found, { isPretty, functionName, names: this.#names });
+  }
+
+  #own(oid: number): RoutineDescriptor | undefined {
+    return ownFunction(this.#schema, oid);
+  }
+
+  #parameters(oid: number): readonly RoutineParameter[] | undefined {
+    const system = functionWithOid(oid);
+    return system === undefined ? this.#own(oid)?.parameters : systemParameters(system);
+  }
+
+  #declared({ name, type }: RoutineParameter): string {
+    return `${name === undefined ? '' : `${quoteIdentifier(name)} `}${this.#typeName(typeOid(type))}`;
+  }
+
+  #shownDefault(parameter: RoutineParameter): string | null {
+    const sql = shownParameterDefault(parameter);
+    return sql === undefined ? null : this.#names.shownSql(sql);
+  }
+
+  #typeName(oid: number): string {
+    return this.#names.nameOf(REGTYPE.oid, oid);
+  }
+
+  #shownName(found: FunctionName): string {
+    return this.#isFound(found) ? quoteIdentifier(found.name) : fullName(found);
+  }
+
+  #isFound({ oid, name }: FunctionName): boolean {
+    return this.#candidates({ schema: undefined, name }).some((each) => each.oid === oid);
+  }
+
+  #isOnly({ oid, name }: FunctionName): boolean {
+    const [first, other] = this.#candidates({ schema: undefined, name });
+    return first?.oid === oid && other === undefined;
+  }
+
+  /** Without those that one with the same types further in front hides. */
+  #candidates({ schema, name }: { schema: string | undefined; name: string }): FunctionName[] {
+    const found = new Map<string, FunctionName>();
+    for (const home of schema === undefined ? this.#path : [schema]) {
+      const system = home === 'pg_catalog' ? functionsCalled(name).map(nameOfSystem) : [];
+      for (const each of [...system, ...this.#schema.routinesNamed(home, name).map(nameOfOwn)]) {
+        const key = each.argTypes.join();
+        if (!found.has(key)) found.set(key, each);
+      }
+    }
+    return [...found.values()];
+  }
+}
+
+/** What is in pg_proc: no operator and no cast. */
+export function ownFunction(schema: SchemaSnapshot, oid: number): RoutineDescriptor | undefined {
+  const found = schema.descriptor(oid);
+  return found?.kind === 'routine' && classOf(found) === CLASS.function ? found : undefined;
+}
+
+export function functionNameOf(schema: SchemaSnapshot, oid: number): FunctionName | undefined {
+  const own = ownFunction(schema, oid);
+  const system = functionWithOid(oid);
+  return own === undefined ? system && nameOfSystem(system) : nameOfOwn(own);
+}
+
+function nameOfOwn(routine: RoutineDescriptor): FunctionName {
+  const { id, schema, name } = routine;
+  return { oid: id, schema, name, argTypes: inputTypes(routine).map(typeOid) };
+}
+
+function nameOfSystem({ oid, name, argTypes }: NamedFunction): FunctionName {
+  return { oid, schema: 'pg_catalog', name, argTypes };
+}
+
+function systemParameters({
+  name,
+  argTypes,
+  outputs = [],
+  row,
+}: NamedFunction): RoutineParameter[] {
+  const names = parameterNames(name)?.names ?? [];
+  const variadicAt = (row.provariadic ?? 0) === 0 ? -1 : argTypes.length - 1;
+  const inputs = argTypes.map((oid, i): RoutineParameter => {
+    const mode = i === variadicAt ? 'variadic' : 'in';
+    return { name: names[i], mode, type: typeOfOid(oid) ?? UNKNOWN };
+  });
+  return [
+    ...inputs,
+    ...outputs.map(({ name: own, type }) => ({ name: own, type, mode: 'out' }) as const),
+  ];
+}
+
+function missing(text: string): SqlError {
+  return new SqlError(SQLSTATE.UNDEFINED_FUNCTION, `function "${text}" does not exist`);
+}

@@ -1,0 +1,92 @@
+/** pg_proc and pg_depend: the functions, procedures and aggregates of users. */
+import { calleeIds } from '../catalog/derived-routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { inputTypes } from '../catalog/routines.ts';
+import { CLASS, classOf } from '../catalog/system/oids.ts';
+import { ownedColumns } from '../catalog/system/owned-columns.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
+import { namedPart } from '../types/made-types.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { isArrayType, catalogNameOf, typeOid } from '../types/sql-type.ts';
+import type { Place } from './relation-rows.ts';
+import { depends, dependsOnTypes } from './relation-rows.ts';
+import type { SchemaSnapshot } from './schema-snapshot.ts';
+import { LANGUAGE_OIDS } from './server-rows.ts';
+import { shownParameterDefault } from './shown-sql.ts';
+import { standardBodyOf, usedByDefaults } from './standard-bodies.ts';
+
+const MODES = { in: 'i', out: 'o', inout: 'b', variadic: 'v', table: 't' } as const;
+/** The elements of `anyarray` and `anycompatiblearray`. */
+const ANY_ELEMENT = 2283;
+const ANY_COMPATIBLE = 5077;
+
+export function* routineRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const routine of schema.routines) {
+    if (classOf(routine) !== CLASS.function) continue;
+    const { word, returnsSet, settings, standardPath, aggregate } = routine;
+    const isStandard = standardPath !== undefined;
+    yield {
+      oid: routine.id,
+      proname: routine.name,
+      pronamespace: schema.schemaOid(routine.schema),
+      ...ownedColumns(schema.roles, { owner: 'proowner', acl: 'proacl' }, routine),
+      prolang: LANGUAGE_OIDS[aggregate === undefined ? routine.language : 'internal'],
+      procost: routine.cost,
+      prorows: returnsSet ? routine.rows : 0,
+      prokind: word.charAt(0),
+      prosecdef: routine.isSecurityDefiner,
+      proleakproof: routine.isLeakproof,
+      proisstrict: routine.isStrict,
+      proretset: returnsSet,
+      provolatile: routine.volatility.charAt(0),
+      proparallel: routine.parallel.charAt(0),
+      prorettype: typeOid(routine.result),
+      ...parameterColumns(routine),
+      prosrc: aggregate === undefined ? (isStandard ? '' : routine.body) : 'aggregate_dummy',
+      prosqlbody: isStandard ? routine.body : undefined,
+      proconfig: settings.length === 0 ? undefined : settings.map((each) => each.join('=')),
+    };
+  }
+}
+
+function parameterColumns(routine: RoutineDescriptor): SystemRow {
+  const { parameters } = routine;
+  const inputs = inputTypes(routine).map(typeOid);
+  const variadic = parameters.find(({ mode }) => mode === 'variadic');
+  const defaults = parameters.flatMap((each) => shownParameterDefault(each) ?? []);
+  const hasModes = parameters.some(({ mode }) => mode !== 'in');
+  const hasNames = parameters.some(({ name }) => name !== undefined);
+  return {
+    provariadic: variadic && elementOid(variadic.type),
+    pronargs: inputs.length,
+    pronargdefaults: defaults.length,
+    proargtypes: inputs,
+    proallargtypes: hasModes ? parameters.map(({ type }) => typeOid(type)) : undefined,
+    proargmodes: hasModes ? parameters.map(({ mode }) => MODES[mode].charCodeAt(0)) : undefined,
+    proargnames: hasNames ? parameters.map(({ name = '' }) => name) : undefined,
+    proargdefaults: defaults.length === 0 ? undefined : defaults.join(', '),
+  };
+}
+
+function elementOid(list: SqlType): number {
+  if (isArrayType(list)) return typeOid(namedPart(list));
+  return catalogNameOf(list) === 'anyarray' ? ANY_ELEMENT : ANY_COMPATIBLE;
+}
+
+/** Of operators and casts too. */
+export function* routineDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const routine of schema.routines) {
+    const { id, word, language, parameters, result, aggregate } = routine;
+    const own: Place = [classOf(routine), id];
+    if (word !== 'cast') yield depends(own, [CLASS.schema, schema.schemaOid(routine.schema)], 'n');
+    if (language === 'plpgsql') yield depends(own, [CLASS.language, LANGUAGE_OIDS.plpgsql], 'n');
+    const types = [result, aggregate?.stateType ?? result, ...parameters.map(({ type }) => type)];
+    yield* dependsOnTypes(own, types);
+    for (const callee of calleeIds(routine)) yield depends(own, [CLASS.function, callee], 'n');
+    const named = [
+      ...(standardBodyOf(schema, routine)?.uses ?? []),
+      ...usedByDefaults(schema, routine),
+    ];
+    for (const used of named) yield depends(own, used, 'n');
+  }
+}

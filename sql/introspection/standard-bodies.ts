@@ -1,0 +1,104 @@
+/**
+ * The body of `RETURN ...` or `BEGIN ATOMIC ... END` with schemas in front of the relations, functions and types that it
+ * names, so that a dump makes it again whatever the search path is then, and after these.
+ */
+import { statementsOf } from '../binder/inlining.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { functionsCalled } from '../catalog/system/function-rows.ts';
+import { CLASS } from '../catalog/system/oids.ts';
+import { roleWithOid, ownerOf } from '../catalog/roles/rights.ts';
+import type { QualifiedName } from '../parser/ast.ts';
+import { quoteIdentifier } from '../parser/print.ts';
+import { parseSearchPath } from '../parser/search-path.ts';
+import { typeOid } from '../types/sql-type.ts';
+import type { Place } from './relation-rows.ts';
+import type { SchemaSnapshot } from './schema-snapshot.ts';
+import { parseExpression } from '../parser/parse.ts';
+
+interface StandardBody {
+  readonly sql: string;
+  readonly uses: readonly Place[];
+}
+
+type Name = Pick<QualifiedName, 'schema' | 'name' | 'position'>;
+
+interface Mention {
+  readonly what: 'relation' | 'function' | 'type' | 'common table';
+  readonly name: Name;
+}
+
+/** Undefined: its body is a string. */
+export function standardBodyOf(
+  schema: SchemaSnapshot,
+  routine: RoutineDescriptor,
+): StandardBody | undefined {
+  const { standardPath, body, id } = routine;
+  if (standardPath === undefined) return undefined;
+  const owner = roleWithOid(schema.roles, ownerOf(routine))?.name ?? '';
+  const path = parseSearchPath(standardPath, owner);
+  const mentions = [...mentionsIn(statementsOf(routine).map(({ parsed }) => parsed.statement))];
+  const common = mentions
+    .filter(({ what }) => what === 'common table')
+    .map(({ name }) => name.name);
+  const uses = new Map<string, Place>();
+  let sql = body;
+  for (const { what, name } of mentions.sort((a, b) => b.name.position - a.name.position)) {
+    const { schema: said, position } = name;
+    if (what === 'relation' && said === undefined && common.includes(name.name)) continue;
+    const homes = said === undefined ? path : [said];
+    const home = homes.find((each) => placesOf(schema, what, each, name.name).length > 0);
+    if (home === undefined || home === 'pg_catalog') continue;
+    for (const place of placesOf(schema, what, home, name.name)) {
+      if (place[1] !== id) uses.set(place.join(), place);
+    }
+    if (said !== undefined) continue;
+    sql = `${sql.slice(0, position)}${quoteIdentifier(home)}.${sql.slice(position)}`;
+  }
+  return { sql, uses: [...uses.values()] };
+}
+
+/** What the defaults of its parameters name: they are kept with their schemas. */
+export function usedByDefaults(
+  schema: SchemaSnapshot,
+  { parameters }: RoutineDescriptor,
+): readonly Place[] {
+  const defaults = parameters.map(({ defaultSql }) => defaultSql && parseExpression(defaultSql));
+  return [...mentionsIn(defaults)].flatMap(({ what, name }) =>
+    name.schema === undefined ? [] : placesOf(schema, what, name.schema, name.name),
+  );
+}
+
+function placesOf(
+  schema: SchemaSnapshot,
+  what: Mention['what'],
+  home: string,
+  name: string,
+): readonly Place[] {
+  switch (what) {
+    case 'relation': {
+      const found = schema.named(home, name);
+      return found === undefined ? [] : [[CLASS.relation, found.id]];
+    }
+    case 'type': {
+      const found = schema.typeNamed(home, name);
+      return found === undefined ? [] : [[CLASS.type, typeOid(found)]];
+    }
+    case 'function':
+      // A name that the system has too is left to the rules of overloading.
+      if (functionsCalled(name).length > 0) return [];
+      return schema.routinesNamed(home, name).map(({ id }) => [CLASS.function, id]);
+    case 'common table':
+      return [];
+  }
+}
+
+function* mentionsIn(node: unknown): Iterable<Mention> {
+  if (typeof node !== 'object' || node === null) return;
+  const { kind, name, table } = node as Readonly<Record<string, unknown>>;
+  if (kind === 'table ref') yield { what: 'relation', name: name as Name };
+  else if (kind === 'insert') yield { what: 'relation', name: table as Name };
+  else if (kind === 'function call') yield { what: 'function', name: node as Name };
+  else if ('arrayDimensions' in node) yield { what: 'type', name: node as unknown as Name };
+  else if ('materialized' in node) yield { what: 'common table', name: node as unknown as Name };
+  for (const part of Object.values(node)) yield* mentionsIn(part);
+}

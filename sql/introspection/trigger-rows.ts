@@ -1,0 +1,101 @@
+/** Triggers in pg_trigger, pg_constraint and pg_depend. Foreign keys are no triggers here, and have no rows. */
+import { must } from '../../src/base/assert.ts';
+import { columnsByName } from '../catalog/descriptors.ts';
+import type { TriggerDescriptor } from '../catalog/routines.ts';
+import { CLASS } from '../catalog/system/oids.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
+import { TRIGGER_FUNCTIONS } from '../functions/trigger-functions.ts';
+import { columnsOfSql } from './shown-sql.ts';
+import type { RelationFacts } from './relation-facts.ts';
+import type { Place } from './relation-rows.ts';
+import { dependenciesByUses, depends } from './relation-rows.ts';
+import type { RelationTrigger, SchemaSnapshot } from './schema-snapshot.ts';
+
+/** pg_trigger.tgtype: bits. */
+const FOR_EACH_ROW = 1;
+const TIMINGS = { before: 2, after: 0, 'instead of': 64 } as const;
+const EVENTS = { insert: 4, delete: 8, update: 16, truncate: 32 } as const;
+
+const FIRINGS = { origin: 'O', replica: 'R', always: 'A', never: 'D' } as const;
+
+export function* triggerRows({ relation }: RelationFacts): Iterable<SystemRow> {
+  if (relation.kind === 'sequence') return;
+  for (const trigger of relation.triggers ?? []) {
+    const { routine, args, constraint } = trigger;
+    yield {
+      oid: trigger.oid,
+      tgrelid: relation.id,
+      tgparentid: trigger.parentOid,
+      tgname: trigger.name,
+      tgfoid: typeof routine === 'number' ? routine : must(TRIGGER_FUNCTIONS.get(routine)).oid,
+      tgtype: typeBits(trigger),
+      tgenabled: FIRINGS[trigger.firing],
+      tgconstraint: constraint?.oid,
+      tgdeferrable: constraint?.timing !== undefined,
+      tginitdeferred: constraint?.timing === 'deferred',
+      tgnargs: args.length,
+      tgattr: numbersOf({ relation, trigger }, trigger.columns),
+      tgargs: new TextEncoder().encode(args.map((each) => `${each}\0`).join('')),
+      tgqual: trigger.when?.sql,
+      tgoldtable: trigger.oldTable,
+      tgnewtable: trigger.newTable,
+    };
+  }
+}
+
+function typeBits({ isForEachRow, timing, events }: TriggerDescriptor): number {
+  const bits = (isForEachRow ? FOR_EACH_ROW : 0) | TIMINGS[timing];
+  return events.reduce((all, event) => all | EVENTS[event], bits);
+}
+
+function numbersOf({ relation }: RelationTrigger, names: Iterable<string>): number[] {
+  const all = columnsByName(relation).map(({ name }) => name);
+  return Array.from(names, (name) => all.indexOf(name) + 1).filter((number) => number > 0);
+}
+
+export function* triggerConstraintRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const { relation, trigger } of schema.triggers) {
+    const { name, constraint } = trigger;
+    if (constraint === undefined) continue;
+    yield {
+      oid: constraint.oid,
+      conname: name,
+      connamespace: schema.schemaOid(relation.schema),
+      contype: 't',
+      condeferrable: constraint.timing !== undefined,
+      condeferred: constraint.timing === 'deferred',
+      convalidated: true,
+      conrelid: relation.id,
+      conislocal: true,
+      connoinherit: true,
+      confupdtype: ' ',
+      confdeltype: ' ',
+      confmatchtype: ' ',
+    };
+  }
+}
+
+export function* triggerDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const found of schema.triggers) {
+    const { relation, trigger } = found;
+    const { routine, constraint, parentOid, columns, when } = trigger;
+    const own: Place = [CLASS.trigger, trigger.oid];
+    const table: Place = [CLASS.relation, relation.id];
+    yield depends(own, table, 'a');
+    if (typeof routine === 'number') yield depends(own, [CLASS.function, routine], 'n');
+    if (constraint !== undefined) {
+      yield depends([CLASS.constraint, constraint.oid], own, 'i');
+      yield depends([CLASS.constraint, constraint.oid], table, 'a');
+    }
+    if (parentOid !== undefined) {
+      yield depends(own, [CLASS.trigger, parentOid], 'P');
+      yield depends(own, table, 'S');
+    }
+    const named = new Set([...columns, ...columnsOfSql(when?.sql ?? 'NULL')]);
+    for (const number of numbersOf(found, named)) {
+      yield depends(own, [CLASS.relation, relation.id, number], 'n');
+    }
+    const others = when?.uses.filter(({ relationId }) => relationId !== relation.id);
+    yield* dependenciesByUses(own, others, { get: (id) => schema.descriptor(id) });
+  }
+}
