@@ -74,6 +74,7 @@ const LATER = new Map([
   ['streams', 0.2],
   ['holds', 0.2],
   ['loads', 0.1],
+  ['routines', 0.1],
 ]);
 /** Of all runs: changes are deferred without waiting for contention. */
 const DEFERRING_SHARE = 0.5;

@@ -12,6 +12,7 @@ import { pasts } from './pasts.ts';
 import { queues } from './queues.ts';
 import { registers } from './registers.ts';
 import { reversals } from './reversals.ts';
+import { routines } from './routines.ts';
 import { schema } from './schema.ts';
 import { skew } from './skew.ts';
 import { streams } from './streams.ts';
@@ -30,6 +31,7 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   queues,
   registers: () => registers,
   reversals,
+  routines,
   schema,
   skew,
   streams,
