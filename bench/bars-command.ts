@@ -21,6 +21,7 @@ import { SYSBENCH_GROUP } from './bars/sysbench-bars.ts';
 import { describeBuild, describeMachine } from './driver/machine.ts';
 import { parseValues } from './workloads/definition.ts';
 import type { Parameters } from './workloads/definition.ts';
+import { ROUTINE_GROUP } from './bars/routine-bars.ts';
 
 const GROUPS: readonly Group[] = [
   // NB: transfers leave ranges behind that other nodes lead: the one client comes before them.
@@ -32,6 +33,7 @@ const GROUPS: readonly Group[] = [
   SWITCH_GROUP,
   INTROSPECTION_GROUP,
   ...ANALYTICS_GROUPS,
+  ROUTINE_GROUP,
   BESIDE_REPORT_GROUP,
   LOADING_GROUP,
 ];

@@ -6,34 +6,19 @@
  * How it can mislead: everything is in memory, and PostgreSQL answers one question with as many processes as there are
  * cores.
  */
-import type { Session } from '../workload.ts';
 import { loadTpch } from '../workloads/tpch/load.ts';
 import { tpchQueries } from '../workloads/tpch/queries.ts';
 import { tpchScale } from '../workloads/tpch/scale.ts';
 import type { Bar, Cell, Group } from './bar.ts';
-import type { Compared, Side } from './beside-postgres.ts';
-import { SIDES, barOf, cellName, targetOf } from './beside-postgres.ts';
+import { SIDES, barOf, cellName } from './beside-postgres.ts';
 import { loadFacts } from './facts.ts';
 import { SHAPES, loadShapes } from './shapes.ts';
 import { DOCUMENT_LOOK_UP, loadDocuments } from './documents.ts';
+import type { Data, Question } from './questions.ts';
+import { answers, cellOf, groupOf } from './questions.ts';
 
 const SCALE = tpchScale(0.1);
 const SEED = 12;
-/** A sample is a question asked again and again for this part of the window: there are many questions. */
-const WINDOW_SHARE = 1 / 30;
-/** Of each question on each side: until then the compiler is what short ones measure. */
-const WARM_UP_MS = 1000;
-
-interface Question extends Compared {
-  readonly sql: string;
-  readonly data: Data;
-}
-
-interface Data {
-  readonly name: string;
-  readonly load: (session: Session) => Promise<void>;
-}
-
 const MILLION: Data = {
   name: 'facts',
   load: async (session) => {
@@ -107,66 +92,7 @@ const TPCH_QUESTIONS: readonly Question[] = tpchQueries(SCALE).map(({ number, sq
   data: TPCH,
 }));
 
-/** What each cell was answered last. */
-const answers = new Map<string, string>();
-
-/** Asks again and again, once at least. */
-async function timeOf(
-  session: Session,
-  sql: string,
-  windowMs: number,
-): Promise<{ readonly micros: number; readonly answer: string }> {
-  const start = performance.now();
-  for (let count = 1; ; count++) {
-    const results = await session.query(sql);
-    const tookMs = performance.now() - start;
-    if (tookMs < windowMs) continue;
-    return { micros: (tookMs * 1000) / count, answer: JSON.stringify(results.at(-1)?.rows) };
-  }
-}
-
-function cellOf({ name, sql, data }: Omit<Question, 'title' | 'limits'>, side: Side): Cell {
-  const cell = cellName(name, side);
-  return {
-    name: cell,
-    measure: async (resources, { seconds, repetition }) => {
-      const session = await (await targetOf(resources, side)).connect(0, 1);
-      try {
-        await resources.once(`${data.name} on ${side}`, async () => {
-          await data.load(session);
-          await session.query('vacuum analyze');
-        });
-        // Instead of `--warmup`, which would take longer than all windows together.
-        if (repetition === 1) await timeOf(session, sql, WARM_UP_MS);
-        const { micros, answer } = await timeOf(session, sql, seconds * 1000 * WINDOW_SHARE);
-        answers.set(cell, answer);
-        return { value: micros, failed: 0, violations: [] };
-      } finally {
-        session.close();
-      }
-    },
-  };
-}
-
 const MEAN = 'analytics-tpch';
-
-function groupOf(
-  questions: readonly Question[],
-  { means = [], bars }: Pick<Group, 'means' | 'bars'>,
-): Group {
-  return {
-    cells: questions.flatMap((question) => SIDES.map((side) => cellOf(question, side))),
-    means,
-    bars: [...bars, ...questions.map(barOf)],
-    check: () => {
-      const differ = questions.filter(({ name }) => {
-        const [ours, theirs] = SIDES.map((side) => answers.get(cellName(name, side)));
-        return ours !== undefined && theirs !== undefined && ours !== theirs;
-      });
-      return Promise.resolve(differ.map(({ name }) => `${name} is not what PostgreSQL answers`));
-    },
-  };
-}
 
 const SPLIT: Data = {
   name: 'facts in six ranges',
