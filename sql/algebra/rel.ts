@@ -63,6 +63,8 @@ export interface ScanRel {
   readonly tree?: Member | undefined;
   /** With `tree`, in place of `statistics`. */
   readonly statisticsBelow?: (table: TableDescriptor) => TableStatistics | undefined;
+  /** Its statement writes, and loses to whoever changes a row that it has read; the optimizer says so. */
+  readonly isOfChange?: boolean;
 }
 /** Rows of expressions; without columns, one empty row is what SELECT without FROM reads. */
 export interface ValuesRel {
@@ -247,6 +249,8 @@ export interface SharedRel {
   readonly id: number;
   readonly name: string;
   readonly columns: readonly RelColumn[];
+  /** How many are expected; the optimizer puts it here. */
+  readonly rows?: number | undefined;
 }
 
 /** WITH RECURSIVE: the rows of `start`, then those of `step` over what came last, until there are none. */

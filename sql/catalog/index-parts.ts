@@ -123,8 +123,10 @@ export function conditionsOf(expr: Expr): readonly string[] {
 export function shownColumn(table: TableDescriptor, column: IndexColumn): string {
   const sql = column.expression?.sql;
   if (sql === undefined) return keyOfColumn(table, column);
-  return parseExpression(sql).kind === 'function call' ? sql : `(${sql})`;
+  return CALLS.has(parseExpression(sql).kind) ? sql : `(${sql})`;
 }
+
+const CALLS = new Set(['function call', 'coalesce', 'nullif', 'greatest', 'least']);
 
 /** Literals of statements become parameters, which no condition or expression of an index is compared with. */
 export function wantsLiterals({ indexes }: TableDescriptor): boolean {

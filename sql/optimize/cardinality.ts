@@ -18,6 +18,8 @@ const OTHER_ROWS = 10_000;
 const OTHER_DISTINCT = 200;
 const OBJECTS = 10_000;
 const FUNCTION_ROWS = 1000;
+/** Of a LIMIT that is not known yet. */
+const OTHER_LIMIT = 1000;
 const GROUP_FRACTION = 0.1;
 /** Some row is left of most conditions. */
 const LEAST_LEFT = 0.1;
@@ -46,7 +48,8 @@ function estimated(rel: Rel): number {
       return groups(rel);
     case 'limit': {
       const { limit } = rel;
-      const count = limit?.kind === 'constant' ? Number(limit.value ?? Infinity) : Infinity;
+      if (limit === undefined) return rowsOf(rel.input);
+      const count = limit.kind === 'constant' ? Number(limit.value ?? Infinity) : OTHER_LIMIT;
       return Math.min(rowsOf(rel.input), count);
     }
     case 'set operation': {
@@ -55,9 +58,12 @@ function estimated(rel: Rel): number {
       return rows[0] ?? 1;
     }
     case 'shared':
+      // NB: it was estimated before its conditions had come to its joins, which may make it far too many.
+      return Math.min(rel.rows ?? Infinity, OTHER_ROWS);
+    case 'change':
+      return rowsOf(rel.change.source);
     case 'working':
     case 'recursion':
-    case 'change':
       return OTHER_ROWS;
     default:
       return rowsOf(rel.input);

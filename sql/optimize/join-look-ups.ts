@@ -65,7 +65,10 @@ export interface LookUpCost {
 export function lookUpCost(scan: ScanRel, path: AccessPath): LookUpCost {
   if (!isAnalyzed(scan)) return { cost: LOOKUP_COST, forRowsMax: LOOKUP_ROWS_MAX };
   const cost = LOOKUP_COST + path.rows * path.rowCost;
-  const most = Math.max(FEW_ROWS, tableRows(scan)) / cost;
+  const worth = Math.max(FEW_ROWS, tableRows(scan)) / cost;
+  // To read all of a table, however small, is to lose to everybody who writes to it.
+  const most =
+    scan.isOfChange === true && path.rows <= 1 ? Math.max(worth, LOOKUP_ROWS_MAX) : worth;
   return { cost, forRowsMax: path.isPoint ? most : Math.min(most, LOOKUP_ROWS_MAX) };
 }
 

@@ -1,8 +1,9 @@
 /** The optimizer: passes over the algebra, by name, in order. Each gives a relation with the same rows. */
-import type { Rel, ScanRel } from '../algebra/rel.ts';
-import { mapInputs, mapScalars, rewriteScalar } from '../algebra/walk.ts';
+import type { Rel, ScanRel, SharedQuery } from '../algebra/rel.ts';
+import { mapInputs, mapScalars, relsIn, rewriteScalar } from '../algebra/walk.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { foldConstants } from '../compile/fold.ts';
+import { rowsOf } from './cardinality.ts';
 import { orderJoins } from './join-order.ts';
 import { pushFilters } from './push-filters.ts';
 import { makeSemiJoins } from './semi-joins.ts';
@@ -37,11 +38,23 @@ export function optimize(rel: Rel, ctx: EvalContext, statisticsOf?: StatisticsOf
 }
 
 function withStatistics(rel: Rel, statisticsOf: StatisticsOf): Rel {
+  const isOfChange = relsIn(rel).some(({ kind }) => kind === 'change');
+  const sharedRows = new Map<number, number>();
   const analyzed = (scan: ScanRel): ScanRel =>
     scan.tree === undefined
-      ? { ...scan, statistics: statisticsOf(scan.table) }
-      : { ...scan, statisticsBelow: statisticsOf };
+      ? { ...scan, isOfChange, statistics: statisticsOf(scan.table) }
+      : { ...scan, isOfChange, statisticsBelow: statisticsOf };
+  const counted = (query: SharedQuery): SharedQuery => {
+    const known = change(query.rel);
+    sharedRows.set(query.id, rowsOf(known));
+    return { ...query, rel: known };
+  };
   const change = (each: Rel): Rel => {
+    if (each.kind === 'shared') return { ...each, rows: sharedRows.get(each.id) };
+    if (each.kind === 'with') {
+      const queries = each.queries.map(counted);
+      return { ...each, queries, input: change(each.input) };
+    }
     const known = each.kind === 'scan' ? analyzed(each) : mapInputs(each, change);
     return mapScalars(known, (scalar) => rewriteScalar(scalar, () => undefined, change));
   };

@@ -129,9 +129,16 @@ function join(
     kind: 'join',
     joinKind,
     left: joinedTo(left, ofLeft),
-    right: pulled.rel,
+    right: withOnly(pulled.rel, conditions),
     condition: conditions.length === 0 ? undefined : and(conditions),
   };
+}
+
+/** Without results that nobody looks at, such as that of `SELECT 1`: what is left may be found by an index. */
+function withOnly(rel: Rel, conditions: readonly Scalar[]): Rel {
+  if (rel.kind !== 'project') return rel;
+  const used = new Set(conditions.flatMap((condition) => [...columnsIn(condition)]));
+  return { ...rel, items: rel.items.filter(({ column }) => used.has(column.id)) };
 }
 
 /** Where the left rows are few, subqueries that test the right ones run only for those that have a partner. */

@@ -1,12 +1,13 @@
 /**
  * Locking reads. With SKIP LOCKED a row that has changed since it was read is looked at again when it is locked; that can
- * be done where the conditions are about the rows alone: of tables and their inner joins, without subqueries. Else such a
- * row begins the statement again.
+ * be done of tables and their inner joins. Subqueries and routines are not asked again: their answer stands while the columns
+ * that they were given are the same. Else such a row begins the statement again.
  */
 import type { Key } from '../../src/base/span.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { LockRel, LockTarget, Rel, ScanRel } from '../algebra/rel.ts';
-import { columnsIn, mayWait, relsIn } from '../algebra/walk.ts';
+import { outputIds } from '../algebra/rel.ts';
+import { columnsIn, freeColumns, mayWait, relsIn, someInRel, someScalar } from '../algebra/walk.ts';
 import { must } from '../../src/base/assert.ts';
 import { and } from '../binder/predicates.ts';
 import { LockOperator } from '../exec/operators/scan-operators.ts';
@@ -15,7 +16,7 @@ import { SkipLockedOperator } from '../exec/operators/skip-locked-operator.ts';
 import { codecsOf, rowInFamily } from '../exec/partition-routes.ts';
 import { isParent, tablesOf } from '../catalog/family-tree.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
-import type { Row } from '../types/datum.ts';
+import { split } from '../optimize/push-filters.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { lockOptionsOf, txnOf } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
@@ -30,7 +31,9 @@ export function isSkipping({ targets }: LockRel): boolean {
 export function addLockColumns(rel: LockRel, columns: Set<ColumnId>): void {
   for (const { keyColumn } of rel.targets) columns.add(keyColumn.id);
   if (!isSkipping(rel)) return;
-  for (const condition of conditionsOf(rel.input) ?? []) columnsIn(condition, columns);
+  const { again = [], given = [] } = conditionsOf(rel.input) ?? {};
+  for (const condition of again) columnsIn(condition, columns);
+  for (const id of given) columns.add(id);
 }
 
 /** `limitOf`: how many rows will be taken. */
@@ -84,9 +87,9 @@ function openSkipping(
   limitOf: (frame: Frame) => number,
 ): PlanNode['open'] {
   const conditions = conditionsOf(rel.input);
-  const condition =
-    conditions === undefined || conditions.length === 0 ? undefined : env.compile(and(conditions));
-  const canLookAgain = conditions !== undefined;
+  const { again = [], given = [] } = conditions ?? {};
+  const condition = again.length === 0 ? undefined : env.compile(and(again));
+  const givenSlots = given.flatMap((id) => env.slotOf(id) ?? []);
   const slots = rel.targets.map((target) => skipSlot(rel, target, env));
   const proposed = tablesProposed(rel);
   return (frame) => {
@@ -95,7 +98,7 @@ function openSkipping(
       codecAt,
       strength: target.strength,
       lock: target.isSkipping ? undefined : lockOptionsOf(target, frame),
-      refresh: canLookAgain ? refreshIn({ target, columns, slot }, condition, frame) : undefined,
+      refresh: conditions && refreshIn({ target, columns, slot }, { condition, givenSlots }, frame),
     }));
     // Those that are waited for come last: they are locked for rows that will be given.
     targets.sort((a, b) => Number(a.lock !== undefined) - Number(b.lock !== undefined));
@@ -129,16 +132,26 @@ function skipSlot(rel: LockRel, target: LockTarget, env: RowEnv): SkipSlot {
 
 function refreshIn(
   { target, columns, slot }: Omit<SkipSlot, 'codecAt'>,
-  condition: Compiled | undefined,
+  { condition, givenSlots }: { condition: Compiled | undefined; givenSlots: readonly number[] },
   frame: Frame,
-): (row: Row, value: Uint8Array) => Row | undefined {
+): FreeSlot['refresh'] {
   const predicate = condition === undefined ? undefined : predicateIn(condition, frame);
   return (row, value) => {
     const stored = rowInFamily(target, { key: row[slot] as Key, value });
     const fresh = [...row];
     for (const [ordinal, at] of columns) fresh[at] = stored[ordinal] ?? null;
-    return predicate === undefined || predicate(fresh) ? fresh : undefined;
+    if (predicate !== undefined && !predicate(fresh)) return 'gone';
+    return givenSlots.every((at) => isSameDatum(fresh[at], row[at])) ? fresh : 'unknown';
   };
+}
+
+/** By how they are made, which needs no equality of their type. */
+function isSameDatum(a: unknown, b: unknown): boolean {
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) {
+    return Object.is(a, b);
+  }
+  const [parts, others] = [Object.values(a), Object.values(b)];
+  return parts.length === others.length && parts.every((part, i) => isSameDatum(part, others[i]));
 }
 
 function scansOf(rel: Rel): ScanRel[] {
@@ -147,6 +160,8 @@ function scansOf(rel: Rel): ScanRel[] {
 
 /** Every scan of them is there to be locked. */
 function tablesProposed(rel: LockRel): number[] {
+  // Nobody knows what a routine reads.
+  if (someInRel(rel, callsRoutine)) return [];
   const locked = new Set<ColumnId>();
   for (const { isSkipping: skips, keyColumn } of rel.targets) if (skips) locked.add(keyColumn.id);
   const others = new Set<number>();
@@ -160,32 +175,48 @@ function tablesProposed(rel: LockRel): number[] {
   return [...proposed].filter((id) => !others.has(id));
 }
 
-/** What rows have to fulfil, if that can be asked of a row alone. */
-function conditionsOf(rel: Rel): readonly Scalar[] | undefined {
+function callsRoutine(scalar: Scalar): boolean {
+  return someScalar(scalar, (each) => each.kind === 'call' && each.fn.routine !== undefined);
+}
+
+interface Conditions {
+  /** Those that can be asked of a row alone. */
+  readonly again: readonly Scalar[];
+  /** The columns that the others were given. */
+  readonly given: readonly ColumnId[];
+}
+
+/** What rows have to fulfil; undefined: a changed row cannot be looked at again. */
+function conditionsOf(rel: Rel): Conditions | undefined {
   switch (rel.kind) {
     case 'scan':
       // NB: of a row that policies do not show any more nothing else may be asked.
-      return rel.guard === undefined ? [] : undefined;
+      return rel.guard === undefined ? { again: [], given: [] } : undefined;
     case 'sort':
       return conditionsOf(rel.input);
     case 'filter':
-      return withConditions(rel.condition, conditionsOf(rel.input));
+      return together(conditionsOf(rel.input), conditionsIn(rel.condition));
     case 'join': {
-      if (rel.joinKind !== 'inner') return undefined;
       const left = conditionsOf(rel.left);
-      const right = conditionsOf(rel.right);
-      if (left === undefined || right === undefined) return undefined;
-      return withConditions(rel.condition, [...left, ...right]);
+      if (rel.joinKind === 'inner') {
+        return together(together(left, conditionsOf(rel.right)), conditionsIn(rel.condition));
+      }
+      if (rel.joinKind !== 'semi' && rel.joinKind !== 'anti') return undefined;
+      const used = new Set(freeColumns(rel.right));
+      if (rel.condition !== undefined) columnsIn(rel.condition, used);
+      const given = [...outputIds(rel.left)].filter((id) => used.has(id));
+      return together(left, { again: [], given });
     }
     default:
       return undefined;
   }
 }
 
-function withConditions(
-  condition: Scalar | undefined,
-  below: readonly Scalar[] | undefined,
-): readonly Scalar[] | undefined {
-  const conjuncts = conjunctsOf(condition);
-  return below === undefined || conjuncts.some(mayWait) ? undefined : [...below, ...conjuncts];
+function conditionsIn(condition: Scalar | undefined): Conditions {
+  const { yes: waiting, no: again } = split(conjunctsOf(condition), mayWait);
+  return { again, given: waiting.flatMap((each) => [...columnsIn(each)]) };
+}
+
+function together(a: Conditions | undefined, b: Conditions | undefined): Conditions | undefined {
+  return a && b && { again: [...a.again, ...b.again], given: [...a.given, ...b.given] };
 }

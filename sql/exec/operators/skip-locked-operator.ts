@@ -11,6 +11,7 @@ import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { FreeRowOptions, KvTxn, LockOptions } from '../../../src/kv/kv-client.ts';
+import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';
@@ -26,8 +27,8 @@ export interface FreeSlot {
   /** Undefined: its rows are not to be skipped. */
   readonly lock: LockOptions | undefined;
   readonly strength: LockOptions['strength'];
-  /** The row with the newest value of this table's part, or undefined if it is no longer one of the result. */
-  readonly refresh: ((row: Row, value: Uint8Array) => Row | undefined) | undefined;
+  /** The row with the newest value of this table's part, unless it is no longer one of the result, or nobody can say. */
+  readonly refresh: ((row: Row, value: Uint8Array) => Row | 'gone' | 'unknown') | undefined;
 }
 
 export interface SkipOptions {
@@ -116,11 +117,13 @@ export class SkipLockedOperator implements Operator {
       return { rows: [...rows], tried: rows.length };
     }
     const newest = [...rows];
+    const unknown: number[] = [];
     const accepts = (i: number, value: Uint8Array): boolean => {
-      const row = rows[i];
-      const fresh = row === undefined ? undefined : refresh?.(row, value);
-      if (fresh !== undefined) newest[i] = fresh;
-      return fresh !== undefined;
+      const fresh = must(refresh)(must(rows[i]), value);
+      if (fresh === 'unknown') unknown.push(i);
+      if (typeof fresh === 'string') return false;
+      newest[i] = fresh;
+      return true;
     };
     const locked: Batch = [];
     let tried = 0;
@@ -133,6 +136,7 @@ export class SkipLockedOperator implements Operator {
         accepts: refresh && ((i, value) => accepts(from + i, value)),
       };
       const free = yield* wait(txn.lockFree(asked, codecAt(must(asked[0])).fence, options));
+      if (unknown.length > 0) throw new KvError('snapshot_moved', 'a free row has changed');
       for (const i of free.taken) locked.push(must(newest[from + i]));
       tried += free.tried;
       if (free.tried < asked.length) break;

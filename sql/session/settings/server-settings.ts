@@ -42,6 +42,8 @@ const OF_CONFIGURATION = [
   ['autovacuum_analyze_scale_factor', '0.1'],
   ['autovacuum_analyze_threshold', '50'],
   ['autovacuum_naptime', '15s'],
+  ['autovacuum_vacuum_scale_factor', '0.2'],
+  ['autovacuum_vacuum_threshold', '50'],
   ['fsync', 'on'],
   ['full_page_writes', 'on'],
   ['ssl', 'off'],
