@@ -22,7 +22,7 @@ import type { RowWriter, TableWriter } from '../exec/table-writer.ts';
 import type { Changed, ConflictWork, DeleteWork, InsertWork, UpdateWork } from './change-rows.ts';
 import { deleteRows, insertRows, updateRows } from './change-rows.ts';
 import type { Frame } from '../compile/frame.ts';
-import type { TableCheck, WriterOf } from './change-writing.ts';
+import type { TableCheck, WriterIn, WriterOf } from './change-writing.ts';
 import {
   compileSet,
   locatedSource,
@@ -43,7 +43,6 @@ import { RowsOperator } from '../exec/operators/row-operators.ts';
 import { familyWriter, treeOfChange } from './family-writing.ts';
 import { wait } from '../../src/base/steps.ts';
 import { isTableOfView } from '../catalog/triggered-views.ts';
-import type { ReferentialWork } from '../exec/referential-work.ts';
 import { ViewWriter } from '../exec/triggers/view-writer.ts';
 
 /** A change, ready to run. */
@@ -74,12 +73,10 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   const checks = [...builder.checksOf(table), ...ofViews];
   const { isLinked, write, ...node } = partsOf(builder, change, checks);
   const named = tableChangeOf(change);
-  const runWith =
-    (writerOf: (frame: Frame, work: ReferentialWork) => Steps<RowWriter>): ChangeNode['run'] =>
-    (frame) =>
-      withReferences(named, frame, function* (work): Steps<Changed> {
-        return yield* write(frame, yield* writerOf(frame, work));
-      });
+  const runWith = (writerOf: WriterIn): ChangeNode['run'] => {
+    const change = { named, writerOf, write };
+    return (frame) => withReferences(change, frame);
+  };
   if (isTableOfView(table)) {
     const run = runWith((_frame, { triggers }) => wait(new ViewWriter(table, triggers)));
     return { ...node, point: undefined, run };

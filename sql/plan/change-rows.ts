@@ -158,7 +158,7 @@ class Inserter {
   *rowOf(given: Row, left: number): Steps<Row | undefined> {
     const evaluate = (): Row => rowOfValues(this.#work.values, given, this.#frame);
     const { approver } = this.#writer;
-    const made = yield* evaluating(evaluate, left);
+    const made = yield* evaluating(evaluate, this.#frame.execution.isOneOfMany ? undefined : left);
     const approved = approver === undefined ? made : yield* approver.insert(made, this.#flush);
     if (approved === undefined) return undefined;
     const row = this.#writer.completed(approved);
@@ -191,8 +191,11 @@ class Inserter {
     const rows = this.#batch;
     if (rows.length === 0) return;
     this.#batch = [];
-    const isAlone = rows.length === 1 && this.#count === 0 && !this.#frame.execution.isOneOfMany;
-    yield* this.#writer.insert(rows, isAlone);
+    const { isOneOfMany, hold } = this.#frame.execution;
+    const isAlone = rows.length === 1 && this.#count === 0 && !isOneOfMany;
+    if (hold !== undefined && rows.length < BATCH_ROWS && this.#count === 0)
+      hold(this.#writer, rows);
+    else yield* this.#writer.insert(rows, isAlone);
     this.#count += rows.length;
     const { returning, isReading } = this.#work;
     const isReturned = isReading && !readsBefore(this.#frame);

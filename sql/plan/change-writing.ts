@@ -12,7 +12,7 @@ import { txnOf } from '../compile/frame.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { ReferentialWork } from '../exec/referential-work.ts';
 import { codecOf } from '../exec/table-codec.ts';
-import type { CompiledCheck, RowWatcher } from '../exec/table-writer.ts';
+import type { CompiledCheck, RowWatcher, RowWriter } from '../exec/table-writer.ts';
 import { TableWriter } from '../exec/table-writer.ts';
 import type { Row } from '../types/datum.ts';
 import type { Changed, SetWork, TargetSlots } from './change-rows.ts';
@@ -32,16 +32,28 @@ export function compileSet(set: readonly Assignment[], env: RowEnv): SetWork[] {
   return set.map(({ ordinal, expr }) => ({ ordinal, value: env.compile(expr) }));
 }
 
+export type WriterIn = (frame: Frame, work: ReferentialWork) => Steps<RowWriter>;
+
+interface WatchedChange {
+  readonly named: TableChange;
+  readonly writerOf: WriterIn;
+  readonly write: (frame: Frame, writer: RowWriter) => Steps<Changed>;
+}
+
 /** Runs a change between its statement triggers, and then what foreign keys and other triggers ask for. */
-export function* withReferences(
-  change: TableChange,
-  frame: Frame,
-  run: (work: ReferentialWork) => Steps<Changed>,
-): Steps<Changed> {
+export function* withReferences(change: WatchedChange, frame: Frame): Steps<Changed> {
   const work = referentialWork(frame);
-  const changed = yield* work.triggers.around(change, () => run(work));
+  const changed = yield* work.triggers.around(change.named, () => written(change, frame, work));
   if (frame.execution.together === undefined) yield* work.finish();
   return changed;
+}
+
+function* written(
+  { writerOf, write }: WatchedChange,
+  frame: Frame,
+  work: ReferentialWork,
+): Steps<Changed> {
+  return yield* write(frame, yield* writerOf(frame, work));
 }
 
 /** As its triggers see it. */

@@ -67,6 +67,7 @@ import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { materializedOf, mustBePopulated } from '../catalog/table-kinds.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isTableOfView } from '../catalog/triggered-views.ts';
+import { checksNewRows } from '../exec/referential-work.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
@@ -161,6 +162,7 @@ function* planQuery(
     views,
     isReadOnly: !changes && !locks && !someInRel(rel, writesState),
     hasChangesWithin: changes,
+    isBareInsert: false,
     calls: ctx.routineCalls,
     inlined: ctx.inlinedRoutines,
     command: changes ? 'SELECT' : locks ? 'SELECT FOR UPDATE' : 'nextval()',
@@ -387,6 +389,13 @@ function* planChange(
     isReadOnly: false,
     hasChangesWithin: changes,
     isLatestRead: false,
+    isBareInsert:
+      isPlain &&
+      change.kind === 'insert' &&
+      (change.onConflict ?? change.tree ?? returning) === undefined &&
+      !checksNewRows(table) &&
+      isAlone &&
+      scansIn(rel).length === 0,
     calls: ctx.routineCalls,
     inlined: ctx.inlinedRoutines,
     command: change.kind.toUpperCase(),

@@ -28,6 +28,7 @@ import type { StatisticsOf } from '../optimize/optimizer.ts';
 import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { RowWriter } from '../exec/table-writer.ts';
 
 export type PlannedStatement = Query | RowStatement;
 
@@ -96,6 +97,8 @@ export interface Execution extends ExecPorts {
   readonly isInBlock: boolean;
   /** A routine makes many such changes: as of a batch, the rows that it inserts are not locked. */
   readonly isOneOfMany: boolean;
+  /** Of a plan that `isBareInsert`: it takes the rows, to write them later. */
+  hold?: ((writer: RowWriter, rows: readonly Row[]) => void) | undefined;
   readonly related: RelatedTables;
 }
 
@@ -140,6 +143,8 @@ export interface Plan {
   readonly changesOnlyOwn: boolean;
   /** It changes rows in its WITH: tables are to be read as they are when it begins. */
   readonly hasChangesWithin: boolean;
+  /** It inserts rows into one table: it reads none, returns none, and nothing follows from them. */
+  readonly isBareInsert: boolean;
   readonly calls: Calls;
   /** Functions whose bodies are part of it. */
   readonly inlined: readonly RoutineDescriptor[];

@@ -60,6 +60,8 @@ export class Activation {
   readonly values: Datum[];
   /** That of a `record` is the one of its value. */
   readonly types: SqlType[];
+  /** Another object whenever one of them changes. */
+  typing: object = {};
   readonly declaredTypes: SqlType[];
   readonly resultType: SqlType;
   readonly open: Open[] = [];
@@ -117,7 +119,10 @@ export class Activation {
   }
 
   store(slot: number, type: SqlType, value: Datum): void {
-    this.types[slot] = type;
+    if (this.types[slot] !== type) {
+      this.types[slot] = type;
+      this.typing = {};
+    }
     this.values[slot] = value;
     if (typeof value === 'string' || typeof value === 'object') this.#count(slot, value);
   }
@@ -173,7 +178,7 @@ export class Activation {
   readonly #step = (): boolean => {
     const instruction = this.#program.instructions[this.#at];
     if (instruction === undefined) return false;
-    this.#next = this.#at + 1;
+    this.#next = instruction.next;
     this.doing = undefined;
     instruction.run(this);
     this.#at = this.#next;

@@ -5,6 +5,13 @@ export interface Instruction {
   readonly run: (activation: Activation) => void;
   /** For the context of errors: `line 3 at RETURN`. */
   readonly place: string;
+  /** Where it goes on unless it jumps: behind the jumps that follow it. */
+  readonly next: number;
+}
+
+interface Emitted extends Omit<Instruction, 'next'> {
+  /** Of a jump that leaves nothing open. */
+  readonly to?: Address | undefined;
 }
 
 /** Where a jump leads; known once the code has come there. */
@@ -19,13 +26,13 @@ export class Address {
 }
 
 export class Code {
-  readonly instructions: Instruction[] = [];
+  readonly #emitted: Emitted[] = [];
   /** Of what is emitted now. */
   place = '';
   depth = 0;
 
   emit(run: Instruction['run']): void {
-    this.instructions.push({ run, place: this.place });
+    this.#emitted.push({ run, place: this.place });
   }
 
   address(): Address {
@@ -34,12 +41,24 @@ export class Code {
 
   /** What is emitted next is there. */
   mark(address: Address): Address {
-    address.at = this.instructions.length;
+    address.at = this.#emitted.length;
     return address;
   }
 
   jump(to: Address): void {
-    this.emit((activation) => activation.jump(to));
+    const run: Instruction['run'] = (activation) => activation.jump(to);
+    this.#emitted.push({ run, place: this.place, to: to.depth === this.depth ? to : undefined });
+  }
+
+  /** When all addresses are known. */
+  finish(): readonly Instruction[] {
+    return this.#emitted.map(({ run, place }, at) => {
+      let next = at + 1;
+      // NB: no loop is of jumps alone, since each has an instruction that asks whether it goes on.
+      for (let to = this.#emitted[next]?.to; to !== undefined; to = this.#emitted[next]?.to)
+        next = to.at;
+      return { run, place, next };
+    });
   }
 
   /** The instruction before has opened something, which stays open while what `emit` emits runs. */

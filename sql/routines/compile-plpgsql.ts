@@ -98,7 +98,7 @@ export function compilePlpgsql(routine: RoutineDescriptor): Program {
     });
   }
   const name = routine.id === ANONYMOUS_ID ? routine.name : routineSignature(routine);
-  return { instructions: code.instructions, slotCount, title: `PL/pgSQL function ${name}` };
+  return { instructions: code.finish(), slotCount, title: `PL/pgSQL function ${name}` };
 }
 
 /** As the context of an error names it. */

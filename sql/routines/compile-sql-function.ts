@@ -52,7 +52,7 @@ export function compileSqlFunction(routine: RoutineDescriptor): Program {
     });
   });
   const slotCount = routine.parameters.length;
-  return { instructions: code.instructions, slotCount, title: `SQL function "${routine.name}"` };
+  return { instructions: code.finish(), slotCount, title: `SQL function "${routine.name}"` };
 }
 
 const columnsByClosure = new WeakMap<object, readonly RecordField[]>();

@@ -61,6 +61,8 @@ export interface HeldBytes {
 
 export interface RoutineHost {
   readonly evalContext: EvalContext;
+  /** Another one when the session has changed its settings or the schema. */
+  readonly epoch: number;
   /** Calls `step` until it gives false; waits for what it needs, and gives way to others. */
   repeat(step: () => boolean): Steps<void>;
   /** What the steps give. They run once, however often the instruction does. */

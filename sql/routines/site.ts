@@ -89,6 +89,8 @@ export class Site<T> {
   readonly #make: Make<T>;
   /** The newest first. */
   #variants: readonly Variant<T>[] = [];
+  /** So that a loop does not ask again and again. */
+  #last: { readonly typing: object; readonly epoch: number; readonly value: T } | undefined;
 
   constructor(names: Names, conflict: Conflict, make: Make<T>) {
     this.#names = names;
@@ -109,10 +111,14 @@ export class Site<T> {
 
   /** Within an instruction. */
   get(activation: Activation): T {
+    const { typing, host } = activation;
+    const last = this.#last;
+    if (last?.typing === typing && last.epoch === host.epoch) return last.value;
     const known = this.#find(activation);
-    if (known !== undefined) return known.held.value;
-    activation.host.waitFor(this.anew(activation));
-    return (this.#variants[0] as Variant<T>).held.value;
+    if (known === undefined) host.waitFor(this.anew(activation));
+    const { value } = (known ?? (this.#variants[0] as Variant<T>)).held;
+    this.#last = { typing, epoch: host.epoch, value };
+    return value;
   }
 
   *found(activation: Activation): Steps<T> {

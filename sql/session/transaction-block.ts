@@ -74,9 +74,7 @@ export class TransactionBlock {
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** What pg_current_xact_id() says, from when it is first asked. */
   number: bigint | undefined;
-  /** Statements that routines have run in it. */
-  nestedCount = 0;
-  /** Ids of those that were seen to be the newest since it began. */
+  /** Ids of the routines that were seen to be the newest since it began. */
   routinesInForce: Set<number> | undefined;
   /** What AND CHAIN has begun it with. */
   chainedModes: TransactionModes | undefined;

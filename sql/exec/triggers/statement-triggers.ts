@@ -178,6 +178,7 @@ export class StatementTriggers {
       for (const trigger of triggers) yield* this.#fire(trigger, { table, event, transition });
     }
     for (; at < (queue?.count ?? 0); at++) yield* this.#fireQueued(at, breather);
+    if (queue !== undefined) yield* this.#ports.host.settle();
     queue?.close();
     this.#budget?.reset();
   }
@@ -192,6 +193,7 @@ export class StatementTriggers {
       old: event === 'insert' ? undefined : kept.slice(1, width + 1),
       new: event === 'delete' ? undefined : kept.slice(kept.length - width),
       transition: this.#begunOf(table, event)?.transition,
+      isQueued: true,
     };
     for (const trigger of triggers) yield* this.#fire(trigger, firing);
     yield* breather.after(1);
@@ -205,7 +207,12 @@ export class StatementTriggers {
       yield* host.fire(trigger, firing);
       return;
     }
-    deferred().add({ kind: 'trigger', constraint, table: firing.table.id, firing });
+    deferred().add({
+      kind: 'trigger',
+      constraint,
+      table: firing.table.id,
+      firing: { ...firing, isQueued: false },
+    });
   }
 }
 

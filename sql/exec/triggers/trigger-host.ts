@@ -23,6 +23,8 @@ export interface Firing {
   readonly transition?: Transition | undefined;
   /** To be called before the trigger's function looks at any table. */
   readonly flush?: Flush | undefined;
+  /** Nothing but other triggers comes between it and `settle`. */
+  readonly isQueued?: boolean;
 }
 
 export interface TriggerHost {
@@ -32,6 +34,8 @@ export interface TriggerHost {
   holds(trigger: TriggerDescriptor, firing: Firing): Steps<boolean>;
   /** What its function gives; undefined: NULL. */
   fire(trigger: TriggerDescriptor, firing: Firing): Steps<Row | undefined>;
+  /** The last of those that have waited has fired. */
+  settle(): Steps<void>;
   /** Grows with each statement of a routine that writes rows. */
   readonly writeCount: number;
   hasWritten(tableId: number, sinceCount: number): boolean;

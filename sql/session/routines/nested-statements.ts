@@ -22,6 +22,8 @@ import { restarting } from '../run/statement-restart.ts';
 import type { ResultColumn, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { StatementRunner } from '../statements/statement-runner.ts';
+import type { Opening } from '../run/open-plan.ts';
+import type { HeldInserts } from './held-inserts.ts';
 
 /** What the routine is to its statements. */
 export interface Caller {
@@ -29,31 +31,53 @@ export interface Caller {
   /** False: it may change nothing. */
   readonly isVolatile: boolean;
   readonly reads: KvReads | undefined;
-  /** It has run many statements: the rows that it inserts are not locked one by one. */
-  readonly isOneOfMany: boolean;
+  readonly inserts: HeldInserts;
+  /** No handler is open. */
+  readonly mayHold: boolean;
 }
 
-export function runPlanned(
+/** Of one statement. */
+interface How extends Pick<Caller, 'evalContext' | 'isVolatile' | 'reads'> {
+  readonly isOneOfMany: boolean;
+  readonly hold: Opening['hold'];
+}
+
+export function* runPlanned(
   ctx: SessionContext,
   statement: NestedStatement,
   caller: Caller,
 ): Steps<NestedRows> {
-  let plan: Plan | undefined;
+  const plan = yield* statement.plan(false);
+  const { inserts } = caller;
+  const isOneOfMany = plan.command === 'INSERT' && inserts.isRepeated(plan);
+  const isHeld = isOneOfMany && plan.isBareInsert && caller.mayHold;
+  // NB: before the statement begins: a restart of it would take them back.
+  if (isHeld ? inserts.isFull : !inserts.isEmpty) yield* inserts.write();
+  let attempts = 0;
+  const { evalContext, isVolatile, reads } = caller;
+  const hold = isHeld ? inserts.hold : undefined;
+  const how = { evalContext, isVolatile, reads, isOneOfMany, hold };
   ctx.advisory.beginStatement();
-  return restarting(
+  return yield* restarting(
     ctx,
-    function* (): Steps<NestedRows> {
-      plan = yield* statement.plan(plan !== undefined);
-      checkReadOnly(ctx, plan);
-      const isChange = !plan.isReadOnly && plan.command !== 'nextval()';
-      if (isChange && !caller.isVolatile) throw notVolatile(plan.command);
-      return (
-        (yield* onOneRow(ctx, plan, statement, caller)) ??
-        (yield* byOperators(ctx, plan, statement, caller))
-      );
-    },
-    () => plan?.isReadOnly === false,
+    () => attempt(ctx, attempts++ === 0 ? plan : undefined, statement, how),
+    () => !plan.isReadOnly,
   );
+}
+
+/** `known` undefined: it is to be planned anew. */
+function* attempt(
+  ctx: SessionContext,
+  known: Plan | undefined,
+  statement: NestedStatement,
+  how: How,
+): Steps<NestedRows> {
+  const plan = known ?? (yield* statement.plan(true));
+  checkReadOnly(ctx, plan);
+  const isChange = !plan.isReadOnly && plan.command !== 'nextval()';
+  if (isChange && !how.isVolatile) throw notVolatile(plan.command);
+  const few = how.isOneOfMany ? undefined : yield* onOneRow(ctx, plan, statement, how);
+  return few ?? (yield* byOperators(ctx, plan, statement, how));
 }
 
 function notVolatile(command: string): SqlError {
@@ -63,15 +87,15 @@ function notVolatile(command: string): SqlError {
 /** Undefined: it has no quick route. */
 function* onOneRow(
   ctx: SessionContext,
-  { pointRead, rowProgram, columns, command }: Plan,
+  { pointRead, rowProgram, columns }: Plan,
   { parameters }: NestedStatement,
-  { evalContext, reads, isOneOfMany }: Caller,
+  { evalContext, reads }: How,
 ): Steps<NestedRows | undefined> {
   if (pointRead !== undefined && reads === undefined) {
     const row = yield* wait(pointRead(executionOf(ctx, { parameters, evalContext })));
     return new FewRows(columns, row === undefined ? [] : [row], undefined);
   }
-  if (rowProgram === undefined || (isOneOfMany && command === 'INSERT')) return undefined;
+  if (rowProgram === undefined) return undefined;
   const count = yield* wait(rowProgram.run(executionOf(ctx, { parameters, evalContext })));
   ctx.related.countChanges(rowProgram.table.tableId, count);
   return new FewRows(undefined, [], count);
@@ -81,9 +105,16 @@ function* byOperators(
   ctx: SessionContext,
   plan: Plan,
   { parameters, isInterleaved: isSuspending, parsed }: NestedStatement,
-  { reads, isOneOfMany }: Caller,
+  { reads, isOneOfMany, hold }: How,
 ): Steps<NestedRows> {
-  const rows = must(yield* openPlan(ctx, plan, { parameters, isSuspending, reads, isOneOfMany }));
+  const opening = {
+    parameters,
+    isSuspending,
+    reads,
+    isOneOfMany,
+    hold: plan.isBareInsert ? hold : undefined,
+  };
+  const rows = must(yield* openPlan(ctx, plan, opening));
   const changed = parsed.statement.kind === 'query' ? undefined : rows.changed;
   return new StreamedRows(ctx, rows, plan.columns, changed);
 }
@@ -174,8 +205,9 @@ export function* runUtility(
   ctx: SessionContext,
   runner: StatementRunner,
   statement: NestedStatement,
-  { isVolatile }: Caller,
+  { isVolatile, inserts }: Caller,
 ): Steps<NestedRows> {
+  yield* inserts.write();
   const { text, parsed, parameters } = statement;
   const { kind } = parsed.statement;
   if (OF_TRANSACTIONS.has(kind))

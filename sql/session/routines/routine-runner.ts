@@ -45,13 +45,12 @@ import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { ROW_END, indexPrefix } from '../../../src/kv/keyspace.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+import { HeldInserts } from './held-inserts.ts';
 
 /** Calls within each other. */
 const DEPTH_MAX = 1000;
 /** So many lie on one stack of JavaScript's. */
 const DEPTH_AT_ONCE = 12;
-/** Statements of a transaction's routines that lock the rows they insert. */
-const FEW_STATEMENTS = 100;
 /** No client can say it. */
 const SAVEPOINT = '\0';
 
@@ -62,6 +61,7 @@ interface Running {
 }
 
 export class RoutineRunner implements RoutineHost {
+  readonly inserts = new HeldInserts();
   readonly #ctx: SessionContext;
   readonly #statements: StatementRunner;
   readonly #breather: Breather;
@@ -75,6 +75,8 @@ export class RoutineRunner implements RoutineHost {
   #config: SessionConfig | undefined;
   /** Of the statement whose trigger is running, until that looks at a table. */
   #flush: Flush | undefined;
+  #epoch = 0;
+  #subtransactionCount = 0;
   #cursorCount = 0;
 
   constructor(ctx: SessionContext, statements: StatementRunner) {
@@ -96,10 +98,12 @@ export class RoutineRunner implements RoutineHost {
   *around<T>(changing: readonly TableDescriptor[], statement: Steps<T>): Steps<T> {
     const block = this.#block;
     const mark = block.mark(this.#ctx.settings);
+    if (!this.isRunning) this.inserts.beginStatement();
     this.#changing.push(changing);
     try {
       return yield* statement;
     } catch (error) {
+      this.inserts.forget();
       if (canRestart(error)) block.undoBesideWrites(mark, this.#ctx.settings);
       throw error;
     } finally {
@@ -116,12 +120,19 @@ export class RoutineRunner implements RoutineHost {
   withQueries<T>(work: () => QueryingWork<T>, reads: KvReads | undefined): T {
     return once('queries', () => {
       const evalContext = new SessionEvalContext(this.#ctx);
-      const caller = { evalContext, isVolatile: false, reads, isOneOfMany: false };
+      const caller = {
+        evalContext,
+        isVolatile: false,
+        reads,
+        inserts: this.inserts,
+        mayHold: false,
+      };
       return this.#queries.answer(work(), caller, this.heldBytes());
     });
   }
 
   perform(call: RoutineCall, args: readonly Datum[], mayCommit: boolean): Steps<Datum> {
+    if (!this.isRunning) this.inserts.beginStatement();
     return this.#call(call, args, undefined, mayCommit);
   }
 
@@ -141,6 +152,7 @@ export class RoutineRunner implements RoutineHost {
     );
     activation.mayCommit = mayCommit && !routine.isSecurityDefiner && routine.settings.length === 0;
     yield* this.#run(routine, activation, reads);
+    if (!this.inserts.isEmpty) yield* this.inserts.write();
     return routine.returnsSet ? listArray(activation.rows) : activation.result;
   }
 
@@ -215,6 +227,9 @@ export class RoutineRunner implements RoutineHost {
     try {
       if (running.length % DEPTH_AT_ONCE !== 0) yield* activation.run();
       else yield* wait(Promise.resolve().then(() => run(activation.run())));
+    } catch (error) {
+      this.inserts.forget();
+      throw error;
     } finally {
       running.pop();
       leave?.();
@@ -236,11 +251,21 @@ export class RoutineRunner implements RoutineHost {
     return (this.#ctx.block ??= this.#ctx.newBlock(false));
   }
 
+  get epoch(): number {
+    this.#renewed();
+    return this.#epoch;
+  }
+
   get evalContext(): SessionEvalContext {
+    return this.#renewed();
+  }
+
+  #renewed(): SessionEvalContext {
     const { config } = this.#ctx.settings;
     if (this.#evalContext === undefined || config !== this.#config) {
       this.#evalContext = new SessionEvalContext(this.#ctx);
       this.#config = config;
+      this.#epoch++;
     }
     return this.#evalContext;
   }
@@ -275,34 +300,52 @@ export class RoutineRunner implements RoutineHost {
   *execute(statement: NestedStatement): Steps<NestedRows> {
     if (this.#flush !== undefined) yield* this.#writeHeldRows();
     const { isVolatile = true, reads } = this.#running.at(-1) ?? {};
-    const isOneOfMany = ++this.#block.nestedCount > FEW_STATEMENTS;
-    const caller = { evalContext: this.evalContext, isVolatile, reads, isOneOfMany };
+    const { evalContext, inserts } = this;
+    const caller = {
+      evalContext,
+      isVolatile,
+      reads,
+      inserts,
+      mayHold: this.#subtransactionCount === 0,
+    };
     if (plannedOf(statement.parsed.statement) !== undefined) {
       return yield* runPlanned(this.#ctx, statement, caller);
     }
-    // What it knows of the catalog may be old afterwards.
-    this.#evalContext = undefined;
-    return yield* runUtility(this.#ctx, this.#statements, statement, caller);
+    try {
+      return yield* runUtility(this.#ctx, this.#statements, statement, caller);
+    } finally {
+      // What it knows of the catalog may be old now.
+      this.#evalContext = undefined;
+    }
   }
 
   subtransaction(): Subtransaction {
     if (this.#flush !== undefined) waitFor(this.#writeHeldRows());
+    if (!this.inserts.isEmpty) waitFor(this.inserts.write());
+    this.#subtransactionCount++;
     const block = this.#block;
     const { settings } = this.#ctx;
     block.savepoint(SAVEPOINT, settings);
     return {
-      release: () => block.release(SAVEPOINT, settings),
+      release: () => {
+        this.#subtransactionCount--;
+        block.release(SAVEPOINT, settings);
+      },
       rollback: () => {
+        this.#subtransactionCount--;
         const { hasChanged } = block.catalog;
         block.rollbackTo(SAVEPOINT, settings);
         block.release(SAVEPOINT, settings);
-        if (hasChanged) settings.renewUser();
+        if (!hasChanged) return;
+        settings.renewUser();
+        this.#evalContext = undefined;
       },
     };
   }
 
   *endTransaction(how: 'commit' | 'rollback'): Steps<void> {
     const ctx = this.#ctx;
+    yield* this.inserts.write();
     for (const { activation } of this.#running) {
       for (const open of activation.open) if (open.hold !== undefined) yield* open.hold();
     }

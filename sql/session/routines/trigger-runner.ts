@@ -57,6 +57,10 @@ export class TriggerRunner implements TriggerHost {
     return (this.#written.get(must(this.#ctx.block))?.get(tableId) ?? 0) > sinceCount;
   }
 
+  settle(): Steps<void> {
+    return this.#ctx.routines.inserts.write();
+  }
+
   *holds(trigger: TriggerDescriptor, { table, old, new: row }: Firing): Steps<boolean> {
     const condition = yield* this.#conditionOf(table, trigger);
     const both = [...(old ?? emptyRow(table)), ...(row ?? [])];
@@ -96,6 +100,7 @@ export class TriggerRunner implements TriggerHost {
     } finally {
       this.depth--;
     }
+    if (firing.isQueued !== true && !routines.inserts.isEmpty) yield* this.settle();
     const given = activation.result as ArrayValue | null;
     return given === null ? undefined : rowOf(table, given, firing.new ?? firing.old);
   }

@@ -4,7 +4,7 @@ import type { KvReads } from '../../../src/kv/kv-client.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Breather } from '../../exec/operator.ts';
-import type { Plan } from '../../plan/statement-planner.ts';
+import type { Execution, Plan } from '../../plan/statement-planner.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
@@ -21,6 +21,7 @@ export interface Opening {
   readonly reads?: KvReads | undefined;
   /** One of many changes that a routine makes. */
   readonly isOneOfMany?: boolean;
+  readonly hold?: Execution['hold'];
 }
 
 /** Undefined: a latest read that needs a snapshot after all. */
@@ -31,7 +32,7 @@ export function openPlan(
 ): Steps<RowStream | undefined> {
   const opened = open(ctx, plan, opening);
   // NB: foreign keys may lead any change to a table with triggers.
-  if (plan.calls === 'nothing' && plan.isReadOnly) return opened;
+  if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
   return ctx.routines.around(plan.isReadOnly ? [] : plan.tables, opened);
 }
 
@@ -42,6 +43,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   if (plan.asksForNames) yield* evalContext.findObjects();
   const execution = executionOf(ctx, { parameters, evalContext, isOneOfMany });
   execution.past = past?.all;
+  execution.hold = opening.hold;
   const isWrittenBeside =
     plan.hasChangesWithin ||
     plan.calls === 'volatile' ||

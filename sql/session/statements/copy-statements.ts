@@ -187,7 +187,7 @@ function* copyIn(
     const input = mode.sink.copyIn(format.format, ordinals.length);
     return yield* copyFrom({ writer, ordinals, defaults, where }, input, format, ports);
   });
-  yield* references.finish();
+  yield* ctx.routines.around(tablesOf(into), references.finish());
   if (tree === undefined) block.changes.add(table.id, count);
   return `COPY ${count}`;
 }
