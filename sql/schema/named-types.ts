@@ -14,7 +14,7 @@ import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { contextIn } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
-import { routinesNamed } from './routines/stored-routines.ts';
+import { routinesNamed } from './routines/overloads.ts';
 
 type Column = Pick<RecordField, 'name' | 'type'>;
 

@@ -15,7 +15,7 @@ import { databaseNamed } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { routineKeyName } from '../catalog/routines.ts';
-import { routinesNamed } from './routines/stored-routines.ts';
+import { routinesNamed } from './routines/overloads.ts';
 import type { FindConfiguration } from '../catalog/search-objects.ts';
 import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
 import { findMade } from './search-lookup.ts';

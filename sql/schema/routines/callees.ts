@@ -13,7 +13,8 @@ import { findCast } from '../../types/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN, catalogNameOf, displayName, typeOfOid, typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { areSameTypes, routinesNamed } from './stored-routines.ts';
+import { routinesNamed } from './overloads.ts';
+import { areSameTypes } from './stored-routines.ts';
 
 type Name = Pick<QualifiedName, 'schema' | 'name'>;
 

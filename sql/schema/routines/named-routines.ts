@@ -12,7 +12,8 @@ import { displayName } from '../../types/sql-type.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { shownName } from '../schema-change.ts';
-import { areSameTypes, routinesNamed } from './stored-routines.ts';
+import { routinesNamed } from './overloads.ts';
+import { areSameTypes } from './stored-routines.ts';
 
 /** Undefined: users have made none such. */
 export function* findRoutine(

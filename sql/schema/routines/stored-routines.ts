@@ -3,42 +3,16 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
-import type { OverloadsDescriptor, RoutineDescriptor } from '../../catalog/routines.ts';
+import type { RoutineDescriptor } from '../../catalog/routines.ts';
 import { inputTypes, routineKeyName, routineSignature } from '../../catalog/routines.ts';
 import { enumOidOf } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName, typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
 import { calleeIds } from '../../catalog/derived-routines.ts';
 import { tellTriggers } from '../triggers/stored-triggers.ts';
 import { tellCallers } from './routine-callers.ts';
-
-export function* findOverloads(
-  { ports: { catalog } }: SchemaEditor,
-  schema: string,
-  name: string,
-): Steps<OverloadsDescriptor | undefined> {
-  const entry = yield* catalog.nameInTxn(schema, routineKeyName(name));
-  const found = entry && (yield* catalog.descriptorInTxn(entry.id));
-  return found?.kind === 'overloads' ? found : undefined;
-}
-
-/** Those of the first schemas first. */
-export function* routinesNamed(
-  editor: SchemaEditor,
-  schema: string | undefined,
-  name: string,
-): Steps<RoutineDescriptor[]> {
-  const routines: RoutineDescriptor[] = [];
-  for (const each of schema === undefined ? pathOfRoutines(editor.ports.searchPath) : [schema]) {
-    for (const id of (yield* findOverloads(editor, each, name))?.routineIds ?? []) {
-      const found = yield* editor.ports.catalog.descriptorInTxn(id);
-      if (found?.kind === 'routine') routines.push(found);
-    }
-  }
-  return routines;
-}
+import { findOverloads, routinesNamed } from './overloads.ts';
 
 export function areSameTypes(a: readonly SqlType[], b: readonly SqlType[]): boolean {
   return a.length === b.length && a.every((type, i) => typeOid(type) === typeOid(must(b[i])));

@@ -1,0 +1,32 @@
+/** The routines of a name, as the transaction sees them. */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { OverloadsDescriptor, RoutineDescriptor } from '../../catalog/routines.ts';
+import { routineKeyName } from '../../catalog/routines.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import { pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
+
+export function* findOverloads(
+  { ports: { catalog } }: SchemaEditor,
+  schema: string,
+  name: string,
+): Steps<OverloadsDescriptor | undefined> {
+  const entry = yield* catalog.nameInTxn(schema, routineKeyName(name));
+  const found = entry && (yield* catalog.descriptorInTxn(entry.id));
+  return found?.kind === 'overloads' ? found : undefined;
+}
+
+/** Those of the first schemas first. */
+export function* routinesNamed(
+  editor: SchemaEditor,
+  schema: string | undefined,
+  name: string,
+): Steps<RoutineDescriptor[]> {
+  const routines: RoutineDescriptor[] = [];
+  for (const each of schema === undefined ? pathOfRoutines(editor.ports.searchPath) : [schema]) {
+    for (const id of (yield* findOverloads(editor, each, name))?.routineIds ?? []) {
+      const found = yield* editor.ports.catalog.descriptorInTxn(id);
+      if (found?.kind === 'routine') routines.push(found);
+    }
+  }
+  return routines;
+}
