@@ -74,7 +74,7 @@ function mismatch(
   return ctx.error(SQLSTATE.COLLATION_MISMATCH, message, position, fields);
 }
 
-function isCollatable(type: SqlType): boolean {
+export function isCollatable(type: SqlType): boolean {
   return categoryOf(type.element ?? type) === 'S' || type.name === 'unknown';
 }
 

@@ -1,13 +1,15 @@
 /** `t.a` and `(value).a`: a column or field, or else what the function `a` gives for the row or value. */
 import type { Scalar } from '../algebra/scalar.ts';
-import type { ColumnRef, FieldAccess } from '../parser/ast.ts';
+import type { ColumnRef, Expr, FieldAccess, FunctionCall } from '../parser/ast.ts';
 import { columnScalar } from './bind-context.ts';
 import { tryFunctionOf } from './calls.ts';
 import type { ExprBinder } from './expr-binder.ts';
+import { bindRoutineCall } from './routine-calls.ts';
+import { hasRoutineFor } from './routine-choice.ts';
 import { bindWholeRow, fieldNamed, missingField } from './rows.ts';
 import { startOf } from './start-of.ts';
 
-export function bindColumnRef(binder: ExprBinder, ref: ColumnRef): Scalar {
+export function bindColumnRef(binder: ExprBinder, ref: ColumnRef, written: Expr = ref): Scalar {
   const { ctx, scope } = binder;
   const { parts, position } = ref;
   const found = scope.find(ctx, ref);
@@ -18,12 +20,16 @@ export function bindColumnRef(binder: ExprBinder, ref: ColumnRef): Scalar {
   const scalar = bindWholeRow(table, position);
   if (isWhole) return scalar;
   const name = parts.at(-1) ?? '';
-  const call = tryFunctionOf(binder, name, { scalar, position });
+  const arg = { kind: 'star ref', qualifier: parts.slice(0, -1), position } as const;
+  const call =
+    tryFunctionOf(binder, name, { scalar, position }) ??
+    tryRoutineOf(binder, name, { written, arg, scalar });
   if (call === undefined) throw scope.missingColumn(ctx, { table, name }, position);
   return call;
 }
 
-export function bindField(binder: ExprBinder, { operand, name }: FieldAccess): Scalar {
+export function bindField(binder: ExprBinder, written: FieldAccess): Scalar {
+  const { operand, name } = written;
   const { ctx, scope } = binder;
   const position = startOf(operand);
   if (name === undefined) throw ctx.refused('row expansion is not supported here', position);
@@ -31,9 +37,41 @@ export function bindField(binder: ExprBinder, { operand, name }: FieldAccess): S
     operand.kind === 'column ref' &&
     operand.parts.length === 1 &&
     scope.find(ctx, operand) === undefined;
-  if (isTable) return bindColumnRef(binder, { ...operand, parts: [...operand.parts, name] });
+  if (isTable)
+    return bindColumnRef(binder, { ...operand, parts: [...operand.parts, name] }, written);
   const scalar = binder.bind(operand);
-  const field = fieldNamed(scalar, name) ?? tryFunctionOf(binder, name, { scalar, position });
+  const field =
+    fieldNamed(scalar, name) ??
+    tryFunctionOf(binder, name, { scalar, position }) ??
+    tryRoutineOf(binder, name, { written, arg: operand, scalar });
   if (field === undefined) throw missingField(ctx, scalar, name, position);
   return field;
+}
+
+/** The function of a user that takes the value; undefined where none of the name does. */
+function tryRoutineOf(
+  binder: ExprBinder,
+  name: string,
+  { written, arg, scalar }: { written: Expr; arg: Expr; scalar: Scalar },
+): Scalar | undefined {
+  const { ctx } = binder;
+  const call: FunctionCall = {
+    kind: 'function call',
+    schema: undefined,
+    name,
+    args: [arg],
+    argNames: [],
+    isStar: false,
+    isDistinct: false,
+    isVariadic: false,
+    orderBy: [],
+    withinGroup: [],
+    filter: undefined,
+    over: undefined,
+    position: startOf(arg),
+  };
+  const routines = ctx.catalog.routines?.(undefined, name) ?? [];
+  if (!hasRoutineFor(ctx, routines, call, [scalar.type])) return undefined;
+  ctx.notes?.means(written, call);
+  return bindRoutineCall(binder, call, routines, [{ scalar, position: call.position }]);
 }

@@ -43,6 +43,7 @@ export class QueryNotes {
   readonly #collations = new Map<number, Collation>();
   /** What is different in a node of the tree. */
   readonly #changes = new Map<unknown, object>();
+  readonly #calls = new Map<unknown, FunctionCall>();
   readonly #stars = new Map<unknown, readonly SelectExpr[]>();
 
   relation(item: TableRef, relation: RelationDescriptor, columns: readonly RelColumn[]): void {
@@ -75,6 +76,11 @@ export class QueryNotes {
   routine(call: object, routine: RoutineDescriptor): void {
     this.#routines.set(routine.id, routine);
     this.#changes.set(call, { schema: routine.schema });
+  }
+
+  /** `t.f` is kept as the call that it stands for. */
+  means(written: Expr, call: FunctionCall): void {
+    this.#calls.set(written, call);
   }
 
   /** `value`: what the literal is to say. */
@@ -153,6 +159,8 @@ export class QueryNotes {
       });
     }
     if (typeof node !== 'object' || node === null) return node;
+    const call = this.#calls.get(node);
+    if (call !== undefined) return this.#rewritten(call);
     const entries = Object.entries(node).map(([key, value]) => [key, this.#rewritten(value)]);
     return { ...Object.fromEntries(entries), ...this.#changes.get(node) } as unknown;
   }

@@ -24,7 +24,9 @@ import type { SqlType } from '../types/sql-type.ts';
 import { RECORD, typeByName } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import { callOf } from './call-of.ts';
+import type { Placed } from './coerce.ts';
 import { coerceArgument, tryCoerce } from './coerce.ts';
+import { withCollationOf } from './collations.ts';
 import { definedType, rowType } from './column-definitions.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { enclosed, inlined } from './inlining.ts';
@@ -85,11 +87,11 @@ function bindArguments(
   binder: ExprBinder,
   written: FunctionCall,
   routines: Routines,
-  word: RoutineDescriptor['word'],
+  { word, known }: { word: RoutineDescriptor['word']; known?: readonly Placed[] | undefined },
 ): BoundCall {
   const { ctx } = binder;
   checkArgumentNames(ctx, written);
-  const placed = written.args.map((arg) => binder.placed(arg));
+  const placed = known ?? written.args.map((arg) => binder.placed(arg));
   const given = placed.map(({ scalar }) => scalar.type);
   const { call, places, isSpread, argTypes } = ctx.at(written.position, () =>
     chooseRoutine(ctx, routines, written, { given, word }),
@@ -109,7 +111,8 @@ function bindArguments(
     }
     return own[0] ?? bindParameterDefault(binder, must(parameter.defaultSql), type);
   });
-  return { call, args, places };
+  const collated = types.map((type) => withCollationOf(ctx, type, values));
+  return { call: { ...call, types: collated }, args, places };
 }
 
 function bindParameterDefault(binder: ExprBinder, sql: string, type: SqlType): Scalar {
@@ -126,14 +129,15 @@ function bindParameterDefault(binder: ExprBinder, sql: string, type: SqlType): S
   }
 }
 
-/** Within an expression. */
+/** Within an expression. `known`: its arguments, where they are bound already. */
 export function bindRoutineCall(
   binder: ExprBinder,
   written: FunctionCall,
   routines: Routines,
+  known?: readonly Placed[],
 ): Scalar {
   const { ctx } = binder;
-  const { call, args } = bindArguments(binder, written, routines, 'function');
+  const { call, args } = bindArguments(binder, written, routines, { word: 'function', known });
   const { routine, result } = call;
   if (isTriggerFunction(routine)) {
     throw new SqlError(
@@ -188,7 +192,7 @@ export function bindRoutineRows(
   alias: string,
 ): SetCallRel {
   const { ctx } = binder;
-  const { call, args } = bindArguments(binder, written, routines, 'function');
+  const { call, args } = bindArguments(binder, written, routines, { word: 'function' });
   if (isOpen(call.result) && columnDefinitions.length === 0) {
     const message = 'a column definition list is required for functions returning "record"';
     throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, written.position);
@@ -213,7 +217,7 @@ export function bindProcedureCall(binder: ExprBinder, written: FunctionCall): Bo
   const { ctx } = binder;
   const routines = ctx.catalog.routines?.(written.schema, written.name) ?? [];
   const inner = binder.within(new Scope().in('CALL arguments'));
-  const { call, args, places } = bindArguments(inner, written, routines, 'procedure');
+  const { call, args, places } = bindArguments(inner, written, routines, { word: 'procedure' });
   if (args.some(hasSubquery)) {
     throw ctx.refused('cannot use subquery in CALL argument', written.position);
   }

@@ -73,6 +73,18 @@ export function chooseRoutine(
   return { call: { routine, types, result }, places, isSpread, argTypes: choice.argTypes };
 }
 
+/** Whether one of them is a function that takes such arguments. */
+export function hasRoutineFor(
+  ctx: BindContext,
+  routines: readonly RoutineDescriptor[],
+  written: Written,
+  given: readonly SqlType[],
+): boolean {
+  const functions = routines.filter(({ word }) => word === 'function');
+  const fits = functions.flatMap((routine) => fitOf(ctx, routine, written, given.length) ?? []);
+  return chooseOverload(fits, given).kind !== 'none';
+}
+
 /** Undefined: its result is no row of parameters. `types`: of all of them. */
 export function rowOfOutputs(
   { parameters, word }: RoutineDescriptor,

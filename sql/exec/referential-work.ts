@@ -459,7 +459,13 @@ export class ReferentialWork {
     const eventOf = ({ after }: GoneRow): TriggerEvent =>
       action === 'cascade' && after === undefined ? 'delete' : 'update';
     const change = { table, events: [...new Set(gone.map(eventOf))], columns };
-    yield* this.triggers.around(change, () => this.#changeReferrers(link, gone, action));
+    const { host } = this.triggers;
+    host.depth++;
+    try {
+      yield* this.triggers.around(change, () => this.#changeReferrers(link, gone, action));
+    } finally {
+      host.depth--;
+    }
   }
 
   *#changeReferrers(

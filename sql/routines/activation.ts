@@ -71,6 +71,8 @@ export class Activation {
   /** Of the last statement. */
   rowCount = 0;
   mayCommit = false;
+  /** Of its arguments; its variables have it too. */
+  collation: SqlType['collation'];
   /** The slots of transition tables, by their names. */
   tables: ReadonlyMap<string, number> | undefined;
   /** For the context of errors: what the instruction is at. */
@@ -156,7 +158,7 @@ export class Activation {
   }
 
   get isInSubtransaction(): boolean {
-    return this.open.some((each) => each instanceof Guarded || each instanceof Handling);
+    return this.open.some((each) => each instanceof Guarded);
   }
 
   *run(): Steps<void> {
@@ -217,7 +219,9 @@ export class Activation {
 }
 
 function isOf(sqlState: string, condition: string): boolean {
-  if (condition === 'others') return sqlState !== SQLSTATE.ASSERT_FAILURE;
+  if (condition === 'others') {
+    return sqlState !== SQLSTATE.ASSERT_FAILURE && sqlState !== SQLSTATE.QUERY_CANCELED;
+  }
   const isClass = condition.endsWith('000');
   return isClass ? sqlState.startsWith(condition.slice(0, 2)) : sqlState === condition;
 }

@@ -1,11 +1,12 @@
 /** Blocks with their declarations and handlers, IF and CASE, as instructions. */
 import { must } from '../../src/base/assert.ts';
+import { isCollatable } from '../binder/collations.ts';
 import { bindDeclaredType } from '../binder/declared-types.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Block, Branch, Control, Declaration } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { TEXT } from '../types/sql-type.ts';
+import { TEXT, displayName } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import { Guarded } from './activation.ts';
 import type { Address } from './code.ts';
@@ -48,7 +49,7 @@ export function compileBlock(compiler: Compiler, block: Block): void {
 
 function compileDeclaration(compiler: Compiler, declaration: Declaration): void {
   const { variable } = declaration;
-  const typeOf = declaredType(declaration);
+  const typeOf = collatedType(compiler, declaration);
   const value = declaration.value && compiler.expression(declaration.value);
   const first = variable.cursor === undefined ? null : variable.name;
   const target = { variable, fields: [] };
@@ -59,6 +60,24 @@ function compileDeclaration(compiler: Compiler, declaration: Declaration): void 
     // A domain may not take NULL.
     else if (type.domain !== undefined) assign(activation, target, { type: TEXT, value: null });
   });
+}
+
+/** With the collation that it says, or else with that of the routine's arguments. */
+function collatedType(
+  compiler: Compiler,
+  declaration: Declaration,
+): (activation: Activation) => SqlType {
+  const typeOf = declaredType(declaration);
+  const said = declaration.collation && compiler.expression(declaration.collation);
+  return (activation) => {
+    const type = typeOf(activation);
+    const collation =
+      said?.typed(activation).type.collation ?? type.collation ?? activation.collation;
+    if (collation === type.collation || collation === undefined) return type;
+    if (isCollatable(type)) return { ...type, collation: { ...collation, isExplicit: false } };
+    if (said === undefined) return type;
+    throw datatypeMismatch(`collations are not supported by type ${displayName(type)}`);
+  };
 }
 
 export function declaredType({ type }: Declaration): (activation: Activation) => SqlType {

@@ -1,12 +1,13 @@
 /** OPEN, FETCH, MOVE and CLOSE as instructions. The cursors are those of the session; a variable holds the name of one. */
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { DeclareCursor, FetchCursor, Statement } from '../parser/ast-statement.ts';
 import type { Command, CursorCall, RowSource } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Variable } from '../parser/plpgsql/names.ts';
 import type { Row } from '../types/datum.ts';
+import { REFCURSOR_TYPE } from '../types/modules/refcursor.ts';
 import { INT4 } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import { declaredType } from './compile-blocks.ts';
@@ -30,7 +31,7 @@ export function compileOpen(compiler: Compiler, { cursor, scroll, source }: Of<'
 function compileOpening(
   compiler: Compiler,
   source: RowSource | CursorCall,
-  { slot }: Variable,
+  cursor: Variable,
   scroll: boolean | undefined,
 ): (activation: Activation, isHeld: boolean) => string {
   const statementIn =
@@ -39,7 +40,7 @@ function compileOpening(
       : compileSource(compiler, source);
   return (activation, isHeld) => {
     const statement = statementIn(activation);
-    const name = activation.values[slot] as string | null;
+    const name = valueOf(activation, cursor);
     const { host } = activation;
     return host.once(() => declare(statement, name ?? host.cursorName(), { scroll, isHeld }));
   };
@@ -129,10 +130,15 @@ function run(activation: Activation, statement: Statement): Steps<Outcome> {
   return outcomeOf(dynamicStatement(activation, { text: '', parsed }, []).open(false), 1);
 }
 
-function nameIn({ values }: Activation, { slot, name }: Variable): string {
-  const value = values[slot] ?? null;
-  if (typeof value === 'string') return value;
-  throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, `cursor variable "${name}" is null`);
+function valueOf({ types, values }: Activation, { slot, name }: Variable): string | null {
+  if (types[slot]?.oid === REFCURSOR_TYPE.oid) return values[slot] as string | null;
+  throw datatypeMismatch(`variable "${name}" must be of type cursor or refcursor`);
+}
+
+function nameIn(activation: Activation, cursor: Variable): string {
+  const value = valueOf(activation, cursor);
+  if (value !== null) return value;
+  throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, `cursor variable "${cursor.name}" is null`);
 }
 
 export function compileFetch(compiler: Compiler, statement: Of<'fetch'>): void {

@@ -30,7 +30,7 @@ export function compileRaise(compiler: Compiler, statement: Raise): void {
     const usual = { exception: SQLSTATE.RAISE_EXCEPTION, warning: SQLSTATE.WARNING }[
       level as string
     ];
-    const sqlState = code === undefined ? (usual ?? '00000') : sqlStateOf(code);
+    const sqlState = code === undefined || code === '00000' ? (usual ?? '00000') : sqlStateOf(code);
     const message = said.get('message') ?? code ?? sqlState;
     const fields = {
       detail: said.get('detail'),

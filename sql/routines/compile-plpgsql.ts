@@ -178,7 +178,7 @@ function compileCommand(compiler: Compiler, command: Command): void {
       return compileClose(compiler, command);
     case 'commit':
     case 'rollback':
-      return compileEnd(compiler, command.kind);
+      return compileEnd(compiler, command);
     case 'null':
       return undefined;
     default:

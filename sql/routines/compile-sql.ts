@@ -182,11 +182,14 @@ function procedureSite({ conflict }: Compiler, sql: Sql, written: FunctionCall) 
   });
 }
 
-export function compileEnd({ code }: Compiler, how: 'commit' | 'rollback'): void {
+export function compileEnd(
+  { code }: Compiler,
+  { kind: how, andChain }: Extract<Command, { kind: 'commit' | 'rollback' }>,
+): void {
   code.emit((activation) => {
     const { host, mayCommit, isInSubtransaction } = activation;
     if (mayCommit && !isInSubtransaction) {
-      host.once(() => host.endTransaction(how));
+      host.once(() => host.endTransaction(how, andChain));
       return;
     }
     const verb = how === 'commit' ? 'commit' : 'roll back';

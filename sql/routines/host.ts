@@ -79,8 +79,8 @@ export interface RoutineHost {
   perform(call: RoutineCall, args: readonly Datum[], mayCommit: boolean): Steps<Datum>;
 
   subtransaction(): Subtransaction;
-  /** The next one begins. */
-  endTransaction(how: 'commit' | 'rollback'): Steps<void>;
+  /** The next one begins; `andChain`: with the same modes. */
+  endTransaction(how: 'commit' | 'rollback', andChain: boolean): Steps<void>;
   /** What a handler sees of a failure; undefined: the transaction, or the statement around, cannot go on. */
   catchable(error: unknown): SqlError | undefined;
   notice(notice: Notice): void;

@@ -46,6 +46,7 @@ export function activationOf(
   let taken = 0;
   routine.parameters.forEach((parameter, i) => {
     const type = must(types[i]);
+    activation.collation ??= type.collation;
     if (isInput(parameter))
       activation.declare(hasSlotsForAll ? i : taken, type, args[taken++] ?? null);
     else if (hasSlotsForAll) activation.declare(i, type, null);

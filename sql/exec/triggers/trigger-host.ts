@@ -30,6 +30,8 @@ export interface Firing {
 export interface TriggerHost {
   /** By `session_replication_role`. */
   readonly isReplica: boolean;
+  /** Of triggers within each other. What a foreign key does counts as one. */
+  depth: number;
   /** Of its WHEN. */
   holds(trigger: TriggerDescriptor, firing: Firing): Steps<boolean>;
   /** What its function gives; undefined: NULL. */

@@ -31,6 +31,8 @@ export type DeclaredType =
 export interface Declaration {
   readonly variable: Variable;
   readonly type: DeclaredType;
+  /** `NULL::text COLLATE name` */
+  readonly collation?: Sql | undefined;
   readonly value: Sql | undefined;
   readonly line: number;
 }
@@ -190,5 +192,5 @@ export type Command =
       readonly targets: readonly Target[] | undefined;
     }
   | { readonly kind: 'close'; readonly cursor: Variable }
-  | { readonly kind: 'commit' | 'rollback' }
+  | { readonly kind: 'commit' | 'rollback'; readonly andChain: boolean }
   | { readonly kind: 'null' };

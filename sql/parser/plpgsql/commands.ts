@@ -301,11 +301,9 @@ function readMovement(reader: BodyReader): Movement {
   }
 }
 
-/** The next transaction is like the last, with AND CHAIN or without. */
 function readEnd(reader: BodyReader, kind: 'commit' | 'rollback'): Command {
-  if (reader.skip('and')) {
-    reader.skip('no');
-    reader.expect('chain');
-  }
-  return { kind };
+  if (!reader.skip('and')) return { kind, andChain: false };
+  const andChain = !reader.skip('no');
+  reader.expect('chain');
+  return { kind, andChain };
 }

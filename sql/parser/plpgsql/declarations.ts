@@ -35,12 +35,10 @@ export function readDeclarations(reader: BodyReader, label: string | undefined):
 function readVariable(reader: BodyReader, name: string, line: number): Declaration {
   const isConstant = reader.skip('constant');
   const type = readType(reader);
-  if (reader.word() === 'collate') {
-    const message = 'COLLATE of a variable is not supported';
-    throw reader
-      .error(message, reader.offset, SQLSTATE.FEATURE_NOT_SUPPORTED)
-      .with({ hint: 'Say COLLATE where it is compared.' });
-  }
+  const collation =
+    reader.word() === 'collate'
+      ? reader.sql(reader.until(';', 'not', ':=', '=', 'default'), 'SELECT NULL::text ')
+      : undefined;
   const { offset } = reader;
   const isNotNull = reader.skip('not');
   if (isNotNull) reader.expect('null');
@@ -49,7 +47,8 @@ function readVariable(reader: BodyReader, name: string, line: number): Declarati
     const message = `variable "${name}" must have a default value, since it's declared NOT NULL`;
     throw reader.error(message, offset, SQLSTATE.NULL_VALUE_NOT_ALLOWED);
   }
-  return { variable: reader.newVariable({ name, isConstant, isNotNull }), type, value, line };
+  const variable = reader.newVariable({ name, isConstant, isNotNull });
+  return { variable, type, collation, value, line };
 }
 
 /** Its value is the name of its portal, which is its own at first. */

@@ -1,7 +1,6 @@
 /**
  * Runs the functions, procedures and triggers of one session, in its transaction. Calls lie strictly within each other.
  */
-import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { run, wait } from '../../../src/base/steps.ts';
 import type { KvReads } from '../../../src/kv/kv-client.ts';
@@ -33,6 +32,7 @@ import type { Notice } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { SessionConfig } from '../settings/settings.ts';
+import { applyModes, modesOf } from '../settings/transaction-modes.ts';
 import type { StatementRunner } from '../statements/statement-runner.ts';
 import { commitBlock, endUndone } from '../statements/transaction-statements.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
@@ -343,18 +343,19 @@ export class RoutineRunner implements RoutineHost {
     };
   }
 
-  *endTransaction(how: 'commit' | 'rollback'): Steps<void> {
+  *endTransaction(how: 'commit' | 'rollback', andChain: boolean): Steps<void> {
     const ctx = this.#ctx;
     yield* this.inserts.write();
     for (const { activation } of this.#running) {
       for (const open of activation.open) if (open.hold !== undefined) yield* open.hold();
     }
-    const { isReadOnly } = must(ctx.block);
+    const modes = andChain ? modesOf(ctx) : undefined;
     yield* how === 'commit' ? commitBlock(ctx) : endUndone(ctx);
     // What has committed is not to be run again.
     ctx.pin();
     ctx.time.answered();
-    ctx.block = ctx.newBlock(false, { isReadOnly });
+    ctx.block = ctx.newBlock(false, { isReadOnly: modes?.readOnly });
+    if (modes !== undefined) applyModes(ctx, ctx.block, modes);
     this.#evalContext = undefined;
   }
 
