@@ -139,7 +139,8 @@ function boundBody(
 
 const RETURN_ALONE = /^\s*begin\s+return\b([^;]+);\s*end\s*;?\s*$/i;
 
-function expressionOf(routine: RoutineDescriptor): Expr | undefined {
+/** Undefined: its body is more than one. */
+export function expressionOf(routine: RoutineDescriptor): Expr | undefined {
   if (routine.language === 'sql') {
     const [only, other] = statementsOf(routine);
     return only && other === undefined ? onlyExpression(only.parsed.statement) : undefined;

@@ -354,7 +354,7 @@ export class TableBuilder {
     return (
       this.checks.some((check) => check.name === name) ||
       this.foreignKeys.some((key) => key.name === name) ||
-      this.indexes.some((index) => index.name === name) ||
+      this.indexes.some((index) => index.isConstraint && index.name === name) ||
       (this.hasPrimaryKey && this.primary.name === name)
     );
   }

@@ -208,13 +208,8 @@ export class CatalogObjectNames implements CatalogAnswers {
     const full = `${quoteIdentifier(table.schema)}.${quoteIdentifier(table.name)}`;
     const tableName = isPretty ? this.shownRelation(table) : full;
     const collationName = (id: number): string => this.nameOf(REGCOLLATION.oid, id);
-    return indexText(relation, {
-      column,
-      isPretty,
-      tableName,
-      collationName,
-      searchPath: this.#path,
-    });
+    const how = { column, isPretty, tableName, collationName, searchPath: this.#path };
+    return this.#shownNames(indexText(relation, how));
   }
 
   indexColumnHas(oid: number, column: number, property: string): boolean | null {

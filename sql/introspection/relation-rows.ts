@@ -48,6 +48,8 @@ import { isExclusion } from '../catalog/exclusion.ts';
 import { isPartition } from '../catalog/family-tree.ts';
 import { familyFacts, inheritedCheck, inheritedColumn, inheritedKey } from './family-rows.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
+import { isSignature } from '../catalog/called-routines.ts';
+import { typesOfIndex, typesOfPartitionKey } from '../catalog/held-types.ts';
 
 const HEAP = 2;
 /** pg_index.indoption: bits. */
@@ -489,7 +491,7 @@ export function depends(
   return { classid, objid, objsubid, refclassid, refobjid, refobjsubid, deptype: kind };
 }
 
-/** On those that are not always there; `isCollated`: on their collations, too. */
+/** On those that are not always there, and the functions that are kept among them; `isCollated`: on their collations, too. */
 export function* dependsOnTypes(
   object: Place,
   types: readonly SqlType[],
@@ -498,6 +500,8 @@ export function* dependsOnTypes(
   for (const oid of new Set(types.map(typeOid))) {
     if (enumOidOf(oid) >= FIRST_OBJECT_ID) yield depends(object, [CLASS.type, oid], 'n');
   }
+  for (const id of new Set(types.filter(isSignature).map(({ routine }) => routine.id)))
+    yield depends(object, [CLASS.function, id], 'n');
   const { oid = 0, schema = 'pg_catalog' } = types[0]?.collation ?? {};
   if (isCollated && schema !== 'pg_catalog') yield depends(object, [CLASS.collation, oid], 'n');
 }
@@ -509,6 +513,7 @@ function* dependenciesOfRowType(relation: TableDescriptor | ViewDescriptor): Ite
   if (relation.kind === 'view') return;
   const { traits: { ofTypeId } = {}, checks } = relation;
   if (ofTypeId !== undefined) yield depends([CLASS.relation, id], [CLASS.type, ofTypeId], 'n');
+  yield* dependsOnTypes([CLASS.relation, id], typesOfPartitionKey(relation));
   for (const { oid = 0, types = [] } of checks)
     yield* dependsOnTypes([CLASS.constraint, oid], types);
 }
@@ -531,6 +536,7 @@ function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Ite
     } else {
       for (const column of columns) yield depends(own, column, 'a');
     }
+    yield* dependsOnTypes(own, typesOfIndex(index));
     for (const id of collationIdsOf(index)) {
       if (others.has(id)) yield depends(own, [CLASS.collation, id], 'n');
     }

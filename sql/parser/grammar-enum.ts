@@ -211,8 +211,18 @@ export abstract class EnumGrammar extends OwnTypeGrammar {
   );
 
   protected readonly skipRest: Rule<void> = this.RULE('skipRest', (): void => {
-    this.MANY(() => {
-      this.CONSUME(T.AnyToken);
+    // Within parentheses a semicolon ends no statement: a rule may have several.
+    let depth = 0;
+    this.MANY({
+      GATE: () => depth > 0 || !this.isNext(T.Semicolon),
+      DEF: () => {
+        const { tokenType } = this.OR([
+          { ALT: () => this.CONSUME(T.AnyToken) },
+          { ALT: () => this.CONSUME(T.Semicolon) },
+        ]);
+        if (tokenType === T.LeftParen) depth++;
+        else if (tokenType === T.RightParen) depth--;
+      },
     });
   });
 }

@@ -158,7 +158,7 @@ export function* renameConstraint(alteration: Alteration, from: string, to: stri
     );
     return;
   }
-  if (!relationNames(builder.finish()).includes(from)) {
+  if (!builder.hasConstraint(from)) {
     throw new SqlError(
       SQLSTATE.UNDEFINED_OBJECT,
       `constraint "${from}" for table "${before.name}" does not exist`,

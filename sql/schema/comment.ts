@@ -236,8 +236,10 @@ function withConstraintComment(
   if (!builder.hasConstraint(name)) throw missing(`constraint "${name}" for table "${table.name}"`);
   const ofRows = <T extends { readonly name: string }>(each: T): T =>
     each.name === name ? { ...each, comment } : each;
-  const ofKeys = <T extends { readonly name: string }>(each: T): T =>
-    each.name === name ? { ...each, constraintComment: comment } : each;
+  const ofKeys = <T extends { readonly name: string; readonly isConstraint: boolean }>(
+    each: T,
+  ): T =>
+    each.isConstraint && each.name === name ? { ...each, constraintComment: comment } : each;
   const changed = builder.finish();
   return {
     ...changed,

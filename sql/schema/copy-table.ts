@@ -170,7 +170,13 @@ export function* copyIndex(
     label: isPrimaryKey ? 'pkey' : isExclusion(index) ? 'excl' : index.isConstraint ? 'key' : 'idx',
   };
   const name = yield* editor.freeName(builder.schema, (isTaken) =>
-    chooseName(parts, (each) => builder.hasConstraint(each) || isTaken(each)),
+    chooseName(
+      parts,
+      (each) =>
+        builder.hasConstraint(each) ||
+        builder.indexes.some(({ name }) => name === each) ||
+        isTaken(each),
+    ),
   );
   const copy = {
     ...index,

@@ -316,7 +316,10 @@ function* constraintName(
   given: string | undefined,
   parts: Parameters<typeof chooseName>[0],
 ): Steps<string> {
-  const isOwn = (name: string): boolean => name === builder.name || builder.hasConstraint(name);
+  const isOwn = (name: string): boolean =>
+    name === builder.name ||
+    builder.hasConstraint(name) ||
+    builder.indexes.some((index) => index.name === name);
   if (given === undefined) {
     return yield* editor.freeName(builder.schema, (isTaken) =>
       chooseName(parts, (name) => isOwn(name) || isTaken(name)),

@@ -7,7 +7,7 @@ import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction, ColumnDefinition } from '../parser/ast-schema.ts';
 import type { ColumnRef, Expr } from '../parser/ast.ts';
-import { typesNamedIn } from './named-types.ts';
+import { typesNamedThrough } from './named-types.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { withConfigurations } from './search-lookup.ts';
 
@@ -23,7 +23,7 @@ export function* checkGenerated(
   const column = {
     ...builder.mustColumn(name),
     configurations,
-    defaultTypes: yield* typesNamedIn(editor, expr, builder.columns),
+    defaultTypes: yield* typesNamedThrough(editor, expr, builder.columns),
   };
   builder.replaceColumn(column);
   const generatedSql = editor.ports.expressions.generatedSql(expr, builder.finish(), column);

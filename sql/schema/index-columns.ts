@@ -14,7 +14,7 @@ import type { SchemaEditor } from './schema-change.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { operatorClassOf } from './index-methods.ts';
 import { outputName } from '../binder/output-name.ts';
-import { typesNamedIn } from './named-types.ts';
+import { typesNamedThrough } from './named-types.ts';
 import { withConfigurations } from './search-lookup.ts';
 import { alsoHolding } from '../catalog/held-types.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
@@ -67,7 +67,7 @@ function* indexedValue(
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${name}" does not exist`);
   }
   const { expr, configurations } = yield* withConfigurations(editor, must(element.expr));
-  const types = yield* typesNamedIn(editor, expr, table.columns);
+  const types = yield* typesNamedThrough(editor, expr, table.columns);
   const naming = { ...alsoHolding(table, types), configurations };
   const bound = editor.ports.expressions.indexExpression(expr, naming);
   const expression = { ...bound, configurations, types };
@@ -87,7 +87,7 @@ export function* indexConditionOf(
   expr: Expr | undefined,
 ): Steps<Pick<IndexDescriptor, 'where' | 'whereTypes'>> {
   if (expr === undefined) return {};
-  const whereTypes = yield* typesNamedIn(editor, expr, table.columns);
+  const whereTypes = yield* typesNamedThrough(editor, expr, table.columns);
   const where = editor.ports.expressions.indexCondition(expr, alsoHolding(table, whereTypes));
   return { where, whereTypes };
 }

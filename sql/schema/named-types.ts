@@ -9,12 +9,13 @@ import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
 import { ExpressionBinder } from '../binder/expression-binder.ts';
 import { QueryNotes } from '../binder/query-notes.ts';
 import { Scope } from '../binder/scope.ts';
-import { signatureType } from '../catalog/called-routines.ts';
+import { isSignature, routinesAmong, signatureType } from '../catalog/called-routines.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { contextIn } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import { routinesNamed } from './routines/overloads.ts';
+import { expressionOf } from '../binder/inlining.ts';
 
 type Column = Pick<RecordField, 'name' | 'type'>;
 
@@ -37,6 +38,39 @@ export function* typesNamedIn(
     found.set(routine.id, signatureType(routine));
   }
   return found.size === 0 ? undefined : [...found.values()];
+}
+
+/** Of what is computed without a session: also what the bodies of its functions name, of each name all functions. */
+export function* typesNamedThrough(
+  editor: SchemaEditor,
+  expr: Expr,
+  over: readonly Column[],
+): Steps<readonly SqlType[] | undefined> {
+  const own = yield* typesNamedIn(editor, expr, over);
+  if (own === undefined) return undefined;
+  const routines = new Map(routinesAmong(own.filter(isSignature)).map((each) => [each.id, each]));
+  const within: SqlType[] = [];
+  // NB: it goes on to those that are added, each once.
+  for (const routine of routines.values()) {
+    for (const { schema, name } of callsIn(bodyOf(routine))) {
+      for (const called of yield* routinesNamed(editor, schema, name)) {
+        if (routines.has(called.id)) continue;
+        routines.set(called.id, called);
+        within.push(signatureType(called));
+      }
+    }
+  }
+  return [...own, ...within];
+}
+
+/** Undefined also where it is wrong: that is for who calls it to say. */
+function bodyOf(routine: RoutineDescriptor): Expr | undefined {
+  try {
+    return expressionOf(routine);
+  } catch (error) {
+    if (error instanceof SqlError) return undefined;
+    throw error;
+  }
 }
 
 /** Undefined: it is no call of the function that has the name of a range type. */

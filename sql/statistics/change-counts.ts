@@ -10,12 +10,16 @@ export class ChangeCounts {
   /** Made for the first change: most transactions have none. */
   #counts: Map<number, number> | undefined;
 
+  /** All that were ever added. */
+  total = 0;
+
   get byTable(): ReadonlyMap<number, number> {
     return this.#counts ?? NONE;
   }
 
   add(tableId: number, rows: number): void {
     if (rows === 0 || isTemporaryId(tableId)) return;
+    this.total += rows;
     const counts = (this.#counts ??= new Map<number, number>());
     const known = counts.get(tableId);
     if (known !== undefined || counts.size < TABLES_MAX) counts.set(tableId, (known ?? 0) + rows);

@@ -192,7 +192,7 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
       indexname: 'i.relname',
       indexdef: 'pg_get_indexdef(i.oid)',
     },
-    from: INDEXES,
+    from: `${NAMED_INDEX} WHERE c.relkind IN ('r', 'm', 'p')`,
   },
   pg_views: {
     columns: {

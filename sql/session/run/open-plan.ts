@@ -11,6 +11,7 @@ import { SessionEvalContext } from '../session-eval-context.ts';
 import { executionOf } from './execution.ts';
 import type { PastReads } from './past-reads.ts';
 import { RowStream } from './portal.ts';
+import { isPartOfLoad } from './statement-route.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -37,7 +38,13 @@ export function openPlan(
 }
 
 function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStream | undefined> {
-  const { parameters, isSuspending, past, reads, isOneOfMany = false } = opening;
+  const {
+    parameters,
+    isSuspending,
+    past,
+    reads,
+    isOneOfMany = isPartOfLoad(ctx.block, plan),
+  } = opening;
   for (const routine of plan.inlined) yield* ctx.routines.mustBeInForce(routine);
   const evalContext = new SessionEvalContext(ctx);
   if (plan.asksForNames) yield* evalContext.findObjects();

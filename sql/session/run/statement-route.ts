@@ -51,9 +51,10 @@ export function routeOf(ctx: SessionContext, plan: Plan, surroundings: Surroundi
 /** Undefined: by the plan's operators. */
 export function rowRouteOf(
   { block, settings, shared }: SessionContext,
-  { pointRead, rowProgram, isLatestRead, isReadOnly }: Plan,
+  plan: Plan,
   { isAlone, isSuspending }: Surroundings,
 ): RowRoute | undefined {
+  const { pointRead, rowProgram, isLatestRead, isReadOnly } = plan;
   if (pointRead === undefined && rowProgram === undefined) return undefined;
   const { statementTimeoutMs, isDefaultReadOnly } = settings.config;
   if (isSuspending || statementTimeoutMs !== 0) return undefined;
@@ -65,9 +66,21 @@ export function rowRouteOf(
     return isTried ? 'row at its leader' : 'row in its own transaction';
   }
   if (!block.isExplicit || block.isFailed || block.catalog.isPrivate) return undefined;
-  if (block.isReadOnly && !isReadOnly) return undefined;
+  if ((block.isReadOnly && !isReadOnly) || isPartOfLoad(block, plan)) return undefined;
   const isDeferred = rowProgram !== undefined && block.txn.mayDefer(rowProgram.table);
   return isDeferred ? 'row with the commit' : 'row in the block';
+}
+
+/** Rows that a block has changed before it counts as a load: far fewer than it may lock. */
+const LOAD_ROWS = 10_000;
+
+/**
+ * An INSERT of a block that fills its tables statement by statement. Its rows are not locked, as those of a batch are not:
+ * that their keys are free is a read, which the commit checks.
+ */
+export function isPartOfLoad(block: SessionContext['block'], { command, tables }: Plan): boolean {
+  if (block === undefined || block.changes.total < LOAD_ROWS || command !== 'INSERT') return false;
+  return tables.every(({ id }) => block.changes.byTable.has(id));
 }
 
 export function planRouteOf(
