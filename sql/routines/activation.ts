@@ -84,6 +84,8 @@ export class Activation {
   #held: HeldBytes | undefined;
   /** What is counted of each slot. */
   #heldBytes: number[] | undefined;
+  /** By slot: the elements of an array that nobody else has. */
+  #own: (Datum[] | undefined)[] | undefined;
   /** An error that is raised again has its context. */
   #raisedAgain: SqlError | undefined;
 
@@ -135,6 +137,26 @@ export class Activation {
     if (bytes < COUNTED_BYTES || bytes <= before) return;
     (this.#heldBytes ??= [])[slot] = bytes;
     (this.#held ??= this.host.heldBytes()).add(bytes - before);
+  }
+
+  /** Those of the array in a slot, to be changed: a copy, unless they are one already. */
+  ownElements(slot: number, elements: readonly Datum[]): Datum[] {
+    const own = (this.#own ??= []);
+    if (own[slot] !== elements) own[slot] = elements.slice();
+    return own[slot] as Datum[];
+  }
+
+  /** Somebody may keep what these variables have, or all. */
+  share(slots?: readonly number[]): void {
+    if (this.#own === undefined) return;
+    if (slots === undefined) this.#own = undefined;
+    else for (const slot of slots) this.#own[slot] = undefined;
+  }
+
+  countElement(element: Datum, replaced: Datum | undefined): void {
+    const more =
+      this.host.bytesOf(element) - (replaced === undefined ? 0 : this.host.bytesOf(replaced));
+    (this.#held ??= this.host.heldBytes()).add(more);
   }
 
   addRow(value: Datum): void {

@@ -1,9 +1,5 @@
 /** A routine in PL/pgSQL to its program: which variables it begins with, and what each kind of statement becomes. */
 import { must, unreachable } from '../../src/base/assert.ts';
-import { ExpressionBinder } from '../binder/expression-binder.ts';
-import { fieldNamed } from '../binder/rows.ts';
-import { Scope } from '../binder/scope.ts';
-import { withPartWritten, writtenPartType } from '../binder/written-parts.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { isOutput, isTriggerFunction, routineSignature } from '../catalog/routines.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -25,10 +21,9 @@ import { compileReturn, compileReturnNext, compileReturnQuery } from './compile-
 import { outputsOf } from './compile-results.ts';
 import { compileCall, compileEnd, compilePerform, compileSql } from './compile-sql.ts';
 import type { Compiler } from './compiler.ts';
-import { Expression, closureOf } from './expression.ts';
+import { Expression } from './expression.ts';
 import { TRIGGER_VARIABLES, parameterNames } from './first-variables.ts';
-import { Site, noField } from './site.ts';
-import { assign } from './targets.ts';
+import { compileAssignment } from './compile-assignments.ts';
 
 const bodies = new WeakMap<RoutineDescriptor, Body>();
 
@@ -151,7 +146,7 @@ function compileStatement(compiler: Compiler, statement: PlStatement): void {
 function compileCommand(compiler: Compiler, command: Command): void {
   switch (command.kind) {
     case 'assignment':
-      return compileAssignment(compiler, command);
+      return compileAssignment(compiler, command, ownSlots(compiler.routine).spare);
     case 'return next':
       return compileReturnNext(compiler, command.value);
     case 'return query':
@@ -184,33 +179,4 @@ function compileCommand(compiler: Compiler, command: Command): void {
     default:
       return unreachable(command);
   }
-}
-
-function compileAssignment(
-  compiler: Compiler,
-  { target, part, value }: Extract<Command, { kind: 'assignment' }>,
-): void {
-  const expression = compiler.expression(value);
-  if (part === undefined) {
-    compiler.code.emit((activation) => assign(activation, target, expression.typed(activation)));
-    return;
-  }
-  const { spare } = ownSlots(compiler.routine);
-  const site = Site.of(part, compiler.conflict, (ctx, variables) => {
-    const whole = target.fields.reduce((row, name) => {
-      const field = fieldNamed(row, name);
-      if (field === undefined) throw noField(target.variable.name, row.type, name);
-      return field;
-    }, variables.slot(target.variable.slot));
-    const type = writtenPartType(ctx, whole.type, part.column);
-    const binder = new ExpressionBinder(ctx, new Scope());
-    const given = { kind: 'parameter', index: spare, type } as const;
-    const written = withPartWritten(binder, whole, part.column, given);
-    return { type, changed: closureOf(written) };
-  });
-  compiler.code.emit((activation) => {
-    const { type, changed } = site.get(activation);
-    activation.values[spare] = expression.as(activation, type);
-    assign(activation, target, { type: changed.type, value: changed.evaluate(activation) });
-  });
 }

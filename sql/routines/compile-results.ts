@@ -44,7 +44,9 @@ function asResult({ resultType, host }: Activation, { type, value }: Typed, misf
 }
 
 /** What the parameters that give the result have now. */
-export function outputsOf({ values, resultType }: Activation, outputs: readonly number[]): Datum {
+export function outputsOf(activation: Activation, outputs: readonly number[]): Datum {
+  const { values, resultType } = activation;
+  activation.share(outputs);
   const given = outputs.map((slot) => values[slot] ?? null);
   const isRow =
     given.length > 1 || (resultType.relation === undefined && resultType.fields?.length === 1);

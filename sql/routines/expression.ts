@@ -3,7 +3,7 @@
  * `SELECT` makes of it, which gives one value at most.
  */
 import type { Scalar } from '../algebra/scalar.ts';
-import { someScalar } from '../algebra/walk.ts';
+import { mayWait, someScalar } from '../algebra/walk.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { finishUnknown } from '../binder/coerce.ts';
 import { ExpressionBinder } from '../binder/expression-binder.ts';
@@ -37,7 +37,22 @@ export function closureOf(scalar: Scalar): Closure {
   const evaluate: Closure['evaluate'] = someScalar(scalar, ({ kind }) => kind === 'in')
     ? ({ host, values }) => compiled(NO_ROW, frameOf(host.evalContext, values.slice()))
     : (activation) => compiled(NO_ROW, activation.frame);
-  return { type: scalar.type, evaluate };
+  const { type } = scalar;
+  if (type.element === undefined && type.fields === undefined && !mayWait(scalar))
+    return { type, evaluate };
+  // It may be, or have within it, the very array of a variable.
+  const slots: number[] = [];
+  someScalar(scalar, (part) => {
+    if (part.kind === 'parameter') slots.push(part.index);
+    return false;
+  });
+  return {
+    type,
+    evaluate(activation): Datum {
+      activation.share(slots);
+      return evaluate(activation);
+    },
+  };
 }
 
 /** Gives null where it takes a query: for aggregates and sets, and to say what is wrong with it. */

@@ -45,6 +45,7 @@ export class StaticStatement {
     const { text, parsed, names } = this.#sql;
     const variables = (): Variables => new SeenVariables(activation, names, this.#conflict);
     const parameters = activation.values.slice();
+    activation.share();
     const withCursor = withCursorNamed(parsed.statement, names, parameters);
     const unplanned = (statement: Statement): Runnable =>
       plannedOnce(activation, { text, parsed: { ...parsed, statement } }, variables(), parameters);
