@@ -1,18 +1,21 @@
 /** OPEN, FETCH, MOVE and CLOSE as instructions. The cursors are those of the session; a variable holds the name of one. */
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { DeclareCursor, FetchCursor, Statement } from '../parser/ast-statement.ts';
 import type { Command, CursorCall, RowSource } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Variable } from '../parser/plpgsql/names.ts';
-import type { Row } from '../types/datum.ts';
+import { listArray } from '../types/array.ts';
+import type { Datum, Row } from '../types/datum.ts';
 import { REFCURSOR_TYPE } from '../types/modules/refcursor.ts';
-import { INT4 } from '../types/sql-type.ts';
+import { INT4, arrayOf } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import { declaredType } from './compile-blocks.ts';
 import { compileSource, noRows } from './compile-sql.ts';
 import type { Compiler } from './compiler.ts';
+import { typeOfRows } from './conversions.ts';
 import type { NestedRows } from './host.ts';
 import type { Outcome, Runnable } from './statement.ts';
 import { dynamicStatement, inStatement, outcomeOf } from './statement.ts';
@@ -42,17 +45,43 @@ function compileOpening(
     const statement = statementIn(activation);
     const name = valueOf(activation, cursor);
     const { host } = activation;
-    return host.once(() => declare(statement, name ?? host.cursorName(), { scroll, isHeld }));
+    return host.once(() =>
+      declare(activation, statement, name ?? host.cursorName(), { scroll, isHeld }),
+    );
   };
 }
 
+/** Of a statement that gives rows and is no query: it runs now, and a query over its rows stands for it. */
+function* asQuery(activation: Activation, statement: Runnable): Steps<Runnable> {
+  const { host } = activation;
+  const held = host.heldBytes();
+  const rows: Datum[] = [];
+  const keep = (row: Row): Steps<void> => {
+    const value = listArray(row);
+    held.add(host.bytesOf(value));
+    return wait(void rows.push(value));
+  };
+  try {
+    const running = outcomeOf(statement.open(false), Infinity, keep);
+    const { columns } = yield* inStatement(running, statement.text);
+    if (columns === undefined) throw noRows(statement);
+    const text = 'SELECT * FROM pg_catalog.unnest($1)';
+    const given = { type: must(arrayOf(typeOfRows(columns))), value: listArray(rows) };
+    return dynamicStatement(activation, { text, parsed: must(host.parse(text)[0]) }, [given]);
+  } finally {
+    held.reset();
+  }
+}
+
 function* declare(
-  statement: Runnable,
+  activation: Activation,
+  written: Runnable,
   name: string,
   { scroll, isHeld }: { readonly scroll: boolean | undefined; readonly isHeld: boolean },
 ): Steps<string> {
-  const query = statement.parsed.statement;
-  if (query.kind !== 'query') throw noRows(statement);
+  const isQuery = written.parsed.statement.kind === 'query';
+  const statement = isQuery ? written : yield* asQuery(activation, written);
+  const query = statement.parsed.statement as DeclareCursor['query'];
   const declaration: DeclareCursor = {
     kind: 'declare cursor',
     name,
