@@ -1,7 +1,7 @@
 /** Operators under the names of their functions, by which CREATE AGGREGATE and CREATE OPERATOR know them. */
 import { comparatorFor } from '../types/compare.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { FLOAT4, FLOAT8, INT2, INT4, INT8, JSONB, NUMERIC, TEXT } from '../types/sql-type.ts';
+import { FLOAT4, FLOAT8, INT2, INT4, INT8, NUMERIC, TEXT } from '../types/sql-type.ts';
 import type { FunctionEntry } from './function-entry.ts';
 import { entry } from './function-entry.ts';
 import { resolveBinary } from './operators.ts';
@@ -31,5 +31,4 @@ export const OPERATOR_FUNCTIONS: readonly FunctionEntry[] = [
   ...[INT2, INT4, INT8, FLOAT4, FLOAT8].flatMap((type) => ofNumbers(type, type.name)),
   ...ofNumbers(NUMERIC, 'numeric_', 'add', 'sub'),
   ofOperator('textcat', '||', TEXT),
-  ofOperator('jsonb_concat', '||', JSONB),
 ];

@@ -52,7 +52,17 @@ export function chooseOverload<T extends Overload>(
     argTypes.every((type, i) => canCoerce(given[i] ?? type, type, 'implicit')),
   );
   if (candidates.length === 0) return NONE;
-  candidates = keepBest(candidates, (candidate) => countExact(candidate, given));
+  const choice = bestOf(candidates, given);
+  if (choice.kind === 'found') return choice;
+  // Unlike PostgreSQL: `trunc($1)` meant a number before there were addresses to truncate, and has to go on doing so.
+  const older = candidates.filter(({ argTypes }) =>
+    argTypes.every(({ name }) => name !== 'module'),
+  );
+  return bestOf(older, given);
+}
+
+function bestOf<T>(fitting: Candidate<T>[], given: readonly SqlType[]): Choice<T> {
+  let candidates = keepBest(fitting, (candidate) => countExact(candidate, given));
   candidates = keepBest(candidates, (candidate) => countPreferred(candidate, given));
   if (candidates.length > 1) candidates = resolveUnknowns(candidates, given);
   const [chosen] = candidates;

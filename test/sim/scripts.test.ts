@@ -27,9 +27,19 @@ function mayDefer(file: string): boolean {
   return hasBlocks && !ABOUT_LOCKS.has(file);
 }
 
+/** All run over many ranges. In one range each runs at one place, by its name, unless SIM_ALL_PLACES is set. */
+function runsAt(file: string, { at, isSplit, settings }: ClusterHostOptions): boolean {
+  if (isSplit === true) return true;
+  if (settings !== undefined) return mayDefer(file);
+  if (process.env['SIM_ALL_PLACES'] !== undefined) return true;
+  if (ABOUT_LOCKS.has(file)) return true;
+  // What is deferred runs at the leader already.
+  return at === (mayDefer(file) || file.length % 2 === 0 ? 'other' : 'leader');
+}
+
 describe.each(PLACES)('sql scripts %s', (_, options) => {
   for (const file of scripts.sort()) {
-    if (options.settings?.deferAfterWaits === 0 && !mayDefer(file)) continue;
+    if (!runsAt(file, options)) continue;
     it(file, async () => runGolden(path.join(DIR, file), await clusterHost(options)));
   }
 });

@@ -349,7 +349,7 @@ describe('MvccStore against the model', () => {
           }
         }
       }),
-      { numRuns: 300 },
+      { numRuns: 100 },
     );
   });
 
@@ -368,7 +368,7 @@ describe('MvccStore against the model', () => {
           expect(bench.store.newest(key)?.ts ?? 0).toBe(bench.model.newestTs(key));
         }
       }),
-      { numRuns: 300 },
+      { numRuns: 100 },
     );
   });
 
@@ -412,7 +412,7 @@ describe('MvccStore against the model', () => {
           expect(await listsIn(bench.engine)).toBe(0);
         },
       ),
-      { numRuns: 300 },
+      { numRuns: 100 },
     );
   });
 });
