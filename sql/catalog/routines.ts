@@ -87,6 +87,7 @@ export interface TriggerDescriptor {
   readonly constraint?:
     { readonly oid: number; readonly timing?: ConstraintTiming | undefined } | undefined;
   readonly comment?: string | undefined;
+  readonly constraintComment?: string | undefined;
 }
 
 /** The ids of its function, and of what its condition names. */

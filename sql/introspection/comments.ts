@@ -37,7 +37,10 @@ export function commentsOf(schema: SchemaSnapshot): readonly ObjectComment[] {
   }
   for (const each of [...schema.searchObjects, ...schema.routines])
     add(classOf(each), each.id, each.comment);
-  for (const { trigger } of schema.triggers) add(CLASS.trigger, trigger.oid, trigger.comment);
+  for (const { trigger } of schema.triggers) {
+    add(CLASS.trigger, trigger.oid, trigger.comment);
+    add(CLASS.constraint, trigger.constraint?.oid, trigger.constraintComment);
+  }
   for (const { id, comment } of schema.collations) add(CLASS.collation, id, comment);
   for (const { catalog, object, text } of schema.otherComments) add(catalog, object, text);
   return found;

@@ -6,6 +6,7 @@ import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
+import type { FunctionName } from './ast-roles.ts';
 
 const WITH_ARGUMENTS: ReadonlySet<string> = new Set([
   'aggregate',
@@ -15,7 +16,7 @@ const WITH_ARGUMENTS: ReadonlySet<string> = new Set([
 ]);
 /** Their names come before that of the relation that has them. */
 const ON_RELATION: ReadonlySet<string> = new Set(['constraint', 'policy', 'rule', 'trigger']);
-/** Named by more than names, which nobody needs here. */
+/** Named by more than names. */
 const OTHERS: ReadonlySet<string> = new Set([
   'cast',
   'large object',
@@ -60,7 +61,11 @@ const OBJECT_TYPES: ReadonlySet<string> = new Set([
 ]);
 const ARGUMENT_MODES: ReadonlySet<string> = new Set(['in', 'out', 'inout', 'variadic']);
 
+const DERIVED: ReadonlySet<string> = new Set(['cast', 'operator']);
+
 export abstract class CommentGrammar extends CopyGrammar {
+  protected abstract readonly routineTarget: Rule<FunctionName, [word: string]>;
+
   protected readonly comment: Rule<Statement> = this.RULE('comment', (): Statement => {
     const position = this.CONSUME(K.comment).startOffset;
     this.CONSUME(K.on);
@@ -102,11 +107,18 @@ export abstract class CommentGrammar extends CopyGrammar {
         GATE: () => WITH_ARGUMENTS.has(objectType),
         DEF: () => this.SUBRULE(this.argumentTypes),
       });
+      const derived = this.OPTION4({
+        GATE: () => DERIVED.has(objectType),
+        DEF: () => this.SUBRULE(this.routineTarget, { ARGS: [objectType] }),
+      });
       this.MANY1({
         GATE: () => OTHERS.has(objectType) && !this.isNext(K.is),
         DEF: () => this.CONSUME(T.AnyToken),
       });
-      return { objectType, name: name ?? [], on, args };
+      if (derived === undefined || this.RECORDING_PHASE)
+        return { objectType, name: name ?? [], on, args };
+      const parts = [derived.name.schema ?? [], derived.name.name].flat();
+      return { objectType, name: parts, on, args: derived.args };
     },
   );
 

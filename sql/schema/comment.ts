@@ -28,6 +28,8 @@ import { findRoutine } from './routines/named-routines.ts';
 import { replaceRoutine } from './routines/stored-routines.ts';
 import { commentOnTrigger } from './triggers/trigger-changes.ts';
 import { commentOnSearchObject } from './search-objects.ts';
+import { mustRoutine } from './routines/routine-changes.ts';
+import type { TriggerDescriptor } from '../catalog/routines.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const { objectType, name, position } = statement;
@@ -108,6 +110,13 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
         yield* keep(CLASS.function, yield* findFunction(editor, { ...statement, objectType }));
         return;
       }
+      yield* editor.mustOwn(own, { kind: own.word, name: own.name });
+      yield* replaceRoutine(editor, own, { comment: text });
+      return;
+    }
+    case 'operator':
+    case 'cast': {
+      const own = yield* mustRoutine(editor, objectType, { name: named, args: statement.args });
       yield* editor.mustOwn(own, { kind: own.word, name: own.name });
       yield* replaceRoutine(editor, own, { comment: text });
       return;
@@ -233,6 +242,14 @@ function withConstraintComment(
   comment: string | undefined,
 ): TableDescriptor {
   const builder = TableBuilder.change(table);
+  const isOfTrigger = ({ name: own, constraint }: TriggerDescriptor): boolean =>
+    own === name && constraint !== undefined;
+  if (table.triggers?.some(isOfTrigger) === true) {
+    builder.triggers = table.triggers.map((each) =>
+      isOfTrigger(each) ? { ...each, constraintComment: comment } : each,
+    );
+    return builder.finish();
+  }
   if (!builder.hasConstraint(name)) throw missing(`constraint "${name}" for table "${table.name}"`);
   const ofRows = <T extends { readonly name: string }>(each: T): T =>
     each.name === name ? { ...each, comment } : each;

@@ -30,6 +30,7 @@ import {
 } from './sql-type.ts';
 import type { SqlType, TypeName } from './sql-type.ts';
 import { moduleCast, moduleOf } from './modules/all-modules.ts';
+import { REGOPER, REGOPERATOR, REGPROC, REGPROCEDURE } from './sql-type.ts';
 
 export type CastContext = 'implicit' | 'assignment' | 'explicit';
 
@@ -228,6 +229,12 @@ function formatBare(type: SqlType): string {
     .replace(/^"bit"/, 'bit');
 }
 
+/** Two ways of showing one function, or one operator. */
+const NAME_AND_SIGNATURE = [
+  [REGPROC.oid, REGPROCEDURE.oid],
+  [REGOPER.oid, REGOPERATOR.oid],
+];
+
 /** The least context in which the types convert: 0 to 2, or 3 for never. */
 function neededRank(from: SqlType, to: SqlType): number {
   if (to.name === 'array' && isArrayType(from)) {
@@ -237,6 +244,7 @@ function neededRank(from: SqlType, to: SqlType): number {
   if (from.name === 'record' && to.name === 'record') return neededRankOfRows(from, to);
   // Names of relations may stand wherever relations are asked for.
   if (to.oid === REGCLASS.oid && (from.name === 'text' || from.name === 'varchar')) return 0;
+  if (NAME_AND_SIGNATURE.some((pair) => pair.includes(from.oid) && pair.includes(to.oid))) return 0;
   const listed = moduleCast(from, to);
   if (listed !== undefined) return RANK[listed.context];
   if (to.name === 'multirange' && to.subtype?.oid === from.oid) return 2;

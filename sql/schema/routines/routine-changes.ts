@@ -18,7 +18,7 @@ import { withOptions } from './routine-options.ts';
 import { removeRoutine, replaceRoutine, shownRoutine, twinOf } from './stored-routines.ts';
 import { holdersAsDependents } from '../type-dependents.ts';
 
-function* mustRoutine(
+export function* mustRoutine(
   editor: SchemaEditor,
   word: RoutineWord,
   target: FunctionName,

@@ -27,7 +27,12 @@ export function* passTriggers(
       ...trigger,
       oid: known?.oid ?? (yield* editor.newObjectId(builder.schema)),
       firing: (known ?? trigger).firing,
+      constraint: trigger.constraint && {
+        ...trigger.constraint,
+        oid: known?.constraint?.oid ?? (yield* editor.newObjectId(builder.schema)),
+      },
       comment: known?.comment,
+      constraintComment: known?.constraintComment,
       parentOid: trigger.oid,
     };
     triggers.push(copy);
