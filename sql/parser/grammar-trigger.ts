@@ -112,9 +112,8 @@ export abstract class TriggerGrammar extends RoleGrammar {
         this.CONSUME(K.from);
         this.SUBRULE(this.qualifiedName);
       });
-      const { deferrable, initiallyDeferred } = this.SUBRULE(this.attributes);
-      const isDeferred = initiallyDeferred === true;
-      return { isDeferrable: deferrable === true || isDeferred, isDeferred };
+      const { deferrable, initiallyDeferred: isDeferred } = this.SUBRULE(this.attributes);
+      return { isDeferrable: deferrable || isDeferred, isDeferred };
     },
   );
 

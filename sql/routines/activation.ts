@@ -143,7 +143,7 @@ export class Activation {
   ownElements(slot: number, elements: readonly Datum[]): Datum[] {
     const own = (this.#own ??= []);
     if (own[slot] !== elements) own[slot] = elements.slice();
-    return own[slot] as Datum[];
+    return own[slot];
   }
 
   /** Somebody may keep what these variables have, or all. */

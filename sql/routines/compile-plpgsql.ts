@@ -121,62 +121,82 @@ function compileStatement(compiler: Compiler, statement: PlStatement): void {
   code.place = `line ${statement.line} at ${titleOf(statement)}`;
   switch (statement.kind) {
     case 'block':
-      return compileBlock(compiler, statement);
+      compileBlock(compiler, statement);
+      break;
     case 'if':
-      return compileIf(compiler, statement);
+      compileIf(compiler, statement);
+      break;
     case 'case':
-      return compileCase(compiler, statement);
+      compileCase(compiler, statement);
+      break;
     case 'loop':
-      return compileLoop(compiler, statement);
+      compileLoop(compiler, statement);
+      break;
     case 'exit':
     case 'continue': {
       const to = must(compiler.labels.get(statement.label)?.[statement.kind]);
       const condition = statement.condition && compiler.expression(statement.condition);
-      return code.emit((activation) => {
+      code.emit((activation) => {
         if (condition?.holds(activation) !== false) activation.jump(to);
       });
+      break;
     }
     case 'return':
-      return compileReturn(compiler, statement.value);
+      compileReturn(compiler, statement.value);
+      break;
     default:
-      return compileCommand(compiler, statement);
+      compileCommand(compiler, statement);
   }
 }
 
 function compileCommand(compiler: Compiler, command: Command): void {
   switch (command.kind) {
     case 'assignment':
-      return compileAssignment(compiler, command, ownSlots(compiler.routine).spare);
+      compileAssignment(compiler, command, ownSlots(compiler.routine).spare);
+      break;
     case 'return next':
-      return compileReturnNext(compiler, command.value);
+      compileReturnNext(compiler, command.value);
+      break;
     case 'return query':
-      return compileReturnQuery(compiler, command.source);
+      compileReturnQuery(compiler, command.source);
+      break;
     case 'raise':
-      return compileRaise(compiler, command);
+      compileRaise(compiler, command);
+      break;
     case 'raise again':
-      return compileRaiseAgain(compiler);
+      compileRaiseAgain(compiler);
+      break;
     case 'assert':
-      return compileAssert(compiler, command);
+      compileAssert(compiler, command);
+      break;
     case 'diagnostics':
-      return compileDiagnostics(compiler, command);
+      compileDiagnostics(compiler, command);
+      break;
     case 'sql':
-      return compileSql(compiler, command);
+      compileSql(compiler, command);
+      break;
     case 'perform':
-      return compilePerform(compiler, command.sql);
+      compilePerform(compiler, command.sql);
+      break;
     case 'call':
-      return compileCall(compiler, command.sql);
+      compileCall(compiler, command.sql);
+      break;
     case 'open':
-      return compileOpen(compiler, command);
+      compileOpen(compiler, command);
+      break;
     case 'fetch':
-      return compileFetch(compiler, command);
+      compileFetch(compiler, command);
+      break;
     case 'close':
-      return compileClose(compiler, command);
+      compileClose(compiler, command);
+      break;
     case 'commit':
     case 'rollback':
-      return compileEnd(compiler, command);
+      compileEnd(compiler, command);
+      break;
     case 'null':
-      return undefined;
+      break;
     default:
-      return unreachable(command);
+      unreachable(command);
   }
 }

@@ -16,6 +16,7 @@ import type { Activation } from './activation.ts';
 import { isAlike, isAnyRecord } from './conversions.ts';
 import type { Held } from './host.ts';
 import { ROWS_OF } from '../binder/variables.ts';
+import { must } from '../../src/base/assert.ts';
 
 /** For other search paths, users, or types of records. */
 const VARIANTS_MAX = 8;
@@ -116,7 +117,7 @@ export class Site<T> {
     if (last?.typing === typing && last.epoch === host.epoch) return last.value;
     const known = this.#find(activation);
     if (known === undefined) host.waitFor(this.anew(activation));
-    const { value } = (known ?? (this.#variants[0] as Variant<T>)).held;
+    const { value } = must(known ?? this.#variants[0]).held;
     this.#last = { typing, epoch: host.epoch, value };
     return value;
   }
