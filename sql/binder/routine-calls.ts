@@ -93,8 +93,9 @@ function bindArguments(
   checkArgumentNames(ctx, written);
   const placed = known ?? written.args.map((arg) => binder.placed(arg));
   const given = placed.map(({ scalar }) => scalar.type);
+  const typeOfDefault = (sql: string): SqlType => bindDefault(binder, sql).scalar.type;
   const { call, places, isSpread, argTypes } = ctx.at(written.position, () =>
-    chooseRoutine(ctx, routines, written, { given, word }),
+    chooseRoutine(ctx, routines, written, { given, word, typeOfDefault }),
   );
   const { routine, types } = call;
   if (ctx.caller?.privileges('f', routine).includes('X') === false) {
@@ -115,12 +116,15 @@ function bindArguments(
   return { call: { ...call, types: collated }, args, places };
 }
 
+function bindDefault(binder: ExprBinder, sql: string): Placed {
+  const scope = new Scope().in('DEFAULT expressions');
+  return binder.within(scope, binder.ctx.inText(sql)).placed(parseExpression(sql));
+}
+
 function bindParameterDefault(binder: ExprBinder, sql: string, type: SqlType): Scalar {
   const ctx = binder.ctx.inText(sql);
   try {
-    const value = binder
-      .within(new Scope().in('DEFAULT expressions'), ctx)
-      .placed(parseExpression(sql));
+    const value = bindDefault(binder, sql);
     return (
       tryCoerce(ctx, value, type, 'assignment') ?? must(tryCoerce(ctx, value, type, 'explicit'))
     );

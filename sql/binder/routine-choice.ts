@@ -3,7 +3,7 @@ import { must } from '../../src/base/assert.ts';
 import { currentType } from '../catalog/row-types.ts';
 import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
 import { isInput, isOutput, isPolymorphic } from '../catalog/routines.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { DeclaredType } from '../functions/open-types.ts';
 import { closeResult } from '../functions/open-types.ts';
@@ -36,6 +36,12 @@ export interface ChosenRoutine extends Pick<Fit, 'places' | 'isSpread'> {
   readonly argTypes: readonly SqlType[];
 }
 
+interface Asked {
+  readonly given: readonly SqlType[];
+  readonly word: RoutineDescriptor['word'];
+  readonly typeOfDefault?: (sql: string) => SqlType;
+}
+
 const ELEMENTS: Readonly<Record<string, DeclaredType>> = {
   anyarray: 'anyelement',
   anycompatiblearray: 'anycompatible',
@@ -46,7 +52,7 @@ export function chooseRoutine(
   ctx: BindContext,
   routines: readonly RoutineDescriptor[],
   written: Written,
-  { given, word }: { readonly given: readonly SqlType[]; readonly word: RoutineDescriptor['word'] },
+  { given, word, typeOfDefault }: Asked,
 ): ChosenRoutine {
   const all = routines.flatMap((routine) => fitOf(ctx, routine, written, given.length) ?? []);
   const fits = all.filter((fit) => !all.some((other) => hides(other, fit, routines)));
@@ -63,14 +69,34 @@ export function chooseRoutine(
     throw noChoice(word === 'aggregate' ? 'function' : word, signature, choice.kind === 'none');
   const { routine, declared, places, isSpread } = choice.overload;
   if (routine.word !== word) throw wrongWord(word, signature);
+  // The default of a polymorphic parameter has a say in what the others are.
+  const left = routine.parameters.flatMap(({ type, defaultSql: sql }, at) => {
+    const isLeft = sql !== undefined && isPolymorphic(type) && !places.includes(at);
+    return isLeft && typeOfDefault
+      ? { declared: must(declared[at]), type: typeOfDefault(sql) }
+      : [];
+  });
+  const wanted = [...choice.overload.argTypes, ...left.map((each) => each.declared)];
+  const whole =
+    left.length === 0
+      ? choice
+      : chooseOverload([{ argTypes: wanted }], [...given, ...left.map(({ type }) => type)]);
+  if (whole.kind !== 'found') {
+    throw datatypeMismatch('arguments declared "anyelement" are not all alike');
+  }
   const close = (type: DeclaredType): SqlType =>
-    typeof type === 'string' ? closeResult(type, choice.declared, choice.argTypes) : type;
+    typeof type === 'string' ? closeResult(type, whole.declared, whole.argTypes) : type;
   const types = declared.map((type, i) => {
     const isAnyRow = typeof type !== 'string' && type.oid === RECORD.oid;
     return (isAnyRow ? choice.argTypes[places.indexOf(i)] : undefined) ?? close(type);
   });
   const result = rowOfOutputs(routine, types) ?? close(asDeclared(ctx, routine.result));
-  return { call: { routine, types, result }, places, isSpread, argTypes: choice.argTypes };
+  return {
+    call: { routine, types, result },
+    places,
+    isSpread,
+    argTypes: whole.argTypes.slice(0, given.length),
+  };
 }
 
 /** Whether one of them is a function that takes such arguments. */

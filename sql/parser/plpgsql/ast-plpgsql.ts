@@ -19,6 +19,8 @@ export interface Sql {
 export interface Body {
   readonly block: Block;
   readonly slotCount: number;
+  /** Of all its variables. */
+  readonly types: readonly DeclaredType[];
   /** What a name means that is a column and a variable. */
   readonly conflict: 'error' | 'use_variable' | 'use_column';
 }

@@ -9,7 +9,7 @@ import { parseStatements } from '../parse.ts';
 import { scan } from '../scanner.ts';
 import type { SqlToken } from '../tokens.ts';
 import * as T from '../tokens.ts';
-import type { Sql, Target } from './ast-plpgsql.ts';
+import type { DeclaredType, Sql, Target } from './ast-plpgsql.ts';
 import type { Names, Variable } from './names.ts';
 import { findVariable } from './names.ts';
 
@@ -26,6 +26,7 @@ export class BodyReader {
   readonly text: string;
   names: Names;
   slotCount: number;
+  readonly types: DeclaredType[] = [];
   readonly #tokens: readonly SqlToken[];
   #at = 0;
   #nesting = 0;

@@ -86,6 +86,12 @@ export function readScroll(reader: BodyReader): boolean | undefined {
 }
 
 function readType(reader: BodyReader): DeclaredType {
+  const type = readWrittenType(reader);
+  reader.types.push(type);
+  return type;
+}
+
+function readWrittenType(reader: BodyReader): DeclaredType {
   let length = 1;
   while (reader.word(length) === '.') length += 2;
   if (reader.word(length) === '%') {

@@ -59,7 +59,7 @@ class BodyParser {
     const block = this.#block(this.#labelName());
     reader.skip(';');
     if (!reader.isAtEnd) throw reader.syntaxError();
-    return { block, slotCount: reader.slotCount, conflict };
+    return { block, slotCount: reader.slotCount, types: reader.types, conflict };
   }
 
   #labelName(): string | undefined {

@@ -1,6 +1,7 @@
 /** CALL and DO, and the look at the body of a routine that has just been made. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
+import { bindDeclaredType } from '../../binder/declared-types.ts';
 import { ExpressionBinder } from '../../binder/expression-binder.ts';
 import { bindProcedureCall } from '../../binder/routine-calls.ts';
 import { rowOfOutputs } from '../../binder/routine-choice.ts';
@@ -13,6 +14,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Call, Do } from '../../parser/ast-routine.ts';
 import { anonymousCall } from '../../routines/anonymous.ts';
+import { bodyOf } from '../../routines/compile-plpgsql.ts';
 import { checkSqlFunction } from '../../routines/compile-sql-function.ts';
 import { activationOf, programOf } from '../../routines/programs.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
@@ -88,7 +90,7 @@ function* perform(
   return yield* ctx.routines.perform(call, yield* args(), mayCommit);
 }
 
-/** Its syntax; of one in SQL also its names and its result. `text`: of the statement that has made it. */
+/** Its syntax and the types of its variables; of one in SQL also its names and its result. `text`: of the statement that has made it. */
 export function* checkBody(
   ctx: SessionContext,
   routine: RoutineDescriptor,
@@ -98,6 +100,7 @@ export function* checkBody(
   const leave = ctx.settings.enter(routine, routine.settings, undefined);
   try {
     programOf(routine);
+    if (routine.language === 'plpgsql') yield* checkVariables(ctx, routine);
     const types = routine.parameters.map(({ type }) => type);
     if (routine.language !== 'sql' || types.some(isPolymorphic)) return;
     const call = { routine, types, result: rowOfOutputs(routine, types) ?? routine.result };
@@ -108,6 +111,22 @@ export function* checkBody(
     throw placedInBody(error, text, routine.body);
   } finally {
     leave();
+  }
+}
+
+/** Their types have to be there. */
+function* checkVariables(ctx: SessionContext, routine: RoutineDescriptor): Steps<void> {
+  const within = { text: '', parameterTypes: [], variables: undefined };
+  try {
+    yield* bindHeld(ctx, within, (bindCtx) => {
+      for (const type of bodyOf(routine).types) {
+        if (type.kind === 'variable') continue;
+        const written = type.kind === 'column' ? type.column : type.name;
+        bindDeclaredType(bindCtx, written, type.kind === 'row of');
+      }
+    });
+  } catch (error) {
+    throw error instanceof SqlError ? error.unplaced() : error;
   }
 }
 
