@@ -3,7 +3,8 @@
  * format version N (docs/operations.md): tables of all types, indexes, a sequence, deleted rows, splits, a checkpoint,
  * and a few changes after it, ended by kill -9. `format-N.txt` is what that program answered. `objects` is the same of a
  * schema with what catalogs have learnt to hold within version 2: enum types, views, foreign keys and others;
- * `privileges` has roles, what they own and may do, and citext.
+ * `privileges` has roles, what they own and may do, and citext; `applications` has a second database with routines,
+ * triggers, partitions, types of all kinds and GIN indexes.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -56,6 +57,19 @@ const PRIVILEGE_QUERIES = [
   'SELECT * FROM shop.cheap',
 ];
 
+const APPLICATION_QUERIES = [
+  'SELECT * FROM people ORDER BY id',
+  'SELECT * FROM values_of_all',
+  // By the GIN indexes.
+  "SELECT id FROM people WHERE words @@ to_tsquery('english', 'run') AND bio LIKE '%fast%'",
+  "SELECT id FROM people WHERE tags ? 'k' AND data @> '{\"a\": [1]}'",
+  'SELECT who, during FROM stays',
+  'SELECT tableoid::regclass, * FROM log ORDER BY at',
+  'SELECT tableoid::regclass, * FROM base WHERE twice(n) IN (2, 4) ORDER BY n',
+  'SELECT * FROM totals',
+  'SELECT * FROM felt',
+];
+
 let cluster: ProcessCluster | undefined;
 afterEach(() => cluster?.stop());
 
@@ -77,8 +91,8 @@ async function open(name: string): Promise<ProcessCluster> {
   });
 }
 
-async function answers(queries: readonly string[]): Promise<string> {
-  const client = await must(cluster).connect(1);
+async function answers(queries: readonly string[], database?: string): Promise<string> {
+  const client = await must(cluster).connect(1, undefined, database);
   const parts: string[] = [];
   for (const query of queries) parts.push(`${query}\n${await rowsOf(client, query)}\n`);
   client.close();
@@ -107,6 +121,19 @@ it('roles, and what they may do', async () => {
   await client.query('SET ROLE reader; SELECT id, name FROM shop.item');
   await expect(client.query('SELECT secret FROM shop.item')).rejects.toThrow('permission denied');
   await expect(client.query('DELETE FROM shop.cheap')).rejects.toThrow('for view cheap');
+  client.close();
+});
+
+it('what applications keep in a database of their own', async () => {
+  cluster = await open('applications');
+  const wanted = path.join(FIXTURES, 'applications.txt');
+  await expect(await answers(APPLICATION_QUERIES, 'app')).toMatchFileSnapshot(wanted);
+  const client = await cluster.connect(1, undefined, 'app');
+  expect(await rowsOf(client, "INSERT INTO log VALUES (2, 'new') RETURNING what")).toBe('NEW');
+  await expect(client.query("INSERT INTO stays VALUES (1, '[4,6)')")).rejects.toThrow('exclusion');
+  await expect(client.query('INSERT INTO base VALUES (50)')).rejects.toThrow('check constraint');
+  await expect(client.query('INSERT INTO base VALUES (2)')).rejects.toThrow('duplicate key');
+  await expect(client.query('UPDATE people SET s = 11')).rejects.toThrow('domain score');
   client.close();
 });
 

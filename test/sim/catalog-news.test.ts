@@ -72,6 +72,28 @@ describe('a sequence', () => {
   });
 });
 
+describe('a function', () => {
+  const bodies = (n: number): string => `
+    CREATE OR REPLACE FUNCTION called() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN ${n}; END';
+    CREATE OR REPLACE FUNCTION inlined() RETURNS int LANGUAGE sql AS 'SELECT ${n}';
+    CREATE OR REPLACE FUNCTION fired() RETURNS trigger LANGUAGE plpgsql
+    AS 'BEGIN NEW.n := ${n}; RETURN NEW; END'`;
+
+  it('runs its new body at a gateway that was cut off when it was replaced', async () => {
+    const uses = ['SELECT called()', 'SELECT inlined()', 'INSERT INTO f VALUES (0) RETURNING n'];
+    await at(0, `${bodies(1)}; CREATE TABLE f (n int)`);
+    await at(0, 'CREATE TRIGGER t BEFORE INSERT ON f FOR EACH ROW EXECUTE FUNCTION fired()');
+    for (const use of uses) expect(await around(use, 1)).toBe('1 1 1');
+    const { cluster, world, others } = setting;
+    const [one, two] = others;
+    cluster.net.cut(cluster.at(one).id, cluster.at(two).id);
+    await at((one - 1) as 0 | 1 | 2, bodies(2));
+    for (const use of uses) expect(await at((two - 1) as 0 | 1 | 2, use)).toMatch(/ 1 2$/);
+    cluster.net.heal();
+    await world.run(2000);
+  });
+});
+
 describe('a view', () => {
   it('is another one at all gateways when it is replaced, dropped or made again', async () => {
     await at(0, 'CREATE VIEW w AS SELECT 1 AS a');

@@ -301,13 +301,13 @@ export class ProcessCluster {
   }
 
   /** A client of the node; closed with the cluster at the latest. */
-  async connect(id: number, timeoutMs = WAIT_MAX_MS): Promise<WireClient> {
+  async connect(id: number, timeoutMs = WAIT_MAX_MS, database = 'quorate'): Promise<WireClient> {
     const { host, sqlPort: port } = this.node(id);
     const client = await WireClient.connect({
       ...this.login,
       host,
       port,
-      database: 'quorate',
+      database,
       timeoutMs,
     });
     this.#clients.add(client);
