@@ -38,6 +38,8 @@ interface TypedSequenceOptions {
 export abstract class CreateGrammar extends TuningGrammar {
   protected abstract readonly execute: Rule<Execute>;
   protected abstract readonly grant: Rule<Statement>;
+  protected abstract readonly routineStatement: Rule<Statement>;
+  protected abstract isRoutineSecond(): boolean;
 
   protected readonly create: Rule<Statement> = this.RULE('create', (): Statement => {
     const position = this.CONSUME(K.create).startOffset;
@@ -325,6 +327,7 @@ export abstract class CreateGrammar extends TuningGrammar {
         const first = this.LA(1);
         const outer = this.enter();
         const element = this.OR([
+          { GATE: () => this.isRoutineSecond(), ALT: () => this.SUBRULE(this.routineStatement) },
           { ALT: () => this.SUBRULE(this.create) },
           { ALT: () => this.SUBRULE(this.grant) },
         ]);
