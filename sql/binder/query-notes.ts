@@ -40,6 +40,7 @@ export class QueryNotes {
   readonly #types = new Map<number, MadeName>();
   readonly #routines = new Map<number, RoutineDescriptor>();
   readonly #configurations = new Map<number, ConfigurationDescriptor>();
+  readonly #called = new Map<object, RoutineDescriptor>();
   readonly #collations = new Map<number, Collation>();
   /** What is different in a node of the tree. */
   readonly #changes = new Map<unknown, object>();
@@ -76,6 +77,11 @@ export class QueryNotes {
   routine(call: object, routine: RoutineDescriptor): void {
     this.#routines.set(routine.id, routine);
     this.#changes.set(call, { schema: routine.schema });
+    this.#called.set(call, routine);
+  }
+
+  calledBy(call: object): RoutineDescriptor | undefined {
+    return this.#called.get(call);
   }
 
   /** `t.f` is kept as the call that it stands for. */

@@ -21,6 +21,7 @@ export const FOLD_CONTEXT: EvalContext = {
     isVisible: noSession,
     partitions: { key: noSession, bound: noSession, constraint: noSession, node: noSession },
     isTypeVisible: noSession,
+    isOperatorVisible: noSession,
     updatableEvents: noSession,
     isUpdatableColumn: noSession,
     shownSql: noSession,

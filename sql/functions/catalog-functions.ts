@@ -205,7 +205,8 @@ const COMMENTS: readonly FunctionEntry[] = [
 const VISIBILITY: readonly FunctionEntry[] = [
   asking('pg_table_is_visible', [OID], BOOL, (names, [table]) => names.isVisible(oid(table))),
   asking('pg_type_is_visible', [OID], BOOL, (names, [type]) => names.isTypeVisible(oid(type))),
-  ...['operator', 'opclass', 'opfamily', 'collation', 'conversion'].map((what) =>
+  asking('pg_operator_is_visible', [OID], BOOL, (names, [id]) => names.isOperatorVisible(oid(id))),
+  ...['opclass', 'opfamily', 'collation', 'conversion'].map((what) =>
     always(`pg_${what}_is_visible`, [OID], BOOL, true),
   ),
   ...['config', 'dict', 'parser', 'template'].map((what) =>

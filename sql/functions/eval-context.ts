@@ -85,6 +85,7 @@ export interface CatalogAnswers extends ObjectNames {
   /** Of a relation: whether its name alone leads to it. */
   isVisible(relation: number): boolean | null;
   isTypeVisible(type: number): boolean | null;
+  isOperatorVisible(operator: number): boolean | null;
   /** The commands that can change rows through it, as bits; 0 for what is not there. */
   updatableEvents(relation: number, byTriggers: boolean): number;
   isUpdatableColumn(relation: number, column: number, byTriggers: boolean): boolean;

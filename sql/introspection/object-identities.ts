@@ -3,7 +3,7 @@ import { SYSTEM_COLLATIONS } from '../catalog/collations.ts';
 import type { RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
 import { columnsByName, typeOf } from '../catalog/descriptors.ts';
 import { functionWithOid } from '../catalog/system/function-rows.ts';
-import { CLASS } from '../catalog/system/oids.ts';
+import { CLASS, classOf } from '../catalog/system/oids.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { writtenType } from '../catalog/type-names.ts';
 import type { ObjectAddress, ObjectIdentity } from '../functions/eval-context.ts';
@@ -13,6 +13,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import {
   REGCLASS,
   REGCOLLATION,
+  REGOPERATOR,
   REGPROCEDURE,
   REGTYPE,
   catalogNameOf,
@@ -28,6 +29,8 @@ import { indexesOf } from './table-parts.ts';
 import { madeName, namedPart } from '../types/made-types.ts';
 import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
 import { functionNameOf, ownFunction } from './routine-answers.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { inputTypes } from '../catalog/routines.ts';
 
 interface Named {
   readonly oid: number | undefined;
@@ -147,6 +150,18 @@ export function identify(
     }
     case CLASS.function:
       return ofFunction(schema, shown, object);
+    case CLASS.operator:
+    case CLASS.cast: {
+      const found = schema.descriptor(object);
+      const isThat = found?.kind === 'routine' && classOf(found) === catalog;
+      return isThat
+        ? ofDerived(
+            shown,
+            found,
+            inputTypes(found).map((type) => schema.today(type)),
+          )
+        : undefined;
+    }
     case CLASS.collation:
       return ofCollation(schema, shown, object);
     case CLASS.defaultAcl:
@@ -262,6 +277,30 @@ function ofFunction(
   const isAggregate = functionWithOid(oid)?.row.prokind === 'a';
   const kind = ownFunction(schema, oid)?.word ?? (isAggregate ? 'aggregate' : 'function');
   return { ...whole, kind, name: undefined, identity: `${whole.identity}(${args.join()})`, args };
+}
+
+/** An operator or cast of a user. */
+function ofDerived(
+  shown: ObjectNames,
+  routine: RoutineDescriptor,
+  types: readonly SqlType[],
+): ObjectIdentity {
+  const { id, word: kind, schema, name } = routine;
+  const args = types.map(fullTypeName);
+  if (kind === 'operator') {
+    const identity = `${quoteIdentifier(schema)}.${name}(${['NONE', ...args].slice(-2).join()})`;
+    const description = `operator ${shown.nameOf(REGOPERATOR.oid, id)}`;
+    return { kind, schema, name: undefined, identity, names: [schema, name], args, description };
+  }
+  const near = types.map((type) => shown.nameOf(REGTYPE.oid, typeOid(type)));
+  return {
+    ...UNNAMED,
+    kind,
+    identity: `(${args.join(' AS ')})`,
+    names: args.slice(0, 1),
+    args: args.slice(1),
+    description: `cast from ${near.join(' to ')}`,
+  };
 }
 
 function ofCollation(

@@ -18,6 +18,8 @@ import {
   REGCONFIG,
   REGDICTIONARY,
   REGNAMESPACE,
+  REGOPER,
+  REGOPERATOR,
   REGPROC,
   REGPROCEDURE,
   REGROLE,
@@ -52,6 +54,7 @@ import { SearchNames } from './search-names.ts';
 import { PartitionAnswers } from './partition-answers.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
 import { columnGroupText, columnGroupWith } from './statistics-rows.ts';
+import { OperatorNames } from './operator-names.ts';
 
 export interface Naming {
   nameOf(oid: number): string | undefined;
@@ -67,6 +70,7 @@ export class CatalogObjectNames implements CatalogAnswers {
   readonly search: SearchNames;
   readonly partitions: PartitionAnswers;
   readonly routines: RoutineAnswers;
+  readonly #operators: OperatorNames;
   readonly #user: AskingUser;
 
   /** `searchPath`: schemas that names without one are looked for in. */
@@ -78,11 +82,14 @@ export class CatalogObjectNames implements CatalogAnswers {
     this.#path = searchPath.includes('pg_catalog') ? searchPath : ['pg_catalog', ...searchPath];
     this.search = new SearchNames(schema, this.#path);
     this.routines = new RoutineAnswers(schema, this.#path, this);
+    this.#operators = new OperatorNames(schema, this.#path, this);
     this.#namings = new Map([
       [REGCLASS.oid, this.#relations()],
       [REGTYPE.oid, this.#types()],
       [REGPROC.oid, this.routines.byName],
       [REGPROCEDURE.oid, this.routines.bySignature],
+      [REGOPER.oid, this.#operators.naming(false)],
+      [REGOPERATOR.oid, this.#operators.naming(true)],
       [REGNAMESPACE.oid, this.#schemas()],
       [REGROLE.oid, this.#roles()],
       [REGCOLLATION.oid, this.#collations()],
@@ -146,6 +153,10 @@ export class CatalogObjectNames implements CatalogAnswers {
     const made = madeName(namedPart(type));
     const found = made && this.#typeNamed(undefined, made.name);
     return found !== undefined && typeOid(found) === made?.oid;
+  }
+
+  isOperatorVisible(oid: number): boolean | null {
+    return this.#operators.isVisible(oid);
   }
 
   updatableEvents(oid: number, byTriggers: boolean): number {

@@ -22,7 +22,7 @@ import { standardBodyOf } from './standard-bodies.ts';
 import { triggerText } from './trigger-texts.ts';
 
 /** What tells a function from others. */
-export interface FunctionName {
+interface FunctionName {
   readonly oid: number;
   readonly schema: string;
   readonly name: string;
@@ -168,7 +168,7 @@ export class RoutineAnswers implements RoutineHooks {
   }
 
   #shownDefault(parameter: RoutineParameter): string | null {
-    const sql = shownParameterDefault(parameter);
+    const sql = shownParameterDefault(this.#schema, parameter);
     return sql === undefined ? null : this.#names.shownSql(sql);
   }
 

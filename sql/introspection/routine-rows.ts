@@ -41,7 +41,7 @@ export function* routineRows(schema: SchemaSnapshot): Iterable<SystemRow> {
       provolatile: routine.volatility.charAt(0),
       proparallel: routine.parallel.charAt(0),
       prorettype: typeOid(routine.result),
-      ...parameterColumns(routine),
+      ...parameterColumns(schema, routine),
       prosrc: aggregate === undefined ? (isStandard ? '' : routine.body) : 'aggregate_dummy',
       prosqlbody: isStandard ? routine.body : undefined,
       proconfig: settings.length === 0 ? undefined : settings.map((each) => each.join('=')),
@@ -49,11 +49,11 @@ export function* routineRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   }
 }
 
-function parameterColumns(routine: RoutineDescriptor): SystemRow {
+function parameterColumns(schema: SchemaSnapshot, routine: RoutineDescriptor): SystemRow {
   const { parameters } = routine;
   const inputs = inputTypes(routine).map(typeOid);
   const variadic = parameters.find(({ mode }) => mode === 'variadic');
-  const defaults = parameters.flatMap((each) => shownParameterDefault(each) ?? []);
+  const defaults = parameters.flatMap((each) => shownParameterDefault(schema, each) ?? []);
   const hasModes = parameters.some(({ mode }) => mode !== 'in');
   const hasNames = parameters.some(({ name }) => name !== undefined);
   return {

@@ -28,6 +28,7 @@ import type { SearchDescriptor } from '../catalog/search-objects.ts';
 import { isSearchObject } from '../catalog/search-objects.ts';
 import type { RoutineDescriptor, TriggerDescriptor } from '../catalog/routines.ts';
 import { CLASS, classOf } from '../catalog/system/oids.ts';
+import { typeOid } from '../types/sql-type.ts';
 
 /** A row of pg_class to be: an index is one too. */
 export type Relation = RelationDescriptor | TableIndex;
@@ -148,6 +149,11 @@ export class SchemaSnapshot {
   /** The type of an OID, where that is not one of those that are always there. */
   type(oid: number): SqlType | undefined {
     return typeOrArray(this.descriptor(enumOidOf(oid)), oid);
+  }
+
+  /** A routine keeps its types by the names that they had then. */
+  today(type: SqlType): SqlType {
+    return this.type(typeOid(type)) ?? type;
   }
 
   typeNamed(schema: string, name: string): SqlType | undefined {

@@ -10,6 +10,7 @@ import { shownExpression } from '../parser/print-pretty.ts';
 import type { DomainCheck } from '../types/made-types.ts';
 import { withoutDomain } from '../types/sql-type.ts';
 import type { RoutineParameter } from '../catalog/routines.ts';
+import type { SchemaSnapshot } from './schema-snapshot.ts';
 
 const columns = new Map<string, ReadonlySet<string>>();
 const COLUMNS_MAX = 10_000;
@@ -45,7 +46,11 @@ export function shownDefaultSql(sql: string, type: SqlType): string {
 }
 
 /** Undefined: it has none. */
-export function shownParameterDefault({ defaultSql, type }: RoutineParameter): string | undefined {
+export function shownParameterDefault(
+  schema: SchemaSnapshot,
+  { defaultSql, type: then }: RoutineParameter,
+): string | undefined {
+  const type = schema.today(then);
   if (defaultSql === 'NULL') return `NULL::${writtenType(type)}`;
   return defaultSql === undefined ? undefined : shownDefaultSql(defaultSql, type);
 }

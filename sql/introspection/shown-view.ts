@@ -1,6 +1,5 @@
 /** The query of a view by the names that what it reads has today, so that it can be made again from its text. */
-import type { FunctionCall, Query, TableAlias, TableRef } from '../parser/ast.ts';
-import { parseStatements } from '../parser/parse.ts';
+import type { Expr, FunctionCall, TableAlias, TableRef, TypeName } from '../parser/ast.ts';
 import { printQuery } from '../parser/print.ts';
 import type {
   Descriptor,
@@ -8,40 +7,101 @@ import type {
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { asRelation, columnsByName } from '../catalog/descriptors.ts';
+import { asRelation, columnsByName, typeKeyName } from '../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { isInput, routineKeyName } from '../catalog/routines.ts';
+import { QueryNotes } from '../binder/query-notes.ts';
+import { Scope } from '../binder/scope.ts';
+import { NamesThen, queryOf } from '../binder/views.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import { SYSTEM_ONLY } from '../catalog/collations.ts';
+import { systemRelationInPath } from '../catalog/system/system-table.ts';
+import { NO_TYPES } from '../catalog/type-names.ts';
+import { contextIn } from '../compile/row-expressions.ts';
 
 type Find = (id: number) => Descriptor | undefined;
+
+/** What names a function or an operator. */
+type Call = FunctionCall | Extract<Expr, { readonly operator: string; readonly schema: unknown }>;
+type RoutineOf = (call: Call) => RoutineDescriptor | undefined;
 
 export function shownView(view: ViewDescriptor, find: Find): string {
   const { uses = [] } = view;
   if (uses.every((use) => isSame(use, find(use.relationId)))) return view.sql;
-  const [parsed] = parseStatements(view.sql);
-  return printQuery(withNamesOfToday(parsed?.statement, uses, find) as Query);
+  return printQuery(withNamesOfToday(queryOf(view), uses, find, boundCalls(view, find)));
 }
 
-/** What the catalog keeps of a text, with the names that the relations and functions in it have today. */
-export function withNamesOfToday<T>(node: T, uses: readonly ViewUse[], find: Find): T {
-  return rewritten(node, (part) => {
-    if (part.kind === 'function call') return callOfToday(part, uses, find);
-    const { schema, name } = part.name;
-    const use = uses.find((each) => each.schema === schema && each.name === name);
-    const now = use && asRelation(find(use.relationId));
-    return use === undefined || now === undefined ? part : withNamesThen(part, use, now);
-  }) as T;
+/** The query is bound only if its names do not say what it calls. */
+function boundCalls(view: ViewDescriptor, find: Find): RoutineOf {
+  let notes: QueryNotes | undefined;
+  return (call) => {
+    if (notes === undefined) {
+      notes = new QueryNotes();
+      const now: CatalogNames = {
+        relation: (schema, name) => systemRelationInPath([], schema, name),
+        byId: find,
+        type: NO_TYPES,
+        collation: SYSTEM_ONLY,
+      };
+      const ctx = contextIn(view.sql, new NamesThen(now, view.uses ?? []), notes);
+      ctx.bindQuery(queryOf(view), new Scope());
+    }
+    return notes.calledBy(call);
+  };
 }
 
-/** Several that had one name are told apart by how many arguments they take. */
-function callOfToday(call: FunctionCall, uses: readonly ViewUse[], find: Find): FunctionCall {
-  const routines = uses
-    .filter(({ schema, name }) => schema === call.schema && name === routineKeyName(call.name))
-    .map(({ relationId }) => find(relationId))
-    .filter((each) => each?.kind === 'routine');
+/**
+ * What the catalog keeps of a text, with the names that its relations, types, functions and operators have today.
+ * `routineOf` tells those apart that had one name and have several now; without it the number of arguments does.
+ */
+export function withNamesOfToday<T>(
+  node: T,
+  uses: readonly ViewUse[],
+  find: Find,
+  routineOf?: RoutineOf,
+): T {
+  const usesOf = (schema: string | undefined, key: string): ViewUse[] =>
+    uses.filter((each) => each.schema === schema && each.name === key);
+  const changesOf = (part: Expr | TableRef | TypeName): object | undefined => {
+    if (!('kind' in part)) {
+      const [use] = 'arrayDimensions' in part ? usesOf(part.schema, typeKeyName(part.name)) : [];
+      const now = use && find(use.relationId);
+      return now && 'schema' in now ? { schema: now.schema, name: now.name } : undefined;
+    }
+    if (part.kind === 'table ref') {
+      const [use] = usesOf(part.name.schema, part.name.name);
+      const now = use && asRelation(find(use.relationId));
+      return now && withNamesThen(part, use, now);
+    }
+    if (!('schema' in part) || !(part.kind === 'function call' || 'operator' in part))
+      return undefined;
+    const named = usesOf(
+      part.schema,
+      routineKeyName('operator' in part ? part.operator : part.name),
+    );
+    const routines = named.map(({ relationId }) => find(relationId));
+    const now = chosenBy(
+      part,
+      routines.filter((each) => each?.kind === 'routine'),
+      routineOf,
+    );
+    return now && { schema: now.schema, ...(part.kind === 'function call' && { name: now.name }) };
+  };
+  return rewritten(node, changesOf) as T;
+}
+
+function chosenBy(
+  call: Call,
+  routines: readonly RoutineDescriptor[],
+  routineOf: RoutineOf | undefined,
+): RoutineDescriptor | undefined {
+  const [first] = routines;
+  if (routines.every(({ schema, name }) => schema === first?.schema && name === first.name))
+    return first;
+  const count = call.kind === 'function call' ? call.args.length : call.kind === 'unary' ? 1 : 2;
   const fits = ({ parameters }: RoutineDescriptor): boolean =>
-    parameters.filter(isInput).length === call.args.length;
-  const now = routines.find(fits) ?? routines[0];
-  return now === undefined ? call : { ...call, schema: now.schema, name: now.name };
+    parameters.filter(isInput).length === count;
+  return routineOf?.(call) ?? routines.find(fits) ?? first;
 }
 
 function isSame(use: ViewUse, found: Descriptor | undefined): boolean {
@@ -52,7 +112,11 @@ function isSame(use: ViewUse, found: Descriptor | undefined): boolean {
 }
 
 /** The relation by its name of today, under an alias and with the columns that the query knows. */
-function withNamesThen(item: TableRef, use: ViewUse, now: RelationDescriptor): TableRef {
+function withNamesThen(
+  item: TableRef,
+  use: ViewUse,
+  now: RelationDescriptor,
+): Pick<TableRef, 'name' | 'alias'> {
   const { alias, position } = item;
   const names = new Map(
     use.columns.map(({ id, name }, i) => [id, alias?.columns[i] ?? name] as const),
@@ -74,13 +138,15 @@ function withNamesThen(item: TableRef, use: ViewUse, now: RelationDescriptor): T
   };
   const isPlain = !isRenamed && as.name === now.name;
   const name = { ...item.name, schema: now.schema, name: now.name };
-  return { ...item, name, alias: isPlain ? undefined : as };
+  return { name, alias: isPlain ? undefined : as };
 }
 
-function rewritten(node: unknown, change: (part: TableRef | FunctionCall) => unknown): unknown {
-  if (Array.isArray(node)) return node.map((each: unknown) => rewritten(each, change));
+function rewritten(
+  node: unknown,
+  changesOf: (part: Expr | TableRef | TypeName) => object | undefined,
+): unknown {
+  if (Array.isArray(node)) return node.map((each: unknown) => rewritten(each, changesOf));
   if (typeof node !== 'object' || node === null) return node;
-  const entries = Object.entries(node).map(([key, value]) => [key, rewritten(value, change)]);
-  const copy = Object.fromEntries(entries) as TableRef | FunctionCall | { kind?: undefined };
-  return copy.kind === 'table ref' || copy.kind === 'function call' ? change(copy) : copy;
+  const entries = Object.entries(node).map(([key, value]) => [key, rewritten(value, changesOf)]);
+  return { ...Object.fromEntries(entries), ...changesOf(node as Expr) } as unknown;
 }
