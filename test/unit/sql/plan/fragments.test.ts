@@ -23,7 +23,7 @@ it('the states of aggregates have these fields', () => {
       "low,high,count: int2,int4,int8",
       "high,low,lowScale,count: numeric",
       "sum,count: interval",
-      "value: int2,int4,int8,oid",
+      "value: module,int2,int4,int8",
       "count,sum,squares: int2,int4,int8,numeric",
     ]
   `);
