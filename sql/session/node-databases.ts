@@ -95,7 +95,9 @@ export class NodeDatabases implements KnownDatabases {
     if (roles.version > before.version) {
       this.#roles = roles;
       this.#endChanged(before, roles);
-      this.first.statementCounts.turn(databasesOf(roles).some((each) => each.countsStatements === true));
+      this.first.statementCounts.turn(
+        databasesOf(roles).some((each) => each.countsStatements === true),
+      );
       for (const cache of this.caches()) cache.put(roles);
     }
     for (const session of this.first.sessions.values()) {

@@ -37,7 +37,10 @@ interface SignalRequest {
   readonly isSuperuser: boolean;
 }
 
-type Question = { readonly kind: 'sessions' | 'statements' } | { readonly kind: 'reset statements'; readonly place: CountedPlace } | ({ readonly kind: 'signal' } & SignalRequest);
+type Question =
+  | { readonly kind: 'sessions' | 'statements' }
+  | { readonly kind: 'reset statements'; readonly place: CountedPlace }
+  | ({ readonly kind: 'signal' } & SignalRequest);
 
 export type SignalResult = 'sent' | 'refused' | 'superuser' | 'nobody';
 

@@ -96,4 +96,3 @@ export function withDatabase(roles: RolesDescriptor, changed: Database): RolesDe
   const databases = databasesOf(roles).map((each) => (each.oid === changed.oid ? changed : each));
   return { ...roles, databases };
 }
-

@@ -69,7 +69,11 @@ export class PipelinedPoints {
   }
 
   /** They share the time. */
-  #count(statements: readonly BoundStatement[], outcomes: readonly PipelineOutcome[], ms: number): void {
+  #count(
+    statements: readonly BoundStatement[],
+    outcomes: readonly PipelineOutcome[],
+    ms: number,
+  ): void {
     for (const [i, outcome] of outcomes.entries()) {
       const text = this.#ctx.prepared.get(must(statements[i]).statement)?.text;
       if (text === undefined || outcome === undefined || !('tag' in outcome)) continue;
