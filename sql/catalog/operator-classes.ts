@@ -34,26 +34,29 @@ export interface OperatorClass {
 }
 
 /** What classes are for, with the OID of the type; 0: it has that of its extension. */
+// prettier-ignore
 export const CLASS_TYPES = {
-  ...{ bool: 16, bytea: 17, char: 18, name: 19, int8: 20, int2: 21, int4: 23, text: 25, oid: 26 },
-  ...{ oidvector: 30, point: 600, box: 603, poly: 604, float4: 700, float8: 701, circle: 718 },
-  ...{ macaddr8: 774, money: 790, macaddr: 829, inet: 869, bpchar: 1042, date: 1082, time: 1083 },
-  ...{ timestamp: 1114, timestamptz: 1184, interval: 1186, timetz: 1266, bit: 1560, varbit: 1562 },
-  ...{ numeric: 1700, record: 2249, array: 2277, uuid: 2950, enum: 3500, tsvector: 3614 },
-  ...{ tsquery: 3615, jsonb: 3802, range: 3831, multirange: 4537, citext: 0, hstore: 0 },
+  bool: 16, bytea: 17, char: 18, name: 19, int8: 20, int2: 21, int4: 23, text: 25, oid: 26,
+  oidvector: 30, point: 600, box: 603, poly: 604, float4: 700, float8: 701, circle: 718,
+  macaddr8: 774, money: 790, macaddr: 829, inet: 869, bpchar: 1042, date: 1082, time: 1083,
+  timestamp: 1114, timestamptz: 1184, interval: 1186, timetz: 1266, bit: 1560, varbit: 1562,
+  numeric: 1700, record: 2249, array: 2277, uuid: 2950, enum: 3500, tsvector: 3614,
+  tsquery: 3615, jsonb: 3802, range: 3831, multirange: 4537, citext: 0, hstore: 0,
 } as const;
 
 type ClassType = keyof typeof CLASS_TYPES;
 
+// prettier-ignore
 const SCALARS: readonly ClassType[] = [
-  ...(['bit', 'bpchar', 'bytea', 'date', 'float4', 'float8', 'inet', 'int2', 'int4'] as const),
-  ...(['int8', 'interval', 'macaddr', 'macaddr8', 'numeric', 'oid', 'text', 'time'] as const),
-  ...(['timestamp', 'timestamptz', 'timetz', 'uuid', 'varbit'] as const),
+  'bit', 'bpchar', 'bytea', 'date', 'float4', 'float8', 'inet', 'int2', 'int4',
+  'int8', 'interval', 'macaddr', 'macaddr8', 'numeric', 'oid', 'text', 'time',
+  'timestamp', 'timestamptz', 'timetz', 'uuid', 'varbit',
 ];
+// prettier-ignore
 const ORDERED: readonly ClassType[] = [
   ...SCALARS,
-  ...(['array', 'bool', 'char', 'citext', 'enum', 'hstore', 'jsonb', 'money'] as const),
-  ...(['multirange', 'name', 'oidvector', 'range', 'record'] as const),
+  'array', 'bool', 'char', 'citext', 'enum', 'hstore', 'jsonb', 'money',
+  'multirange', 'name', 'oidvector', 'range', 'record',
 ];
 const OTHER_NAMES: Partial<Record<ClassType, string>> = { money: 'cash', varbit: 'vbit' };
 

@@ -114,7 +114,6 @@ export type RowWriter = Pick<
   | 'approver'
   | 'failedRow'
   | 'completed'
-  | 'codecAt'
   | 'keyOf'
   | 'rowOf'
   | 'checkRow'
@@ -123,7 +122,10 @@ export type RowWriter = Pick<
   | 'insertChecked'
   | 'update'
   | 'remove'
->;
+> & {
+  /** Of the table that has the row with this key. */
+  codecAt(key: Key): TableCodec;
+};
 
 export class TableWriter {
   readonly table: TableDescriptor;
@@ -147,8 +149,7 @@ export class TableWriter {
     return this.codec.withGenerated(row);
   }
 
-  /** Of the table that has the row with this key. */
-  codecAt(_key: Key): TableCodec {
+  codecAt(): TableCodec {
     return this.codec;
   }
 

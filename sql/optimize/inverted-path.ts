@@ -144,9 +144,10 @@ interface KeyedColumn {
 }
 
 /** By operator, the one that says the same of its operands the other way round. */
+// prettier-ignore
 const TURNED: Readonly<Record<string, string>> = {
-  ...{ '=': '=', '&&': '&&', '@@': '@@', '@@@': '@@@', '%': '%', '@>': '<@', '<@': '@>' },
-  ...{ '<%': '%>', '%>': '<%', '<<%': '%>>', '%>>': '<<%' },
+  '=': '=', '&&': '&&', '@@': '@@', '@@@': '@@@', '%': '%', '@>': '<@', '<@': '@>',
+  '<%': '%>', '%>': '<%', '<<%': '%>>', '%>>': '<<%',
 };
 
 function keysFor(

@@ -21,9 +21,10 @@ export function indexesIn(
 }
 
 /** What says nothing of what an index or a foreign key does. */
+// prettier-ignore
 const BESIDES: ReadonlySet<string> = new Set([
-  ...['id', 'oid', 'name', 'comment', 'constraintOid', 'constraintComment', 'parentOid'],
-  ...['isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts'],
+  'id', 'oid', 'name', 'comment', 'constraintOid', 'constraintComment', 'parentOid',
+  'isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts',
 ]);
 
 /** The same text for those that do the same. Columns are known by their names. */

@@ -14,9 +14,10 @@ import { tokensOf } from './tokens.ts';
 /** Their parts follow them. */
 const WHOLES: readonly TokenKind[] = ['url', 'numhword', 'asciihword', 'hword'];
 const NO_WORDS: ReadonlySet<TokenKind> = new Set([...WHOLES, 'blank', 'tag']);
+// prettier-ignore
 const NO_ENDS: ReadonlySet<TokenKind> = new Set([
   ...NO_WORDS,
-  ...(['sfloat', 'version', 'float', 'int', 'uint', 'protocol', 'entity'] as const),
+  'sfloat', 'version', 'float', 'int', 'uint', 'protocol', 'entity',
 ]);
 
 interface Piece extends Token {
