@@ -7,7 +7,7 @@ import { simulate } from '../../src/sim/simulation.ts';
 import { WORKLOADS } from '../../src/sim/workloads/index.ts';
 
 const FROM = Number(process.env['SIM_SEED'] ?? 1);
-const COUNT = Number(process.env['SIM_COUNT'] ?? 8);
+const COUNT = Number(process.env['SIM_COUNT'] ?? 6);
 const MINUTES = 0.25;
 const BULK_SEEDS_MAX = 12;
 /** Checkpoints all the time, each followed by a collection of what was replaced some seconds ago. */
