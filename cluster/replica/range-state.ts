@@ -13,7 +13,7 @@ import { ChurnMap } from '../../src/base/churn-map.ts';
 import { assert } from '../../src/base/assert.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import type { AttemptId, RangeId } from '../../src/base/ids.ts';
-import { nodeId, rangeId, attemptTime } from '../../src/base/ids.ts';
+import { rangeId, attemptTime } from '../../src/base/ids.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
@@ -21,6 +21,7 @@ import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TICKS_PER_MS, TS_ZERO, addMs, maxTimestamp } from '../../src/base/timestamp.ts';
 import type { VersionRecord } from '../../storage/mvcc/mvcc-types.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
+import { readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
 import { ClosedTime } from './closed-time.ts';
 import type { PrepareCommand } from './command.ts';
 import { decodePrepare, decodeSpans, encodePrepare, encodeSpans } from './command.ts';
@@ -231,8 +232,7 @@ export function encodeDescriptor(out: ByteWriter, descriptor: RangeDescriptor): 
   out.varint(descriptor.rangeId);
   out.varint(descriptor.generation);
   encodeSpans(out, [descriptor]);
-  out.varint(descriptor.replicas.length);
-  for (const replica of descriptor.replicas) out.varint(replica);
+  writeReplicaSet(out, descriptor);
 }
 
 export function decodeDescriptor(reader: ByteReader): RangeDescriptor {
@@ -240,6 +240,5 @@ export function decodeDescriptor(reader: ByteReader): RangeDescriptor {
   const generation = reader.varint();
   const span = decodeSpans(reader)[0];
   assert(span !== undefined, 'descriptor without span');
-  const replicas = Array.from({ length: reader.varint() }, () => nodeId(reader.varint()));
-  return { rangeId: id, generation, start: span.start, end: span.end, replicas };
+  return { rangeId: id, generation, start: span.start, end: span.end, ...readReplicaSet(reader) };
 }

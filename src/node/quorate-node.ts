@@ -25,6 +25,7 @@ import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { LoginHost } from '../pgwire/login/client-login.ts';
 import { SqlServer } from '../pgwire/server.ts';
 import type { SessionFactory } from '../../sql/session/session-api.ts';
+import { acceptorsOf } from '../../cluster/clock/acceptors.ts';
 import { ClockCeiling } from '../../cluster/clock/clock-ceiling.ts';
 import { ClockGuard } from '../../cluster/clock/clock-guard.ts';
 import { Hlc } from '../../cluster/clock/hlc.ts';
@@ -33,6 +34,7 @@ import { QuorumClock } from '../../cluster/clock/quorum-clock.ts';
 import { SuspendWatch } from '../../cluster/clock/suspend-watch.ts';
 import { ROUND_CODEC } from '../../cluster/clock/round-codec.ts';
 import type { RangeDescriptor } from '../../cluster/protocol/range-descriptor.ts';
+import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';
 import { RANGE_CODEC } from '../../cluster/protocol/range-codec.ts';
 import { RangeRouter } from '../../cluster/gateway/routing/range-router.ts';
 import { RangeSender, waitsForLocks } from '../../cluster/gateway/routing/range-sender.ts';
@@ -72,7 +74,6 @@ import type { MemberRecord } from './member-record.ts';
 import { openRecord } from './member-record.ts';
 import { Membership } from './membership.ts';
 import { statusOf } from './node-status.ts';
-import { acceptorsOf } from './placement.ts';
 import { Rebuild } from './rebuild.ts';
 import { txnMemoryOf } from './memory-shares.ts';
 import { limitsOf, withDefaults } from './session-defaults.ts';
@@ -608,6 +609,6 @@ function bootstrapRange(config: NodeConfig): RangeDescriptor {
     generation: 0,
     start: KEY_MIN,
     end: KEY_MAX,
-    replicas: config.members.map((member) => nodeId(member.id)),
+    ...firstReplicas(config.members.map((member) => nodeId(member.id))),
   };
 }

@@ -4,7 +4,7 @@
  * plus what a wall clock is believed beyond it, plus what ceilings and restarts add.
  */
 import { TICKS_PER_MS, addMs, timestampOfUnixMs } from '../base/timestamp.ts';
-import { acceptorsOf } from '../node/placement.ts';
+import { acceptorsOf } from '../../cluster/clock/acceptors.ts';
 import type { EmbeddedCluster } from './cluster.ts';
 import { Violation } from './workload.ts';
 import type { SimWorld } from './world.ts';

@@ -20,6 +20,7 @@ import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Env, Logger } from '../../src/env/env.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
+import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';
 
 const silent: Logger = {
   debug: () => undefined,
@@ -81,7 +82,7 @@ export class ReplicaBench {
       generation: 0,
       start,
       end: KEY_MAX,
-      replicas: [this.self],
+      ...firstReplicas([this.self]),
     };
     this.replica = new Replica(
       {

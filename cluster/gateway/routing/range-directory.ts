@@ -1,6 +1,6 @@
 /**
  * What a gateway believes of the ranges: descriptors in key order, covering the whole key space without gaps. Of two that
- * overlap the higher generation wins. Where nothing is known there is a guess, of generation 0.
+ * overlap the newer one wins. Where nothing is known there is a guess, of generation 0.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
@@ -8,13 +8,20 @@ import { rangeId } from '../../../src/base/ids.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import { firstReplicas, isNewer } from '../../protocol/range-descriptor.ts';
 
 export class RangeDirectory {
   #descriptors: RangeDescriptor[];
 
   constructor(replicas: readonly NodeId[]) {
     this.#descriptors = [
-      { rangeId: rangeId(1), generation: 0, start: KEY_MIN, end: KEY_MAX, replicas },
+      {
+        rangeId: rangeId(1),
+        generation: 0,
+        start: KEY_MIN,
+        end: KEY_MAX,
+        ...firstReplicas(replicas),
+      },
     ];
   }
 
@@ -61,7 +68,7 @@ export class RangeDirectory {
       const first = this.#indexOf(descriptor.start);
       const end = this.#endOf(descriptor, first);
       const overlapping = this.#descriptors.slice(first, end);
-      if (overlapping.some((known) => known.generation >= descriptor.generation)) continue;
+      if (overlapping.some((known) => !isNewer(descriptor, known))) continue;
       this.#descriptors.splice(first, end - first, ...replaced(overlapping, descriptor));
       hasChanged = true;
     }
@@ -89,7 +96,7 @@ export class RangeDirectory {
 
 /** What stuck out on either side is not known any more. */
 function replaced(old: readonly RangeDescriptor[], by: RangeDescriptor): RangeDescriptor[] {
-  const guess = { rangeId: by.rangeId, generation: 0, replicas: by.replicas };
+  const guess = { rangeId: by.rangeId, generation: 0, ...firstReplicas(by.replicas) };
   const { start } = must(old[0]);
   const { end } = must(old.at(-1));
   const found = [by];

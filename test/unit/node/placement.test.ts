@@ -1,6 +1,7 @@
 /** What a cluster loses with a host. */
 import { describe, expect, it } from 'vitest';
-import { acceptorsOf, hostWarnings } from '../../../src/node/placement.ts';
+import { acceptorsOf } from '../../../cluster/clock/acceptors.ts';
+import { hostWarnings } from '../../../src/node/placement.ts';
 
 /** One letter a member, the host it is on. */
 function warnings(hosts: string): readonly string[] {

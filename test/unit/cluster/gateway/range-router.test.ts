@@ -5,6 +5,7 @@ import type { NodeId } from '../../../../src/base/ids.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
 import type { RangeDescriptor } from '../../../../cluster/protocol/range-descriptor.ts';
+import { firstReplicas } from '../../../../cluster/protocol/range-descriptor.ts';
 import { RangeRouter } from '../../../../cluster/gateway/routing/range-router.ts';
 import type { RangeSender } from '../../../../cluster/gateway/routing/range-sender.ts';
 import type { RangeReply } from '../../../../cluster/protocol/requests.ts';
@@ -13,8 +14,8 @@ import { SimClock, SimProcess, SimWorld } from '../../../../src/sim/world.ts';
 const MEMBERS = [nodeId(1), nodeId(2), nodeId(3)];
 
 function descriptor(id: number, start: string, end: string, generation: number): RangeDescriptor {
-  const replicas = MEMBERS;
-  return { rangeId: rangeId(id), generation, start: start as Key, end: end as Key, replicas };
+  const replicas = firstReplicas(MEMBERS);
+  return { rangeId: rangeId(id), generation, start: start as Key, end: end as Key, ...replicas };
 }
 
 /** A router at node 1 that knows both halves of a split; `answers` say what each node replies. */

@@ -5,6 +5,7 @@ import { RangeState } from '../../../../cluster/replica/range-state.ts';
 import { nodeId, rangeId } from '../../../../src/base/ids.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { firstReplicas } from '../../../../cluster/protocol/range-descriptor.ts';
 
 const at = (n: number): Timestamp => n as Timestamp;
 
@@ -28,7 +29,7 @@ it('moves on with what is applied, also when more is said than that', () => {
 
 it('holds for both halves of a split', () => {
   const descriptor = { rangeId: rangeId(1), generation: 0, start: KEY_MIN, end: KEY_MAX };
-  const state = new RangeState({ ...descriptor, replicas: [nodeId(1)] });
+  const state = new RangeState({ ...descriptor, ...firstReplicas([nodeId(1)]) });
   state.appliedIndex = 7;
   state.closed.note(at(10), 7);
   state.closed.note(at(20), 8);
