@@ -47,14 +47,14 @@ import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { readRules, writtenRules } from './client-rules.ts';
 import { takeAcceptance } from './accept-loss.ts';
 import { toldToDrain } from './drain.ts';
+import { CANNOT_GO_ON, START_AGAIN, STOPPED } from './exit-codes.ts';
 import { damageIn, rebuildAdvice } from './rebuild.ts';
+import { SelfRepair } from './self-repair.ts';
 import { EngineError } from '../../storage/engine/engine.ts';
 import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../storage/engine/level-engine.ts';
 import { LevelFiles } from '../../storage/engine/level-files.ts';
 import { must } from '../base/assert.ts';
 
-/** The exit code of a node that cannot keep its promises. */
-const CANNOT_GO_ON = 2;
 /** Less than `docker stop` waits before it kills (10 s), with time left for the rest. */
 const DRAIN_MAX_MS = 7000;
 
@@ -80,20 +80,28 @@ export async function runNode(started: NodeProcess): Promise<number> {
     process.stderr.write(`quorate: node ${config.nodeId}: ${warning}\n`);
   }
   const certificates = await openCertificates(config, log);
-  const opened = await openNode(started, { log, counters }, certificates).catch(
-    (error: unknown) => {
-      const damage = damageIn(error);
-      if (damage === undefined) throw error;
-      log.error({ error: (error as Error).stack }, 'node: its data is damaged');
-      const advice = config.members.length === 1 ? '' : `; ${rebuildAdvice(dir)}`;
-      process.stderr.write(`quorate: ${damage}${advice}\n`);
-      return undefined;
-    },
-  );
+  const mayRepair = (): boolean => config.settings.selfRepair && config.members.length > 1;
+  const repair = new SelfRepair(dir, log, mayRepair);
+  const onFatal = endingOf(started, log, repair);
+  process.on('uncaughtException', onFatal);
+  process.on('unhandledRejection', onFatal);
+  const opened = await openNode(
+    started,
+    { log, counters },
+    { certificates, repair, onFatal },
+  ).catch((error: unknown) => {
+    const damage = damageIn(error);
+    if (damage === undefined) throw error;
+    log.error({ error: (error as Error).stack }, 'node: its data is damaged');
+    const advice = config.members.length === 1 ? '' : `; ${rebuildAdvice(dir)}`;
+    process.stderr.write(`quorate: ${damage}${advice}\n`);
+    return undefined;
+  });
   if (opened === undefined) return CANNOT_GO_ON;
   const { node, sessions } = opened;
   const http = await openPages(node, config, { log, certificates });
   await node.start();
+  repair.finish(node).catch(onFatal);
   const sweeper = new GarbageSweeper(node.kv, { clock: nodeClock, scheduler: nodeScheduler });
   sweeper.start();
   const autoAnalyze = sessions.autoAnalyze({
@@ -112,7 +120,24 @@ export async function runNode(started: NodeProcess): Promise<number> {
   await http.close();
   await node.stop();
   certificates?.close();
-  return 0;
+  return STOPPED;
+}
+
+/** What ends the process at once, and says why. */
+function endingOf(
+  { config, dir }: NodeProcess,
+  log: Logger,
+  repair: SelfRepair,
+): (error: unknown) => never {
+  return (error) => {
+    const isRepaired = repair.takesOn(error);
+    const text = isRepaired
+      ? `${error.message}; started again, it is made anew from the other members`
+      : whyItEnds(error, config, dir);
+    log.error({ error: text }, 'node: cannot go on');
+    process.stderr.write(`quorate: ${text}\n`);
+    process.exit(isRepaired ? START_AGAIN : CANNOT_GO_ON);
+  };
 }
 
 /** SIGTERM: to let clients end what they are at; SIGINT: to stop at once. */
@@ -145,11 +170,20 @@ function renewRules(node: QuorateNode, { dir, config }: NodeProcess, log: Logger
   }
 }
 
+/** What a node has of its process. */
+interface Surroundings {
+  readonly certificates: NodeCertificates | undefined;
+  readonly repair: SelfRepair;
+  readonly onFatal: (error: unknown) => void;
+}
+
 async function openNode(
   started: NodeProcess,
   watched: { readonly log: Logger; readonly counters: Counters },
-  certificates: NodeCertificates | undefined,
+  surroundings: Surroundings,
 ): Promise<{ readonly node: QuorateNode; readonly sessions: SqlSessionFactory }> {
+  const { certificates, repair, onFatal } = surroundings;
+  await repair.begin();
   const { config, dir, lockedMs, rules } = started;
   const { log } = watched;
   const opened: { node?: QuorateNode; sessions?: SqlSessionFactory } = {};
@@ -159,14 +193,6 @@ async function openNode(
     host,
     port: peerPort,
   }));
-  const onFatal = (error: unknown): void => {
-    const text = whyItEnds(error, config, dir);
-    log.error({ error: text }, 'node: cannot go on');
-    process.stderr.write(`quorate: ${text}\n`);
-    process.exit(CANNOT_GO_ON);
-  };
-  process.on('uncaughtException', onFatal);
-  process.on('unhandledRejection', onFatal);
   const { clusterId, host, peerPort: port } = config;
   const { peerQueuesBytes, blockCacheBytes, writeBufferBytes } = config.settings;
   const queueBytesMax = peerQueuesBytes / Math.max(1, peers.length - 1);
@@ -174,20 +200,25 @@ async function openNode(
   const network = { ...identity, host, port, peers, queueBytesMax };
   const stateDir = path.join(dir, 'state');
   const scratch = new NodeScratchFiles(path.join(dir, 'scratch'));
+  const engine = new LevelEngine(stateDir, {
+    ...LEVEL_ENGINE_DEFAULTS,
+    cacheBytes: blockCacheBytes,
+    writeBufferBytes,
+  });
+  const usage = watchProcess(dir);
   const ports: NodePorts = {
     env,
     network: new TcpNetwork(network, log),
     sockets: clientSockets(certificates),
     rules,
     disk: new NodeDisk(path.join(dir, 'raft')),
-    engine: new LevelEngine(stateDir, {
-      ...LEVEL_ENGINE_DEFAULTS,
-      cacheBytes: blockCacheBytes,
-      writeBufferBytes,
-    }),
+    engine,
     scratch,
-    usage: watchProcess(dir),
-    networkStatus: () => networkStatusOf(config, certificates),
+    usage: () => {
+      const used = usage();
+      return { ...used, counters: { ...used.counters, repairsLastDay: repair.countToday } };
+    },
+    networkStatus: () => networkStatusOf(config, surroundings),
     makeSessions: (kv, isReady) =>
       (opened.sessions = new SqlSessionFactory(kv, env, {
         planner: new Planner(),
@@ -212,7 +243,11 @@ async function openNode(
         ]),
       })),
     aloneSinceMs: lockedMs,
-    isLossAccepted: () => takeAcceptance(dir),
+    isLossAccepted: () => {
+      const isAccepted = takeAcceptance(dir);
+      if (isAccepted) repair.keepData();
+      return isAccepted;
+    },
     onFatal,
   };
   try {
@@ -223,6 +258,13 @@ async function openNode(
     files.watch(onFatal);
     return { node, sessions: must(opened.sessions) };
   } catch (error) {
+    if (repair.takesOn(error)) {
+      // Of a node that has been put together parts may be at work: only the end of the process stops them.
+      if (opened.sessions !== undefined) onFatal(error);
+      process.stderr.write(`quorate: ${error.message}; it is made anew from the other members\n`);
+      await engine.close();
+      return openNode(started, watched, surroundings);
+    }
     if (isDiskFailure(error)) onFatal(error);
     throw error;
   }
@@ -230,7 +272,7 @@ async function openNode(
 
 function networkStatusOf(
   { members, settings }: NodeConfig,
-  certificates: NodeCertificates | undefined,
+  { certificates, repair }: Surroundings,
 ): NetworkStatus {
   const { expiresMs, warning } = certificates?.status ?? {};
   return {
@@ -238,6 +280,7 @@ function networkStatusOf(
     warnings: [
       ...networkWarnings(members, settings),
       ...(warning === undefined ? [] : [`certificates: ${warning}`]),
+      ...repair.warnings,
     ],
   };
 }

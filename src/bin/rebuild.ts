@@ -31,17 +31,7 @@ export async function runRebuild(args: readonly string[]): Promise<number> {
   }
   const lock = await lockDirectory(dir);
   if (lock === undefined) throw new ConfigError(`a process is running on ${dir}: stop it first`);
-  const aside = unused(path.join(dir, ASIDE));
-  fs.mkdirSync(aside);
-  for (const name of DATA) {
-    const from = path.join(dir, name);
-    if (fs.existsSync(from)) fs.renameSync(from, path.join(aside, name));
-  }
-  // Not a blank one: several that were rebuilt at once must not found a cluster of their own.
-  await openRecord(new NodeDisk(path.join(dir, 'raft')), nodeRandom, {
-    hasLog: false,
-    hasState: true,
-  });
+  const aside = await putAside(dir, ASIDE);
   await lock.release();
   fs.writeFileSync(path.join(dir, REBUILT), '');
   process.stdout.write(
@@ -49,6 +39,27 @@ export async function runRebuild(args: readonly string[]): Promise<number> {
       'to be deleted once it is ready\n',
   );
   return 0;
+}
+
+/** Moves the data of a node that is not open into a new directory, `name-N`, and returns that. */
+export async function putAside(dir: string, name: string): Promise<string> {
+  const aside = unused(path.join(dir, name));
+  fs.mkdirSync(aside);
+  for (const part of DATA) {
+    const from = path.join(dir, part);
+    if (fs.existsSync(from)) fs.renameSync(from, path.join(aside, part));
+  }
+  // Not a blank one: several that were rebuilt at once must not found a cluster of their own.
+  await openRecord(new NodeDisk(path.join(dir, 'raft')), nodeRandom, {
+    hasLog: false,
+    hasState: true,
+  });
+  return aside;
+}
+
+/** Gives what was put aside a name under which only a person deletes it. */
+export function keepAside(aside: string): void {
+  fs.renameSync(aside, unused(path.join(path.dirname(aside), ASIDE)));
 }
 
 function unused(name: string): string {

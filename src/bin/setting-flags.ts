@@ -22,6 +22,7 @@ export const SETTING_FLAGS = {
   'group-commit': { type: 'string' },
   'defer-updates': { type: 'string' },
   autovacuum: { type: 'string' },
+  'self-repair': { type: 'string' },
   retention: { type: 'string' },
   history: { type: 'string' },
   memory: { type: 'string' },
@@ -43,6 +44,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
   const raftPipeline = limitOf(values, 'raft-pipeline', usualPipeline, RAFT_PIPELINE_MAX);
   const groupCommit = switchOf(values, 'group-commit');
   const autovacuum = switchOf(values, 'autovacuum');
+  const selfRepair = switchOf(values, 'self-repair');
   const isDeferring = switchOf(values, 'defer-updates');
   const deferAfterWaits = isDeferring === true ? DEFAULT_SETTINGS.deferAfterWaits : DEFER_NEVER;
   const retentionMs = millisecondsOf(values, 'retention', 1);
@@ -53,6 +55,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...(raftPipeline === undefined ? {} : { raftPipeline }),
     ...(groupCommit === undefined ? {} : { groupCommit }),
     ...(autovacuum === undefined ? {} : { autovacuum }),
+    ...(selfRepair === undefined ? {} : { selfRepair }),
     ...(isDeferring === undefined ? {} : { deferAfterWaits }),
     ...(retentionMs === undefined ? {} : { retentionMs }),
     ...(historyMs === undefined ? {} : { historyMs }),

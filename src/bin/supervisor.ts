@@ -4,7 +4,7 @@
  * writes `cluster.json`, prints how to connect, and supervises. Logs go to files.
  *
  * A node that ends is said, and started again after a pause; but not one that has ended with exit code 2: it could not
- * keep its promises, or its data is damaged. The others go on, and it is started again once `quorate rebuild` has been
+ * keep its promises, or repair its data. The others go on, and it is started again once `quorate rebuild` has been
  * run on it. One that ends with exit code 1 before all serve could not start: then all end. SIGINT, SIGTERM and SIGHUP
  * stop all nodes in order. When none is left this process ends, too.
  */
@@ -18,6 +18,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { lockDirectory } from './directory-lock.ts';
+import { CANNOT_GO_ON, COULD_NOT_START, START_AGAIN } from './exit-codes.ts';
 import { hasData, rebuildAdvice, rebuildCommand, takeRebuilt } from './rebuild.ts';
 import { askNode } from '../admin/ask-node.ts';
 import { ConfigError, decodeConfig } from '../node/config.ts';
@@ -57,9 +58,6 @@ const READY_MAX_MS = 60_000;
 const STOP_MAX_MS = 15_000;
 /** Nodes that wait for others for longer are asked why. */
 const REASONS_AFTER_MS = 10_000;
-/** Exit codes of `start`. */
-const COULD_NOT_START = 1;
-const CANNOT_GO_ON = 2;
 const STDERR_TAIL_BYTES = 4096;
 /** How often the directory of a node that stays down is looked at. */
 const REBUILD_LOOK_MS = 500;
@@ -248,6 +246,10 @@ class Supervisor {
       }
       this.#down.add(node.id);
       this.#awaitRebuild(node);
+    } else if (code === START_AGAIN) {
+      say(`${ended}: ${lastError(this.#nodeDir(node))}`);
+      this.#spawn(node);
+      this.#writeClusterFile();
     } else if (restartAfterMs === 0) {
       say(ended);
     } else {

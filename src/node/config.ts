@@ -44,6 +44,8 @@ export interface NodeSettings extends MemoryShares {
   readonly groupCommit: boolean;
   /** Off: this node analyzes no table unasked. */
   readonly autovacuum: boolean;
+  /** Off: a node whose data is damaged ends, and waits for `quorate rebuild`. */
+  readonly selfRepair: boolean;
   /** 'lease': latest reads under the leader's lease; 'quorum': every read is a snapshot read. */
   readonly reads: 'lease' | 'quorum';
   readonly connectionsMax: number;
@@ -84,6 +86,7 @@ export const DEFAULT_SETTINGS: NodeSettings = {
   raftPipeline: 64,
   groupCommit: true,
   autovacuum: true,
+  selfRepair: true,
   reads: 'lease',
   connectionsMax: 1000,
   isNetworkInsecure: false,

@@ -9,7 +9,12 @@ type Labels = Readonly<Record<string, string | number>>;
 type Sample = readonly [labels: Labels, value: number];
 
 /** Counters of `/status` that also go down. */
-const GAUGES: readonly string[] = ['memoryTableBytes', 'raftInflightNow', 'certificatesLeftMs'];
+const GAUGES: readonly string[] = [
+  'memoryTableBytes',
+  'raftInflightNow',
+  'certificatesLeftMs',
+  'repairsLastDay',
+];
 
 export function metricsOf(status: NodeStatus): string {
   const { memory, disk, peers, ranges, counters, nodeId: node, clusterId: cluster } = status;

@@ -93,7 +93,7 @@ export class LevelEngine implements Engine {
   }
 
   async close(): Promise<void> {
-    await this.#level.close().catch(fail);
+    await this.#opened?.close().catch(fail);
   }
 
   getSync(key: string): Buffer | undefined {

@@ -1,6 +1,6 @@
 /**
- * A file of a node that is down is damaged: a bit is flipped, or the second half is gone. The node starts, and is to end
- * by itself, or not to need what is damaged: what clients are told shows which. Then it gets its files back.
+ * A file of a node that is down is damaged: a bit is flipped, or the second half is gone. The node starts, and is to
+ * repair itself, or not to need what is damaged: what clients are told shows that. One that gives up gets its files back.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -27,8 +27,13 @@ export async function damageFile(
   const how = damage(path.join(dir, name), random, name.startsWith('state'));
   cluster.startNode(victim);
   const hasEnded = await cluster.until(`node ${victim} serving or gone`, async () => {
-    if (!cluster.isRunning(victim)) return 'it has ended itself';
-    return (await cluster.status(victim))?.isReady === true ? 'it goes on' : undefined;
+    if (!cluster.isRunning(victim)) {
+      if (!fs.existsSync(path.join(dir, 'damage-found'))) return 'it has ended itself';
+      cluster.startNode(victim);
+    }
+    const status = await cluster.status(victim);
+    if (status?.isReady !== true) return undefined;
+    return `it goes on, after ${status.counters.repairsLastDay ?? 0} repairs in all`;
   });
   if (!cluster.isRunning(victim)) {
     fs.rmSync(dir, { recursive: true });

@@ -1,4 +1,4 @@
-/** One node with a damaged log: the others serve, it is said what to do, and that brings it back (ADR 0018). */
+/** One node with a damaged log: the others serve, and it is made anew from them, by itself or when told (ADR 0018). */
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -33,24 +33,40 @@ function flipBit(node: string): void {
   fs.writeFileSync(file, bytes);
 }
 
-it('stays down alone, and is made anew from the others by the command that is named', async () => {
+let ports: readonly string[];
+
+async function start(...flags: string[]): Promise<void> {
+  demo = new Command(['demo', '--data', dir, ...ports, ...flags]);
+  await until(
+    'the greeting',
+    () => demo.output.includes('Ctrl-C'),
+    () => demo.output,
+  );
+}
+
+async function restartDamaged(id: number, ...flags: string[]): Promise<void> {
+  demo.child.kill('SIGINT');
+  expect(await demo.exit).toBe(0);
+  flipBit(path.join(dir, `node${id}`));
+  await start(...flags);
+}
+
+it('repairs itself, says so, and deletes the damaged data when it is done', async () => {
   const [first = 0] = await freePorts(9);
-  const ports = ['--sql-port', `${first}`, '--http-port', `${first + 3}`];
-  const start = async (): Promise<void> => {
-    demo = new Command(['demo', '--data', dir, ...ports, '--peer-port', `${first + 6}`]);
-    await until(
-      'the greeting',
-      () => demo.output.includes('Ctrl-C'),
-      () => demo.output,
-    );
-  };
+  ports = ['--sql-port', `${first}`, '--http-port', `${first + 3}`, '--peer-port', `${first + 6}`];
   await start();
   await run(1, 'create table t (id int primary key)');
   for (let i = 0; i < 10; i++) await run(1, `insert into t values (${i})`);
-  demo.child.kill('SIGINT');
-  expect(await demo.exit).toBe(0);
-  flipBit(path.join(dir, 'node1'));
-  await start();
+  await restartDamaged(2);
+  expect(await run(2, 'select count(*) from t')).toEqual([['10']]);
+  const status = await statusOf(nodesIn(dir)[1] ?? { host: '', httpPort: 0 });
+  expect(status?.warnings.join()).toMatch(/anew from the others \(the raft log is corrupt/);
+  expect(status?.counters.repairsLastDay).toBe(1);
+  await until('room on the disk', () => !fs.existsSync(path.join(dir, 'node2', 'damaged-1')));
+});
+
+it('stays down alone if it is not to, and is made anew by the command that is named', async () => {
+  await restartDamaged(1, '--self-repair', 'off');
   expect(demo.output).toMatch(/node 1 .* exit code 2; it stays down: the raft log is corrupt/);
   expect(await run(2, 'select count(*) from t')).toEqual([['10']]);
   const [, data = ''] = /quorate rebuild --data (\S+)$/m.exec(demo.output) ?? [];
