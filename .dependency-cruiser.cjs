@@ -109,14 +109,14 @@ module.exports = {
     only(
       'sql',
       '^sql/',
-      '^(src/(base|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@noble|fflate)|module$)',
+      '^(src/(base|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)',
     ),
     ...sqlLayers,
     {
       name: 'only-stemmers-are-loaded-late',
       severity: 'error',
       from: { path: '^sql/', pathNot: '^sql/functions/search/stemmers\\.ts' },
-      to: { path: '^module$|node_modules/snowball-stemmers' },
+      to: { path: '^module$|node_modules/(snowball-stemmers|@orama)' },
     },
     {
       name: 'one-home-of-chevrotain',

@@ -10,7 +10,8 @@ import { isInput } from '../catalog/routines.ts';
 import { SqlError, internalError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast.ts';
 import type { ParsedStatement, Statement } from '../parser/ast-statement.ts';
-import { parseExpression, parseStatements } from '../parser/parse.ts';
+import { parseStatements } from '../parser/parse.ts';
+import { parseBody } from '../parser/plpgsql/parse-body.ts';
 import { asStatements } from '../parser/standard-body.ts';
 import { finishUnknown, tryCoerce } from './coerce.ts';
 import type { ExprBinder } from './expr-binder.ts';
@@ -137,17 +138,39 @@ function boundBody(
   }
 }
 
-const RETURN_ALONE = /^\s*begin\s+return\b([^;]+);\s*end\s*;?\s*$/i;
+const expressions = new WeakMap<RoutineDescriptor, Expr | undefined>();
 
 /** Undefined: its body is more than one. */
 export function expressionOf(routine: RoutineDescriptor): Expr | undefined {
-  if (routine.language === 'sql') {
-    const [only, other] = statementsOf(routine);
-    return only && other === undefined ? onlyExpression(only.parsed.statement) : undefined;
+  if (!expressions.has(routine)) {
+    const only = routine.language === 'sql' ? onlyStatement(routine) : onlyReturned(routine);
+    expressions.set(routine, only && onlyExpression(only.parsed.statement));
   }
-  const [, sql] = RETURN_ALONE.exec(routine.body) ?? [];
-  const expr = sql === undefined ? undefined : parseExpression(sql);
-  return hasQuery(expr) ? undefined : expr;
+  return expressions.get(routine);
+}
+
+function onlyStatement(routine: RoutineDescriptor): BodyStatement | undefined {
+  const [only, other] = statementsOf(routine);
+  return other === undefined ? only : undefined;
+}
+
+/** Of a body in PL/pgSQL that does nothing but RETURN. */
+function onlyReturned({ body, returnsSet }: RoutineDescriptor): BodyStatement | undefined {
+  try {
+    const { block } = parseBody(body, {
+      names: undefined,
+      slotCount: 0,
+      returns: 'value',
+      returnsSet,
+    });
+    const [only, other] = block.statements;
+    const isBare = block.declarations.length === 0 && block.exceptions === undefined;
+    return isBare && only?.kind === 'return' && other === undefined ? only.value : undefined;
+  } catch (error) {
+    // It has been read without variables: one that sets some is more than a RETURN.
+    if (error instanceof SqlError) return undefined;
+    throw error;
+  }
 }
 
 /** `uses` counts how often each is named. */

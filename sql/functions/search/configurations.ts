@@ -22,7 +22,8 @@ function shippedDictionary(name: string, oid: number): Dictionary {
   if (name === 'simple') return { oid, template: 'simple', options: {} };
   if (name === 'unaccent') return { oid, template: name, options: { rules: name } };
   const language = name.replace('_stem', '');
-  const options = { language, ...(hasStopWords(language) && { stopwords: language }) };
+  const isListed = hasStopWords(language) || language === 'nepali';
+  const options = { language, ...(isListed && { stopwords: language }) };
   return { oid, template: 'snowball', options };
 }
 

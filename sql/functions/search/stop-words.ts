@@ -3,6 +3,8 @@
  * Martin Porter, Richard Boulton and its contributors; BSD licence), taken from NLTK's stopwords corpus without what that has
  * added or corrected, so that they leave out the words that PostgreSQL 15 leaves out.
  */
+import { notSupported } from '../../errors/sql-error.ts';
+
 const LISTS: Readonly<Record<string, string>> = {
   danish: `
     og i jeg det at en den til er som på de med han af for ikke der var mig sig men et har om vi min havde ham hun
@@ -158,6 +160,13 @@ export function hasStopWords(language: string): boolean {
 
 export function isStopWord(language: string, word: string): boolean {
   let set = sets.get(language);
-  if (set === undefined) sets.set(language, (set = new Set(LISTS[language]?.trim().split(/\s+/))));
+  if (set === undefined) sets.set(language, (set = new Set(listOf(language))));
   return set.has(word);
+}
+
+function listOf(language: string): string[] {
+  const list = LISTS[language];
+  if (list !== undefined) return list.trim().split(/\s+/);
+  const hint = `A dictionary with (TEMPLATE = snowball, LANGUAGE = ${language}) stems without them.`;
+  throw notSupported(`stop words "${language}" are not supported`, hint);
 }
