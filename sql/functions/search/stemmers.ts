@@ -1,6 +1,6 @@
 /** The Snowball stemmers. Their libraries are large, and loaded when the first word is stemmed. */
 import { createRequire } from 'node:module';
-import type * as Orama from '@orama/stemmers';
+import type * as Orama from '@orama/stemmers/greek';
 import type * as Snowball from 'snowball-stemmers';
 import { notSupported } from '../../errors/sql-error.ts';
 
