@@ -30,13 +30,13 @@ import type {
 import type { HeldName, HoldOptions, KvHold } from '../../src/kv/kv-hold.ts';
 import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
 import type { LockQueue } from '../../src/kv/lock-queue.ts';
-import { SYSTEM_SPAN } from '../../src/kv/keyspace.ts';
 import type { Attempted } from './routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import { ClusterHold } from './locks/cluster-hold.ts';
 import { HoldRecords } from './locks/hold-records.ts';
 import type { HoldWatch } from './locks/hold-watch.ts';
 import { ClusterTxn } from './cluster-txn.ts';
+import { newRangeId, unmark } from './range-ids.ts';
 import { runAllAtLeader, runAtLeader } from './run-at-leader.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
@@ -44,8 +44,6 @@ import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 /** A latest scan answers in one batch of at most this, or is run as a snapshot. */
 const LATEST_ROWS = 1000;
 const LATEST_BYTES = 512 * 1024;
-/** The next range id, as decimal text. */
-const RANGE_ID_KEY = `${SYSTEM_SPAN.start}next-range` as Key;
 const SYSTEM_TXN_BYTES = 1 << 20;
 const ADMIN_TRIES = 50;
 /** Until it is known, ranges are taken to be closed at what was current so long ago. */
@@ -260,27 +258,16 @@ export class ClusterKvClient implements KvClient {
   /* ---------- administration ---------- */
 
   async splitAt(k: Key, signal: AbortSignal): Promise<void> {
-    const rightId = await this.#newRangeId(signal);
+    const rightId = await newRangeId(this, { isAutomatic: false, signal });
     const reply = await this.#admin(k, { kind: 'split', at: k, rightId }, signal);
     if (reply.kind !== 'done') throw new KvError('unavailable', 'the range could not be split');
     // Learn both halves, from the left one: the right one has no leader for a moment.
     const { router } = this.#services;
     const left = router.find(k);
     if (left.start !== k) await this.#describeAt(left.start, signal);
-  }
-
-  async #newRangeId(signal: AbortSignal): Promise<number> {
-    const txn = this.begin({ txnMaxBytes: SYSTEM_TXN_BYTES, signal });
-    try {
-      const options = { strength: 'update', wait: 'block', timeoutMs: 5000 } as const;
-      const [row] = await txn.lock([RANGE_ID_KEY], undefined, options);
-      const next = row?.value === undefined ? 2 : Number(Buffer.from(row.value).toString());
-      await txn.put(RANGE_ID_KEY, Buffer.from(String(next + 1)), undefined);
-      await txn.commit();
-      return next;
-    } finally {
-      txn.rollback();
-    }
+    // The cluster may have split there before: from now on it is asked for.
+    const right = router.find(k);
+    if (right.start === k && right.rangeId !== rightId) await unmark(this, right.rangeId, signal);
   }
 
   async listRanges(span: Span, signal: AbortSignal): Promise<RangeInfo[]> {

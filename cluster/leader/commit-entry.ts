@@ -23,6 +23,7 @@ export function proposeCommit(
   if (snapshot !== undefined) hlc.forward(snapshot);
   const ts = hlc.next();
   const { attemptId, txnId, onePhase, stagedParts, lockedKeys } = commit;
+  leader.watch.noteCommit(writes, commit.reads);
   const holder: Holder = {
     attemptId,
     txnId,

@@ -200,7 +200,7 @@ export class Store {
     if (isWrite && mvcc.isFull()) {
       return mvcc.whenRoom().then(() => this.handle(request, cancellation, from));
     }
-    group.replica.leaderState?.watch.note(from, request.kind);
+    group.replica.leaderState?.watch.note(from, request);
     return group.replica.handle(request, cancellation);
   }
 

@@ -60,6 +60,12 @@ export class Counters {
   /** As leader of ranges: locks that had to be waited for. */
   lockWaits = 0;
 
+  /* Done unasked: splits as the leader of the range, the others as the leader of range 1. */
+  rangeSplits = 0;
+  rangeMerges = 0;
+  rangeMoves = 0;
+  rangeLeaderMoves = 0;
+
   /* SQL clients of this node. */
   sqlMessages = 0;
   sqlStatements = 0;

@@ -18,6 +18,7 @@ export const SECTIONS: Readonly<Record<string, string>> = {
              --memory SIZE (2GiB)  --certs DIR|off  --locality region=eu,zone=a|off: where the node is
              --listen ADDRESS[:PORT],DIR,...|off  --hba FILE|off  --insecure-network on|off  --autovacuum on|off
              --self-repair on|off: whether damaged data is made anew from the others unasked
+             --auto-split on|off  --range-size SIZE (64MiB)  --dead-after SECONDS (300): then its ranges go to others
            or all nodes of a cluster that this host has, a process each
              --nodes-per-host N  --data DIR  --host H (127.0.0.1)  --restart-after SECONDS (5)
              --sql-port P (7432)  --http-port P (7480)  --peer-port P (7532): the first of each

@@ -28,7 +28,12 @@ export const SETTING_FLAGS = {
   memory: { type: 'string' },
   certs: { type: 'string' },
   locality: { type: 'string' },
+  'auto-split': { type: 'string' },
+  'range-size': { type: 'string' },
+  'dead-after': { type: 'string' },
 } as const;
+
+const RANGE_BYTES_MIN = 1 << 20;
 
 type SettingFlag = keyof typeof SETTING_FLAGS;
 export type SettingValues = { readonly [flag in SettingFlag]?: string | undefined };
@@ -62,12 +67,28 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...memoryOf(values),
     ...certsOf(values),
     ...localityOf(values),
+    ...placementOf(values),
+  };
+}
+
+function placementOf(values: SettingValues): Partial<NodeSettings> {
+  const autoSplit = switchOf(values, 'auto-split');
+  const deadAfterMs = millisecondsOf(values, 'dead-after', 1);
+  const { 'range-size': size } = values;
+  const rangeBytes = size === undefined ? undefined : (parseSize(size) ?? 0);
+  if (rangeBytes !== undefined && rangeBytes < RANGE_BYTES_MIN) {
+    throw new ConfigError(`--range-size takes a size of 1MiB or more, not "${size}"`);
+  }
+  return {
+    ...(autoSplit === undefined ? {} : { autoSplit }),
+    ...(rangeBytes === undefined ? {} : { rangeBytes }),
+    ...(deadAfterMs === undefined ? {} : { deadAfterMs }),
   };
 }
 
 function millisecondsOf(
   values: SettingValues,
-  flag: 'retention' | 'history',
+  flag: 'retention' | 'history' | 'dead-after',
   min: number,
 ): number | undefined {
   const { [flag]: text } = values;

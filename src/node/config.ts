@@ -71,6 +71,16 @@ export interface NodeSettings extends MemoryShares {
   readonly locality?: string | undefined;
   /** A node's wall clock is believed up to this far ahead of the others' (CLOCK-4). */
   readonly maxClockAheadMs: number;
+  /** Off: this node splits and merges no range unasked. */
+  readonly autoSplit: boolean;
+  /** A range with more in its rows is split. */
+  readonly rangeBytes: number;
+  /** Requests a second from which a range, or a node, is busy. */
+  readonly busyRequests: number;
+  /** Small neighbours are merged when they have had next to no requests for so long. */
+  readonly mergeAfterMs: number;
+  /** The replicas of a node that nobody has heard for so long are made anew on others. */
+  readonly deadAfterMs: number;
 }
 
 /** What `on` means, and as good as no limit. */
@@ -96,6 +106,11 @@ export const DEFAULT_SETTINGS: NodeSettings = {
   retentionMs: 3_600_000,
   historyMs: 600_000,
   maxClockAheadMs: 500,
+  autoSplit: true,
+  rangeBytes: 64 << 20,
+  busyRequests: 1000,
+  mergeAfterMs: 300_000,
+  deadAfterMs: 300_000,
 };
 
 export class ConfigError extends QuorateError<'config'> {
