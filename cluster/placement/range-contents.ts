@@ -39,8 +39,8 @@ export async function contentsOf(ports: ContentPorts, range: Span): Promise<Cont
       BATCH,
     );
     for (const { key, value } of rows) {
-      const isDue = bytes >= (cuts.at(-1)?.bytesBefore ?? 0) + stepBytes;
-      const at = isDue || !isShared ? cutBefore(key, range) : undefined;
+      const isDue: boolean = bytes >= (cuts.at(-1)?.bytesBefore ?? 0) + stepBytes;
+      const at: Key | undefined = isDue || !isShared ? cutBefore(key, range) : undefined;
       if (at !== undefined) {
         firstTable ??= tableIdOf(at);
         isShared ||= tableIdOf(at) !== firstTable;

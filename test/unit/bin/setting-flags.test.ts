@@ -46,6 +46,14 @@ describe('the flags of settings', () => {
     expect(settingsOf(some)).toEqual({ ...batch, ...pipeline, ...rest });
   });
 
+  it('say how ranges are split, and when a node is dead', () => {
+    const given = { 'auto-split': 'off', 'range-size': '1GiB', 'dead-after': '60' };
+    const settings = { autoSplit: false, rangeBytes: 1 << 30, deadAfterMs: 60_000 };
+    expect(settingsOf(given)).toEqual(settings);
+    expect(() => settingsOf({ 'range-size': '64' })).toThrow('a size of 1MiB or more');
+    expect(() => settingsOf({ 'dead-after': '0' })).toThrow('a number of seconds');
+  });
+
   it('switch deferred changes on or off', () => {
     const { deferAfterWaits } = DEFAULT_SETTINGS;
     expect(settingsOf({ 'defer-updates': 'on' })).toEqual({ deferAfterWaits });
