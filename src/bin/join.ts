@@ -150,10 +150,10 @@ async function firstAnswer(
   const answers = await Promise.all(
     others.map(({ host, peerPort: port }) => askForCluster({ host, port }, certificates)),
   );
-  return answers.find((answer) => answer !== undefined);
+  return answers.find((answer) => 'id' in answer);
 }
 
-function birthOf({ id: clusterId, members: text }: Cluster, own: MemberConfig): Birth {
+function birthOf({ id: clusterId, founders: text }: Cluster, own: MemberConfig): Birth {
   const members = parseMembers(text);
   const member = members.find((each) => addressOf(each) === addressOf(own));
   if (member !== undefined) return { id: member.id, clusterId, members };

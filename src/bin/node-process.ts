@@ -195,9 +195,13 @@ async function openNode(
   }));
   const { clusterId, host, peerPort: port } = config;
   const { peerQueuesBytes, blockCacheBytes, writeBufferBytes } = config.settings;
-  const queueBytesMax = peerQueuesBytes / Math.max(1, peers.length - 1);
+  const founders = peers.map((peer) => `${peer.id}=${peer.host}:${peer.port}`).join(',');
+  const reception = {
+    cluster: () => ({ id: clusterId, founders, roster: '' }),
+    admit: () => Promise.resolve({ kind: 'refused' as const, text: 'its members are fixed' }),
+  };
   const identity = { self: nodeId(config.nodeId), clusterId, certificates };
-  const network = { ...identity, host, port, peers, queueBytesMax };
+  const network = { ...identity, host, port, peers, reception, queuesBytesMax: peerQueuesBytes };
   const stateDir = path.join(dir, 'state');
   const scratch = new NodeScratchFiles(path.join(dir, 'scratch'));
   const engine = new LevelEngine(stateDir, {

@@ -62,8 +62,8 @@ it('certificates', () => {
 });
 
 describe('between nodes', () => {
-  const hello = { clusterId: 'one', from: A, to: B, introduction: 'x' };
-  const own = { self: B, clusterId: 'one', members: [A, B] };
+  const hello = { protocol: 2, clusterId: 'one', from: A, to: B, introduction: 'x' };
+  const own = { protocol: 2, self: B, clusterId: 'one', members: [A, B], isStruckOff: () => false };
 
   it('what a node says first', () => {
     const samples = [encodeHello(hello), encodeRefusal('the reason')];

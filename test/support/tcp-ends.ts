@@ -5,6 +5,7 @@ import type { Introduction } from '../../src/env/env.ts';
 import type { PeerCertificates } from '../../src/env/node/peer-tls.ts';
 import { TcpNetwork } from '../../src/env/node/tcp-network.ts';
 import { silentLogger } from '../../src/sim/world.ts';
+import type { Reception } from '../../src/env/node/founding.ts';
 
 export const LOOPBACK = '127.0.0.1';
 
@@ -22,6 +23,7 @@ interface EndOptions {
   readonly clusterId?: string;
   readonly certificates?: PeerCertificates;
   readonly introduction?: Introduction;
+  readonly reception?: Reception;
 }
 
 const SHY: Introduction = { own: () => '', refusalOf: () => undefined };
@@ -44,7 +46,7 @@ export function freePort(): Promise<number> {
 export async function startEnd(
   self: NodeId,
   ports: ReadonlyMap<NodeId, number>,
-  { clusterId = 'one', certificates, introduction = SHY }: EndOptions = {},
+  { clusterId = 'one', certificates, introduction = SHY, reception }: EndOptions = {},
 ): Promise<End> {
   const peers = [...ports].map(([id, port]) => ({ id, host: LOOPBACK, port }));
   const port = ports.get(self) ?? 0;
@@ -55,7 +57,15 @@ export async function startEnd(
     end.onNote();
   };
   const network = new TcpNetwork(
-    { ...identity, host: LOOPBACK, port, peers, queueBytesMax: 1 << 27 },
+    {
+      ...identity,
+      host: LOOPBACK,
+      port,
+      peers,
+      queuesBytesMax: 1 << 28,
+      onStruckOff: () => note('struck off'),
+      ...(reception === undefined ? {} : { reception }),
+    },
     { ...silentLogger, warn },
   );
   const end: End = { network, frames: [], events: [], said, onNote: () => undefined };

@@ -1,18 +1,21 @@
 /**
- * Has a cluster been born, and with which members? A node that has been told only where its members are asks each of them,
- * at the port where nodes speak to each other; a node of a cluster that runs answers, and ends the connection.
+ * What a node that is no peer yet asks of a member, at the port where nodes speak to each other: has a cluster been born,
+ * and with which members? May it be one of them? The member answers, and ends the connection.
  */
 import { once } from 'node:events';
 import net from 'node:net';
 import tls from 'node:tls';
 import { FrameSplitter, withLength } from './frame-splitter.ts';
+import { decodeRefusal } from './peer-hello.ts';
 import type { PeerCertificates } from './peer-tls.ts';
 import { certificateProblem, connectSecurely } from './peer-tls.ts';
 
 export interface Cluster {
   readonly id: string;
   /** `1=HOST:PORT,...` */
-  readonly members: string;
+  readonly founders: string;
+  /** One line; empty as long as the members have never changed. */
+  readonly roster: string;
 }
 
 interface Address {
@@ -20,52 +23,124 @@ interface Address {
   readonly port: number;
 }
 
+export interface Application extends Address {
+  readonly clusterId: string;
+}
+
+export interface Verdict {
+  /** `later`: it may be admitted if it asks again, or another member. */
+  readonly kind: 'admitted' | 'refused' | 'later';
+  /** One line: the admission, or why there is none. */
+  readonly text: string;
+}
+
+/** Who answers in a member. */
+export interface Reception {
+  cluster(): Cluster;
+  admit(application: Application): Promise<Verdict>;
+}
+
+/** Why a member has not answered, in a sentence; undefined: nobody is there yet, or only one that waits, too. */
+export interface Silence {
+  readonly problem: string | undefined;
+}
+
 const QUESTION = 'quorate: which cluster?';
 const ANSWER = 'quorate cluster';
-const ANSWER_BYTES_MAX = 4096;
+const APPLICATION = 'quorate: may I join?';
+const VERDICT = 'quorate verdict';
+const KINDS: readonly Verdict['kind'][] = ['admitted', 'refused', 'later'];
+/** Room for the roster of some thousand nodes. */
+const ANSWER_BYTES_MAX = 1 << 20;
 const ANSWER_MAX_MS = 2000;
+const VERDICT_MAX_MS = 15_000;
 
 export function isFoundingQuestion(frame: Buffer): boolean {
   return frame.toString('latin1') === QUESTION;
 }
 
-export function foundingAnswer({ id, members }: Cluster): Buffer {
-  return withLength(Buffer.from([ANSWER, id, members].join('\n')));
+export function foundingAnswer({ id, founders, roster }: Cluster): Buffer {
+  return framed([ANSWER, id, founders, roster]);
 }
 
-/** Undefined when there is no answer: nobody is there yet, or only one that waits, too. */
+/** Undefined: it is something else. */
+export function decodeApplication(frame: Buffer): Application | undefined {
+  const [magic, clusterId = '', host = '', port = ''] = frame.toString('utf8').split('\n');
+  const isAddress = /^[\w.:%-]{1,253}$/.test(host) && /^[1-9]\d{0,4}$/.test(port);
+  if (magic !== APPLICATION || !isAddress || Number(port) > 65535) return undefined;
+  return { clusterId, host, port: Number(port) };
+}
+
+export function encodeVerdict({ kind, text }: Verdict): Buffer {
+  return framed([VERDICT, kind, text]);
+}
+
 export async function askForCluster(
+  member: Address,
+  certificates: PeerCertificates | undefined,
+): Promise<Cluster | Silence> {
+  const answer = await ask(member, certificates, [QUESTION], ANSWER_MAX_MS);
+  if ('problem' in answer) return answer;
+  const [magic, id, founders, roster = ''] = answer;
+  if (magic !== ANSWER || id === undefined || founders === undefined) return { problem: undefined };
+  return { id, founders, roster };
+}
+
+export async function askToJoin(
+  member: Address,
+  certificates: PeerCertificates | undefined,
+  { clusterId, host, port }: Application,
+): Promise<Verdict> {
+  const lines = [APPLICATION, clusterId, host, String(port)];
+  const answer = await ask(member, certificates, lines, VERDICT_MAX_MS);
+  if ('problem' in answer) {
+    const { problem } = answer;
+    if (problem !== undefined) return { kind: 'refused', text: problem };
+    return { kind: 'later', text: 'it does not answer' };
+  }
+  const [magic, said, text = ''] = answer;
+  const kind = KINDS.find((each) => each === said);
+  if (magic === VERDICT && kind !== undefined) return { kind, text };
+  return { kind: 'refused', text: 'it does not speak as a node does' };
+}
+
+/** The lines of the answer. */
+async function ask(
   address: Address,
   certificates: PeerCertificates | undefined,
-): Promise<Cluster | undefined> {
+  lines: readonly string[],
+  maxMs: number,
+): Promise<readonly string[] | Silence> {
   const socket =
     certificates === undefined ? net.connect(address) : connectSecurely(certificates, address);
-  socket.setTimeout(ANSWER_MAX_MS, () => socket.destroy());
+  socket.setTimeout(maxMs, () => socket.destroy(new Error('no answer')));
   try {
     await once(socket, certificates === undefined ? 'connect' : 'secureConnect');
-    if (socket instanceof tls.TLSSocket && !isMember(socket, address)) return undefined;
-    socket.write(withLength(Buffer.from(QUESTION)));
+    const { host } = address;
+    const problem =
+      socket instanceof tls.TLSSocket
+        ? certificateProblem(socket, { other: host, self: 'this node', host })
+        : undefined;
+    if (problem !== undefined) return { problem };
+    socket.write(framed(lines));
     const splitter = new FrameSplitter();
     for await (const chunk of socket) {
       splitter.push(chunk as Buffer);
       const frame = splitter.next(ANSWER_BYTES_MAX);
-      if (frame !== undefined) return frame === 'bad' ? undefined : decodeAnswer(frame);
+      if (frame === undefined) continue;
+      if (frame === 'bad') return { problem: 'it does not speak as a node does' };
+      const refusal = decodeRefusal(frame);
+      return refusal === undefined ? frame.toString('utf8').split('\n') : { problem: refusal };
     }
-    return undefined;
-  } catch {
-    return undefined;
+    return { problem: undefined };
+  } catch (error) {
+    const isPlain = (error as NodeJS.ErrnoException).code === 'ERR_SSL_WRONG_VERSION_NUMBER';
+    return { problem: isPlain ? 'it speaks without TLS, and this node with' : undefined };
   } finally {
     socket.destroy();
   }
 }
 
-function isMember(socket: tls.TLSSocket, { host }: Address): boolean {
-  return certificateProblem(socket, { other: host, self: 'this node', host }) === undefined;
-}
-
-function decodeAnswer(frame: Buffer): Cluster | undefined {
-  const [magic, id, members] = frame.toString('utf8').split('\n');
-  return magic === ANSWER && id !== undefined && members !== undefined
-    ? { id, members }
-    : undefined;
+function framed(lines: readonly string[]): Buffer {
+  return withLength(Buffer.from(lines.join('\n')));
 }

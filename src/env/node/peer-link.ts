@@ -18,8 +18,6 @@ export interface PeerAddress {
 export interface LinkOptions {
   readonly self: NodeId;
   readonly clusterId: string;
-  /** Frames that wait for a peer, in bytes; beyond, they are dropped. */
-  readonly queueBytesMax: number;
   /** With them nodes speak TLS, and only with each other. */
   readonly certificates: PeerCertificates | undefined;
 }
@@ -32,28 +30,29 @@ const RECONNECT_MAX_MS = 500;
 const STEADY_MS = 1000;
 const HANDSHAKE_MAX_MS = 5000;
 
+/** What a link has of its network. */
+interface LinkHost {
+  readonly refusals: RefusalLog;
+  readonly protocol: () => number;
+  readonly introduction: () => string;
+  readonly onChange: () => void;
+  readonly onRefused: (reason: string) => void;
+}
+
 export class PeerLink {
   readonly #peer: PeerAddress;
   readonly #options: LinkOptions;
-  readonly #refusals: RefusalLog;
-  readonly #introduction: () => string;
-  readonly #onChange: () => void;
+  readonly #host: LinkHost;
   #socket: net.Socket | undefined;
   #isUp = false;
   #isClosed = false;
   #upSinceMs = 0;
   #delayMs = RECONNECT_MIN_MS;
 
-  constructor(
-    peer: PeerAddress,
-    options: LinkOptions,
-    of: { refusals: RefusalLog; introduction: () => string; onChange: () => void },
-  ) {
+  constructor(peer: PeerAddress, options: LinkOptions, host: LinkHost) {
     this.#peer = peer;
     this.#options = options;
-    this.#refusals = of.refusals;
-    this.#introduction = of.introduction;
-    this.#onChange = of.onChange;
+    this.#host = host;
   }
 
   get isUp(): boolean {
@@ -85,8 +84,10 @@ export class PeerLink {
       const answer = splitter.next(HELLO_BYTES_MAX);
       if (answer === undefined) return;
       const reason = answer === 'bad' ? undefined : decodeRefusal(answer);
-      if (reason !== undefined) this.#say(`refused by ${this.#name}: ${reason}`);
       socket.destroy();
+      if (reason === undefined) return;
+      this.#say(`refused by ${this.#name}: ${reason}`);
+      this.#host.onRefused(reason);
     });
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
@@ -118,9 +119,10 @@ export class PeerLink {
     const { self: from, clusterId } = this.#options;
     this.#isUp = true;
     this.#upSinceMs = performance.now();
-    const introduction = this.#introduction();
-    socket.write(encodeHello({ clusterId, from, to: this.#peer.id, introduction }));
-    this.#onChange();
+    const introduction = this.#host.introduction();
+    const protocol = this.#host.protocol();
+    socket.write(encodeHello({ protocol, clusterId, from, to: this.#peer.id, introduction }));
+    this.#host.onChange();
   }
 
   get #name(): string {
@@ -129,13 +131,14 @@ export class PeerLink {
   }
 
   #say(text: string): void {
-    this.#refusals.say(`to node ${this.#peer.id}`, text);
+    this.#host.refusals.say(`to node ${this.#peer.id}`, text);
   }
 
-  send(frame: Uint8Array): void {
+  /** It is dropped where more than so many bytes wait already. */
+  send(frame: Uint8Array, queueBytesMax: number): void {
     const socket = this.#socket;
     if (!this.#isUp || socket === undefined) return;
-    if (socket.writableLength > this.#options.queueBytesMax) return;
+    if (socket.writableLength > queueBytesMax) return;
     if (frame.length <= COPY_BYTES_MAX) {
       socket.write(withLength(frame));
       return;
@@ -159,9 +162,9 @@ export class PeerLink {
     if (wasUp) {
       if (performance.now() - this.#upSinceMs >= STEADY_MS) {
         this.#delayMs = RECONNECT_MIN_MS;
-        this.#refusals.forget(`to node ${this.#peer.id}`);
+        this.#host.refusals.forget(`to node ${this.#peer.id}`);
       }
-      this.#onChange();
+      this.#host.onChange();
     }
     if (this.#isClosed) return;
     const delayMs = this.#delayMs * (0.5 + Math.random() / 2);

@@ -6,7 +6,7 @@
  * Best effort: a frame for a peer that is not connected, or whose queue is full, is dropped. A peer counts as up while
  * both connections stand (a call over one is answered over the other), and as down when either is lost. Frames of one
  * connection arrive in order; a peer that connects anew ends its older connection first. A frame that is too long, and
- * a stranger's hello, end that connection and no other.
+ * a stranger's hello, end that connection and no other. Peers come and go with the cluster's roster.
  */
 import net from 'node:net';
 import tls from 'node:tls';
@@ -14,15 +14,24 @@ import { QuorateError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { protocolOf } from '../../base/wrong-port.ts';
 import type { Logger, Network, NetworkHandlers } from '../env.ts';
-import { foundingAnswer, isFoundingQuestion } from './founding.ts';
+import type { Application, Reception } from './founding.ts';
+import {
+  decodeApplication,
+  encodeVerdict,
+  foundingAnswer,
+  isFoundingQuestion,
+} from './founding.ts';
 import { FrameSplitter } from './frame-splitter.ts';
 import { Newcomers } from './newcomers.ts';
 import {
+  FIXED_MEMBERS_PROTOCOL,
   HELLO_BYTES_MAX,
+  PROTOCOL,
   decodeHello,
   decodeRefusal,
   encodeRefusal,
   helloProblem,
+  struckOffReason,
 } from './peer-hello.ts';
 import type { Hello } from './peer-hello.ts';
 import type { LinkOptions, PeerAddress } from './peer-link.ts';
@@ -35,7 +44,25 @@ import { turnAway } from './wrong-port.ts';
 export interface TcpNetworkOptions extends LinkOptions {
   readonly host: string;
   readonly port: number;
+  /** The founders. Their addresses here go before those of a roster. */
   readonly peers: readonly PeerAddress[];
+  /** Frames that wait for peers, in bytes, an equal share for each; beyond, they are dropped. */
+  readonly queuesBytesMax: number;
+  /** For nodes that are no peers yet. Missing: they are refused. */
+  readonly reception?: Reception;
+  /** A member has said that this node is none any more. */
+  readonly onStruckOff?: () => void;
+}
+
+/** What the network has to know of the cluster's roster. */
+interface Peers {
+  readonly version: number;
+  readonly nextId: number;
+  readonly nodes: readonly {
+    readonly id: NodeId;
+    readonly host: string;
+    readonly peerPort: number;
+  }[];
 }
 
 const FRAME_BYTES_MAX = 256 * 1024 * 1024;
@@ -54,11 +81,17 @@ export class TcpNetwork implements Network {
   /** The connection on which each peer sends. */
   readonly #inbound = new Map<NodeId, net.Socket>();
   readonly #up = new Set<NodeId>();
+  /** Connected peers whose program knows no changes of members. */
+  readonly #older = new Set<NodeId>();
+  #peers: readonly PeerAddress[];
+  /** Undefined as long as the members have never changed. */
+  #roster: Peers | undefined;
   #server: net.Server | undefined;
   #handlers: NetworkHandlers | undefined;
 
   constructor(options: TcpNetworkOptions, log: Logger) {
     this.#options = options;
+    this.#peers = options.peers;
     this.#log = log;
     this.#refusals = new RefusalLog(log);
   }
@@ -66,19 +99,23 @@ export class TcpNetwork implements Network {
   async start(handlers: NetworkHandlers): Promise<void> {
     this.#handlers = handlers;
     await this.#listen();
-    for (const peer of this.#options.peers) {
-      if (peer.id === this.#options.self) continue;
-      const onChange = (): void => this.#onChange(peer.id);
-      const introduction = (): string => handlers.introduction.own();
-      const refusals = this.#refusals;
-      const link = new PeerLink(peer, this.#options, { refusals, introduction, onChange });
-      this.#links.set(peer.id, link);
-      link.connect();
-    }
+    this.#link(handlers);
+  }
+
+  setPeers(roster: Peers): void {
+    if (roster.version === 0) return;
+    this.#roster = roster;
+    this.#peers = roster.nodes.map(({ id, host, peerPort: port }) => {
+      return this.#options.peers.find((founder) => founder.id === id) ?? { id, host, port };
+    });
+    // They would misread what comes now, and hear why when they connect again.
+    for (const id of this.#older) this.#inbound.get(id)?.destroy();
+    if (this.#handlers !== undefined && this.#server?.listening === true)
+      this.#link(this.#handlers);
   }
 
   send(to: NodeId, frame: Uint8Array): void {
-    this.#links.get(to)?.send(frame);
+    this.#links.get(to)?.send(frame, this.#options.queuesBytesMax / this.#links.size);
   }
 
   /** Resolves when the port is free again. */
@@ -95,6 +132,35 @@ export class TcpNetwork implements Network {
   get port(): number {
     const address = this.#server?.address();
     return typeof address === 'object' && address !== null ? address.port : this.#options.port;
+  }
+
+  /** A link to each peer, and no connection with anybody else. */
+  #link(handlers: NetworkHandlers): void {
+    const { self, onStruckOff } = this.#options;
+    for (const [id, link] of this.#links) {
+      if (this.#peers.some((peer) => peer.id === id)) continue;
+      this.#links.delete(id);
+      link.close();
+      this.#inbound.get(id)?.destroy();
+    }
+    for (const peer of this.#peers) {
+      if (peer.id === self || this.#links.has(peer.id)) continue;
+      const link = new PeerLink(peer, this.#options, {
+        refusals: this.#refusals,
+        protocol: () => this.#protocol,
+        introduction: () => handlers.introduction.own(),
+        onChange: () => this.#onChange(peer.id),
+        onRefused: (reason) => {
+          if (reason === struckOffReason(self)) onStruckOff?.();
+        },
+      });
+      this.#links.set(peer.id, link);
+      link.connect();
+    }
+  }
+
+  get #protocol(): number {
+    return this.#roster === undefined ? FIXED_MEMBERS_PROTOCOL : PROTOCOL;
   }
 
   #onChange(peer: NodeId): void {
@@ -192,6 +258,7 @@ export class TcpNetwork implements Network {
     socket.on('close', () => {
       if (from === undefined || this.#inbound.get(from) !== socket) return;
       this.#inbound.delete(from);
+      this.#older.delete(from);
       this.#onChange(from);
     });
   }
@@ -212,18 +279,13 @@ export class TcpNetwork implements Network {
   /** Who has sent this at first. Undefined: it is refused, which both logs will have. */
   #admit(first: Buffer, socket: net.Socket): NodeId | undefined {
     const { remoteAddress = '?' } = socket;
-    if (isFoundingQuestion(first) && this.#tlsProblem(socket, undefined, undefined) === undefined) {
-      const { clusterId: id, peers } = this.#options;
-      const members = peers.map((peer) => `${peer.id}=${peer.host}:${peer.port}`).join(',');
-      socket.end(foundingAnswer({ id, members }));
-      return undefined;
-    }
+    if (this.#isAnswered(first, socket)) return undefined;
     const hello = decodeHello(first);
-    const peer = this.#options.peers.find(({ id }) => String(id) === hello?.from);
+    const peer = this.#peers.find(({ id }) => String(id) === hello?.from);
     const who = peer === undefined ? remoteAddress : `from node ${peer.id}`;
     const refusal = decodeRefusal(first);
     const reason =
-      this.#tlsProblem(socket, hello, peer) ??
+      this.#tlsProblem(socket, hello, peer?.host) ??
       (refusal === undefined ? this.#helloProblem(first, hello) : undefined) ??
       this.#introductionProblem(hello, peer);
     if (reason === undefined && refusal !== undefined) {
@@ -233,11 +295,47 @@ export class TcpNetwork implements Network {
     }
     if (reason === undefined) {
       this.#refusals.forget(who);
-      return peer?.id;
+      if (peer === undefined) return undefined;
+      if (hello?.newest === FIXED_MEMBERS_PROTOCOL) this.#older.add(peer.id);
+      else this.#older.delete(peer.id);
+      return peer.id;
     }
-    this.#refusals.say(who, `refused ${remoteAddress}: ${reason}`);
-    socket.end(encodeRefusal(reason));
+    this.#refuse(socket, who, reason);
     return undefined;
+  }
+
+  #refuse(socket: net.Socket, who: string, reason: string): void {
+    this.#refusals.say(who, `refused ${socket.remoteAddress ?? '?'}: ${reason}`);
+    socket.end(encodeRefusal(reason));
+  }
+
+  /** Whether this is a question of a node that is no peer yet. It needs the certificate that it would need as one. */
+  #isAnswered(first: Buffer, socket: net.Socket): boolean {
+    const { reception } = this.#options;
+    const application = decodeApplication(first);
+    if (reception === undefined || (application === undefined && !isFoundingQuestion(first))) {
+      return false;
+    }
+    const problem =
+      this.#tlsProblem(socket, undefined, application?.host) ??
+      (application === undefined ? undefined : this.#applicationProblem(application));
+    if (problem !== undefined) this.#refuse(socket, socket.remoteAddress ?? '?', problem);
+    else if (application === undefined) socket.end(foundingAnswer(reception.cluster()));
+    else {
+      this.#newcomers.remove(socket);
+      void reception.admit(application).then((verdict) => {
+        socket.end(encodeVerdict(verdict), () => socket.destroy());
+      });
+    }
+    return true;
+  }
+
+  #applicationProblem({ clusterId }: Application): string | undefined {
+    const { self, clusterId: own } = this.#options;
+    if (clusterId !== own) return `node ${self} is of another cluster, "${own}"`;
+    const [older] = this.#older;
+    if (older === undefined) return undefined;
+    return `node ${older} runs a version that knows no changes of members: upgrade it first`;
   }
 
   #introductionProblem(
@@ -251,7 +349,7 @@ export class TcpNetwork implements Network {
   #tlsProblem(
     socket: net.Socket,
     hello: Hello | undefined,
-    peer: PeerAddress | undefined,
+    host: string | undefined,
   ): string | undefined {
     const { self, certificates } = this.#options;
     if (certificates === undefined) return undefined;
@@ -259,13 +357,22 @@ export class TcpNetwork implements Network {
     if (!(socket instanceof tls.TLSSocket)) {
       return `${other} speaks without TLS: start it with --certs DIR`;
     }
-    return certificateProblem(socket, { other, self: `node ${self}`, host: peer?.host });
+    return certificateProblem(socket, { other, self: `node ${self}`, host });
   }
 
   #helloProblem(first: Buffer, hello: Hello | undefined): string | undefined {
-    const { self, clusterId, peers } = this.#options;
+    const { self, clusterId } = this.#options;
     if (hello !== undefined) {
-      return helloProblem(hello, { self, clusterId, members: peers.map(({ id }) => id) });
+      const members = this.#peers.map(({ id }) => id);
+      const isStruckOff = (id: number): boolean =>
+        id < (this.#roster?.nextId ?? 0) && !members.some((member) => member === id);
+      return helloProblem(hello, {
+        protocol: this.#protocol,
+        self,
+        clusterId,
+        members,
+        isStruckOff,
+      });
     }
     if (first[0] !== TLS_HANDSHAKE) return 'it does not speak as a node does';
     return `node ${self} speaks without TLS: start it with --certs DIR`;

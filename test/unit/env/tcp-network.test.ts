@@ -8,6 +8,8 @@ import { nodeId } from '../../../src/base/ids.ts';
 import { askHttp } from '../../support/http-client.ts';
 import type { End } from '../../support/tcp-ends.ts';
 import { LOOPBACK, freePort, startEnd, stopEnds, until } from '../../support/tcp-ends.ts';
+import type { Application } from '../../../src/env/node/founding.ts';
+import { askToJoin } from '../../../src/env/node/founding.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);
@@ -97,7 +99,7 @@ describe('frames', () => {
 describe('peers', () => {
   it('of another version are refused, and it is said once what to do', async () => {
     const a = await startEnd(A, await ports());
-    for (const protocol of [1, 1, 3]) {
+    for (const protocol of [1, 1, 4]) {
       const socket = await connect(a.network.port);
       socket.write(hello('one', 2, protocol));
       await closed(socket);
@@ -193,6 +195,56 @@ describe('peers', () => {
     await until(a, () => a.frames.length === 1);
     expect(a.events.slice(0, 3)).toEqual(['up 2', 'down 2', 'up 2']);
     socket.destroy();
+  });
+});
+
+describe('members that change', () => {
+  const C = nodeId(3);
+  const rosterOf = (version: number, at: ReadonlyMap<NodeId, number>) => {
+    const nodes = [...at].map(([id, peerPort]) => ({ id, host: LOOPBACK, peerPort }));
+    return { version, nextId: 4, nodes };
+  };
+  const reception = {
+    cluster: () => ({ id: 'one', founders: '1=here:1', roster: '' }),
+    admit: ({ port }: Application) =>
+      Promise.resolve({ kind: 'admitted' as const, text: `${port}` }),
+  };
+
+  it('are linked when they come, and told when they are struck off', async () => {
+    const { a, b, at } = await pair();
+    const all = new Map([...at, [C, await freePort()]]);
+    const c = await startEnd(C, all);
+    // What a node was told of a founder goes before the roster.
+    a.network.setPeers(rosterOf(1, new Map([...all, [B, 1]])));
+    await until(a, () => a.events.includes('up 3'));
+    expect(a.events).toEqual(['up 2', 'up 3']);
+    all.delete(B);
+    a.network.setPeers(rosterOf(2, all));
+    await until(b, () => b.events.includes('struck off'));
+    await until(a, () => a.events.includes('down 2'));
+    expect(c.events).toEqual(['up 1']);
+  });
+
+  it('do so only without nodes of an older program', async () => {
+    const at = await ports();
+    const a = await startEnd(A, at, { reception });
+    const member = { host: LOOPBACK, port: a.network.port };
+    const application = { clusterId: 'one', host: LOOPBACK, port: 9 };
+    expect(await askToJoin(member, undefined, application)).toEqual({
+      kind: 'admitted',
+      text: '9',
+    });
+    const older = await connect(a.network.port);
+    older.write(Buffer.concat([hello('one', 2), framed(Buffer.from('here'))]));
+    await until(a, () => a.frames.length === 1);
+    expect((await askToJoin(member, undefined, application)).text).toContain('upgrade it first');
+    a.network.setPeers(rosterOf(1, at));
+    await closed(older);
+    const again = await connect(a.network.port);
+    again.write(hello('one', 2));
+    const [answer] = (await once(again, 'data')) as [Buffer];
+    expect(answer.toString()).toContain('node 2 runs a version that knows no changes of members');
+    again.destroy();
   });
 });
 
