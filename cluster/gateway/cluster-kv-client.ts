@@ -332,6 +332,7 @@ export class ClusterKvClient implements KvClient {
 function distinctFences(gets: readonly LatestGet[]): readonly TableFence[] {
   const fences: TableFence[] = [];
   for (const { table } of gets) {
+    if (table === undefined) continue;
     const isSame = (known: TableFence): boolean =>
       known.tableId === table.tableId && known.version === table.version;
     if (!fences.some(isSame)) fences.push(table);

@@ -234,6 +234,7 @@ function editorOf(
     notice: none,
     warn: none,
     lastNumber: none,
+    copyOfNumbers: none,
     buildLater: undefined,
     hasUnchecked: () => false,
     user: { oid: BOOTSTRAP, sessionOid: BOOTSTRAP, login: '' },

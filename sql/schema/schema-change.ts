@@ -217,6 +217,8 @@ export interface SchemaPorts {
   readonly pause: () => Promise<void>;
   /** The last number of a sequence, whatever transaction it was taken in. */
   lastNumber(sequence: SequenceDescriptor): Steps<SequenceValue>;
+  /** The row of a sequence's state, for a copy of the sequence. */
+  copyOfNumbers(row: Uint8Array): Steps<Uint8Array>;
 }
 
 const SALT_KEY_BYTES = 32;

@@ -6,6 +6,7 @@ import type { LockQueue } from '../../src/kv/lock-queue.ts';
 import { rightsOf } from '../catalog/roles/rights.ts';
 import { FIRST_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-descriptor.ts';
 import type { BackendSignal } from '../functions/eval-context.ts';
+import type { ReserveQuestion } from './sequence-reserves.ts';
 import type { SessionEncryption } from './session-api.ts';
 import type { KnownSession, SessionActivity, SharedState } from './session-context.ts';
 import type { CountedPlace } from './counted/statement-counts.ts';
@@ -38,6 +39,7 @@ interface SignalRequest {
 }
 
 type Question =
+  | ReserveQuestion
   | { readonly kind: 'sessions' | 'statements' }
   | { readonly kind: 'reset statements'; readonly place: CountedPlace }
   | ({ readonly kind: 'signal' } & SignalRequest);
@@ -55,6 +57,8 @@ export function answerPeer(shared: SharedState, question: unknown): unknown {
     case 'reset statements':
       shared.statementCounts.reset(asked.place);
       return true;
+    case 'reserve':
+      return shared.reserves.answer(asked);
     case 'signal':
       return signalHere(shared, asked);
   }

@@ -4,8 +4,10 @@
  * under way, or in the same turn, share the next one. One queue per sequence; bounded by the number of sessions.
  *
  * Each of these transactions also reads the sequence's descriptor: what the node knows of it may be old, and numbers of
- * a sequence that was dropped, restarted or altered elsewhere must not be given out (`SequenceChanged`).
+ * a sequence that was dropped, restarted or altered elsewhere must not be given out (`SequenceChanged`). Where the node has
+ * a reserve (sequence-reserves.ts) a read of both takes the place of the transaction.
  */
+import { must } from '../../src/base/assert.ts';
 import type { KvClient, LockOptions } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { DatabaseKeys } from '../catalog/catalog-keys.ts';
@@ -13,6 +15,10 @@ import { decodeDescriptor } from '../catalog/descriptor-codec.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { State } from './sequence-numbers.ts';
+import { decodeState, encodeState, exhausted, numbersAfter, stateOf } from './sequence-numbers.ts';
+import type { SequenceReserves } from './sequence-reserves.ts';
+import { hasLeft } from './sequence-reserves.ts';
 import type { SessionEnv } from './session-env.ts';
 
 export interface KnownSequence {
@@ -32,11 +38,6 @@ export class SequenceChanged extends Error {
   }
 }
 
-interface State extends SequenceValue {
-  /** Of the taking that left it so; undefined: it was set. */
-  readonly takeId: string | undefined;
-}
-
 /** Numbers in the order in which they are to be used. */
 export interface TakenNumbers {
   readonly values: readonly bigint[];
@@ -50,29 +51,33 @@ interface Request {
   readonly reject: (error: unknown) => void;
 }
 
+interface Parts {
+  readonly kv: KvClient;
+  readonly env: SessionEnv;
+  readonly keys: DatabaseKeys;
+  readonly reserves: SequenceReserves;
+}
+
 const TXN_BYTES = 1 << 20;
 const TRIES_MAX = 50;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10000 };
 
 export class SequenceAllocator {
-  readonly #kv: KvClient;
-  readonly #env: SessionEnv;
-  readonly #keys: DatabaseKeys;
+  readonly #parts: Parts;
   readonly #queues = new Map<string, Request[]>();
+  readonly #signal = new AbortController().signal;
 
   /** By `stateId`, where they are not in the cluster. */
   readonly #states: Map<string, Uint8Array> | undefined;
 
-  constructor(kv: KvClient, env: SessionEnv, keys: DatabaseKeys, states?: Map<string, Uint8Array>) {
+  constructor(parts: Parts, states?: Map<string, Uint8Array>) {
+    this.#parts = parts;
     this.#states = states;
-    this.#keys = keys;
-    this.#kv = kv;
-    this.#env = env;
   }
 
   /** One for a session's temporary sequences. */
   keptIn(states: Map<string, Uint8Array>): SequenceAllocator {
-    return new SequenceAllocator(this.#kv, this.#env, this.#keys, states);
+    return new SequenceAllocator(this.#parts, states);
   }
 
   /** Up to `count` numbers, at least one. Rejects with 2200H at the end of the sequence. */
@@ -88,7 +93,7 @@ export class SequenceAllocator {
         return;
       }
       this.#queues.set(key, [request]);
-      this.#env.scheduler.defer(() => void this.#pump(key));
+      this.#parts.env.scheduler.defer(() => void this.#pump(key));
     });
   }
 
@@ -100,21 +105,25 @@ export class SequenceAllocator {
         `setval: value ${value} is out of bounds for sequence "${name}" (${min}..${max})`,
       );
     }
-    const next = { last: value, isCalled, takeId: undefined };
-    await this.#change(sequence, () => ({ next, result: undefined }));
+    await this.#change(sequence, () => ({ last: value, isCalled, takeId: undefined }));
   }
 
   /** The last number taken or set, as it is now. */
   async read(sequence: SequenceDescriptor): Promise<SequenceValue> {
-    if (this.#states !== undefined)
-      return decodeState(sequence, this.#states.get(sequence.stateId));
-    const { signal } = new AbortController();
-    const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+    if (this.#states !== undefined) return stateOf(sequence, this.#states.get(sequence.stateId));
+    const { kv, keys, reserves } = this.#parts;
+    const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal: new AbortController().signal });
     try {
-      return decodeState(sequence, await txn.get(this.#keys.sequence(sequence.stateId), undefined));
+      const row = await txn.get(keys.sequence(sequence.stateId), undefined);
+      return await reserves.exact(stateOf(sequence, row), false);
     } finally {
       txn.rollback();
     }
+  }
+
+  /** The row of a sequence that goes on by itself where the one with this row is now. */
+  async copyOf(row: Uint8Array): Promise<Uint8Array> {
+    return encodeState(await this.#parts.reserves.exact(decodeState(row), false));
   }
 
   /**
@@ -122,11 +131,14 @@ export class SequenceAllocator {
    * numbers than it took leaves no gap.
    */
   async giveBack(sequence: KnownSequence, taken: TakenNumbers, lastUsed: bigint): Promise<void> {
-    await this.#change(sequence, (state) => {
+    const { keys, reserves } = this.#parts;
+    const without = (state: State): State => {
       const isUntouched = state.takeId === taken.takeId && state.last === taken.values.at(-1);
-      const next = { ...state, last: lastUsed };
-      return { next: isUntouched ? next : state, result: undefined };
-    });
+      return isUntouched ? { last: lastUsed, isCalled: true, takeId: state.takeId } : state;
+    };
+    const reserve = reserves.open(keys.sequence(sequence.descriptor.stateId));
+    if (reserve === undefined) await this.#change(sequence, without);
+    else reserve.state = without(reserve.state);
   }
 
   async #pump(key: string): Promise<void> {
@@ -147,8 +159,8 @@ export class SequenceAllocator {
   async #serve(sequence: KnownSequence, requests: readonly Request[]): Promise<void> {
     const { descriptor } = sequence;
     const count = requests.reduce((sum, request) => sum + request.count, 0);
-    const takeId = this.#kv.uniqueInt().toString(36);
-    const values = await this.#change(sequence, (state) => take(descriptor, state, count, takeId));
+    const { values, takeId } =
+      (await this.#takeReserved(sequence, count)) ?? (await this.#take(sequence, count));
     let at = 0;
     for (const [i, request] of requests.entries()) {
       // Near the end of the sequence there may be fewer than asked: each gets one before anyone gets more.
@@ -160,29 +172,73 @@ export class SequenceAllocator {
     }
   }
 
-  async #change<T>(
-    { descriptor, isOwn }: KnownSequence,
-    change: (state: State) => { readonly next: State; readonly result: T },
-  ): Promise<T> {
-    if (this.#states !== undefined) {
-      const { next, result } = change(
-        decodeState(descriptor, this.#states.get(descriptor.stateId)),
-      );
-      this.#states.set(descriptor.stateId, encodeState(next));
-      return result;
+  /** Undefined: there is no reserve that has so many, or it does not hold any more. */
+  async #takeReserved(
+    { descriptor }: KnownSequence,
+    count: number,
+  ): Promise<TakenNumbers | undefined> {
+    const { kv, keys, reserves } = this.#parts;
+    const key = keys.sequence(descriptor.stateId);
+    const reserve = reserves.open(key);
+    if (reserve === undefined || !hasLeft(reserve, descriptor, count)) return undefined;
+    const gets = [{ key }, { key: keys.descriptor(descriptor.id) }];
+    const [row, known] = (await kv.latestGets(gets, this.#signal)) ?? [];
+    const { takeId } = reserve.stored;
+    if (row === undefined || takeId === undefined || decodeState(row).takeId !== takeId) {
+      return undefined;
     }
+    if (!isInForce(descriptor, known) || !hasLeft(reserve, descriptor, count)) return undefined;
+    const values = numbersAfter(descriptor, reserve.state, count);
+    reserve.state = { last: must(values.at(-1)), isCalled: true, takeId };
+    return { values, takeId };
+  }
+
+  async #take(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
+    const { kv, keys, reserves } = this.#parts;
+    const { descriptor, isOwn } = sequence;
+    // NB: whatever has become of its descriptor.
+    const giveBack = (): Promise<void> => this.#change({ descriptor, isOwn: true }, (s) => s);
+    let taken: TakenNumbers | undefined;
+    await this.#change(sequence, (before) => {
+      const values = numbersAfter(descriptor, before, count);
+      const last = values.at(-1);
+      if (last === undefined) throw exhausted(descriptor);
+      // NB: one for each try, as the one before may have committed.
+      const takeId = kv.uniqueInt().toString(36);
+      taken = { values, takeId };
+      const after = { last, isCalled: true, takeId };
+      if (isOwn || this.#states !== undefined) return after;
+      const key = keys.sequence(descriptor.stateId);
+      return reserves.toStore(key, { sequence: descriptor, before, after, giveBack });
+    });
+    return must(taken);
+  }
+
+  async #change(
+    { descriptor, isOwn }: KnownSequence,
+    change: (state: State) => State,
+  ): Promise<void> {
+    if (this.#states !== undefined) {
+      const next = change(stateOf(descriptor, this.#states.get(descriptor.stateId)));
+      this.#states.set(descriptor.stateId, encodeState(next));
+      return;
+    }
+    const { kv, keys, reserves } = this.#parts;
+    const key = keys.sequence(descriptor.stateId);
+    const alsoRead = [keys.descriptor(descriptor.id)];
     for (let tries = 1; ; tries++) {
-      const signal = new AbortController().signal;
-      const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+      const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal: new AbortController().signal });
       try {
-        const key = this.#keys.sequence(descriptor.stateId);
-        const alsoRead = [this.#keys.descriptor(descriptor.id)];
         const [row, known] = await txn.lock([key], undefined, { ...LOCK, alsoRead });
-        if (!isOwn) checkInForce(descriptor, known?.value);
-        const { next, result } = change(decodeState(descriptor, row?.value));
+        // NB: what is read is validated when the transaction commits, so a change that comes meanwhile is found too.
+        if (!isOwn && !isInForce(descriptor, known?.value))
+          throw new SequenceChanged(descriptor.id);
+        const stored = stateOf(descriptor, row?.value);
+        const next = change(await reserves.exact(stored, true));
+        if (next === stored) return txn.rollback();
         await txn.put(key, encodeState(next), undefined);
         await txn.commit();
-        return result;
+        return;
       } catch (error) {
         txn.rollback();
         if (!canRepeat(error) || tries >= TRIES_MAX) throw error;
@@ -191,56 +247,11 @@ export class SequenceAllocator {
   }
 }
 
-/** NB: what is read is validated when the transaction commits, so a change that comes meanwhile is found too. */
-function checkInForce({ id, version }: SequenceDescriptor, bytes: Uint8Array | undefined): void {
-  if (bytes === undefined || decodeDescriptor(bytes).version !== version) {
-    throw new SequenceChanged(id);
-  }
+function isInForce({ version }: SequenceDescriptor, bytes: Uint8Array | undefined): boolean {
+  return bytes !== undefined && decodeDescriptor(bytes).version === version;
 }
 
 /** An ambiguous increment may be repeated: at worst some numbers are never used. */
 function canRepeat(error: unknown): boolean {
   return error instanceof KvError && (error.retry === 'transaction' || error.code === 'ambiguous');
-}
-
-function take(
-  sequence: SequenceDescriptor,
-  state: State,
-  count: number,
-  takeId: string,
-): { next: State; result: bigint[] } {
-  const { increment, min, max, cycles } = sequence;
-  const values: bigint[] = [];
-  let { last, isCalled } = state;
-  while (values.length < count) {
-    let next = isCalled ? last + increment : last;
-    if (next > max || next < min) {
-      if (!cycles) break;
-      next = increment > 0n ? min : max;
-    }
-    values.push(next);
-    last = next;
-    isCalled = true;
-  }
-  if (values.length === 0) throw exhausted(sequence);
-  return { next: { last, isCalled, takeId }, result: values };
-}
-
-function exhausted({ name, increment, min, max }: SequenceDescriptor): SqlError {
-  const [end, bound] = increment > 0n ? ['maximum', max] : ['minimum', min];
-  return new SqlError(
-    SQLSTATE.SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
-    `nextval: reached ${end} value of sequence "${name}" (${bound})`,
-  );
-}
-
-function encodeState({ last, isCalled, takeId }: State): Uint8Array {
-  const text = `${isCalled ? '1' : '0'}${last}`;
-  return Buffer.from(takeId === undefined ? text : `${text} ${takeId}`, 'latin1');
-}
-
-function decodeState({ start, first }: SequenceDescriptor, bytes: Uint8Array | undefined): State {
-  if (bytes === undefined) return { last: first ?? start, isCalled: false, takeId: undefined };
-  const [value = '', takeId] = Buffer.from(bytes).toString('latin1').split(' ');
-  return { last: BigInt(value.slice(1)), isCalled: value.startsWith('1'), takeId };
 }

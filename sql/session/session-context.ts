@@ -27,6 +27,7 @@ import type { PlanCache } from './run/plan-cache.ts';
 import type { PointTexts } from './run/point-texts.ts';
 import { relatedTables } from './run/related-tables.ts';
 import type { SequenceAllocator } from './sequence-allocator.ts';
+import type { SequenceReserves } from './sequence-reserves.ts';
 import { SequenceState } from './sequence-state.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
@@ -86,6 +87,7 @@ export interface SharedState {
   readonly pointTexts: PointTexts;
   readonly leaderRuns: LeaderRuns;
   readonly sequences: SequenceAllocator;
+  readonly reserves: SequenceReserves;
   readonly objectIds: ObjectIds;
   readonly notifications: NotificationQueue;
   readonly planner: StatementPlanner;

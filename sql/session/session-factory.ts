@@ -21,6 +21,7 @@ import { answerPeer } from './peer-sessions.ts';
 import { PlanCache } from './run/plan-cache.ts';
 import { PointTexts } from './run/point-texts.ts';
 import { SequenceAllocator } from './sequence-allocator.ts';
+import { SequenceReserves } from './sequence-reserves.ts';
 import type {
   Applicant,
   ClientRules,
@@ -68,6 +69,7 @@ export class SqlSessionFactory implements SessionFactory {
 
   constructor(kv: KvClient, env: SessionEnv, options: SessionFactoryOptions) {
     this.#options = options;
+    const reserves = new SequenceReserves(kv, env);
     const ofNode = {
       kv,
       env,
@@ -82,6 +84,7 @@ export class SqlSessionFactory implements SessionFactory {
       statementCounts: new StatementCounts(env.clock),
       leaderRuns: new LeaderRuns(),
       sessions: new Map<number, KnownSession>(),
+      reserves,
       objectIds: new ObjectIds(kv),
       notifications: new NotificationQueue(kv, env),
     };
@@ -92,7 +95,7 @@ export class SqlSessionFactory implements SessionFactory {
       catalogCache,
       plans: new PlanCache(catalogCache),
       pointTexts: new PointTexts(),
-      sequences: new SequenceAllocator(kv, env, catalogCache.keys),
+      sequences: new SequenceAllocator({ kv, env, keys: catalogCache.keys, reserves }),
       systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache),
       ...ofNode,
     }));

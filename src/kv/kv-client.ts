@@ -280,7 +280,8 @@ export type ScanRunner = (
 
 export interface LatestGet {
   readonly key: Key;
-  readonly table: TableFence;
+  /** Missing for a row of the catalog. */
+  readonly table?: TableFence;
 }
 
 export interface LatestScanOptions extends ScanOptions {

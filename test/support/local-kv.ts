@@ -104,7 +104,7 @@ export class LocalKv implements KvClient, LocalStore {
 
   latestGets(gets: readonly LatestGet[]): MaybePromise<readonly (Uint8Array | undefined)[]> {
     return this.answer(() => {
-      for (const { table } of gets) this.checkFence(table, TS_MAX);
+      for (const { table } of gets) if (table !== undefined) this.checkFence(table, TS_MAX);
       return gets.map(({ key }) => this.read(key, TS_MAX)?.value ?? undefined);
     });
   }

@@ -87,6 +87,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     timestampOf: () => 0n,
     randomBytes: (count) => new Uint8Array(count),
     pause: () => Promise.resolve(),
+    copyOfNumbers: (row) => wait(row),
     lastNumber: function* () {
       return { last: 1n, isCalled: false };
     },

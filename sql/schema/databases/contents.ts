@@ -156,7 +156,8 @@ function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
   const { txn } = editor.ports;
   for (const part of ['schemas', 'extensions', 'sequences'] as const) {
     for (const { key, value } of yield* rowsIn(txn, from.span(part))) {
-      yield* wait(txn.put(to.key(part, from.restOf(key)), value, undefined));
+      const copy = part === 'sequences' ? yield* editor.ports.copyOfNumbers(value) : value;
+      yield* wait(txn.put(to.key(part, from.restOf(key)), copy, undefined));
     }
   }
   for (const { key, value } of yield* rowsIn(txn, from.span('names'))) {

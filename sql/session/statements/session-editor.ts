@@ -57,6 +57,7 @@ export function makeEditor(
     randomBytes: (count) => ctx.shared.env.random.bytes(count),
     pause: ctx.pause,
     lastNumber: (sequence) => wait(ctx.allocatorOf(sequence).read(sequence)),
+    copyOfNumbers: (row) => wait(ctx.shared.sequences.copyOf(row)),
     lock: schemaLockOptions(ctx),
     rows: new TableRewrite({
       ...execPorts(ctx),

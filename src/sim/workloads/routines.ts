@@ -2,18 +2,21 @@
  * What functions and triggers do is part of their statement, however often that is run again. Stock moves by a function
  * whose guarded block may fail halfway; a trigger writes each change into a journal, in another range; a deferred one
  * insists on the total. Every snapshot adds up, and its journal explains its stock. Functions are replaced meanwhile: none
- * runs a body older than one that was acknowledged before.
+ * runs a body older than one that was acknowledged before. Numbers of a sequence, taken in bursts, come once and rise.
  */
 import type { SimClient } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';
 
 const SHELVES = 6;
 const EACH = 10;
+/** Enough for a node to log numbers ahead. */
+const BURST = 30;
 const RAISED = 'P0001';
 
 const SCHEMA = [
   'CREATE TABLE stock (id integer PRIMARY KEY, n integer CHECK (n >= 0), edition integer)',
   'CREATE TABLE journal (id bigserial PRIMARY KEY, shelf integer, change integer)',
+  'CREATE SEQUENCE tickets',
   `INSERT INTO stock SELECT g, ${EACH}, 0 FROM generate_series(1, ${SHELVES}) g`,
   `CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$
    BEGIN INSERT INTO journal (shelf, change) VALUES (NEW.id, NEW.n - OLD.n); RETURN NULL; END $$`,
@@ -54,6 +57,7 @@ export function routines(): Workload {
   let edition = 0;
   /** False once a replacement has no answer: it may come at any time, also behind a later one. */
   let mayReplace = true;
+  const tickets: Tickets = { given: new Set(), highest: 0 };
   return {
     name: 'routines',
     clients: 5,
@@ -67,7 +71,8 @@ export function routines(): Workload {
     async step(client, context) {
       const { random } = context;
       const kind = random.next();
-      if (kind < 0.55) await move(client, context);
+      if (kind < 0.05) await takeTickets(client, context, tickets);
+      else if (kind < 0.55) await move(client, context);
       else if (kind < 0.7) await audit(client, context);
       else if (kind < 0.95 || !mayReplace) await mustRun(client, context, edition);
       else {
@@ -97,6 +102,28 @@ async function move(client: SimClient, { random, fail }: WorkloadContext): Promi
       RAISED,
     ]);
     if (outcome.kind === 'ok') fail('routines: a deferred trigger has let stock appear');
+  }
+}
+
+interface Tickets {
+  readonly given: Set<number>;
+  highest: number;
+}
+
+async function takeTickets(
+  client: SimClient,
+  { fail }: WorkloadContext,
+  tickets: Tickets,
+): Promise<void> {
+  for (let left = BURST; left > 0 && !client.isLost; left--) {
+    const before = tickets.highest;
+    const outcome = await client.single("SELECT nextval('tickets')");
+    if (outcome.kind !== 'ok') return;
+    const ticket = Number(outcome.value.rows[0]?.[0]);
+    if (tickets.given.has(ticket)) fail(`routines: number ${ticket} was given twice`);
+    if (!(ticket > before)) fail(`routines: number ${ticket} was given after ${before}`);
+    tickets.given.add(ticket);
+    tickets.highest = Math.max(tickets.highest, ticket);
   }
 }
 

@@ -1,0 +1,96 @@
+/** Numbers that a node has logged ahead cost no commit each, and nobody can tell that they were. */
+import { beforeAll, describe, expect, it } from 'vitest';
+import { nodeId } from '../../src/base/ids.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
+
+let setting: Setting;
+/** At a node that does not lead, and at the leader. */
+let keeper: Client;
+let other: Client;
+let keeperId: number;
+
+beforeAll(async () => {
+  setting = await Setting.start(5);
+  [keeperId] = setting.others;
+  keeper = await setting.world.settle(setting.connect(keeperId));
+  other = await setting.world.settle(setting.connect(setting.leader));
+});
+
+const at = (client: Client, text: string): Promise<string> =>
+  setting.world.settle(client.run(text));
+
+/** The last of them. */
+async function take(client: Client, sequence: string, count = 1): Promise<string> {
+  let said = '';
+  for (let i = 0; i < count; i++) said = await client.run(`SELECT nextval('${sequence}')`);
+  return said.replace('SELECT 1 ', '');
+}
+
+const next = (client: Client, sequence: string, count = 1): Promise<string> =>
+  setting.world.settle(take(client, sequence, count));
+
+/** Its keeper has taken 20 numbers, and has a reserve. */
+async function busy(sequence: string, options = ''): Promise<void> {
+  await at(keeper, `CREATE SEQUENCE ${sequence} ${options}`);
+  await next(keeper, sequence, 20);
+}
+
+describe('a sequence that one node uses', () => {
+  it('is logged a few times for hundreds of numbers', async () => {
+    await busy('cheap');
+    const counted = await setting.counted(keeperId, () => take(keeper, 'cheap', 300));
+    expect(counted.txnsOnePhase).toBe(3);
+    expect(await next(keeper, 'cheap')).toBe('321');
+  });
+
+  it('goes on without a gap at another node, and back at the first', async () => {
+    await busy('shared', 'INCREMENT -3');
+    expect(await at(other, 'SELECT last_value FROM shared')).toBe('SELECT 1 -58');
+    expect([await next(other, 'shared'), await next(keeper, 'shared')]).toEqual(['-61', '-64']);
+  });
+
+  it('takes back what a statement has not used', async () => {
+    await busy('loop');
+    await at(keeper, `DO $$ BEGIN FOR i IN 1..5 LOOP PERFORM nextval('loop'); END LOOP; END $$`);
+    expect(await next(other, 'loop')).toBe('26');
+  });
+
+  it.each([
+    ['set', `SELECT setval('set', 7)`, '8'],
+    ['altered', 'ALTER SEQUENCE altered INCREMENT 2 MAXVALUE 22', '22'],
+    ['restarted', 'ALTER SEQUENCE restarted RESTART', '1'],
+    ['dropped', 'DROP SEQUENCE dropped', '42P01'],
+  ])('is %s at once by another', async (name, change, expected) => {
+    await busy(name);
+    await at(other, change);
+    expect(await next(keeper, name)).toBe(expected);
+  });
+
+  it('ends where it is to end', async () => {
+    await busy('short', 'MAXVALUE 25');
+    expect([await next(keeper, 'short', 5), await next(keeper, 'short')]).toEqual(['25', '2200H']);
+  });
+
+  it('is copied with its database as far as it was used', async () => {
+    await at(other, 'CREATE DATABASE model');
+    const inModel = await setting.world.settle(setting.connect(keeperId, 'model'));
+    await at(inModel, 'CREATE SEQUENCE s');
+    await next(inModel, 's', 20);
+    inModel.session.close();
+    await at(other, 'CREATE DATABASE copy TEMPLATE model');
+    await setting.world.run(5000);
+    const inCopy = await setting.world.settle(setting.connect(keeperId, 'copy'));
+    expect(await next(inCopy, 's')).toBe('21');
+  });
+
+  it('has a gap, and no lower number, where its keeper was cut off; none if it was idle', async () => {
+    await busy('idle');
+    await setting.world.run(3000);
+    await busy('cut');
+    setting.cluster.net.isolate(nodeId(keeperId));
+    expect([await next(other, 'idle'), await next(other, 'cut')]).toEqual(['21', '42']);
+    setting.cluster.net.heal();
+    expect(await next(keeper, 'cut')).toBe('43');
+  });
+});
