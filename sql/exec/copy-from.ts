@@ -12,11 +12,13 @@ import { BinaryCopyInput } from './copy-binary.ts';
 import type { CopyInput, CopyRow } from './copy-input.ts';
 import type { CopyFormat } from './copy-options.ts';
 import { TextCopyInput } from './copy-text-input.ts';
-import { evaluatingEach } from './evaluation-wait.ts';
+import { evaluating, evaluatingEach } from './evaluation-wait.ts';
 import type { ExecPorts, Predicate } from './operator.ts';
 import { Breather, ROWS_PER_WRITE } from './operator.ts';
 import type { RowWriter } from './table-writer.ts';
 import { emptyRow } from './table-writer.ts';
+import type { TriggerHost } from './triggers/trigger-host.ts';
+import { holdingRows } from './triggers/trigger-host.ts';
 
 export interface CopyTarget {
   readonly writer: RowWriter;
@@ -25,6 +27,7 @@ export interface CopyTarget {
   /** Ordinals that are filled by a default. */
   readonly defaults: readonly { readonly ordinal: number; readonly evaluate: () => Datum }[];
   readonly where: Predicate | undefined;
+  readonly triggers: Pick<TriggerHost, 'unwritten'>;
 }
 
 const BATCH_ROWS = 500;
@@ -102,20 +105,47 @@ class Inserter {
     return row;
   }
 
+  /** Of the rows read so far. */
   *flush(): Steps<void> {
-    if (this.#rows.length === 0) return;
-    const { rows, lines } = yield* this.#completed();
-    const { writer } = this.#target;
-    if (writer.approver === undefined) return yield* this.#write(rows, lines);
-    const held = { rows: [] as Row[], lines: [] as number[] };
-    const flush = (): Steps<void> => this.#write(held.rows.splice(0), held.lines.splice(0));
-    for (const [i, row] of rows.entries()) {
-      const approved = yield* writer.approver.insert(row, flush);
-      if (approved === undefined) continue;
-      held.rows.push(writer.completed(approved));
-      held.lines.push(lines[i] ?? 0);
+    const read = this.#rows;
+    const lines = this.#lines;
+    this.#rows = [];
+    this.#lines = [];
+    const { defaults, where, writer, triggers } = this.#target;
+    if (defaults.length === 0 && where === undefined && writer.approver === undefined) {
+      return yield* this.#write(
+        read.map((row) => writer.completed(row)),
+        lines,
+      );
     }
+    const made = { rows: [] as Row[], lines: [] as number[] };
+    const flush = (): Steps<void> => this.#write(made.rows.splice(0), made.lines.splice(0));
+    const keep = (row: Row, at: number): void => {
+      made.rows.push(writer.completed(row));
+      made.lines.push(lines[at] ?? 0);
+    };
+    yield* holdingRows(triggers, { flush }, this.#make(read, keep));
     yield* flush();
+  }
+
+  /** With their defaults, and as triggers want them, less those that WHERE leaves out. */
+  *#make(read: readonly Datum[][], keep: (row: Row, at: number) => void): Steps<void> {
+    const { defaults, where, writer } = this.#target;
+    const isWanted = (row: Datum[]): boolean => {
+      for (const { ordinal, evaluate } of defaults) row[ordinal] = evaluate();
+      return where === undefined || where(row);
+    };
+    const { approver } = writer;
+    if (approver === undefined) {
+      return yield* evaluatingEach([...read.entries()], ([at, row]) => {
+        if (isWanted(row)) keep(row, at);
+      });
+    }
+    for (const [at, row] of read.entries()) {
+      if (!(yield* evaluating(() => isWanted(row), read.length - at))) continue;
+      const approved = yield* approver.insert(writer.completed(row));
+      if (approved !== undefined) keep(approved, at);
+    }
   }
 
   *#write(rows: readonly Row[], lines: readonly number[]): Steps<void> {
@@ -130,29 +160,6 @@ class Inserter {
       throw this.#input.placedRow(error, lines[failed] ?? 0, isEmpty);
     }
     this.count += rows.length;
-  }
-
-  /** Takes the rows read so far, with their defaults, less those that WHERE leaves out. */
-  *#completed(): Steps<{ readonly rows: Row[]; readonly lines: number[] }> {
-    const { defaults, where, writer } = this.#target;
-    const read = this.#rows;
-    const lines = this.#lines;
-    this.#rows = [];
-    this.#lines = [];
-    if (defaults.length === 0 && where === undefined) {
-      return { rows: read.map((row) => writer.completed(row)), lines };
-    }
-    const kept = { rows: [] as Row[], lines: [] as number[] };
-    let at = 0;
-    yield* evaluatingEach(read, (row) => {
-      for (const { ordinal, evaluate } of defaults) row[ordinal] = evaluate();
-      if (where === undefined || where(row)) {
-        kept.rows.push(writer.completed(row));
-        kept.lines.push(lines[at] ?? 0);
-      }
-      at++;
-    });
-    return kept;
   }
 }
 

@@ -37,7 +37,6 @@ import type {
   WriterPorts,
 } from './table-writer.ts';
 import { rowOfRoot } from './triggers/statement-triggers.ts';
-import type { Flush } from './triggers/trigger-host.ts';
 import { evaluating } from './evaluation-wait.ts';
 
 /** `checks`: of views, over the parent's rows. */
@@ -92,16 +91,16 @@ export class FamilyWriter implements RowWriter {
   /** Those of the table that has the row are asked, with the row as that has it. */
   #approverOfMembers(): RowApprover {
     return {
-      insert: (row, flush) => this.#approveInsert(row, flush),
+      insert: (row) => this.#approveInsert(row),
       update: (...asked) => this.#approveUpdate(...asked),
       remove: (key, before) => this.#approveRemoval(key, before),
     };
   }
 
-  *#approveInsert(given: Row, flush: Flush | undefined): Steps<Row | undefined> {
+  *#approveInsert(given: Row): Steps<Row | undefined> {
     const { member, writer, row } = yield* this.#routed(this.completed(given));
     if (writer.approver === undefined) return given;
-    const approved = yield* writer.approver.insert(row, flush);
+    const approved = yield* writer.approver.insert(row);
     if (approved === undefined) return undefined;
     const made = this.completed(rowOfRoot(this.table, member, approved));
     if (leafFor(this.#tree, made) === member) return withHidden(this.table, made, given);
@@ -116,19 +115,17 @@ export class FamilyWriter implements RowWriter {
     throw notSupported(message);
   }
 
-  *#approveUpdate(key: Key, before: Row, after: Row, flush?: Flush): Steps<Row | undefined> {
+  *#approveUpdate(key: Key, before: Row, after: Row): Steps<Row | undefined> {
     const { member, writer, row } = yield* this.#stored(key, before);
     const given = changed(member, row, after);
-    const approved = writer.approver
-      ? yield* writer.approver.update(key, row, given, flush)
-      : given;
+    const approved = writer.approver ? yield* writer.approver.update(key, row, given) : given;
     if (approved === undefined) return undefined;
     if (writer.approver && member.ordinals.includes(-1)) this.#approved.set(key, approved);
     const made = withHidden(this.table, rowOfRoot(this.table, member, approved), after);
     if (this.#stays(member, made) || this.#proposed !== undefined) return made;
     // A row that moves is deleted and inserted, too. If only the second is refused, it is gone.
     if (!(yield* this.#approveRemoval(key, before))) return undefined;
-    const moved = yield* this.#approveInsert(made, flush);
+    const moved = yield* this.#approveInsert(made);
     if (moved !== undefined) return moved;
     const value = yield* wait(this.#ports.txn.get(key, writer.codec.fence));
     if (value !== undefined) yield* wait(writer.remove(key, writer.rowOf({ key, value })));

@@ -460,11 +460,14 @@ export class ReferentialWork {
       action === 'cascade' && after === undefined ? 'delete' : 'update';
     const change = { table, events: [...new Set(gone.map(eventOf))], columns };
     const { host } = this.triggers;
+    const mayCall = table.triggers !== undefined || table.checks.length > 0;
+    const leave = mayCall || action === 'set default' ? yield* host.asOwnerOf(table) : undefined;
     host.depth++;
     try {
       yield* this.triggers.around(change, () => this.#changeReferrers(link, gone, action));
     } finally {
       host.depth--;
+      leave?.();
     }
   }
 

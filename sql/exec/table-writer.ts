@@ -32,7 +32,6 @@ import { checkOwnRow } from './partition-routes.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
 import { exclusionOf } from './exclusion.ts';
 import { asBuffer, piecesIn } from './entry-values.ts';
-import type { Flush } from './triggers/trigger-host.ts';
 import { evaluating, evaluatingEach } from './evaluation-wait.ts';
 
 export interface CompiledCheck {
@@ -50,8 +49,8 @@ export interface MovedRow {
 
 /** Asked before a row is made complete and written. It gives the row that is to be; undefined or false: none is. */
 export interface RowApprover {
-  insert(row: Row, flush?: Flush): Steps<Row | undefined>;
-  update(key: Key, before: Row, after: Row, flush?: Flush): Steps<Row | undefined>;
+  insert(row: Row): Steps<Row | undefined>;
+  update(key: Key, before: Row, after: Row): Steps<Row | undefined>;
   remove(key: Key, before: Row): Steps<boolean>;
 }
 

@@ -6,7 +6,7 @@ import { SqlError, notSupported, undefinedOperator } from '../errors/sql-error.t
 import { findCast } from '../types/casts.ts';
 import type { Cast } from '../types/casts.ts';
 import { HSTORE_OID, hasOwnParts } from '../types/enumeration.ts';
-import { BOOL, RECORD, displayName, withoutDomain } from '../types/sql-type.ts';
+import { BOOL, RECORD, TEXT, displayName, withoutDomain } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BinaryOperator, UnaryOperator } from './function-types.ts';
 import { closeResult } from './open-types.ts';
@@ -169,9 +169,15 @@ function operatorOf(
     leftCast: castOrNone(given[0], leftType),
     rightCast: castOrNone(given[1], rightType),
     isStrict: entry.isStrict,
-    volatility: entry.volatility,
+    volatility: isTextCatenation(entry, leftType, rightType) ? 'immutable' : entry.volatility,
     impl: entry.implFor(leftType, rightType),
   };
+}
+
+/** Of a text and a value whose text does not depend on settings. */
+function isTextCatenation({ symbol, argTypes }: BinaryEntry, ...types: SqlType[]): boolean {
+  const other = symbol === '||' ? types[argTypes.indexOf('anynonarray')] : undefined;
+  return other !== undefined && findCast(other, TEXT, 'assignment')?.isImmutable === true;
 }
 
 export function castOrNone(from: SqlType, to: SqlType): Cast | undefined {

@@ -166,6 +166,7 @@ function buildInsert(
   checks: readonly TableCheck[],
 ): ChangeParts {
   const { table, returning } = change;
+  builder.feedsInsert = true;
   const source = builder.build(change.source);
   const env = builder.env(source.columns);
   const rowEnv = builder.env(change.columns.map((column) => column.id));

@@ -23,6 +23,7 @@ import { mustPass } from './policy-checks.ts';
 import { RowStore } from '../exec/spill/row-store.ts';
 import { KeySet } from '../exec/key-map.ts';
 import { RowChanger } from '../exec/triggers/row-changer.ts';
+import { holdingRows } from '../exec/triggers/trigger-host.ts';
 
 /** A change that is done. */
 export interface Changed {
@@ -100,22 +101,34 @@ export interface SetWork {
 /** Rows are written in batches; one alone is locked, so that a rival for its key is waited for. */
 const BATCH_ROWS = 500;
 
-export function* insertRows(
+export function insertRows(
   source: Operator,
   work: InsertWork,
   writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
-  const { execution } = frame;
   const inserter = new Inserter(work, writer, frame);
+  const { triggers } = frame.execution.related;
+  return holdingRows(triggers, inserter, insertAll(source, work, inserter, frame));
+}
+
+function* insertAll(
+  source: Operator,
+  work: InsertWork,
+  inserter: Inserter,
+  frame: Frame,
+): Steps<Changed> {
+  const { execution } = frame;
   const breather = new Breather(execution, ROWS_PER_WRITE);
   const held = keptRows('INSERT', frame);
   const isReading = work.isReading && !readsBefore(frame);
   const isHeld = isReading || (work.isSelfReading && !readsBefore(frame));
+  let batches = 0;
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
+      const isTrickling = batches++ > 0 && batch.length === 1;
       for (const [i, given] of batch.entries()) {
-        const row = yield* inserter.rowOf(given, batch.length - i);
+        const row = yield* inserter.rowOf(given, isTrickling ? undefined : batch.length - i);
         if (row === undefined) continue;
         if (!isHeld) yield* inserter.add(row);
         else held.add(row);
@@ -154,19 +167,17 @@ class Inserter {
     this.#returned = new Returned(work.returning, frame);
   }
 
-  /** `left`: of the rows at hand, with this one. Undefined: a trigger leaves it out. */
-  *rowOf(given: Row, left: number): Steps<Row | undefined> {
+  /** `left`: see `EvaluationWait.resolve`. Undefined: a trigger leaves it out. */
+  *rowOf(given: Row, left: number | undefined): Steps<Row | undefined> {
     const evaluate = (): Row => rowOfValues(this.#work.values, given, this.#frame);
     const { approver } = this.#writer;
     const made = yield* evaluating(evaluate, this.#frame.execution.isOneOfMany ? undefined : left);
-    const approved = approver === undefined ? made : yield* approver.insert(made, this.#flush);
+    const approved = approver === undefined ? made : yield* approver.insert(made);
     if (approved === undefined) return undefined;
     const row = this.#writer.completed(approved);
     yield* this.#mustPass(row);
     return row;
   }
-
-  readonly #flush = (): Steps<void> => this.flush();
 
   *#mustPass(row: Row): Steps<void> {
     try {

@@ -21,6 +21,7 @@ import type { CompiledPolicy } from './policy-checks.ts';
 import { mustPass } from './policy-checks.ts';
 import type { CodecAt } from '../exec/operators/scan-operators.ts';
 import type { RowChanger } from '../exec/triggers/row-changer.ts';
+import { holdingRows } from '../exec/triggers/trigger-host.ts';
 
 export interface MergeWork {
   /** In rows without a match the key is NULL. */
@@ -46,13 +47,17 @@ export type CaseStep =
 /** Rows are locked, and new ones written, so many at a time. */
 const BATCH_ROWS = 500;
 
-export function* mergeRows(
+export function mergeRows(
   source: Operator,
   work: MergeWork,
   writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
   const merger = new Merger(work, writer, frame);
+  return holdingRows(frame.execution.related.triggers, merger, mergeAll(source, merger, frame));
+}
+
+function* mergeAll(source: Operator, merger: Merger, frame: Frame): Steps<Changed> {
   const breather = new Breather(frame.execution, ROWS_PER_WRITE);
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
@@ -136,8 +141,6 @@ class Merger {
     yield* lockRowsAt(txnOf(this.#frame), [...keys].sort(), codecAt, lock);
   }
 
-  readonly #flush = (): Steps<void> => this.flush();
-
   /** False: a trigger leaves the row out. */
   *#do({ row, rule }: Chosen): Steps<boolean> {
     const { step, ofTarget, ofNew } = rule;
@@ -145,7 +148,7 @@ class Merger {
     if (step.kind === 'insert') {
       const given = yield* evaluating(() => rowOfValues(step.values, row, frame));
       const { approver } = this.#writer;
-      const approved = approver === undefined ? given : yield* approver.insert(given, this.#flush);
+      const approved = approver === undefined ? given : yield* approver.insert(given);
       if (approved === undefined) return false;
       const made = this.#writer.completed(approved);
       yield* mustPass(ofNew, made, frame);
@@ -160,7 +163,7 @@ class Merger {
     yield* mustPass(ofTarget, before, frame);
     if (step.kind === 'update') {
       const given = yield* evaluating(() => assigned(before, step.set, row, frame));
-      const after = yield* this.#changer.updated({ key, row: before }, given, this.#flush);
+      const after = yield* this.#changer.updated({ key, row: before }, given);
       if (after === undefined) return false;
       yield* mustPass(ofNew, after, frame);
       yield* this.#changer.confirm({ key, row: before }, 'updated');

@@ -21,7 +21,14 @@ import type {
   ValuesRel,
 } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
-import { columnsIn, isActing, isVolatile, isVolatileRel, mayWait } from '../algebra/walk.ts';
+import {
+  columnsIn,
+  isActing,
+  isVolatile,
+  isVolatileRel,
+  mayWait,
+  routinesCalledBy,
+} from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { and } from '../binder/predicates.ts';
@@ -30,6 +37,7 @@ import {
   AppendOperator,
   FilterOperator,
   IterableOperator,
+  OneByOneOperator,
   ProjectOperator,
 } from '../exec/operators/row-operators.ts';
 import { SortOperator } from '../exec/operators/sort-operator.ts';
@@ -124,6 +132,8 @@ export class PlanBuilder {
   readonly found: Found;
   /** For EXPLAIN: the subqueries of nodes that are being built. */
   readonly subqueries: ExplainedSubplan[] = [];
+  /** What it builds makes the rows of an INSERT. */
+  feedsInsert = false;
 
   constructor(
     parts: PlanParts,
@@ -344,6 +354,7 @@ export class PlanBuilder {
       expr.kind === 'column' ? env.slotOf(expr.id) : undefined,
     );
     const isPure = !items.some(({ expr }) => isVolatile(expr));
+    const isOneByOne = items.some(({ expr }) => this.#seesInserted(expr));
     return {
       ...facts,
       title: 'Project',
@@ -355,9 +366,17 @@ export class PlanBuilder {
       open: (frame, sieve) => {
         const expressions = compiled.map((c) => evaluateIn(c, frame));
         const rows = input.open(frame, sieve && isPure ? sieveBelow(sieve, picked) : undefined);
-        return new ProjectOperator(rows, expressions, waits, frame.execution);
+        const paced = isOneByOne ? new OneByOneOperator(rows) : rows;
+        return new ProjectOperator(paced, expressions, waits, frame.execution);
       },
     };
+  }
+
+  /** A volatile function sees the rows that its statement has inserted before the one that it is called for. */
+  #seesInserted(expr: Scalar): boolean {
+    return (
+      this.feedsInsert && routinesCalledBy(expr).some(({ volatility }) => volatility === 'volatile')
+    );
   }
 
   #values(rel: ValuesRel): PlanNode {
@@ -365,6 +384,9 @@ export class PlanBuilder {
     const rows = rel.rows.map((row) => row.map((value) => env.compile(value)));
     const single = rows.length === 1 ? rows[0] : undefined;
     const waits = rel.rows.some((row) => row.some(mayWait));
+    const batchRows = rel.rows.some((row) => row.some((expr) => this.#seesInserted(expr)))
+      ? 1
+      : undefined;
     return {
       columns: rel.columns.map((column) => column.id),
       rows: rows.length,
@@ -373,7 +395,7 @@ export class PlanBuilder {
       title: rel.columns.length === 0 ? 'Result' : 'Values Scan',
       details: [],
       point: single === undefined || waits ? undefined : pointValues(single),
-      open: (frame) => new IterableOperator(valueRows(rows, frame), frame.execution),
+      open: (frame) => new IterableOperator(valueRows(rows, frame), frame.execution, batchRows),
     };
   }
 

@@ -11,7 +11,7 @@ import type {
   TableDescriptor,
   ViewColumn,
 } from '../catalog/descriptors.ts';
-import { columnsByName } from '../catalog/descriptors.ts';
+import { columnsByName, typeKeyName, typeOf } from '../catalog/descriptors.ts';
 import type { TableBuilder } from '../catalog/table-builder.ts';
 import { outputName } from '../binder/output-name.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
@@ -39,6 +39,14 @@ export function* copyLikeColumns(
   const system = systemRelationInPath(searchPath, name.schema, name.name);
   const found = system === undefined ? yield* editor.find(name) : undefined;
   const source = system ?? found?.descriptor;
+  const type =
+    source === undefined ? yield* editor.findType(name.schema, typeKeyName(name.name)) : undefined;
+  if (type?.attributes !== undefined) {
+    yield* mustUseType(editor, typeOf(type));
+    for (const attribute of type.attributes)
+      yield* addPlainColumn(editor, builder, attribute, options);
+    return undefined;
+  }
   if (source === undefined || source.kind === 'sequence' || found?.kind === 'index') {
     const kinds = found?.kind === 'index' ? 'indexes' : 'sequences';
     const error =

@@ -35,6 +35,8 @@ import { withCatalog } from './table-lookup.ts';
 import { inetOfHost } from '../types/modules/inet.ts';
 import { countedInfoRows, countedRows, resetCounts } from './counted/counted-rows.ts';
 import { COUNTING } from '../schema/counting-extension.ts';
+import { INT8, OID } from '../types/sql-type.ts';
+import { mustLetCall } from './statements/rights-checks.ts';
 
 type ServerRows = (
   ctx: SessionContext,
@@ -282,7 +284,10 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_stat_get_table_upkeep: upkeepRows,
   pg_stat_statements: (ctx, args) => countedRows(ctx, args, seesSessionsOf(ctx)),
   pg_stat_statements_info: countedInfoRows,
-  pg_stat_statements_reset: resetCounts,
+  pg_stat_statements_reset: (ctx, args) => {
+    mustLetCall(ctx, 'pg_stat_statements_reset', [OID, OID, INT8].slice(0, args.length));
+    return resetCounts(ctx, args);
+  },
   pg_timezone_abbrevs: abbreviationRows,
   pg_timezone_names: zoneRows,
 };

@@ -43,6 +43,7 @@ import { tableIdOf } from '../../src/kv/keyspace.ts';
 import type { KvReads } from '../../src/kv/kv-client.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { QueryingWork } from '../functions/eval-context.ts';
+import { mustLetCall } from './statements/rights-checks.ts';
 
 const COMPUTED_MAX = 1000;
 /** Longer is as good as for ever, and more than a timer takes. */
@@ -288,6 +289,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   reloadRules(): void {
+    mustLetCall(this.#ctx, 'pg_reload_conf', []);
     this.#ctx.shared.clientRules?.reload();
   }
 

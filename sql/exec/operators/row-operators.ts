@@ -158,6 +158,27 @@ export class ProjectOperator implements Operator {
   }
 }
 
+/** Gives the rows of its input one at a time, so that those above it get no further than they are asked. */
+export class OneByOneOperator implements Operator {
+  readonly #input: Operator;
+  /** The next row last. */
+  #later: Batch = [];
+
+  constructor(input: Operator) {
+    this.#input = input;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#later.length === 0) this.#later = (yield* this.#input.next())?.reverse() ?? [];
+    const row = this.#later.pop();
+    return row === undefined ? undefined : [row];
+  }
+
+  close(): void {
+    this.#input.close();
+  }
+}
+
 export class LimitOperator implements Operator {
   readonly #input: Operator;
   #skip: number;
@@ -219,9 +240,11 @@ export class AppendOperator implements Operator {
 export class IterableOperator implements Operator {
   readonly #iterator: Iterator<Row>;
   readonly #breather: Breather;
+  readonly #batchRows: number;
   #isDone = false;
 
-  constructor(rows: Iterable<Row>, ports: ExecPorts) {
+  constructor(rows: Iterable<Row>, ports: ExecPorts, batchRows = BATCH_ROWS) {
+    this.#batchRows = batchRows;
     this.#iterator = rows[Symbol.iterator]();
     this.#breather = new Breather(ports);
   }
@@ -229,7 +252,7 @@ export class IterableOperator implements Operator {
   *next(): Steps<Batch | undefined> {
     if (this.#isDone) return undefined;
     const batch: Batch = [];
-    while (batch.length < BATCH_ROWS) {
+    while (batch.length < this.#batchRows) {
       const result = yield* evaluating(() => this.#iterator.next());
       if (result.done === true) {
         this.#isDone = true;

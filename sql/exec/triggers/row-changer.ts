@@ -13,7 +13,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Row } from '../../types/datum.ts';
 import { codecOf } from '../table-codec.ts';
 import type { RowWriter } from '../table-writer.ts';
-import type { Flush, TriggerHost } from './trigger-host.ts';
+import type { TriggerHost } from './trigger-host.ts';
 
 type Verb = 'updated' | 'deleted';
 
@@ -39,12 +39,12 @@ export class RowChanger {
   }
 
   /** The row as it is to be written, complete; undefined: it stays as it is. */
-  *updated(read: RowAsRead, given: Row, flush?: Flush): Steps<Row | undefined> {
+  *updated(read: RowAsRead, given: Row): Steps<Row | undefined> {
     const { approver } = this.#writer;
     if (this.#mayBeOvertaken) yield* this.#mustBeAsRead(read, 'updated');
     if (approver === undefined) return this.#writer.completed(given);
     const count = this.#host.writeCount;
-    const approved = yield* approver.update(read.key, read.row, given, flush);
+    const approved = yield* approver.update(read.key, read.row, given);
     if (approved === undefined) return undefined;
     if (this.#host.writeCount !== count) yield* this.#mustBeAsRead(read, 'updated');
     return this.#writer.completed(approved);

@@ -6,7 +6,7 @@ import type { TriggerEvent } from '../../parser/ast-routine.ts';
 import type { Row } from '../../types/datum.ts';
 import type { MovedRow, RowApprover, RowWatcher } from '../table-writer.ts';
 import type { Listeners, StatementTriggers } from './statement-triggers.ts';
-import type { Firing, Flush } from './trigger-host.ts';
+import type { Firing } from './trigger-host.ts';
 
 type RowEvent = Exclude<TriggerEvent, 'truncate'>;
 type ByEvent = Readonly<Record<RowEvent, Listeners>>;
@@ -33,12 +33,12 @@ export class ApprovingTriggers implements RowApprover {
     return Object.values(this.#listeners).every(({ triggers }) => triggers.length === 0);
   }
 
-  insert(row: Row, flush?: Flush): Steps<Row | undefined> {
-    return this.#ask(this.#listeners.insert, { new: row, flush });
+  insert(row: Row): Steps<Row | undefined> {
+    return this.#ask(this.#listeners.insert, { new: row });
   }
 
-  update(_key: Key, before: Row, after: Row, flush?: Flush): Steps<Row | undefined> {
-    return this.#ask(this.#listeners.update, { old: before, new: after, flush });
+  update(_key: Key, before: Row, after: Row): Steps<Row | undefined> {
+    return this.#ask(this.#listeners.update, { old: before, new: after });
   }
 
   *remove(_key: Key, before: Row): Steps<boolean> {
@@ -47,12 +47,12 @@ export class ApprovingTriggers implements RowApprover {
 
   *#ask(
     { table, event, triggers }: Listeners,
-    rows: Pick<Firing, 'old' | 'new' | 'flush'>,
+    rows: Pick<Firing, 'old' | 'new'>,
   ): Steps<Row | undefined> {
     const { host } = this.#statement;
     let row = rows.new;
     for (const trigger of triggers) {
-      const firing = { table, event, old: rows.old, new: row, flush: rows.flush };
+      const firing = { table, event, old: rows.old, new: row };
       if (trigger.when !== undefined && !(yield* host.holds(trigger, firing))) continue;
       const given = yield* host.fire(trigger, firing);
       if (given === undefined) return undefined;

@@ -53,6 +53,7 @@ export class StatementTriggers {
   /** By the id of a table that has rows: the last change that reaches it, and as what. */
   readonly #reached = new Map<number, { change: TableChange; member: Member | undefined }>();
   readonly #listeners: Listeners[] = [];
+  readonly #numbers = new Map<Listeners, number>();
   /** Each event is the number of its listeners, the old row and the new one. */
   #queue: RowStore | undefined;
   #budget: MemoryBudget | undefined;
@@ -143,9 +144,10 @@ export class StatementTriggers {
   add(after: Listeners, old: Row | undefined, row: Row | undefined): void {
     this.#keep(after, old, row);
     if (after.triggers.length === 0) return;
-    if (this.#listeners.at(-1) !== after) this.#listeners.push(after);
+    let number = this.#numbers.get(after);
+    if (number === undefined) this.#numbers.set(after, (number = this.#listeners.push(after) - 1));
     this.#queue ??= new RowStore(new MemoryBudget('triggers', this.#ports), this.#ports);
-    this.#queue.add([this.#listeners.length - 1, ...(old ?? []), ...(row ?? [])]);
+    this.#queue.add([number, ...(old ?? []), ...(row ?? [])]);
   }
 
   /** A row has left its partition: to the table that the statement names it has been updated. */
@@ -207,6 +209,7 @@ export class StatementTriggers {
       yield* host.fire(trigger, firing);
       return;
     }
+    host.mustLetDefer();
     deferred().add({
       kind: 'trigger',
       constraint,

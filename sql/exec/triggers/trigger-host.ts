@@ -21,8 +21,6 @@ export interface Firing {
   readonly old?: Row | undefined;
   readonly new?: Row | undefined;
   readonly transition?: Transition | undefined;
-  /** To be called before the trigger's function looks at any table. */
-  readonly flush?: Flush | undefined;
   /** Nothing but other triggers comes between it and `settle`. */
   readonly isQueued?: boolean;
 }
@@ -32,6 +30,12 @@ export interface TriggerHost {
   readonly isReplica: boolean;
   /** Of triggers within each other. What a foreign key does counts as one. */
   depth: number;
+  /** Of the statements that are at making rows in batches: these are written before a routine looks at any table. */
+  readonly unwritten: Flush[];
+  /** What a foreign key does to a table is done as its owner. Gives what ends that. */
+  asOwnerOf(table: TableDescriptor): Steps<() => void>;
+  /** 42501 where nothing may be left to the session, whose user is another one then. */
+  mustLetDefer(): void;
   /** Of its WHEN. */
   holds(trigger: TriggerDescriptor, firing: Firing): Steps<boolean>;
   /** What its function gives; undefined: NULL. */
@@ -41,4 +45,18 @@ export interface TriggerHost {
   /** Grows with each statement of a routine that writes rows. */
   readonly writeCount: number;
   hasWritten(tableId: number, sinceCount: number): boolean;
+}
+
+/** Runs a statement that holds rows back. */
+export function* holdingRows<T>(
+  { unwritten }: Pick<TriggerHost, 'unwritten'>,
+  holder: { flush(): Steps<void> },
+  steps: Steps<T>,
+): Steps<T> {
+  unwritten.push(() => holder.flush());
+  try {
+    return yield* steps;
+  } finally {
+    unwritten.pop();
+  }
 }

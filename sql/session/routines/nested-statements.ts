@@ -191,6 +191,13 @@ const OF_TRANSACTIONS: ReadonlySet<Statement['kind']> = new Set([
   'rollback to savepoint',
 ]);
 const ON_THEIR_OWN: ReadonlySet<string> = new Set(['vacuum', 'create database', 'drop database']);
+const OF_THE_SESSION: ReadonlySet<Statement['kind']> = new Set([
+  'prepare',
+  'deallocate',
+  'discard',
+  'listen',
+  'unlisten',
+]);
 const CHANGING_NOTHING: ReadonlySet<Statement['kind']> = new Set([
   'declare cursor',
   'fetch',
@@ -219,6 +226,10 @@ export function* runUtility(
     throw new SqlError(SQLSTATE.ACTIVE_SQL_TRANSACTION, message);
   }
   if (!isVolatile && !CHANGING_NOTHING.has(kind)) throw notVolatile(kind.toUpperCase());
+  if (OF_THE_SESSION.has(kind)) ctx.settings.mustBeUnrestricted(`execute ${kind.toUpperCase()}`);
+  if (parsed.statement.kind === 'declare cursor' && parsed.statement.withHold) {
+    ctx.settings.mustBeUnrestricted('create a cursor WITH HOLD');
+  }
   // NB: it may change sequences, and begins with none known.
   if (kind !== 'fetch' && ctx.sequences.isInUse) yield* ctx.sequences.end();
   const sink = new KeepingSink(ctx);

@@ -8,7 +8,8 @@ import { KvError, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import type { Variables } from '../../binder/variables.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { ownerOf } from '../../catalog/roles/rights.ts';
+import { permissionDenied } from '../../catalog/roles/denials.ts';
+import { ownerOf, rightsOf } from '../../catalog/roles/rights.ts';
 import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -31,7 +32,7 @@ import { canRestart } from '../run/statement-restart.ts';
 import type { Notice } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
-import type { SessionConfig } from '../settings/settings.ts';
+import type { SessionConfig, Standing } from '../settings/settings.ts';
 import { applyModes, modesOf } from '../settings/transaction-modes.ts';
 import type { StatementRunner } from '../statements/statement-runner.ts';
 import { commitBlock, endUndone } from '../statements/transaction-statements.ts';
@@ -41,7 +42,7 @@ import { runPlanned, runUtility } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
 import { fold } from '../../routines/folding.ts';
-import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
+import type { Firing } from '../../exec/triggers/trigger-host.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { ROW_END, indexPrefix } from '../../../src/kv/keyspace.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
@@ -73,8 +74,8 @@ export class RoutineRunner implements RoutineHost {
   #evalContext: SessionEvalContext | undefined;
   /** That it was made with. */
   #config: SessionConfig | undefined;
-  /** Of the statement whose trigger is running, until that looks at a table. */
-  #flush: Flush | undefined;
+  /** Of the statements that hold rows back, while a routine with its own user or settings has not had them written. */
+  #outside: Standing | undefined;
   #epoch = 0;
   #subtransactionCount = 0;
   #cursorCount = 0;
@@ -145,6 +146,7 @@ export class RoutineRunner implements RoutineHost {
     if (call.folding !== undefined) return yield* fold(this, call.folding, args[0] ?? null);
     const { id, name } = call.routine;
     const routine = id === ANONYMOUS_ID ? call.routine : yield* this.#inForce(id, name);
+    if (routine.isSecurityDefiner) yield* this.#mustLetCall(routine);
     const activation = activationOf(
       this,
       routine === call.routine ? call : { ...call, routine },
@@ -154,6 +156,15 @@ export class RoutineRunner implements RoutineHost {
     yield* this.#run(routine, activation, reads);
     if (!this.inserts.isEmpty) yield* this.inserts.write();
     return routine.returnsSet ? listArray(activation.rows) : activation.result;
+  }
+
+  /** Defaults and checks are bound for nobody in particular. */
+  *#mustLetCall(routine: RoutineDescriptor): Steps<void> {
+    const { user } = this.#ctx.settings.config;
+    if (user.isSuperuser) return;
+    const rights = rightsOf(yield* this.#block.catalog.roles(), user.oid);
+    if (!rights.privileges('f', routine).includes('X'))
+      throw permissionDenied(routine.word, routine.name);
   }
 
   *#inForce(id: number, name: string): Steps<RoutineDescriptor> {
@@ -190,26 +201,32 @@ export class RoutineRunner implements RoutineHost {
     throw new SqlError(SQLSTATE.UNDEFINED_FUNCTION, `function ${name} does not exist`);
   }
 
-  *runTrigger(
-    routine: RoutineDescriptor,
-    activation: Activation,
-    { table, flush }: Firing,
-  ): Steps<void> {
+  *runTrigger(routine: RoutineDescriptor, activation: Activation, { table }: Firing): Steps<void> {
     this.#changing.push([table]);
-    this.#flush = flush;
     try {
       yield* this.#run(routine, activation);
     } finally {
-      this.#flush = undefined;
       this.#changing.pop();
     }
   }
 
-  /** Its failure is that of the statement whose rows they are: no handler is open yet. */
+  get #hasHeldRows(): boolean {
+    return this.#ctx.triggers.unwritten.length > 0;
+  }
+
+  /**
+   * As the user and with the settings of the statement whose rows they are: it may call functions for them. A failure is that
+   * statement's too, since no handler is open yet.
+   */
   *#writeHeldRows(): Steps<void> {
-    const flush = this.#flush;
-    this.#flush = undefined;
-    if (flush !== undefined) yield* flush();
+    const outside = this.#outside;
+    this.#outside = undefined;
+    const comeBack = outside && this.#ctx.settings.goTo(outside);
+    try {
+      for (const flush of this.#ctx.triggers.unwritten) yield* flush();
+    } finally {
+      comeBack?.();
+    }
   }
 
   *#run(routine: RoutineDescriptor, activation: Activation, callerReads?: KvReads): Steps<void> {
@@ -244,7 +261,14 @@ export class RoutineRunner implements RoutineHost {
     if (isSecurityDefiner) yield* this.#block.catalog.roles();
     const path = standardPath === undefined ? [] : [['search_path', standardPath] as const];
     const definer = isSecurityDefiner ? ownerOf(routine) : undefined;
-    return this.#ctx.settings.enter(routine, [...settings, ...path], definer);
+    const outside = this.#ctx.settings.standing;
+    const leave = this.#ctx.settings.enter(routine, [...settings, ...path], definer);
+    if (this.#outside !== undefined || !this.#hasHeldRows) return leave;
+    this.#outside = outside;
+    return () => {
+      this.#outside = undefined;
+      leave();
+    };
   }
 
   get #block(): TransactionBlock {
@@ -298,8 +322,9 @@ export class RoutineRunner implements RoutineHost {
   }
 
   *execute(statement: NestedStatement): Steps<NestedRows> {
-    if (this.#flush !== undefined) yield* this.#writeHeldRows();
     const { isVolatile = true, reads } = this.#running.at(-1) ?? {};
+    const seesWrites = reads === undefined || statement.parsed.statement.kind !== 'query';
+    if (seesWrites && this.#hasHeldRows) yield* this.#writeHeldRows();
     const { evalContext, inserts } = this;
     const caller = {
       evalContext,
@@ -320,7 +345,7 @@ export class RoutineRunner implements RoutineHost {
   }
 
   subtransaction(): Subtransaction {
-    if (this.#flush !== undefined) waitFor(this.#writeHeldRows());
+    if (this.#hasHeldRows) waitFor(this.#writeHeldRows());
     if (!this.inserts.isEmpty) waitFor(this.inserts.write());
     this.#subtransactionCount++;
     const block = this.#block;

@@ -4,13 +4,14 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { bindTriggerCondition } from '../../binder/trigger-conditions.ts';
 import { NamesThen } from '../../binder/views.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { ownerOf } from '../../catalog/roles/rights.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { recordOf, rowTypeOf } from '../../catalog/row-types.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import { compileIn, frameOf } from '../../compile/row-expressions.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import { emptyRow } from '../../exec/table-writer.ts';
-import type { Firing, TriggerHost } from '../../exec/triggers/trigger-host.ts';
+import type { Firing, Flush, TriggerHost } from '../../exec/triggers/trigger-host.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { Activation } from '../../routines/activation.ts';
@@ -34,6 +35,7 @@ export class TriggerRunner implements TriggerHost {
   /** Of triggers that run within each other. */
   depth = 0;
   writeCount = 0;
+  readonly unwritten: Flush[] = [];
   readonly #ctx: SessionContext;
   /** By table: `writeCount` when a routine of this transaction wrote it last. */
   readonly #written = new WeakMap<object, Map<number, number>>();
@@ -55,6 +57,16 @@ export class TriggerRunner implements TriggerHost {
 
   hasWritten(tableId: number, sinceCount: number): boolean {
     return (this.#written.get(must(this.#ctx.block))?.get(tableId) ?? 0) > sinceCount;
+  }
+
+  *asOwnerOf(table: TableDescriptor): Steps<() => void> {
+    // NB: the session may not know the owner yet.
+    yield* must(this.#ctx.block).catalog.roles();
+    return this.#ctx.settings.enter(table, [], ownerOf(table));
+  }
+
+  mustLetDefer(): void {
+    this.#ctx.settings.mustBeUnrestricted('fire deferred trigger');
   }
 
   settle(): Steps<void> {

@@ -29,6 +29,13 @@ export interface SettingsMark {
   readonly session: Values;
 }
 
+/** As whom, and with which settings, a statement runs. */
+export interface Standing {
+  readonly current: Values;
+  readonly config: SessionConfig;
+  readonly definer: number | undefined;
+}
+
 /** Settings that the session itself reads, resolved once per change. */
 export interface SessionConfig {
   readonly statementTimeoutMs: number;
@@ -75,6 +82,8 @@ export class Settings {
   readonly #customNames = new Set<string>();
   /** As whom a routine runs. */
   #definer: number | undefined;
+  /** See `enterRestricted`. */
+  #isRestricted = false;
   /** By routine: what was in force in it last, and around it. */
   readonly #entered = new WeakMap<
     object,
@@ -181,7 +190,7 @@ export class Settings {
     values: readonly (readonly [name: string, value: string])[],
     definer: number | undefined,
   ): () => void {
-    const outer = { current: this.#current, config: this.config, definer: this.#definer };
+    const outer = this.standing;
     this.#definer = definer ?? this.#definer;
     let inner = this.#entered.get(routine);
     if (inner?.outer !== outer.config) {
@@ -214,6 +223,35 @@ export class Settings {
       if (isSame) this.#current = outer.current;
       else this.#change(values.reduce(asBefore, this.#current));
     };
+  }
+
+  get standing(): Standing {
+    return { current: this.#current, config: this.config, definer: this.#definer };
+  }
+
+  /** Within a routine, for a step of the statement around it. Gives what ends that. */
+  goTo({ current, config, definer }: Standing): () => void {
+    const inner = this.standing;
+    [this.#current, this.#config, this.#definer] = [current, config, definer];
+    return () => {
+      [this.#current, this.#config, this.#definer] = [inner.current, inner.config, inner.definer];
+    };
+  }
+
+  /** As `enter`, for what runs the functions of an owner who is to gain nothing by it: they leave nothing to the session. */
+  enterRestricted(object: object, owner: number): () => void {
+    const [mark, wasRestricted] = [this.mark(), this.#isRestricted];
+    const leave = this.enter(object, [], owner);
+    this.#isRestricted = true;
+    return () => {
+      this.#isRestricted = wasRestricted;
+      leave();
+      this.rollbackTo(mark);
+    };
+  }
+
+  mustBeUnrestricted(what: string): void {
+    if (this.#isRestricted) throw denied(`cannot ${what} within security-restricted operation`);
   }
 
   /** What roles may do has changed. */

@@ -185,7 +185,8 @@ function* copyIn(
     // NB: what the client sends comes once.
     mode.pin();
     const input = mode.sink.copyIn(format.format, ordinals.length);
-    return yield* copyFrom({ writer, ordinals, defaults, where }, input, format, ports);
+    const target = { writer, ordinals, defaults, where, triggers: ctx.triggers };
+    return yield* copyFrom(target, input, format, ports);
   });
   yield* ctx.routines.around(tablesOf(into), references.finish());
   if (tree === undefined) block.changes.add(table.id, count);

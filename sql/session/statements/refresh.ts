@@ -39,7 +39,7 @@ export function* runMaterialized(
   if (view === undefined) return tag;
   const write = isRefresh && statement.isConcurrent ? changeRows : fillRows;
   // NB: the functions that it calls may be the owner's, who is to gain nothing by who refreshes it.
-  const leave = ctx.settings.enter(view, [], ownerOf(view));
+  const leave = ctx.settings.enterRestricted(view, ownerOf(view));
   try {
     const count = yield* restarting(
       ctx,

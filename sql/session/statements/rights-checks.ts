@@ -6,8 +6,10 @@ import type { Rights } from '../../catalog/roles/rights.ts';
 import { ownedObject, rightsOf } from '../../catalog/roles/rights.ts';
 import { CHECKPOINT } from '../../catalog/roles/roles-descriptor.ts';
 import { isHeldByPolicies, showsSome } from '../../catalog/held-by-policies.ts';
+import { functionOf } from '../../catalog/system/function-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 import type { SessionContext } from '../session-context.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 
@@ -27,6 +29,13 @@ export function mustCopy(
   const rights = limitedRights(ctx);
   const names = ordinals.map((ordinal) => table.columns[ordinal]?.name ?? '');
   if (rights !== undefined) mustHave(rights, table, direction === 'from' ? 'a' : 'r', names);
+}
+
+/** Asked by a function of the system itself, which a default or a check may call for anybody. */
+export function mustLetCall(ctx: SessionContext, name: string, types: readonly SqlType[]): void {
+  const rights = limitedRights(ctx);
+  const oid = functionOf(name, types);
+  if (oid !== undefined && rights?.mayCall(oid) === false) throw permissionDenied('function', name);
 }
 
 /** Whether policies leave rows out for the user; 42501 if he wants an error then. */
