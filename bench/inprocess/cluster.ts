@@ -204,6 +204,8 @@ export class MemCluster {
             isReady,
           }),
         isLossAccepted: () => false,
+        saveRoster: () => Promise.resolve(),
+        onStruckOff: () => undefined,
         onFatal: (error) => {
           throw error instanceof Error ? error : new Error(String(error));
         },

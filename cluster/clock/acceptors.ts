@@ -17,6 +17,10 @@ export function acceptorsOf<T>(voters: readonly T[]): readonly T[] {
   return voters.slice(0, voters.length - (voters.length % 2 === 0 ? 1 : 0));
 }
 
+export function firstAcceptors(members: readonly NodeId[]): Acceptors {
+  return { generation: 0, members, outgoing: [] };
+}
+
 export function allOf({ members, outgoing }: Acceptors): readonly NodeId[] {
   return [...new Set([...members, ...outgoing])];
 }

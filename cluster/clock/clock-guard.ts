@@ -15,9 +15,9 @@ export class ClockGuard {
   readonly #clock: Clock;
   readonly #hlc: Hlc;
   readonly #self: NodeId;
-  readonly #acceptors: ReadonlySet<NodeId>;
+  #acceptors: readonly NodeId[];
   readonly #maxAheadMs: number;
-  /** Per acceptor: its wall clock minus our monotonic clock. */
+  /** Per node: its wall clock minus our monotonic clock. */
   readonly #offsets = new Map<NodeId, number>();
 
   constructor(
@@ -29,49 +29,60 @@ export class ClockGuard {
     this.#clock = ports.clock;
     this.#hlc = ports.hlc;
     this.#self = self;
-    this.#acceptors = new Set(acceptors);
+    this.#acceptors = acceptors;
     this.#maxAheadMs = maxAheadMs;
     // An acceptor that is alone is its own majority.
     const isAlone = acceptors.length === 1 && acceptors[0] === self;
     if (!isAlone) this.#hlc.setWallCap(Number.NEGATIVE_INFINITY);
   }
 
+  setAcceptors(acceptors: readonly NodeId[]): void {
+    this.#acceptors = acceptors;
+    this.#renewCap();
+  }
+
   onWallReading(from: NodeId, wallMs: number): void {
-    if (!this.#acceptors.has(from)) return;
     const monotonic = this.#clock.monotonicMs();
     const isNews = this.#note(from, wallMs - monotonic);
-    const isOwn = this.#acceptors.has(this.#self);
-    const isOwnNews = isOwn && this.#note(this.#self, this.#clock.wallMs() - monotonic);
-    if (!isNews && !isOwnNews) return;
-    if (this.#offsets.size * 2 <= this.#acceptors.size) return;
-    this.#hlc.setWallCap(this.#median() + this.#maxAheadMs);
+    const isOwnNews = this.#note(this.#self, this.#clock.wallMs() - monotonic);
+    if (isNews || isOwnNews) this.#renewCap();
+  }
+
+  #renewCap(): void {
+    const cap = this.#cap();
+    if (cap !== undefined) this.#hlc.setWallCap(cap);
   }
 
   /** Every frame says it: what moves by less than clocks wander is no news, and needs no new median. */
-  #note(acceptor: NodeId, offsetMs: number): boolean {
-    const before = this.#offsets.get(acceptor);
+  #note(node: NodeId, offsetMs: number): boolean {
+    const before = this.#offsets.get(node);
     if (before !== undefined && Math.abs(offsetMs - before) < STILL_MS) return false;
-    this.#offsets.set(acceptor, offsetMs);
+    this.#offsets.set(node, offsetMs);
     return true;
   }
 
   /** How far the own wall clock is beyond the cap; 0 or less while it is not. A node beyond it does not lead. */
   aheadMs(): number {
-    if (this.#offsets.size * 2 <= this.#acceptors.size) return 0;
-    const own = this.#clock.wallMs() - this.#clock.monotonicMs();
-    return own - this.#median() - this.#maxAheadMs;
+    const cap = this.#cap();
+    return cap === undefined ? 0 : this.#clock.wallMs() - this.#clock.monotonicMs() - cap;
   }
 
   /** As far as is known. */
   isOutside(peer: NodeId): boolean {
     const offset = this.#offsets.get(peer);
-    return offset !== undefined && offset > this.#median() + this.#maxAheadMs;
+    return offset !== undefined && offset > (this.#cap() ?? Infinity);
   }
 
-  /** Of all acceptors: those not yet heard may be behind all others, or a few that are far ahead would be believed. */
-  #median(): number {
-    const sorted = [...this.#offsets.values()].sort((a, b) => a - b);
-    const unheard = this.#acceptors.size - sorted.length;
-    return sorted[Math.floor((this.#acceptors.size - 1) / 2) - unheard] ?? 0;
+  /**
+   * As an offset; undefined before a majority was heard. The median is that of all acceptors: those not yet heard may be
+   * behind all others, or a few that are far ahead would be believed.
+   */
+  #cap(): number | undefined {
+    const count = this.#acceptors.length;
+    const sorted = this.#acceptors
+      .flatMap((id) => this.#offsets.get(id) ?? [])
+      .sort((a, b) => a - b);
+    const median = sorted[Math.floor((count - 1) / 2) - (count - sorted.length)];
+    return median === undefined ? undefined : median + this.#maxAheadMs;
   }
 }

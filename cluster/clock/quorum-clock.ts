@@ -13,6 +13,9 @@
  * CLOCK-5: a node that leads every range under leases needs no round to gather: whatever was committed anywhere, the
  * leader of its range has given its timestamp or been forwarded to it, and that leader is this node.
  *
+ * CLOCK-3: acceptors change, and every frame says which generation of them its sender knows. A node that has heard of a
+ * newer one than its own counts no answer and takes no short cut until it has that one; then its round begins again.
+ *
  * CLOCK-1 is kept by `onRound`, the acceptor's side: it answers only what its durable ceiling covers. The wall
  * readings that arrive with the answers feed the guard of CLOCK-4: the median of the acceptors' wall clocks last heard
  * plus `maxClockAheadMs` caps how far the own wall clock lifts the HLC.
@@ -21,11 +24,14 @@ import { assert } from '../../src/base/assert.ts';
 import type { NodeId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
+import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
 import type { Env, Timer } from '../../src/env/env.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
+import type { Acceptors } from './acceptors.ts';
+import { allOf, isQuorum } from './acceptors.ts';
 import type { ClockCeiling } from './clock-ceiling.ts';
 import type { Hlc } from './hlc.ts';
 
@@ -70,8 +76,9 @@ export class QuorumClock {
   readonly #hlc: Hlc;
   readonly #ceiling: ClockCeiling;
   readonly #peers: ClockPeers;
-  readonly #acceptors: readonly NodeId[];
-  readonly #majority: number;
+  #acceptors: Acceptors;
+  /** The newest generation of acceptors that anybody has spoken of. */
+  #heardGeneration = 0;
 
   #round = 0;
   /** Who shares the round that is out, and who waits for the next. */
@@ -92,21 +99,53 @@ export class QuorumClock {
   constructor(
     ports: { env: Env; hlc: Hlc; ceiling: ClockCeiling; peers: ClockPeers },
     self: NodeId,
-    acceptors: readonly NodeId[],
+    acceptors: Acceptors,
   ) {
-    assert(acceptors.length > 0, 'no acceptors');
+    assert(acceptors.members.length > 0, 'no acceptors');
     this.#env = ports.env;
     this.#hlc = ports.hlc;
     this.#ceiling = ports.ceiling;
     this.#peers = ports.peers;
     this.#self = self;
     this.#acceptors = acceptors;
-    this.#majority = Math.floor(acceptors.length / 2) + 1;
-    this.#byAnswer = acceptors.filter((acceptor) => acceptor !== self);
+    this.#byAnswer = allOf(acceptors).filter((acceptor) => acceptor !== self);
   }
 
-  get acceptors(): readonly NodeId[] {
+  get acceptors(): Acceptors {
     return this.#acceptors;
+  }
+
+  /** Nobody has spoken of newer acceptors than these. */
+  get isCurrent(): boolean {
+    return this.#heardGeneration <= this.#acceptors.generation || isBroken('CLOCK-3');
+  }
+
+  /** Before anything else in that frame is looked at. */
+  onGeneration(generation: number): void {
+    this.#heardGeneration = Math.max(this.#heardGeneration, generation);
+  }
+
+  setAcceptors(acceptors: Acceptors): void {
+    if (acceptors.generation <= this.#acceptors.generation) return;
+    this.#acceptors = acceptors;
+    this.#byAnswer = allOf(acceptors).filter((acceptor) => acceptor !== this.#self);
+    if (!this.#isOut) return;
+    reached('clock: a round met other acceptors');
+    this.#resend?.cancel();
+    this.#next = [...this.#current, ...this.#next];
+    this.#nextPublish = maxTimestamp(this.#nextPublish, this.#currentPublish);
+    this.#begin();
+  }
+
+  /** Whether the acceptors are just these, and are not being changed. */
+  hasAcceptors(nodes: readonly NodeId[]): boolean {
+    const { members } = this.#acceptors;
+    if (!this.#isSettled() || members.length !== nodes.length) return false;
+    return nodes.every((node) => members.includes(node));
+  }
+
+  #isSettled(): boolean {
+    return this.isCurrent && this.#acceptors.outgoing.length === 0;
   }
 
   get roundsTotal(): number {
@@ -150,8 +189,9 @@ export class QuorumClock {
    * answered with that of its receiver, needs no round.
    */
   isMajorityWith(peer: NodeId): boolean {
-    if (peer === this.#self || this.#majority > 2) return false;
-    return this.#acceptors.includes(this.#self) && this.#acceptors.includes(peer);
+    const { members } = this.#acceptors;
+    if (peer === this.#self || members.length > 3 || !this.#isSettled()) return false;
+    return members.includes(this.#self) && members.includes(peer);
   }
 
   /** This acceptor's clock, as an answer to a round would show it; undefined when it cannot answer at once. */
@@ -178,11 +218,11 @@ export class QuorumClock {
   }
 
   onAnswer(from: NodeId, answer: RoundAnswer): void {
-    if (!this.#isOut || answer.round !== this.#round || !this.#acceptors.includes(from)) return;
+    if (!this.#isOut || answer.round !== this.#round || !this.isCurrent) return;
     this.#highest = maxTimestamp(this.#highest, answer.ts);
     this.#answered.add(from);
     if (from !== this.#self) this.#noteAnswer(from);
-    if (this.#answered.size >= this.#majority) this.#finish();
+    if (isQuorum(this.#acceptors, (node) => this.#answered.has(node))) this.#finish();
   }
 
   #join(publish: Timestamp, mayFail = false): Promise<Timestamp> {
@@ -215,8 +255,9 @@ export class QuorumClock {
     this.#nextPublish = TS_ZERO;
     this.#answered = new Set();
     this.#highest = TS_ZERO;
-    const needed = this.#majority - (this.#isAcceptor() ? 1 : 0);
-    this.#send(needed, WIDEN_MS);
+    const { members, outgoing } = this.#acceptors;
+    const majority = outgoing.length === 0 ? Math.floor(members.length / 2) + 1 : Infinity;
+    this.#send(majority - (this.#isAcceptor() ? 1 : 0), WIDEN_MS);
   }
 
   /** Asks the first `count` of those that have not answered. */
@@ -241,7 +282,9 @@ export class QuorumClock {
   }
 
   #isAcceptor(): boolean {
-    return this.#acceptors.includes(this.#self) && this.#peers.takesPart();
+    const { members, outgoing } = this.#acceptors;
+    const isOne = members.includes(this.#self) || outgoing.includes(this.#self);
+    return isOne && this.#peers.takesPart();
   }
 
   /** Who answers is asked first next time. */

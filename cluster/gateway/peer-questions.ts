@@ -10,10 +10,10 @@ export type Answerer = (question: unknown) => unknown;
 
 export class PeerQuestions {
   readonly #transport: Transport;
-  readonly #peers: readonly NodeId[];
+  readonly #peers: () => readonly NodeId[];
   #answerer: Answerer = () => undefined;
 
-  constructor(transport: Transport, peers: readonly NodeId[]) {
+  constructor(transport: Transport, peers: () => readonly NodeId[]) {
     this.#transport = transport;
     this.#peers = peers;
     transport.register(METHOD, (question) => this.#answerer(question));
@@ -25,7 +25,7 @@ export class PeerQuestions {
 
   /** The answers of those that give one in time. Never rejects. */
   async ask(question: unknown): Promise<readonly unknown[]> {
-    const asked = this.#peers.map((peer) =>
+    const asked = this.#peers().map((peer) =>
       this.#transport.call(peer, METHOD, question, { timeoutMs: ANSWER_MAX_MS }),
     );
     const answers = await Promise.allSettled(asked);

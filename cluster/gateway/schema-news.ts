@@ -18,10 +18,10 @@ interface News {
 
 export class SchemaNews {
   readonly #transport: Transport;
-  readonly #peers: readonly NodeId[];
+  readonly #peers: () => readonly NodeId[];
   readonly #listeners: SchemaListener[] = [];
 
-  constructor(transport: Transport, peers: readonly NodeId[]) {
+  constructor(transport: Transport, peers: () => readonly NodeId[]) {
     this.#transport = transport;
     this.#peers = peers;
     transport.register(METHOD, async (body) => {
@@ -45,7 +45,7 @@ export class SchemaNews {
   async tell(tables: readonly TableFence[]): Promise<void> {
     const news: News = { tables };
     await Promise.allSettled(
-      this.#peers.map((peer) => {
+      this.#peers().map((peer) => {
         return this.#transport.call(peer, METHOD, news, { timeoutMs: TELL_MAX_MS });
       }),
     );

@@ -15,6 +15,7 @@ import { KEY_MIN, spanContains } from '../../src/base/span.ts';
 import { TABLES_SPAN, isFenceKey } from '../../src/kv/keyspace.ts';
 import type { RangeReply, SplitRequest, TransferRequest } from '../protocol/requests.ts';
 import { fenceBefore } from '../replica/apply.ts';
+import { isMerging } from '../replica/merge-marks.ts';
 import { moved } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -31,6 +32,9 @@ export function splitRange(
   if (!spanContains(descriptor, at)) return moved(replica);
   if (state.staged.size > 0 || leader.hasProposed('stage'))
     return { kind: 'unavailable', reason: 'a large transaction is staged' };
+  if (leader.change === 'merge' || isMerging(state.merges)) {
+    return { kind: 'unavailable', reason: 'a merge is under way' };
+  }
   if (isFenceHeld(replica, leader)) {
     return { kind: 'unavailable', reason: 'a schema change is under way' };
   }

@@ -26,7 +26,7 @@ import { spanCovers } from '../../src/base/span.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { PrepareRequest, RangeReply, Write } from '../protocol/requests.ts';
-import { isPublishedByAppends } from '../replica/publication.ts';
+import { isPublishedByAppends, oncePublished } from '../replica/publication.ts';
 import type { Replica } from '../replica/replica.ts';
 import { proposeCommit } from './commit-entry.ts';
 import type { CommitJob, CommitStep, CommitWait, Footprint } from './commit-job.ts';
@@ -143,7 +143,7 @@ function knownAttempt({
   if (outcome !== undefined) {
     reached('prepare: met an outcome');
     if (outcome.commitTs === 0) return { kind: 'aborted' };
-    return { kind: 'committed', ts: outcome.commitTs };
+    return oncePublished(replica, attemptId, { kind: 'committed', ts: outcome.commitTs });
   }
   const record = state.prepared.get(attemptId);
   if (record !== undefined) {

@@ -21,6 +21,7 @@ import type {
 import { chunkSpan } from '../../storage/codec/write-chunk.ts';
 import { moved, refused, whenApplied } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
+import { oncePublished } from '../replica/publication.ts';
 import type { Replica } from '../replica/replica.ts';
 
 /** Staged bytes that a range takes at once, over all transactions. */
@@ -34,7 +35,7 @@ export function resolveTxn(
 ): MaybePromise<RangeReply> {
   if (!spanCovers(replica.state.descriptor, request.span)) return moved(replica);
   const known = outcomeOf(replica, request.attemptId);
-  if (known !== undefined) return known;
+  if (known !== undefined) return oncePublished(replica, request.attemptId, known);
   const again = (): MaybePromise<RangeReply> => replica.handle(request, undefined);
   if (leader.deciding.has(request.attemptId)) return whenApplied(replica, leader, again);
   const hasRecord = replica.state.prepared.has(request.attemptId);
@@ -63,7 +64,13 @@ export function voteOnTxn(
   const outcome = state.outcomes.get(attemptId);
   if (outcome !== undefined) {
     const vote = outcome.commitTs === 0 ? 'aborted' : 'committed';
-    return { kind: 'vote', vote, ts: outcome.commitTs, spans: outcome.participants };
+    const reply = {
+      kind: 'vote',
+      vote,
+      ts: outcome.commitTs,
+      spans: outcome.participants,
+    } as const;
+    return oncePublished(replica, attemptId, reply);
   }
   if (leader.deciding.has(attemptId)) return whenApplied(replica, leader, again);
   const record = state.prepared.get(attemptId);

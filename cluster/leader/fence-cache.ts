@@ -105,7 +105,7 @@ export class FenceCache {
 
   onApplied(command: Command): void {
     if (this.#newest.size === 0) return;
-    if (command.kind === 'split') this.#newest.clear();
+    if (command.kind === 'split' || command.kind === 'merge') this.#newest.clear();
     if (command.kind === 'resolve') {
       this.#newest.clear();
     } else if (command.kind === 'commit') {

@@ -4,8 +4,8 @@
  * `notLeader` (or `lost`, for what they had proposed).
  *
  * Invariants:
- * - LEASE-1: `isServing` only after the no-op of this term was applied (which publishes the floor) and a gather that
- *   began in this term has completed (RANGE-1).
+ * - LEASE-1: `isServing` only after the no-op of this term was applied, its floor is published, and a gather that
+ *   began in this term has completed (RANGE-1); never while the range is frozen for a merge (RANGE-3).
  * - RANGE-1: from the hand-over's proposal on, `isHandingOver`: nothing is served or proposed any more.
  * - Proposals are applied in the order proposed, or, when the term ends first, not known to be.
  */
@@ -40,13 +40,16 @@ export class LeaderState {
   readonly passing = new ChurnMap<TxnId, true>();
   /** Attempts whose decision is proposed and not yet applied. */
   readonly deciding = new Set<AttemptId>();
-  /** LEASE-1 and RANGE-1: the two conditions of `isServing`. */
+  /** LEASE-1 and RANGE-1: the conditions of `isServing`. */
   hasAppliedNoop = false;
+  hasPublishedFloor = false;
   hasGathered = false;
   isServing = false;
   isHandingOver = false;
-  /** A split is in flight: everything waits for it. */
+  /** A split or a merge is in flight: everything waits for it. */
   isSplitting = false;
+  /** This leader is moving the range's replicas, or merging it. */
+  change: 'move' | 'merge' | undefined;
   isClosed = false;
   /** Ticks since transactions were last asked about, and the last lock epoch that had begun then. */
   censusTicks = 0;

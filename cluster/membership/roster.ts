@@ -5,8 +5,10 @@
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import { nodeId } from '../../src/base/ids.ts';
+import type { Key } from '../../src/base/span.ts';
+import { SYSTEM_SPAN } from '../../src/kv/keyspace.ts';
 import type { Acceptors } from '../clock/acceptors.ts';
-import { acceptorsOf } from '../clock/acceptors.ts';
+import { acceptorsOf, firstAcceptors } from '../clock/acceptors.ts';
 
 export interface NodeAddress {
   readonly host: string;
@@ -30,6 +32,7 @@ export interface Roster {
   readonly acceptors: Acceptors;
 }
 
+export const ROSTER_KEY = `${SYSTEM_SPAN.start}roster` as Key;
 const COPIES_MIN = 3;
 
 /** All founders are voters of the first range. */
@@ -43,7 +46,7 @@ export function foundingRoster(founders: readonly (NodeAddress & { id: number })
     nodes,
     nextId: Math.max(...ids) + 1,
     copies: Math.max(COPIES_MIN, nodes.length),
-    acceptors: { generation: 0, members: acceptorsOf(ids), outgoing: [] },
+    acceptors: firstAcceptors(acceptorsOf(ids)),
   };
 }
 
@@ -54,4 +57,12 @@ export function nodeIn({ nodes }: Roster, id: number): RosterNode | undefined {
 /** It was a member once, or never will be. */
 export function isStruckOff(roster: Roster, id: number): boolean {
   return id < roster.nextId && nodeIn(roster, id) === undefined;
+}
+
+export function encodeRoster(roster: Roster): Uint8Array {
+  return Buffer.from(JSON.stringify(roster), 'utf8');
+}
+
+export function decodeRoster(bytes: Uint8Array): Roster {
+  return JSON.parse(Buffer.from(bytes).toString('utf8')) as Roster;
 }

@@ -20,6 +20,8 @@ import {
   writePosition,
   writeValue,
 } from './codec-parts.ts';
+import type { RangeDescriptor } from './range-descriptor.ts';
+import { firstReplicas } from './range-descriptor.ts';
 import type { LockedReply, PackedReply, RangeReply, RowsReply, ValuesReply } from './requests.ts';
 
 const OTHER = 0;
@@ -79,7 +81,7 @@ export function readReply(reader: ByteReader): RangeReply {
   const tag = reader.u8();
   switch (tag) {
     case OTHER:
-      return msgpackCodec.read(reader) as RangeReply;
+      return withEditions(msgpackCodec.read(reader) as RangeReply);
     case VALUES: {
       const closedBehind = readPosition(reader);
       const values = readList(reader, readValue);
@@ -103,6 +105,24 @@ export function readReply(reader: ByteReader): RangeReply {
       return { kind: 'revalidated', isUnchanged: reader.u8() === 1 };
     default:
       throw new ByteDecodeError(`no answer with tag ${tag}`);
+  }
+}
+
+/** Descriptors of the release before name voters only. */
+function withEditions(reply: RangeReply): RangeReply {
+  const whole = (each: RangeDescriptor): RangeDescriptor => ({ ...firstReplicas([]), ...each });
+  switch (reply.kind) {
+    case 'moved':
+    case 'refused':
+      return { ...reply, descriptors: reply.descriptors.map(whole) };
+    case 'described':
+      return {
+        ...reply,
+        descriptor: whole(reply.descriptor),
+        neighbours: reply.neighbours.map(whole),
+      };
+    default:
+      return reply;
   }
 }
 

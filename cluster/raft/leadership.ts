@@ -64,14 +64,14 @@ export interface PeerStatus {
 export class Leadership {
   readonly term: number;
   readonly #self: NodeId;
-  readonly #configuration: Configuration;
+  #configuration: Configuration;
   readonly #log: RaftLog;
   readonly #options: LeadershipOptions;
   readonly #counters: Counters;
   /** All members but this node. */
-  readonly #peers: readonly Progress[];
+  #peers: readonly Progress[] = [];
   /** How many voters beside this node a majority needs; infinite where spare ones are not known. */
-  readonly #neededCount: number;
+  #neededCount = 0;
   /** Something may have to be sent to someone. */
   wantsAppends = false;
   /** Bytes of entries of this term that are not committed. */
@@ -105,11 +105,17 @@ export class Leadership {
     this.#log = start.log;
     this.#options = options;
     this.#counters = start.counters;
-    this.#peers = peersFrom(start.self, start.configuration).map(
-      (peer) => new Progress(peer, start.log.lastIndex + 1),
+    this.reconfigure(start.configuration);
+  }
+
+  /** What is known of those that stay is kept. Who goes is sent nothing more, not even the entry that removes it. */
+  reconfigure(configuration: Configuration): void {
+    this.#configuration = configuration;
+    this.#peers = peersFrom(this.#self, configuration).map(
+      (peer) => this.progressOf(peer) ?? new Progress(peer, this.#log.lastIndex + 1),
     );
-    const { voters, outgoing } = start.configuration;
-    const hasSpares = options.spareDelayMs > 0 && outgoing.length === 0;
+    const { voters, outgoing } = configuration;
+    const hasSpares = this.#options.spareDelayMs > 0 && outgoing.length === 0;
     this.#neededCount = hasSpares ? Math.floor(voters.length / 2) : Number.POSITIVE_INFINITY;
   }
 

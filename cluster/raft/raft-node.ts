@@ -9,6 +9,7 @@
  * - RAFT-4 Leader completeness: only entries of the own term are committed by counting, and a committed entry is never
  *   replaced; a vote goes only to a log at least as up to date.
  * - RAFT-5 State machine safety: entries are handed out for application once, in order.
+ * - RAFT-6 Voters change by joint consensus, one change at a time. A leader does not remove itself: it hands over.
  *
  * Durability: a leader counts its own log only as far as it is persisted; others may commit without it.
  *
@@ -17,12 +18,14 @@
  * A caller whose ticks were late makes them up one an interval at the earliest: a burst of ticks is not time.
  * Who is bound does not answer a pre-vote: while the range has had no leader it is asked again every tick.
  *
- * Not here: the contents of snapshots, changes of membership (though joint quorums count), reads.
+ * Not here: the contents of snapshots, reads.
  */
 import { assert } from '../../src/base/assert.ts';
 import type { Counters } from '../../src/base/counters.ts';
 import type { NodeId } from '../../src/base/ids.ts';
+import { isBroken } from '../../src/base/mutant.ts';
 import { Ballot } from './ballot.ts';
+import { Configurations, mayFollow } from './configurations.ts';
 import { ElectionClock } from './election-clock.ts';
 import type { Outlet } from './leadership.ts';
 import { Leadership } from './leadership.ts';
@@ -40,7 +43,8 @@ export class RaftNode {
   readonly #self: NodeId;
   readonly #options: RaftOptions;
   readonly #noopData: () => Uint8Array;
-  readonly #configuration: Configuration;
+  readonly #configurations: Configurations;
+  readonly #configurationIn: RaftStart['configurationIn'];
   readonly #log: RaftLog;
   #term: number;
   #vote: number;
@@ -75,9 +79,11 @@ export class RaftNode {
     this.#counters = start.counters;
     this.#clock = new ElectionClock(options.electionTicks, start.random, start.election);
     this.#noopData = start.noopData;
-    this.#configuration = start.configuration;
-    this.#ballot = new Ballot(start.configuration, start.self);
+    this.#configurations = new Configurations(start.configuration);
+    this.#configurationIn = start.configurationIn;
     this.#log = new RaftLog(start.applied, start.entries);
+    for (const entry of start.entries) this.#noteConfiguration(entry);
+    this.#ballot = new Ballot(this.configuration, start.self);
     this.#term = start.hardState.term;
     this.#vote = start.hardState.vote;
     if (this.#log.lastTerm > this.#term) {
@@ -118,6 +124,14 @@ export class RaftNode {
   get hardState(): HardState {
     return { term: this.#term, vote: this.#vote };
   }
+  /** The last in the log. */
+  get configuration(): Configuration {
+    return this.#configurations.current;
+  }
+  /** It neither leads nor has heard from a leader for an election timeout. */
+  get isOrphaned(): boolean {
+    return !this.#isWithinLease();
+  }
   /** LEASE-2: no lease reads in this term any more. */
   get hasSentTimeoutNow(): boolean {
     return this.#leadership?.hasSentTimeoutNow ?? false;
@@ -130,6 +144,11 @@ export class RaftNode {
 
   termAt(index: number): number | undefined {
     return this.#log.termAt(index);
+  }
+
+  /** Whether the log goes further than one that ends with this entry. */
+  isAheadOf(index: number, term: number): boolean {
+    return !this.#log.isUpToDate(index, term);
   }
 
   /** The entries of the log in memory after `index`. */
@@ -178,7 +197,17 @@ export class RaftNode {
     const leadership = this.#leadership;
     if (leadership === undefined || leadership.isTransferring) return undefined;
     if (leadership.uncommittedBytes > this.#options.uncommittedBytesMax) return undefined;
+    const next = this.#configurationIn?.(data);
+    if (next !== undefined && !this.#mayChangeTo(next)) return undefined;
     return this.#appendOwn(leadership, data);
+  }
+
+  /** RAFT-6: once the change before it is committed, and an entry of this term. */
+  #mayChangeTo(next: Configuration): boolean {
+    const { commitIndex } = this.#log;
+    if (this.#configurations.index > commitIndex) return false;
+    if (this.#log.termAt(commitIndex) !== this.#term || !isVoter(next, this.#self)) return false;
+    return mayFollow(next, this.configuration) || isBroken('RAFT-6');
   }
 
   step(message: Message): void {
@@ -227,7 +256,7 @@ export class RaftNode {
 
   /** Once the peer has caught up. Proposes nothing more in this term; steps down if an election timeout is not enough. */
   transferLeader(to: NodeId): boolean {
-    if (to === this.#self || !isVoter(this.#configuration, to)) return false;
+    if (to === this.#self || !isVoter(this.configuration, to)) return false;
     return this.#leadership?.transferTo(to, this.#messages) ?? false;
   }
 
@@ -368,7 +397,7 @@ export class RaftNode {
   }
 
   #isVoter(): boolean {
-    return isVoter(this.#configuration, this.#self);
+    return isVoter(this.configuration, this.#self);
   }
 
   #softState(): SoftState {
@@ -379,7 +408,7 @@ export class RaftNode {
     this.#role = role;
     this.#leader = leader;
     this.#isSoftStateDirty = true;
-    this.#ballot = new Ballot(this.#configuration, this.#self);
+    this.#ballot = new Ballot(this.configuration, this.#self);
     if (role !== 'leader') this.#leadership = undefined;
   }
 
@@ -476,7 +505,7 @@ export class RaftNode {
       {
         self: this.#self,
         term: this.#term,
-        configuration: this.#configuration,
+        configuration: this.configuration,
         log: this.#log,
         counters: this.#counters,
       },
@@ -493,7 +522,15 @@ export class RaftNode {
     leadership.uncommittedBytes += this.#log.append(entry);
     leadership.wantsAppends = true;
     this.#counters.raftProposed++;
+    this.#noteConfiguration(entry);
     return entry;
+  }
+
+  #noteConfiguration({ index, data }: Entry): void {
+    const configuration = this.#configurationIn?.(data);
+    if (configuration === undefined) return;
+    this.#configurations.add(index, configuration, this.#log.commitIndex);
+    this.#leadership?.reconfigure(configuration);
   }
 
   #onAppend(message: Append): void {
@@ -529,10 +566,12 @@ export class RaftNode {
     if (known === entry.term || entry.index < this.#log.firstIndex) return;
     if (known !== undefined) {
       this.#log.truncateFrom(entry.index);
+      this.#configurations.truncateFrom(entry.index);
       this.#truncateFrom = Math.min(this.#truncateFrom ?? entry.index, entry.index);
       this.#unsavedFrom = Math.min(this.#unsavedFrom, entry.index);
     }
     this.#log.append(entry);
+    this.#noteConfiguration(entry);
   }
 
   #refuseAppend(

@@ -19,7 +19,10 @@ export interface RaftOptions extends LeadershipOptions {
 
 export interface RaftStart {
   readonly self: NodeId;
+  /** As of `applied`. */
   readonly configuration: Configuration;
+  /** What an entry makes the configuration; undefined: it is about something else. */
+  readonly configurationIn?: (data: Uint8Array) => Configuration | undefined;
   readonly hardState: HardState;
   /** What the state machine has applied: the boundary of the log in memory. */
   readonly applied: { readonly index: number; readonly term: number };

@@ -20,7 +20,9 @@ import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';
 import type { Write } from '../protocol/requests.ts';
 import type { Command, CommitCommand, PrepareCommand, SplitCommand } from './command.ts';
 import { NO_LOCKS } from './handed-locks.ts';
-import type { RangeState, SplitFence } from './range-state.ts';
+import { afterStep } from './merge-marks.ts';
+import type { SplitFence } from './range-state.ts';
+import { RangeState } from './range-state.ts';
 
 export interface Applied {
   /** The right half that a split made. */
@@ -77,6 +79,15 @@ function applyByKind(state: RangeState, mvcc: Mvcc, command: Command): MaybeProm
       return NOTHING;
     case 'split':
       return applySplit(state, mvcc, command);
+    case 'replicas':
+      state.descriptor = { ...state.descriptor, ...command.set };
+      return NOTHING;
+    case 'mergeStep':
+      state.merges = afterStep(state.merges, command);
+      return NOTHING;
+    case 'merge':
+      state.merge(RangeState.decode(command.right));
+      return NOTHING;
   }
 }
 

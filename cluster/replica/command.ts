@@ -11,6 +11,8 @@ import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts
 import { assert } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { ReplicaSet } from '../protocol/range-descriptor.ts';
+import { readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
 import type { Write } from '../protocol/requests.ts';
 import type { HandedLocks } from './handed-locks.ts';
 import { decodeHandedLocks, encodeHandedLocks } from './handed-locks.ts';
@@ -92,6 +94,28 @@ export interface CollectCommand {
   readonly threshold: Timestamp;
 }
 
+/** The range's replicas are these from now on (RAFT-6). */
+export interface ReplicasCommand {
+  readonly kind: 'replicas';
+  readonly ts: Timestamp;
+  readonly set: ReplicaSet;
+}
+/** A step of a merge but the decisive one (RANGE-3): the left range begins and ends, the right one freezes and thaws. */
+export interface MergeStepCommand {
+  readonly kind: 'mergeStep';
+  readonly ts: Timestamp;
+  readonly step: (typeof MERGE_STEPS)[number];
+  /** The merge is known by the timestamp at which it was begun. */
+  readonly merge: Timestamp;
+}
+/** The range takes in its right neighbour. */
+export interface MergeCommand {
+  readonly kind: 'merge';
+  readonly ts: Timestamp;
+  /** The state of that one, encoded, as it was frozen. */
+  readonly right: Uint8Array;
+}
+
 export type Command =
   | NoopCommand
   | CommitCommand
@@ -102,7 +126,10 @@ export type Command =
   | SplitCommand
   | StageCommand
   | ForgetCommand
-  | CollectCommand;
+  | CollectCommand
+  | ReplicasCommand
+  | MergeStepCommand
+  | MergeCommand;
 
 const KINDS = [
   'noop',
@@ -115,9 +142,15 @@ const KINDS = [
   'stage',
   'forget',
   'collect',
+  'replicas',
+  'mergeStep',
+  'merge',
 ] as const satisfies readonly Command['kind'][];
 const CEILING = KINDS.indexOf('ceiling');
 const SPLIT = KINDS.indexOf('split');
+const REPLICAS = KINDS.indexOf('replicas');
+const MERGE = KINDS.indexOf('merge');
+const MERGE_STEPS = ['begin', 'freeze', 'thaw', 'end'] as const;
 
 const writer = new ByteWriter(4096);
 
@@ -149,6 +182,20 @@ export function rangeMadeBy(data: Uint8Array): RangeId | undefined {
   if (data[0] !== SPLIT) return undefined;
   const command = decodeCommand(data);
   return command.kind === 'split' ? rangeId(command.rightId) : undefined;
+}
+
+/** The replicas that a command gives the range; undefined for every other command. */
+export function replicaSetIn(data: Uint8Array): ReplicaSet | undefined {
+  if (data[0] !== REPLICAS) return undefined;
+  const command = decodeCommand(data);
+  return command.kind === 'replicas' ? command.set : undefined;
+}
+
+/** The state of the range that a merge takes in; undefined for every other command. */
+export function stateMergedBy(data: Uint8Array): Uint8Array | undefined {
+  if (data[0] !== MERGE) return undefined;
+  const command = decodeCommand(data);
+  return command.kind === 'merge' ? command.right : undefined;
 }
 
 /** Throws `ByteDecodeError`: a committed entry that cannot be read stops the replica. */
@@ -195,6 +242,16 @@ function encodeFields(out: ByteWriter, command: Command): void {
       return;
     case 'collect':
       out.f64(command.threshold);
+      return;
+    case 'replicas':
+      writeReplicaSet(out, command.set);
+      return;
+    case 'mergeStep':
+      out.u8(MERGE_STEPS.indexOf(command.step));
+      out.f64(command.merge);
+      return;
+    case 'merge':
+      out.bytes(command.right);
   }
 }
 
@@ -229,6 +286,15 @@ function decodeFields(reader: ByteReader, kind: Command['kind'], ts: Timestamp):
       return { kind, ts, attemptId: reader.key() as string as AttemptId };
     case 'collect':
       return { kind, ts, threshold: reader.f64() as Timestamp };
+    case 'replicas':
+      return { kind, ts, set: readReplicaSet(reader) };
+    case 'mergeStep': {
+      const step = MERGE_STEPS[reader.u8()];
+      if (step === undefined) throw new ByteDecodeError('unknown step of a merge');
+      return { kind, ts, step, merge: reader.f64() as Timestamp };
+    }
+    case 'merge':
+      return { kind, ts, right: reader.bytes() };
   }
 }
 

@@ -15,7 +15,13 @@ import { assert } from '../../src/base/assert.ts';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { ByteDecodeError } from '../../src/base/bytes.ts';
 import type { AttemptId } from '../../src/base/ids.ts';
-import { attemptCounter, attemptNode, attemptTime } from '../../src/base/ids.ts';
+import {
+  attemptCounter,
+  attemptNode,
+  attemptTime,
+  makeAttemptId,
+  nodeId,
+} from '../../src/base/ids.ts';
 import type { Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TICKS_PER_MS } from '../../src/base/timestamp.ts';
@@ -110,6 +116,21 @@ export class OutcomeTable {
     for (const plain of this.#seconds.values()) plain.isShared = true;
   }
 
+  /** Takes in those of another range. Of an attempt that both know, what has to be kept for longer is kept. */
+  addAll(other: OutcomeTable): void {
+    for (const [attemptId, outcome] of other.#held) {
+      const own = this.#held.get(attemptId);
+      if (own !== undefined) this.#held.set(attemptId, longerKept(own, outcome));
+      else if (!this.has(attemptId)) this.#held.set(attemptId, outcome);
+    }
+    for (const plain of other.#seconds.values()) {
+      for (const [attemptId, commitTs] of plain.entries()) {
+        if (this.has(attemptId)) continue;
+        this.#put(attemptId, { commitTs, isFree: true, participants: undefined });
+      }
+    }
+  }
+
   get encodedBytes(): number {
     let bytes = 64 * this.#held.size;
     for (const plain of this.#seconds.values()) bytes += plain.encodedBytes;
@@ -149,6 +170,11 @@ export class OutcomeTable {
       this.#seconds.set(reader.varint(), PlainOutcomes.decode(reader));
     }
   }
+}
+
+function longerKept(one: Outcome, other: Outcome): Outcome {
+  const participants = one.participants ?? other.participants;
+  return { commitTs: one.commitTs, isFree: one.isFree && other.isFree, participants };
 }
 
 function secondOf(time: Timestamp): number {
@@ -198,6 +224,14 @@ class PlainOutcomes {
     this.#rows[start + 1] = restOf(attemptId);
     this.#rows[start + 2] = commitTs;
     this.#indexRow(this.count++);
+  }
+
+  *entries(): Generator<[AttemptId, Timestamp]> {
+    for (let start = 0; start < this.count * COLUMNS; start += COLUMNS) {
+      const [time = 0, rest = 0, commitTs = 0] = this.#rows.subarray(start, start + COLUMNS);
+      const node = nodeId(Math.floor(rest / COUNTERS));
+      yield [makeAttemptId(time as Timestamp, node, rest % COUNTERS), commitTs as Timestamp];
+    }
   }
 
   #indexRow(row: number): void {

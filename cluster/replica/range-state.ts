@@ -19,6 +19,7 @@ import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TICKS_PER_MS, TS_ZERO, addMs, maxTimestamp } from '../../src/base/timestamp.ts';
+import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';
 import type { VersionRecord } from '../../storage/mvcc/mvcc-types.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
@@ -27,6 +28,7 @@ import type { PrepareCommand } from './command.ts';
 import { decodePrepare, decodeSpans, encodePrepare, encodeSpans } from './command.ts';
 import type { HandedLocks } from './handed-locks.ts';
 import { NO_LOCKS } from './handed-locks.ts';
+import { NO_MERGES, readMergeMarks, writeMergeMarks } from './merge-marks.ts';
 import type { Outcome } from './outcome-table.ts';
 import { OutcomeTable } from './outcome-table.ts';
 
@@ -72,6 +74,7 @@ export class RangeState {
   readonly outcomes = new OutcomeTable();
   readonly staged = new Map<AttemptId, StagedParts>();
   stagedBytes = 0;
+  merges = NO_MERGES;
   /**
    * Row locks that the entry before this one has handed over; what is nowhere but in memory may get lost, like the locks
    * of a leader.
@@ -147,6 +150,20 @@ export class RangeState {
     return right;
   }
 
+  /** RANGE-3: this range takes in its right neighbour, with the outcomes and the higher bounds of both. */
+  merge(right: RangeState): void {
+    const { descriptor } = this;
+    assert(descriptor.end === right.descriptor.start, 'merged ranges are neighbours');
+    const generation = Math.max(descriptor.generation, right.descriptor.generation) + 1;
+    this.descriptor = { ...descriptor, end: right.descriptor.end, generation };
+    this.merges = { ...this.merges, begun: TS_ZERO };
+    this.ceiling = maxTimestamp(this.ceiling, right.ceiling);
+    this.maxTs = maxTimestamp(this.maxTs, right.maxTs);
+    this.horizon = maxTimestamp(this.horizon, right.horizon);
+    this.threshold = maxTimestamp(this.threshold, right.threshold);
+    this.outcomes.addAll(right.outcomes);
+  }
+
   /** A snapshot has been installed: this state becomes that one. */
   replaceBy(other: RangeState): void {
     this.descriptor = other.descriptor;
@@ -157,6 +174,7 @@ export class RangeState {
     this.horizon = other.horizon;
     this.threshold = other.threshold;
     this.stagedBytes = other.stagedBytes;
+    this.merges = other.merges;
     this.dropped = [];
     this.splitFence = undefined;
     this.handedLocks = NO_LOCKS;
@@ -190,6 +208,7 @@ export class RangeState {
       encodeSpans(out, staged.spans);
     }
     this.outcomes.encodePlain(out);
+    writeMergeMarks(out, this.merges);
     return out.copy();
   }
 
@@ -215,6 +234,7 @@ export class RangeState {
       state.stagedBytes += sizeBytes;
     }
     state.outcomes.decodePlain(reader);
+    state.merges = readMergeMarks(reader);
     return state;
   }
 
@@ -226,6 +246,13 @@ export class RangeState {
         this.dropStaged(attemptId);
     }
   }
+}
+
+/** Under which the parts that it has staged lie in the `MvccStore`. */
+export function stagedNames({ rangeId: range, staged }: RangeState): Key[] {
+  return [...staged].flatMap(([attemptId, { spans }]) =>
+    spans.map((_, part) => stagedKey(range, attemptId, part)),
+  );
 }
 
 export function encodeDescriptor(out: ByteWriter, descriptor: RangeDescriptor): void {

@@ -176,8 +176,9 @@ export class Replica {
 
   #maybeServe(leader: LeaderState): void {
     if (leader.isClosed || leader.isServing) return;
-    if (!leader.hasAppliedNoop && !isBroken('LEASE-1')) return;
-    if (!leader.hasGathered) return;
+    if (!leader.hasPublishedFloor && !isBroken('LEASE-1')) return;
+    const mayBeFrozen = this.state.merges.frozenBy > 0 || leader.hasProposed('mergeStep');
+    if (!leader.hasGathered || (mayBeFrozen && !isBroken('RANGE-3'))) return;
     leader.isServing = true;
     leader.noteChange();
     this.host.env.log.info({ range: this.rangeId, term: leader.term }, 'range: serving');
@@ -248,6 +249,7 @@ export class Replica {
     if (command.kind === 'ceiling' || command.kind === 'handover') leader.noteChange();
     if (leader.term !== entry.term || leader.proposalAt(entry.index) === undefined) return;
     leader.shiftProposal().done(true);
+    if (command.kind === 'mergeStep') this.#maybeServe(leader);
   }
 
   /**
@@ -267,8 +269,19 @@ export class Replica {
       // Those of transactions that have ended meanwhile go, and the others hear where theirs are.
       this.#takeCensus(leader, leader.locks.lastEpoch);
     }
+    if (leader.hasAppliedNoop) return;
     leader.hasAppliedNoop = true;
-    this.#maybeServe(leader);
+    this.#publishFloor(leader);
+  }
+
+  /** TXN-9: earlier leaders may have committed what they had no time to publish. */
+  #publishFloor(leader: LeaderState): void {
+    const serve = (): void => {
+      leader.hasPublishedFloor = true;
+      this.#maybeServe(leader);
+    };
+    if (isPublishedByAppends(this)) serve();
+    else void this.host.clock.publish(this.state.maxTs).then(serve);
   }
 
   /** Lets go of keys: a one-phase commit when applied, a record when decided; a new record begins to hold. */

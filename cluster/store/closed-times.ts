@@ -23,7 +23,7 @@ export interface ClosedTimesPorts {
   readonly transport: Pick<Transport, 'register' | 'cast'>;
   readonly clock: Pick<QuorumClock, 'tryPublish'>;
   readonly hlc: Hlc;
-  readonly peers: readonly NodeId[];
+  readonly peers: () => readonly NodeId[];
   readonly store: Pick<Store, 'group' | 'groups' | 'learnCommitted'>;
   readonly onPublished: (ts: Timestamp) => void;
 }
@@ -133,7 +133,7 @@ export class ClosedTimes {
       closed,
       open,
     };
-    for (const peer of peers) transport.cast(peer, 'ranges.closed', announcement);
+    for (const peer of peers()) transport.cast(peer, 'ranges.closed', announcement);
   }
 
   #onAnnouncement(from: NodeId, { number, ts, isWhole, closed, open }: Announcement): void {

@@ -11,15 +11,18 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { isBroken } from '../../src/base/mutant.ts';
+import { reached } from '../../src/base/probe.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
 import type { Env } from '../../src/env/env.ts';
 import type { LogAppend, LogEntry, RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import { inTurn } from '../placement/leader-choice.ts';
+import type { ReplicaSet } from '../protocol/range-descriptor.ts';
+import { holdersOf } from '../protocol/range-descriptor.ts';
 import type { LogPosition, RangeReply } from '../protocol/requests.ts';
 import { decodeMessage, encodeMessage } from '../raft/codec.ts';
 import type { Entry, Message } from '../raft/messages.ts';
-import { configurationOf } from '../raft/quorum.ts';
+import type { Configuration } from '../raft/quorum.ts';
 import type { RaftOptions } from '../raft/raft-node.ts';
 import { RaftNode } from '../raft/raft-node.ts';
 import type { HardState, LogRead, Ready } from '../raft/ready.ts';
@@ -29,8 +32,10 @@ import {
   decodeCommand,
   encodeCommand,
   rangeMadeBy,
+  replicaSetIn,
+  stateMergedBy,
 } from '../replica/command.ts';
-import type { RangeState } from '../replica/range-state.ts';
+import { RangeState } from '../replica/range-state.ts';
 import type { RaftHandle, ReplicaHost } from '../replica/replica.ts';
 import { Replica } from '../replica/replica.ts';
 import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
@@ -47,6 +52,9 @@ export interface GroupPorts {
   readonly onFatal: (error: unknown) => void;
   readonly schedule: (group: RaftGroup) => void;
   readonly onSplit: (right: RangeState) => void;
+  /** Before a merge is applied: has this node's replica of the right range, as it was frozen, give up its data. False: it has none. */
+  readonly takeOver: (right: RangeState) => Promise<boolean>;
+  readonly onMerged: (right: RangeState, into: RaftGroup) => void;
   /** False: this node has lost its data, or may have (ADR 0018): it follows the log, and has no say. */
   readonly takesPart: () => boolean;
 }
@@ -75,6 +83,8 @@ const RETAINED_ENTRIES_MAX = 50_000;
 const READ_ENTRIES_MAX = 4096;
 /** An installation that has heard nothing for this long is given up. */
 const INSTALL_QUIET_TICKS = 50;
+/** Of a new replica, which nobody misses meanwhile: its sender may go on where it was. */
+const FIRST_INSTALL_QUIET_TICKS = 300;
 
 export class RaftGroup {
   readonly state: RangeState;
@@ -94,6 +104,10 @@ export class RaftGroup {
   #isInstalling = false;
   /** A restart found the mark of an unfinished installation: the log is good, the data is not. */
   isBroken = false;
+  /** It has come to a merge without the data of the other range: it applies nothing more, and waits for a snapshot. */
+  #isStalled = false;
+  /** It has left this node, or is leaving. */
+  #isRetired = false;
   /** The store is about to ask it what there is to do. */
   isDirty = false;
   /** A checkpoint holds this range, or what is on disk of it came by a snapshot. */
@@ -152,6 +166,24 @@ export class RaftGroup {
     return !this.#isInstalling && !this.isBroken;
   }
 
+  /** Only a snapshot brings it further. */
+  get needsSnapshot(): boolean {
+    return this.isBroken || this.#isStalled;
+  }
+
+  /**
+   * RANGE-4: known only from a snapshot that has not arrived, of a range whose replicas have changed. This node may have been
+   * one of them before, and has forgotten what it has acknowledged then: so it takes no part.
+   */
+  get isBlank(): boolean {
+    const { appliedIndex, descriptor } = this.state;
+    return this.isBroken && appliedIndex === 0 && descriptor.edition > 0;
+  }
+
+  get isRetired(): boolean {
+    return this.#isRetired;
+  }
+
   /** An entry is being applied that takes several turns. */
   get isApplying(): boolean {
     return this.#isApplying;
@@ -169,20 +201,22 @@ export class RaftGroup {
       return;
     }
     if (message.from !== from || message.to !== this.#ports.self) return;
-    if (this.isBroken && message.kind === 'timeoutNow') return;
+    if (this.needsSnapshot && message.kind === 'timeoutNow') return;
     if (isCandidacy(message) && !this.#ports.takesPart()) return;
     this.#setNow();
     this.#raft.step(message);
   }
 
   tick(): void {
-    if (this.#isInstalling && ++this.#quietTicks >= INSTALL_QUIET_TICKS) this.#abandonInstall();
+    if (this.#isRetired) return;
+    const quietMax = this.isBlank ? FIRST_INSTALL_QUIET_TICKS : INSTALL_QUIET_TICKS;
+    if (this.#isInstalling && ++this.#quietTicks >= quietMax) this.#abandonInstall();
     if (this.#isInstalling) return;
     this.#setNow();
     // Without data it votes and takes entries, but must not lead.
-    this.#raft.tick(!this.isBroken && this.#ports.takesPart());
+    this.#raft.tick(!this.needsSnapshot && this.#ports.takesPart());
     const { leader } = this.#raft;
-    if (!this.isBroken || leader === undefined) return;
+    if (!this.needsSnapshot || leader === undefined) return;
     if (this.#brokenTicks++ % BROKEN_ASK_TICKS === 0) {
       this.#ports.requestSnapshot(this.rangeId, leader);
     }
@@ -248,7 +282,7 @@ export class RaftGroup {
     for (const peer of ready.snapshotsFor) this.#startSnapshot(peer);
     for (const read of ready.logReads) this.#readLog(read);
     // Without data nothing is applied: the node that is made behind the snapshot hands these out again.
-    if (!this.isBroken) this.#toApply.push(...ready.committed);
+    if (!this.needsSnapshot) this.#toApply.push(...ready.committed);
     const { entries, hardState, truncateFrom, afterPersist } = ready;
     const hasWrites = entries.length > 0 || hardState !== undefined || truncateFrom !== undefined;
     if (!hasWrites && this.#persistingCount === 0) {
@@ -278,7 +312,7 @@ export class RaftGroup {
 
   /** Applies what is committed, as far as it can be done now. */
   applyCommitted(): void {
-    while (!this.#isApplying && !this.#isInstalling && !this.isBroken) {
+    while (!this.#isApplying && !this.#isInstalling && !this.needsSnapshot) {
       const entry = this.#toApply[this.#applyAt];
       if (entry === undefined) {
         this.#clearApplyQueue();
@@ -288,7 +322,9 @@ export class RaftGroup {
       // A queue that never runs empty lets go of what it has applied now and then.
       if (this.#applyAt > APPLY_QUEUE_MAX)
         this.#applyAt -= this.#toApply.splice(0, this.#applyAt).length;
-      this.#applyOne(entry);
+      const merged = stateMergedBy(entry.data);
+      if (merged === undefined) this.#applyOne(entry);
+      else this.#applyMerge(entry, RangeState.decode(merged));
     }
   }
 
@@ -317,6 +353,28 @@ export class RaftGroup {
       },
       (error: unknown) => this.#ports.onFatal(error),
     );
+  }
+
+  /** RANGE-3: the rows of the right range are not in the entry; they are here already. */
+  #applyMerge(entry: Entry, right: RangeState): void {
+    this.#isApplying = true;
+    const apply = (hasRows: boolean): void => {
+      this.#isApplying = false;
+      if (hasRows) {
+        this.#applyOne(entry);
+        this.#ports.onMerged(right, this);
+      } else {
+        reached('merge: a replica had not the other range');
+        this.#isStalled = true;
+        this.#clearApplyQueue();
+        this.#raft.stepDown();
+      }
+      this.#ports.schedule(this);
+    };
+    this.#ports
+      .takeOver(right)
+      .then(apply)
+      .catch((error: unknown) => this.#ports.onFatal(error));
   }
 
   #onApplied(entry: Entry, right: RangeState | undefined): void {
@@ -361,7 +419,10 @@ export class RaftGroup {
         return this.#raft.leaseQuorumSentAt();
       },
       hasSentTimeoutNow: () => this.#raft.hasSentTimeoutNow,
-      transferLeader: (to) => this.#raft.transferLeader(to),
+      transferLeader: (to) => {
+        // It may have ceased to be a voter meanwhile; who has begun to hand over does not go on (RANGE-1).
+        if (!this.#raft.transferLeader(to)) this.#raft.stepDown();
+      },
       stepDown: () => {
         this.#raft.stepDown();
         this.#ports.schedule(this);
@@ -401,7 +462,7 @@ export class RaftGroup {
   sendSnapshotTo(peer: NodeId): void {
     const { isLeader, leader } = this.#raft;
     if (!this.hasData || !(isLeader || leader === undefined)) return;
-    if (this.state.descriptor.replicas.includes(peer)) this.#startSnapshot(peer);
+    if (holdersOf(this.state.descriptor).includes(peer)) this.#startSnapshot(peer);
   }
 
   /**
@@ -421,6 +482,13 @@ export class RaftGroup {
     this.#wasLeader = false;
     this.replica.installs++;
     this.replica.onFollower();
+  }
+
+  /** For good: nothing is stepped, applied or read any more. */
+  retire(): void {
+    this.#raft.stepDown();
+    this.beginInstall();
+    this.#isRetired = true;
   }
 
   /** A piece of the snapshot has come. */
@@ -447,6 +515,7 @@ export class RaftGroup {
     this.#raft = this.#makeRaft({ hardState, entries }, continues);
     this.#isInstalling = false;
     this.isBroken = false;
+    this.#isStalled = false;
     this.replica.fences.clear();
     if (!continues) this.#forgetLog();
     this.#ports.log.compact(this.rangeId, appliedIndex + 1);
@@ -477,7 +546,8 @@ export class RaftGroup {
       {
         logFirst,
         self: this.#ports.self,
-        configuration: configurationOf(state.descriptor.replicas),
+        configuration: configurationOf(state.descriptor),
+        configurationIn,
         hardState: log?.hardState ?? { term: state.appliedTerm, vote: 0 },
         applied: { index: boundary, term: state.appliedTerm },
         entries,
@@ -514,6 +584,15 @@ export class RaftGroup {
       this.#ports.sendRaft(message.to, this.rangeId, bytes);
     }
   }
+}
+
+function configurationOf({ replicas: voters, outgoing, learners }: ReplicaSet): Configuration {
+  return { voters, outgoing, learners };
+}
+
+function configurationIn(data: Uint8Array): Configuration | undefined {
+  const set = replicaSetIn(data);
+  return set === undefined ? undefined : configurationOf(set);
 }
 
 function isCandidacy({ kind }: Message): boolean {

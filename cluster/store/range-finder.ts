@@ -22,6 +22,11 @@ export class RangeFinder<R extends Located> {
     return this.#last;
   }
 
+  /** A range has gone. */
+  forget(): void {
+    this.#last = undefined;
+  }
+
   #find(key: Key): R | undefined {
     for (const range of this.#ranges()) {
       if (spanContains(range.state.descriptor, key)) return range;

@@ -1,7 +1,8 @@
 /**
  * Whole ranges from a leader to a peer that its log no longer reaches: the range's state, the staged parts of large
  * transactions, its versions in chunks. One transfer at a time to a peer, and one at a time is received; a chunk leaves
- * when the one before is durable at the receiver, so nothing piles up.
+ * when the one before is durable at the receiver, so nothing piles up. A node sends `BYTES_PER_MS` at most, and a
+ * transfer whose connection broke goes on with the chunk at which it was.
  *
  * RANGE-2: while a split is in memory only, no snapshot is taken. A snapshot whose span overlaps another replica of the
  * receiving node is refused until that one has applied its split. The receiver marks the range, synced, before it
@@ -12,21 +13,37 @@ import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { rangeId } from '../../src/base/ids.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key } from '../../src/base/span.ts';
-import { spansOverlap } from '../../src/base/span.ts';
+import { spanContains, spansOverlap } from '../../src/base/span.ts';
 import type { Env } from '../../src/env/env.ts';
 import { decodeVersions, encodeVersions } from '../../storage/codec/version-codec.ts';
-import { localKey, stagedKey } from '../../storage/mvcc/mvcc-key.ts';
 import type { Installation } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
-import { RangeState } from '../replica/range-state.ts';
+import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
+import { holdersOf } from '../protocol/range-descriptor.ts';
+import { RangeState, stagedNames } from '../replica/range-state.ts';
 import type { Transport } from '../transport/transport.ts';
+import { TransportError } from '../transport/transport.ts';
+import { installingBlob, stateBlob } from './local-blobs.ts';
 import type { RaftGroup } from './raft-group.ts';
 import type { Store } from './store.ts';
 
-export const STATE_BLOB = 'state';
-export const INSTALLING_BLOB = 'installing';
+export interface SnapshotPorts {
+  readonly env: Env;
+  readonly self: NodeId;
+  readonly transport: Transport;
+  readonly mvcc: Mvcc;
+  readonly store: () => Store;
+  /** The disk can take one more range. */
+  readonly hasRoom: () => boolean;
+}
 
-/** A piece that is not acknowledged within this is taken for lost, and the transfer is begun again. */
+/** 32 MiB a second; what is ahead of that by less than `PAUSE_MIN_MS` does not wait. */
+const BYTES_PER_MS = (32 << 20) / 1000;
+const PAUSE_MIN_MS = 20;
+/** For so long a chunk is sent again and again. */
+const RESUME_MS = 25_000;
+const RESUME_PAUSE_MS = 250;
+/** A piece that is not acknowledged within this is taken for lost. */
 const CALL_TIMEOUT_MS = 5000;
 /** A receiver that has heard nothing for this long takes another transfer. */
 const STALE_MS = 10_000;
@@ -72,11 +89,15 @@ export class SnapshotTransfer {
   readonly #transport: Transport;
   readonly #mvcc: Mvcc;
   readonly #store: () => Store;
+  readonly #ports: SnapshotPorts;
   /** Peers that something is being sent to. */
-  readonly #sendingTo = new Set<NodeId>();
+  readonly #sending = new Set<NodeId>();
+  /** When all that was sent may have been. */
+  #paidMs = 0;
   #receiving: Receiving | undefined;
 
-  constructor(ports: { env: Env; transport: Transport; mvcc: Mvcc; store: () => Store }) {
+  constructor(ports: SnapshotPorts) {
+    this.#ports = ports;
     this.#env = ports.env;
     this.#transport = ports.transport;
     this.#mvcc = ports.mvcc;
@@ -104,13 +125,18 @@ export class SnapshotTransfer {
     this.#transport.cast(leader, 'snapshot.request', { rangeId: range } satisfies RequestBody);
   }
 
+  /** Some range is on its way there. */
+  isSendingTo(peer: NodeId): boolean {
+    return this.#sending.has(peer);
+  }
+
   /** The index that is installed at the peer, or undefined when it did not come to that. */
   async send(group: RaftGroup, to: NodeId): Promise<number | undefined> {
-    if (this.#sendingTo.has(to)) {
+    if (this.#sending.has(to)) {
       await this.#env.scheduler.sleep(500);
       return undefined;
     }
-    this.#sendingTo.add(to);
+    this.#sending.add(to);
     try {
       return await this.#sendRange(group, to);
     } catch (error) {
@@ -119,7 +145,7 @@ export class SnapshotTransfer {
       await this.#env.scheduler.sleep(500);
       return undefined;
     } finally {
-      this.#sendingTo.delete(to);
+      this.#sending.delete(to);
     }
   }
 
@@ -127,7 +153,9 @@ export class SnapshotTransfer {
     const range = group.rangeId;
     // State and stream are taken in one step; later versions in the stream are met again when their entries come.
     const state = group.state.encode();
-    const staged = stagedParts(group.state);
+    const staged = stagedNames(group.state);
+    const { generation } = group.state.descriptor;
+    const { installs } = group.replica;
     const stream = this.#mvcc.versions(group.state.descriptor);
     const call = async (method: string, body: object): Promise<number> => {
       const options = { timeoutMs: CALL_TIMEOUT_MS };
@@ -150,9 +178,15 @@ export class SnapshotTransfer {
       let number = 0;
       for (let batch = await stream.next(); batch !== undefined; batch = await stream.next()) {
         const versions = encodeVersions(batch);
-        const answer = await call('snapshot.chunk', { ...address, number: number++, versions });
-        if (answer !== CONTINUE) return undefined;
+        const chunk = { ...address, number: number++, versions };
+        if ((await this.#resumed(() => call('snapshot.chunk', chunk))) !== CONTINUE)
+          return undefined;
+        await this.#throttle(versions.length);
       }
+      // Rows may have been deleted under the stream: with this replica, or with a half that was split off it.
+      const isSame =
+        group.replica.installs === installs && group.state.descriptor.generation === generation;
+      if (!isSame) return undefined;
       const index = await call('snapshot.end', address);
       this.#env.log.info({ range, to, index }, 'snapshot: installed');
       return index === 0 ? undefined : index;
@@ -161,7 +195,53 @@ export class SnapshotTransfer {
     }
   }
 
+  async #resumed(send: () => Promise<number>): Promise<number> {
+    const { clock, scheduler } = this.#env;
+    const deadlineMs = clock.monotonicMs() + RESUME_MS;
+    for (;;) {
+      try {
+        return await send();
+      } catch (error) {
+        if (!(error instanceof TransportError) || clock.monotonicMs() > deadlineMs) throw error;
+        reached('snapshot: a chunk was sent again');
+        await scheduler.sleep(RESUME_PAUSE_MS);
+      }
+    }
+  }
+
+  async #throttle(bytes: number): Promise<void> {
+    const now = this.#env.clock.monotonicMs();
+    this.#paidMs = Math.max(this.#paidMs, now - PAUSE_MIN_MS) + bytes / BYTES_PER_MS;
+    if (this.#paidMs - now >= PAUSE_MIN_MS) await this.#env.scheduler.sleep(this.#paidMs - now);
+  }
+
   /* ---------- the receiver ---------- */
+
+  /** Whether the range, as it is there, may have a replica here now. */
+  #admits(descriptor: RangeDescriptor): boolean {
+    const { self, hasRoom, env } = this.#ports;
+    const store = this.#store();
+    if (!holdersOf(descriptor).includes(self)) return false;
+    const own = store.group(descriptor.rangeId);
+    if (own?.isRetired === true) return false;
+    if (store.departures.isOutdated(descriptor)) {
+      reached('snapshot: older than a tombstone');
+      return false;
+    }
+    const others = [...store.groups()].filter(
+      (group) => group !== own && spansOverlap(group.state.descriptor, descriptor),
+    );
+    for (const group of others) {
+      // A range keeps its first key: if that is another's now, it was merged away.
+      const { start, generation } = group.state.descriptor;
+      const isMerged = spanContains(descriptor, start) && descriptor.generation > generation;
+      if (isMerged) store.discard(group, descriptor);
+    }
+    if (others.length > 0) return false;
+    if (own !== undefined || hasRoom()) return true;
+    env.log.warn({ range: descriptor.rangeId }, 'snapshot: refused, for the disk is nearly full');
+    return false;
+  }
 
   async #onBegin(from: NodeId, body: BeginBody): Promise<SnapshotAnswer> {
     const store = this.#store();
@@ -177,14 +257,11 @@ export class SnapshotTransfer {
       // The sender, or another one after a pause, starts over: the mark stays, and so does the group's stop.
       this.#receiving = undefined;
     }
-    for (const group of store.groups()) {
-      const isOther = group.rangeId !== state.rangeId;
-      if (isOther && spansOverlap(group.state.descriptor, state.descriptor)) return REFUSED;
-    }
+    if (!this.#admits(state.descriptor)) return REFUSED;
     const group = store.group(state.rangeId) ?? store.addEmpty(state.descriptor);
     // What is committed here matches the sender's log: behind that it can go on by itself.
     const { commitIndex } = group.raft;
-    const isBehind = group.isBroken || state.appliedIndex > commitIndex;
+    const isBehind = group.needsSnapshot || state.appliedIndex > commitIndex;
     if (!isBehind && !group.isInstalling) return { index: commitIndex };
     if (group.isApplying || !group.mayInstall(state.appliedIndex)) return REFUSED;
     if (store.hasUnrecorded()) {
@@ -192,8 +269,13 @@ export class SnapshotTransfer {
       return REFUSED;
     }
     group.beginInstall();
-    const mark = { key: localKey(state.rangeId, INSTALLING_BLOB), value: Buffer.from([1]) };
-    const installation = this.#mvcc.install(state.descriptor, [mark]);
+    // What the range has lost by a split goes, too: this node may never have the other half.
+    const { start, end } = state.descriptor;
+    const { end: endBefore } = group.state.descriptor;
+    const span = { start, end: end > endBefore ? end : endBefore };
+    const installation = this.#mvcc.install(span, [
+      installingBlob(state.rangeId, state.descriptor),
+    ]);
     const bytes = Buffer.from(body.state);
     const { transfer } = body;
     this.#receiving = {
@@ -244,10 +326,7 @@ export class SnapshotTransfer {
     const installation = await receiving.installation;
     this.#receiving = undefined;
     const { rangeId: id } = state;
-    const local = [
-      { key: localKey(id, STATE_BLOB), value: bytes },
-      { key: localKey(id, INSTALLING_BLOB), value: null },
-    ];
+    const local = [stateBlob(id, bytes), installingBlob(id, null)];
     reached('snapshot: installed');
     await installation.finish(local, () => {
       this.#store().forwardClock(Math.max(state.maxTs, state.ceiling));
@@ -261,19 +340,10 @@ export class SnapshotTransfer {
     const receiving = this.#receiving;
     if (receiving?.from !== from || receiving.transfer !== body.transfer) return undefined;
     // It may have been given up meanwhile.
-    return receiving.group.isInstalling ? receiving : undefined;
+    return receiving.group.isInstalling && !receiving.group.isRetired ? receiving : undefined;
   }
 }
 
 const REFUSED: SnapshotAnswer = { index: 0 };
 /** An answer that is no index: go on. */
 const CONTINUE = -1;
-
-function stagedParts(state: RangeState): Key[] {
-  const names: Key[] = [];
-  for (const [attemptId, { spans }] of state.staged) {
-    for (let part = 0; part < spans.length; part++)
-      names.push(stagedKey(state.rangeId, attemptId, part));
-  }
-  return names;
-}

@@ -9,7 +9,7 @@
  *
  * Invariants: an entry forwards the HLC before it is acknowledged, and its timestamp lies below a ceiling that is in
  * the same or an earlier sync (CLOCK-1); entries of a range are applied one at a time, in order; a failed sync ends
- * the node. What it does not do: evaluate requests (cluster/leader), move replicas between nodes.
+ * the node. What it does not do: evaluate requests (cluster/leader), move replicas between nodes (cluster/membership).
  */
 import type { Cancellation } from '../../src/base/cancellation.ts';
 import { assert } from '../../src/base/assert.ts';
@@ -23,7 +23,6 @@ import type { LockQueue } from '../../src/kv/lock-queue.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
 import type { Env } from '../../src/env/env.ts';
-import { localKey } from '../../storage/mvcc/mvcc-key.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import type { ClockCeiling } from '../clock/clock-ceiling.ts';
@@ -35,7 +34,8 @@ import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
 import type { RaftOptions } from '../raft/raft-node.ts';
 import { RaftGroup } from './raft-group.ts';
 import type { GroupLog, GroupPorts, Persisting } from './raft-group.ts';
-import { INSTALLING_BLOB, STATE_BLOB } from './snapshot-transfer.ts';
+import { Departures } from './departures.ts';
+import { rangesIn, stateBlob } from './local-blobs.ts';
 import { RangeFinder } from './range-finder.ts';
 import { leadsEverything } from './sole-leader.ts';
 import { VersionCollector } from './version-collector.ts';
@@ -74,7 +74,7 @@ const RECORD_AFTER_MS = 10_000;
 const UNKNOWN_RANGE_MS = 2000;
 const UNKNOWN_RANGES_MAX = 10_000;
 /** In the answer to who asks for a range that is not here. */
-const DESCRIPTORS_MAX = 1000;
+const DESCRIPTORS_MAX = 100;
 
 export interface StoreOptions extends RaftOptions {
   /** `tailBytesMax` of all ranges together, an equal share each. */
@@ -92,9 +92,11 @@ export class Store {
   /** Ranges that peers speak of and this node does not have: since when, or when it last asked. */
   readonly #unknown = new Map<RangeId, number>();
   readonly #collector: VersionCollector;
+  readonly departures: Departures;
   #isScheduled = false;
   #isStopped = false;
   #isCheckpointing = false;
+  #discardCount = 0;
   #lastLeaderTickMs = 0;
   #unrecordedSinceMs: number | undefined;
   /** Since no earlier process of this node has run. */
@@ -111,6 +113,20 @@ export class Store {
       scheduler: ports.env.scheduler,
       onFatal: ports.onFatal,
     });
+    this.departures = new Departures({
+      env: ports.env,
+      mvcc: ports.mvcc,
+      log: ports.log,
+      group: (range) => this.#groups.get(range),
+      remove: (range) => {
+        this.#groups.delete(range);
+        this.#finder.forget();
+      },
+      checkpoint: async () => {
+        while (this.#isCheckpointing) await ports.env.scheduler.sleep(5);
+        await this.checkpoint();
+      },
+    });
     this.#options = withSharedTails(options, this.#groups);
     this.#host = {
       ...host,
@@ -122,23 +138,30 @@ export class Store {
   /* ---------- start and stop ---------- */
 
   /**
-   * Brings back the replicas of the last checkpoint; `bootstrap` is the first range of a new cluster. No earlier process
+   * Brings back the replicas of the last checkpoint; `bootstrap` is the first range, if this node may be founding a cluster. No earlier process
    * of this node has promised anything since `aloneSinceMs`.
    */
-  async open(bootstrap: RangeDescriptor, aloneSinceMs: number): Promise<void> {
+  async open(bootstrap: RangeDescriptor | undefined, aloneSinceMs: number): Promise<void> {
     const { mvcc, env } = this.#ports;
     this.#ticks = Math.floor((env.clock.monotonicMs() - aloneSinceMs) / TICK_MS);
-    const local = await mvcc.readLocal();
-    const states = statesIn(local);
-    if (states.length === 0) {
-      const first = new RangeState(bootstrap);
-      await mvcc.writeLocal([{ key: stateKey(first.rangeId), value: first.encode() }]);
-      states.push(first);
+    const { states, installing, tombstones } = rangesIn(await mvcc.readLocal());
+    this.departures.restore(tombstones);
+    const held = new Set(states.map((state) => state.rangeId));
+    for (const range of tombstones.keys()) {
+      if (held.has(range)) continue;
+      this.#ports.recovered.delete(range);
+      this.#ports.log.removeRange(range);
     }
-    const marks = new Set(local.map(({ key }) => key));
-    for (const state of states) {
-      const group = this.#addGroup(state, true);
-      group.isBroken = marks.has(localKey(state.rangeId, INSTALLING_BLOB));
+    if (bootstrap !== undefined && states.length + tombstones.size === 0) {
+      const first = new RangeState(bootstrap);
+      await mvcc.writeLocal([stateBlob(first.rangeId, first.encode())]);
+      this.#addGroup(first, true);
+    }
+    for (const state of states)
+      this.#addGroup(state, true).isBroken = installing.has(state.rangeId);
+    // A first snapshot that broke off has left rows, which are replaced or discarded.
+    for (const [range, descriptor] of installing) {
+      if (descriptor !== undefined && !held.has(range)) this.addEmpty(descriptor);
     }
   }
 
@@ -154,7 +177,7 @@ export class Store {
     for (const group of this.#groups.values()) group.replica.onFollower();
     await this.#ports.log.whenIdle();
     this.#collector.stop();
-    while (this.#isCheckpointing || this.#collector.isRunning) {
+    while (this.#isCheckpointing || this.#collector.isRunning || this.#discardCount > 0) {
       await this.#ports.env.scheduler.sleep(5);
     }
   }
@@ -257,7 +280,7 @@ export class Store {
   onRaftMessage(from: NodeId, range: RangeId, bytes: Uint8Array): void {
     if (this.#isStopped) return;
     const group = this.#groups.get(range);
-    if (group === undefined) {
+    if (group === undefined || (group.isBlank && !isBroken('RANGE-4'))) {
       this.#onUnknownRange(from, range);
       return;
     }
@@ -267,7 +290,8 @@ export class Store {
 
   /**
    * A range that this node's split has not made yet: the sender tries again. Or that it never will make, because a
-   * snapshot of the left half has come in the split's stead: then the right half has to come by one, too.
+   * snapshot of the left half has come in the split's stead: then the right half has to come by one, too. Or one
+   * of which this node is to be a new replica.
    */
   #onUnknownRange(from: NodeId, range: RangeId): void {
     const now = this.#ports.env.clock.monotonicMs();
@@ -275,7 +299,7 @@ export class Store {
     if (sinceMs === undefined) {
       if (this.#unknown.size < UNKNOWN_RANGES_MAX) this.#unknown.set(range, now);
     } else if (now - sinceMs >= UNKNOWN_RANGE_MS) {
-      this.#unknown.set(range, now);
+      this.#unknown.delete(range);
       this.#ports.requestSnapshot(range, from);
     }
   }
@@ -334,12 +358,24 @@ export class Store {
   }
 
   /**
-   * Some range was made by a split that no checkpoint holds. To persist anything of it or of its other half now, as an
+   * Some split or merge is in no checkpoint. To persist anything of it or of its other half now, as an
    * installed snapshot does, would part what the replay of that split makes as one: a checkpoint has to come first.
    */
   hasUnrecorded(): boolean {
     for (const group of this.#groups.values()) if (!group.isRecorded) return true;
-    return false;
+    return this.departures.hasUnrecorded;
+  }
+
+  /** The replica goes, soon: the range is `by` now, and has it no more. False: not at this moment. */
+  discard(group: RaftGroup, by: RangeDescriptor): boolean {
+    if (group.isApplying || group.isInstalling || this.#isStopped) return false;
+    if (this.hasUnrecorded()) {
+      this.onCheckpointNeeded();
+      return false;
+    }
+    this.#discardCount++;
+    this.departures.discard(group, by).then(() => this.#discardCount--, this.#ports.onFatal);
+    return true;
   }
 
   forwardClock(ts: number): void {
@@ -374,6 +410,8 @@ export class Store {
       takesPart,
       schedule: (group) => this.#schedule(group),
       onSplit: (right) => this.#addGroup(right, false),
+      takeOver: (right) => this.departures.takeOver(right),
+      onMerged: (right, into) => this.departures.onMerged(right.rangeId, into.state.descriptor),
     };
   }
 
@@ -470,7 +508,10 @@ export class Store {
       this.#lastLeaderTickMs = now;
       for (const group of this.#groups.values()) {
         group.replica.tick();
-        for (const peer of group.silentPeers()) group.replica.releaseLocksOf(peer);
+        // A learner is silent until it has its snapshot.
+        for (const peer of group.silentPeers()) {
+          if (!group.raft.configuration.learners.includes(peer)) group.replica.releaseLocksOf(peer);
+        }
       }
       this.#recordNewRanges(now);
     }
@@ -498,16 +539,18 @@ export class Store {
     this.#isCheckpointing = true;
     const applied = new Map<RaftGroup, number>();
     const thresholds = new Map<RaftGroup, Timestamp>();
+    const merges: ReturnType<Departures['record']>[] = [];
     try {
       await this.#ports.mvcc.checkpoint(
         () => {
-          const writes = [];
+          merges.push(this.departures.record());
+          const writes = merges.flatMap((each) => each.writes);
           for (const group of this.#groups.values()) {
             // While a snapshot is being installed, its mark stands for the range; without data there is nothing to hold.
             if (!group.hasData) continue;
             applied.set(group, group.state.appliedIndex);
             thresholds.set(group, group.state.threshold);
-            writes.push({ key: stateKey(group.state.rangeId), value: group.state.encode() });
+            writes.push(stateBlob(group.rangeId, group.state.encode()));
           }
           return writes;
         },
@@ -518,6 +561,7 @@ export class Store {
         group.compactTo(index);
       }
       this.#collector.want(thresholds);
+      for (const { onDurable } of merges) await onDurable();
     } catch (error) {
       this.#ports.onFatal(error);
     } finally {
@@ -530,18 +574,6 @@ export class Store {
     const group = this.#finder.at(key);
     return group?.hasData === true ? group.state.threshold : TS_ZERO;
   }
-}
-
-function stateKey(range: RangeId): ReturnType<typeof localKey> {
-  return localKey(range, STATE_BLOB);
-}
-
-function statesIn(
-  local: readonly { readonly key: string; readonly value: Uint8Array }[],
-): RangeState[] {
-  return local
-    .filter(({ key }) => key.endsWith(`/${STATE_BLOB}`))
-    .map(({ value }) => RangeState.decode(value));
 }
 
 /** The more ranges a node has, the less of each one's log it keeps in memory. */
@@ -557,6 +589,6 @@ function withSharedTails(options: StoreOptions, ranges: { readonly size: number 
 
 /** By range: up to which entry the last checkpoint holds everything. */
 export async function checkpointedIndexes(mvcc: StorePorts['mvcc']): Promise<Map<RangeId, number>> {
-  const states = statesIn(await mvcc.readLocal());
+  const { states } = rangesIn(await mvcc.readLocal());
   return new Map(states.map(({ rangeId, appliedIndex }) => [rangeId, appliedIndex]));
 }

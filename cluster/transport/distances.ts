@@ -14,7 +14,7 @@ export interface DistancePorts {
   readonly echo: PeerEcho;
   readonly self: NodeId;
   /** Of all members. */
-  readonly hosts: ReadonlyMap<NodeId, string>;
+  readonly hosts: () => ReadonlyMap<NodeId, string>;
 }
 
 /** Milliseconds by peer, as pairs. */
@@ -39,7 +39,7 @@ export class Distances {
   /** Tells what has been measured, and begins to measure again. */
   renew(): void {
     const { transport, echo, self, hosts } = this.#ports;
-    if (new Set(hosts.values()).size === 1) return;
+    if (new Set(hosts().values()).size === 1) return;
     const peers = transport.peersUp();
     const own: Told = peers.flatMap((peer) => {
       const distance = echo.distanceTo(peer);
@@ -55,7 +55,7 @@ export class Distances {
 
   /** Undefined: neither has told it. */
   roundTripMs(one: NodeId, other: NodeId): number | undefined {
-    const { hosts } = this.#ports;
+    const hosts = this.#ports.hosts();
     if (one === other || hosts.get(one) === hosts.get(other)) return 0;
     return this.#told.get(one)?.get(other) ?? this.#told.get(other)?.get(one);
   }

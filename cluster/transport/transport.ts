@@ -64,6 +64,8 @@ export interface Stamps {
   readHlc(): Timestamp;
   /** Before a frame's messages are handled. */
   onStamp(from: NodeId, hlc: Timestamp, wallMs: number): void;
+  /** Likewise, where the sender's generation of acceptors is not the first (CLOCK-3). */
+  onGeneration?(generation: number): void;
 }
 
 const KIND_RAFT = 1;
@@ -73,6 +75,7 @@ const KIND_FAILURE = 4;
 const KIND_CAST = 5;
 const KIND_CANCEL = 6;
 const KIND_PING = 7;
+const KIND_GENERATION = 8;
 
 const OUTSTANDING_MAX = 100_000;
 /** A frame that has grown to this leaves before the turn has ended. */
@@ -115,6 +118,7 @@ export class Transport {
   /** Begins where other processes of this node did not: an answer that was meant for one of them finds nobody. */
   #lastId: number;
   #isScheduled = false;
+  #generation = 0;
   /** To be set before the start. */
   introduction: Introduction = { own: () => '', refusalOf: () => undefined };
   #onRaft: ((from: NodeId, range: RangeId, bytes: Uint8Array) => void) | undefined;
@@ -176,6 +180,12 @@ export class Transport {
 
   onPeerChange(watcher: (peer: NodeId, isUp: boolean) => void): void {
     this.#peerWatchers.push(watcher);
+  }
+
+  /** Of the acceptors: every frame from now on says it first (CLOCK-3). */
+  setGeneration(generation: number): void {
+    this.flush();
+    this.#generation = generation;
   }
 
   /* ---------- sending ---------- */
@@ -274,6 +284,10 @@ export class Transport {
     if (frame.length === 0) {
       // The room for the stamp, which is read when the frame leaves.
       for (let i = 0; i < STAMP_BYTES; i += 8) frame.f64(0);
+      if (this.#generation > 0) {
+        frame.u8(KIND_GENERATION);
+        frame.varint(this.#generation);
+      }
     }
     return frame;
   }
@@ -365,6 +379,11 @@ export class Transport {
     this.#env.counters.netMessagesReceived++;
     const kind = reader.u8();
     switch (kind) {
+      case KIND_GENERATION: {
+        const generation = reader.varint();
+        this.#stamps.onGeneration?.(generation);
+        return;
+      }
       case KIND_PING:
         this.#watch.onPing(from, { isHeard: reader.u8() === 1, reach: reader.varint() });
         return;

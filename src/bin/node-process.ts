@@ -29,12 +29,12 @@ import { TcpNetwork } from '../env/node/tcp-network.ts';
 import { PasswordStretcher } from '../env/node/stretch-password.ts';
 import { clientSockets } from '../env/node/tcp-sockets.ts';
 import type { NodeConfig } from '../node/config.ts';
-import { ConfigError } from '../node/config.ts';
+import { ConfigError, encodeConfig } from '../node/config.ts';
 import { listenAddressesOf } from '../node/listen-addresses.ts';
 import { formatSize, heapBytesOf, heapFlags } from '../node/memory-shares.ts';
 import { networkWarnings } from '../node/network-trust.ts';
 import { NodePages } from '../node/node-pages.ts';
-import type { NodePorts } from '../node/quorate-node.ts';
+import type { NodePorts } from '../node/node-ports.ts';
 import { QuorateNode } from '../node/quorate-node.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import { RESERVED_CONNECTIONS } from '../pgwire/server.ts';
@@ -247,6 +247,9 @@ async function openNode(
         ]),
       })),
     aloneSinceMs: lockedMs,
+    saveRoster: (roster) =>
+      new NodeDisk(dir).replace('node.json', Buffer.from(encodeConfig({ ...config, roster }))),
+    onStruckOff: () => process.kill(process.pid, 'SIGTERM'),
     isLossAccepted: () => {
       const isAccepted = takeAcceptance(dir);
       if (isAccepted) repair.keepData();

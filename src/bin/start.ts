@@ -103,6 +103,7 @@ async function readConfig(args: readonly string[]): Promise<StartConfig> {
     httpPort: portOf('http-port', values['http-port'], known?.httpPort ?? 7480),
     peerPort: self.peerPort,
     members,
+    roster: known?.roster,
     settings,
   };
   return { config, dir, file };

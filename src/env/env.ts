@@ -51,7 +51,21 @@ export interface Network {
    * afterwards.
    */
   send(to: NodeId, frame: Uint8Array): void;
+  /** Who the members are, this node among them: before the start, and whenever that changes. */
+  setPeers?(roster: PeerRoster): void;
   stop(): Promise<void>;
+}
+
+/** What a network needs of the roster. */
+export interface PeerRoster {
+  readonly version: number;
+  readonly nodes: readonly {
+    readonly id: NodeId;
+    readonly host: string;
+    readonly peerPort: number;
+  }[];
+  /** Lower ids that are not among the nodes are struck off. */
+  readonly nextId: number;
 }
 
 /** What a process says of itself, beyond its id, to whoever it connects to; where nodes connect at all. */

@@ -1,9 +1,9 @@
 /**
- * What a node is told at its first start, and finds again at every later one: `node.json` in its data directory. The
- * members of a cluster are fixed when it is born (they are the voters of every range and the acceptors of the clock);
- * ports and hosts may change between starts.
+ * What a node is told at its first start, and finds again at every later one: `node.json` in its data directory. Ports
+ * and hosts may change between starts.
  */
 import { QuorateError } from '../base/errors.ts';
+import type { Roster } from '../../cluster/membership/roster.ts';
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
 import type { MemoryShares } from './memory-shares.ts';
 import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
@@ -12,7 +12,9 @@ import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
  * Of everything in a node's directory, states of ranges and log entries included: to be raised with every change that the
  * release before would misread. What older ones wrote is read.
  */
-const FORMAT = 1;
+const FORMAT = 2;
+/** Until its members change, or a replica moves. */
+const FOUNDING_FORMAT = 1;
 
 export interface MemberConfig {
   readonly id: number;
@@ -28,7 +30,10 @@ export interface NodeConfig {
   readonly sqlPort: number;
   readonly httpPort: number;
   readonly peerPort: number;
+  /** Those with which the cluster was born. */
   readonly members: readonly MemberConfig[];
+  /** The newest that this node has heard of; undefined: the founders'. */
+  readonly roster?: Roster | undefined;
   readonly settings: NodeSettings;
 }
 
@@ -124,7 +129,8 @@ export class ConfigError extends QuorateError<'config'> {
 export function encodeConfig(config: NodeConfig): string {
   const shares = new Set(Object.keys(sharesOf(DEFAULT_MEMORY_BYTES)));
   const settings = Object.entries(config.settings).filter(([name]) => !shares.has(name));
-  const written = { format: FORMAT, ...config, settings: Object.fromEntries(settings) };
+  const format = config.roster === undefined ? FOUNDING_FORMAT : FORMAT;
+  const written = { format, ...config, settings: Object.fromEntries(settings) };
   return encodeCheckedJson(written, 2);
 }
 
@@ -175,12 +181,12 @@ export function parseMembers(text: string): MemberConfig[] {
   const ids = new Set(members.map((member) => member.id));
   if (ids.size !== members.length) throw new ConfigError('two members have the same id');
   if (members.length > MEMBERS_MAX) {
-    throw new ConfigError(`a cluster has at most ${MEMBERS_MAX} nodes so far`);
+    throw new ConfigError(`a cluster is born with at most ${MEMBERS_MAX} nodes; others join later`);
   }
   return members;
 }
 
-/** Every node is a voter of every range until replicas can be moved. */
+/** Of founders: each is a voter of the first range. */
 export const MEMBERS_MAX = 7;
 
 export function isPort(value: unknown): value is number {

@@ -44,20 +44,28 @@ export function isLater(seen: Life, own: Life): boolean {
 const FILE = 'member.json';
 const NAME_BYTES = 8;
 
-/** `hasLog`, `hasState`: what else there was in the directory. */
+export interface Found {
+  /** What else there was in the directory. */
+  readonly hasLog: boolean;
+  readonly hasState: boolean;
+  /** Of the cluster that has just admitted this process under a new id: so it cannot have lost anything. */
+  readonly admittedBy?: MemberRecord['founders'] | undefined;
+}
+
 export async function openRecord(
   disk: Disk,
   random: Random,
-  { hasLog, hasState }: { readonly hasLog: boolean; readonly hasState: boolean },
+  { hasLog, hasState, admittedBy }: Found,
 ): Promise<MemberRecord> {
   const bytes = await disk.readAll(FILE);
   const nextName = (): string => Buffer.from(random.bytes(NAME_BYTES)).toString('hex');
   // Data without a record is older than records are; a state without its log has lost votes and entries.
-  const state = hasLog ? 'member' : hasState ? 'rebuilding' : 'blank';
+  const founders = admittedBy ?? {};
+  const state = hasLog || admittedBy !== undefined ? 'member' : hasState ? 'rebuilding' : 'blank';
   const first = { number: 0, name: '' };
   const before: MemberRecord =
     bytes === undefined
-      ? { format: 1, state, directory: nextName(), founders: {}, life: first, seen: {} }
+      ? { format: 1, state, directory: nextName(), founders, life: first, seen: {} }
       : decode(bytes.toString('utf8'));
   const life = { number: before.life.number + 1, name: nextName() };
   const record = { ...before, life };

@@ -13,6 +13,7 @@ import type { NodeId } from '../base/ids.ts';
 import { isBroken } from '../base/mutant.ts';
 import type { Disk } from '../env/disk.ts';
 import type { Env } from '../env/env.ts';
+import type { RosterKeeper } from '../../cluster/membership/roster-keeper.ts';
 import type { Transport } from '../../cluster/transport/transport.ts';
 import type { Life, MemberRecord, MemberState } from './member-record.ts';
 import { isLater, writeRecord } from './member-record.ts';
@@ -23,6 +24,7 @@ export interface MembershipPorts {
   readonly disk: Disk;
   readonly transport: Transport;
   readonly rebuild: Rebuild;
+  readonly roster: RosterKeeper;
   /** Brings the clock to what a majority of the others have vouched for. */
   readonly gather: () => Promise<unknown>;
   /** The operator has said that this member is to go on with what it has. */
@@ -42,6 +44,8 @@ interface Announcement {
   readonly seen: Life | undefined;
   /** Where the sender is. Missing: nobody has said so, or it is of an older version. */
   readonly locality?: string | undefined;
+  /** Missing: it is of an older version, whose members never change. */
+  readonly knowsRosters?: boolean;
   /** The sender wants to know the same of the receiver. */
   readonly isAsking: boolean;
 }
@@ -56,7 +60,6 @@ const LIVES_AHEAD = 1000;
 export class Membership {
   readonly #ports: MembershipPorts;
   readonly #self: NodeId;
-  readonly #members: readonly NodeId[];
   readonly #locality: string | undefined;
   #record: MemberRecord;
   readonly #heard = new Map<NodeId, Announcement>();
@@ -79,14 +82,12 @@ export class Membership {
     ports: MembershipPorts,
     of: {
       self: NodeId;
-      members: readonly NodeId[];
       record: MemberRecord;
       locality: string | undefined;
     },
   ) {
     this.#ports = ports;
     this.#self = of.self;
-    this.#members = of.members;
     this.#record = of.record;
     this.#locality = of.locality;
     ports.transport.introduction = {
@@ -98,6 +99,15 @@ export class Membership {
 
   get takesPart(): boolean {
     return this.#record.state === 'member';
+  }
+
+  get founders(): MemberRecord['founders'] {
+    return this.#record.founders;
+  }
+
+  /** Those that may run an older version. */
+  olderPeers(): readonly NodeId[] {
+    return this.#others().filter((peer) => this.#heard.get(peer)?.knowsRosters !== true);
   }
 
   /** Whether Raft messages of that member are taken. */
@@ -127,16 +137,16 @@ export class Membership {
     }
     if (state === 'member') return undefined;
     const majority = this.#majority;
-    if (state !== 'rebuilding') {
+    if (state !== 'rebuilding' && this.#mayFound) {
       const silent = this.#others().filter((id) => !this.#ports.transport.isUp(id));
-      return `this member has no data; to found the cluster ${majority} of its ${this.#members.length} members are needed, and there is no answer from ${nodesOf(silent)}`;
+      return `this member has no data; to found the cluster ${majority} of its ${this.#memberCount} members are needed, and there is no answer from ${nodesOf(silent)}`;
     }
     const { done, known } = this.#ports.rebuild.progress;
     const missing = this.#others().filter(
       (id) => !this.#ports.transport.isUp(id) || this.#heard.get(id)?.state !== 'member',
     );
-    const present = this.#members.length - 1 - missing.length;
-    if (this.#members.length === 1) {
+    const present = this.#memberCount - 1 - missing.length;
+    if (this.#memberCount === 1) {
       return 'this member has lost data, and no other has it; "quorate accept-loss --data DIR" has it go on with what is left';
     }
     const what = `this member has lost data: it is rebuilt from the others, and has no say until then`;
@@ -174,12 +184,12 @@ export class Membership {
 
   /** Then the other has everything, and nobody leads without its vote. */
   #isOneOfTwo(): boolean {
-    return this.#members.length === 2 && [...this.#heard.values()][0]?.state === 'member';
+    return this.#mayFound && this.#memberCount === 2 && this.#member() !== undefined;
   }
 
   /** Among members that have nothing it is a founder; where somebody takes part it has lost what it had. */
   async #meet(): Promise<void> {
-    if (this.#unfounded.size + 1 >= this.#majority) {
+    if (this.#mayFound && this.#unfounded.size + 1 >= this.#majority) {
       await this.#become('founder');
       return;
     }
@@ -201,11 +211,11 @@ export class Membership {
       return;
     }
     const count = Object.keys(founders).length;
-    if (count < this.#majority) return;
+    if (count < this.#majority || !this.#mayFound) return;
     const now = this.#ports.env.clock.monotonicMs();
     this.#majoritySinceMs ??= now;
     const isLate = now - this.#majoritySinceMs >= FOUNDING_GRACE_MS;
-    if (count === this.#members.length || isLate) await this.#become('member', founders);
+    if (count === this.#memberCount || isLate) await this.#become('member', founders);
   }
 
   async #become(state: MemberState, founders = this.#record.founders): Promise<void> {
@@ -303,6 +313,7 @@ export class Membership {
       founders,
       life,
       isAsking,
+      knowsRosters: true,
       seen: seen[peer],
       ...(this.#locality === undefined ? {} : { locality: this.#locality }),
     };
@@ -313,12 +324,21 @@ export class Membership {
     return [...this.#heard.values()].find(({ state }) => state === 'member');
   }
 
-  #others(): NodeId[] {
-    return this.#members.filter((id) => id !== this.#self);
+  #others(): readonly NodeId[] {
+    return this.#ports.roster.peers;
+  }
+
+  get #memberCount(): number {
+    return this.#others().length + 1;
+  }
+
+  /** A cluster whose roster has changed is founded. */
+  get #mayFound(): boolean {
+    return this.#ports.roster.current.version === 0;
   }
 
   get #majority(): number {
-    return Math.floor(this.#members.length / 2) + 1;
+    return Math.floor(this.#memberCount / 2) + 1;
   }
 
   /** Once for each thing that it waits for. */

@@ -13,19 +13,15 @@ import { isBroken } from '../base/mutant.ts';
 import { KEY_MAX, KEY_MIN } from '../base/span.ts';
 import type { Timestamp } from '../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../base/timestamp.ts';
-import type { ScratchFiles } from '../base/scratch.ts';
-import type { Disk } from '../env/disk.ts';
-import type { Env, Network } from '../env/env.ts';
-import type { Sockets } from '../env/sockets.ts';
-import type { NetworkStatus, NodeStatus, ProcessUsage } from '../admin/status.ts';
-import type { KvClient, NodeInfo } from '../kv/kv-client.ts';
+import type { Env } from '../env/env.ts';
+import type { NodeStatus } from '../admin/status.ts';
+import type { NodeInfo } from '../kv/kv-client.ts';
 import { KvError } from '../kv/kv-errors.ts';
 import { SYSTEM_SPAN } from '../kv/keyspace.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { LoginHost } from '../pgwire/login/client-login.ts';
 import { SqlServer } from '../pgwire/server.ts';
-import type { SessionFactory } from '../../sql/session/session-api.ts';
-import { acceptorsOf } from '../../cluster/clock/acceptors.ts';
+import { isQuorum } from '../../cluster/clock/acceptors.ts';
 import { ClockCeiling } from '../../cluster/clock/clock-ceiling.ts';
 import { ClockGuard } from '../../cluster/clock/clock-guard.ts';
 import { Hlc } from '../../cluster/clock/hlc.ts';
@@ -58,13 +54,20 @@ import { SnapshotFloor } from '../../cluster/gateway/reads/snapshot-floor.ts';
 import { ClosedTimes } from '../../cluster/store/closed-times.ts';
 import { WakeUps } from '../../cluster/gateway/locks/wake-ups.ts';
 import { IdSource } from '../../cluster/gateway/txn-services.ts';
+import { RangeChanges } from '../../cluster/membership/range-changes.ts';
+import { RangeLocator } from '../../cluster/membership/range-locator.ts';
+import { RosterAdmin } from '../../cluster/membership/roster-admin.ts';
+import { RosterKeeper } from '../../cluster/membership/roster-keeper.ts';
+import type { NodeAddress, Roster } from '../../cluster/membership/roster.ts';
+import { ROSTER_KEY, foundingRoster, isStruckOff } from '../../cluster/membership/roster.ts';
+import { Strays } from '../../cluster/membership/strays.ts';
+import { Upkeep } from '../../cluster/membership/upkeep.ts';
 import { LeaderKeeper } from '../../cluster/placement/leader-keeper.ts';
 import { Distances } from '../../cluster/transport/distances.ts';
 import { PeerEcho } from '../../cluster/transport/peer-echo.ts';
 import { MajorityWatch } from '../../cluster/transport/majority-watch.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
 import { CheckedEngine } from '../../storage/engine/checked-engine.ts';
-import type { Engine } from '../../storage/engine/engine.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import { segmentNumber } from '../../storage/raftlog/segment.ts';
@@ -73,34 +76,12 @@ import { listenAddressesOf } from './listen-addresses.ts';
 import type { MemberRecord } from './member-record.ts';
 import { openRecord } from './member-record.ts';
 import { Membership } from './membership.ts';
+import type { Admission, NodePorts } from './node-ports.ts';
 import { statusOf } from './node-status.ts';
 import { Rebuild } from './rebuild.ts';
 import { txnMemoryOf } from './memory-shares.ts';
 import { limitsOf, withDefaults } from './session-defaults.ts';
 import { RAFT_BATCH_MAX } from './config.ts';
-
-export interface NodePorts {
-  readonly env: Env;
-  readonly network: Network;
-  readonly sockets: Sockets;
-  /** Which SQL clients are let in. Missing: the rules that are built in. */
-  readonly rules?: AccessRules;
-  readonly disk: Disk;
-  readonly engine: Engine;
-  /** For what transactions write beyond their memory. */
-  readonly scratch?: ScratchFiles;
-  readonly usage: () => ProcessUsage;
-  /** Undefined where there is no network. */
-  readonly networkStatus?: () => NetworkStatus;
-  /** The SQL layer over this node's key-value client. */
-  readonly makeSessions: (kv: KvClient, isReady: () => boolean) => SessionFactory;
-  /** Monotonic: since then no earlier process of this member has run. */
-  readonly aloneSinceMs: number;
-  /** The operator has said that a member which has lost data is to go on with what it has. */
-  readonly isLossAccepted: () => boolean;
-  /** The node cannot go on: a failed sync, a broken invariant below Raft. */
-  readonly onFatal: (error: unknown) => void;
-}
 
 const FITNESS_WATCH_MS = 500;
 const READY_RETRY_MS = 50;
@@ -115,6 +96,8 @@ const DRIFT_SHARE = 0.1;
 const SPARE_DELAY_MS = 10;
 /** Checkpoints begin at random within this last part of a full memory table. */
 const CHECKPOINT_JITTER = 0.4;
+/** With less of its disk free a node takes no new replica. */
+const ROOM_MIN_BYTES = 512 << 20;
 
 export function raftOptionsOf(settings: NodeConfig['settings']): RaftOptions {
   return {
@@ -140,6 +123,12 @@ export class QuorateNode {
   readonly clock: QuorumClock;
   readonly store: Store;
   readonly transport: Transport;
+  readonly roster: RosterKeeper;
+  readonly admin: RosterAdmin;
+  readonly changes: RangeChanges;
+  readonly #locator: RangeLocator;
+  readonly #transfers: SnapshotTransfer;
+  readonly #upkeep: Upkeep;
   readonly #guard: ClockGuard;
   readonly #majority: MajorityWatch;
   readonly #echo: PeerEcho;
@@ -177,6 +166,7 @@ export class QuorateNode {
     const record = await openRecord(disk, env.random, {
       hasLog: (await disk.list()).some((name) => segmentNumber(name) !== undefined),
       hasState: checkpointed.size > 0,
+      admittedBy: ports.admission?.founders,
     });
     const log = await RaftLogStore.open(
       disk,
@@ -194,7 +184,8 @@ export class QuorateNode {
     const durable = { mvcc, log: log.store, floor, recovered: log.ranges, record };
     const node = new QuorateNode(config, ports, durable);
     made.node = node;
-    await node.store.open(bootstrapRange(config), ports.aloneSinceMs);
+    const bootstrap = config.roster === undefined ? bootstrapRange(config) : undefined;
+    await node.store.open(bootstrap, ports.aloneSinceMs);
     return node;
   }
 
@@ -217,12 +208,11 @@ export class QuorateNode {
     this.#mvcc = durable.mvcc;
     this.#log = durable.log;
     this.hlc = new Hlc(env.clock, durable.floor);
-    const members = config.members.map((member) => nodeId(member.id));
-    const acceptors = acceptorsOf(members);
+    const roster = config.roster ?? foundingRoster(config.members);
     this.#guard = new ClockGuard(
       { clock: env.clock, hlc: this.hlc },
       this.#self,
-      acceptors,
+      roster.acceptors.members,
       config.settings.maxClockAheadMs,
     );
     this.transport = new Transport(env, network, {
@@ -232,15 +222,25 @@ export class QuorateNode {
         if (!isBroken('CLOCK-2')) this.hlc.forward(hlc);
         this.#guard.onWallReading(from, wallMs);
       },
+      onGeneration: (generation) => this.clock.onGeneration(generation),
     });
     this.#echo = new PeerEcho(this.transport, env.clock);
     const { transport } = this;
+    this.roster = this.#makeRoster(roster);
+    const peers = (): readonly NodeId[] => this.roster.peers;
     this.#membership = new Membership(
       {
         env,
         transport,
         disk: ports.disk,
-        rebuild: new Rebuild({ transport, log: durable.log, store: () => this.store }),
+        roster: this.roster,
+        rebuild: new Rebuild({
+          self: this.#self,
+          transport,
+          log: durable.log,
+          store: () => this.store,
+          locator: () => this.#locator,
+        }),
         gather: () => this.clock.gather(),
         isLossAccepted: ports.isLossAccepted,
         onOlder: () => this.store.stepDown(),
@@ -248,38 +248,48 @@ export class QuorateNode {
       },
       {
         self: this.#self,
-        members,
         record: durable.record,
         locality: config.settings.locality,
       },
     );
-    this.#majority = new MajorityWatch(env.clock, members.length);
-    this.transport.onPeerChange((peer, isUp) => this.#majority.onPeerChange(peer, isUp));
+    this.#majority = new MajorityWatch(env.clock, () =>
+      isQuorum(this.roster.current.acceptors, (node) => this.#isUp(node)),
+    );
+    this.transport.onPeerChange(() => this.#majority.onChange());
     const ceiling = new ClockCeiling(
       { appendCeiling: (ts) => durable.log.append({ ranges: [], clockCeiling: ts }) },
       durable.floor,
     );
-    this.clock = this.#makeClock(ceiling, acceptors);
+    this.clock = this.#makeClock(ceiling);
     this.#floor = new SnapshotFloor({
       env,
       transport: this.transport,
       clock: this.clock,
       snapshots: this.#snapshots,
-      peers: members.filter((id) => id !== this.#self),
-      appliedTs: () => this.#mvcc.highestTs(),
+      peers,
+      // Where nodes have only some ranges, what is applied here may stand still while others go on.
+      appliedTs: () =>
+        this.roster.current.version === 0 ? this.#mvcc.highestTs() : this.hlc.read(),
     });
+    this.#transfers = this.#makeTransfers();
     this.store = this.#makeStore(ceiling, durable.recovered);
     this.#closedTimes = new ClosedTimes({
       env,
       transport,
       clock: this.clock,
       hlc: this.hlc,
-      peers: members.filter((id) => id !== this.#self),
+      peers,
       store: this.store,
       onPublished: (ts) => this.#snapshots.notePublished(ts),
     });
-    this.kv = this.#makeKv(members);
+    this.#locator = new RangeLocator(transport, this.store);
+    this.kv = this.#makeKv();
     this.#leaders = this.#makeLeaderKeeper();
+    this.admin = this.#makeAdmin();
+    this.changes = this.#makeChanges();
+    this.#upkeep = this.#makeUpkeep();
+    this.#follow(roster);
+    this.roster.onChange((changed) => this.#follow(changed));
     this.#sql = new SqlServer(
       env,
       withDefaults(
@@ -295,7 +305,86 @@ export class QuorateNode {
     );
   }
 
-  #makeClock(ceiling: ClockCeiling, acceptors: readonly NodeId[]): QuorumClock {
+  #makeRoster(roster: Roster): RosterKeeper {
+    const { saveRoster, onStruckOff, onFatal } = this.#ports;
+    const save = async (changed: Roster): Promise<void> => {
+      await saveRoster(changed);
+      if (isStruckOff(changed, this.#self)) onStruckOff();
+    };
+    return new RosterKeeper(
+      {
+        env: this.#env,
+        self: this.#self,
+        transport: this.transport,
+        save,
+        appliedRow: () => this.store.newestAt(ROSTER_KEY),
+        takesPart: () => this.#membership.takesPart,
+        onFatal,
+      },
+      roster,
+    );
+  }
+
+  #follow(roster: Roster): void {
+    const { acceptors } = roster;
+    this.#ports.network.setPeers?.(roster);
+    this.transport.setGeneration(acceptors.generation);
+    this.clock.setAcceptors(acceptors);
+    this.#guard.setAcceptors(acceptors.members);
+    this.#majority.onChange();
+  }
+
+  #makeAdmin(): RosterAdmin {
+    const { kv, roster, clock, hlc } = this;
+    return new RosterAdmin({
+      kv,
+      roster,
+      clock,
+      hlc,
+      olderPeers: () => this.#membership.olderPeers(),
+      isUp: (peer) => this.#isUp(peer),
+    });
+  }
+
+  #makeChanges(): RangeChanges {
+    const { transport, store, admin } = this;
+    return new RangeChanges({
+      env: this.#env,
+      self: this.#self,
+      transport,
+      store,
+      admin,
+      locator: this.#locator,
+      isSendingTo: (peer) => this.#transfers.isSendingTo(peer),
+      handOver: ({ group }, able) => {
+        const to = this.#leaders.successorOf(group, able);
+        if (to !== undefined) store.handOver(group, to);
+      },
+    });
+  }
+
+  #makeUpkeep(): Upkeep {
+    const { store, roster, admin, changes } = this;
+    const strays = new Strays(this.#self, store, this.#locator);
+    const { env, onFatal } = this.#ports;
+    return new Upkeep({ env, store, roster, admin, changes, strays, onFatal });
+  }
+
+  #makeTransfers(): SnapshotTransfer {
+    return new SnapshotTransfer({
+      env: this.#env,
+      self: this.#self,
+      transport: this.transport,
+      mvcc: this.#mvcc,
+      store: () => this.store,
+      hasRoom: () => {
+        const { freeBytes, sizeBytes } = this.#ports.usage().disk;
+        return sizeBytes === 0 || freeBytes >= ROOM_MIN_BYTES;
+      },
+    });
+  }
+
+  #makeClock(ceiling: ClockCeiling): QuorumClock {
     const { transport } = this;
     const peers = {
       sendRound: (to: NodeId, request: RoundRequest) => transport.cast(to, 'clock.round', request),
@@ -307,7 +396,7 @@ export class QuorateNode {
     const clock = new QuorumClock(
       { env: this.#env, hlc: this.hlc, ceiling, peers },
       this.#self,
-      acceptors,
+      this.roster.current.acceptors,
     );
     transport.register(
       'clock.round',
@@ -326,12 +415,7 @@ export class QuorateNode {
     const { transport } = this;
     const { settings } = this.#config;
     const env = this.#env;
-    const snapshots = new SnapshotTransfer({
-      env,
-      transport,
-      mvcc: this.#mvcc,
-      store: () => this.store,
-    });
+    const snapshots = this.#transfers;
     const leaseMs = ELECTION_TICKS * TICK_MS * (1 - DRIFT_SHARE);
     const store = new Store(
       {
@@ -361,7 +445,10 @@ export class QuorateNode {
           historyMs: settings.historyMs,
         },
         suspendWatch: new SuspendWatch(env.clock, SUSPEND_TOLERANCE_MS),
-        takeCensus: (gateway, range, txnIds) => this.#census?.ask(gateway, range, txnIds),
+        takeCensus: (gateway, range, txnIds) => {
+          if (this.#isUp(gateway)) this.#census?.ask(gateway, range, txnIds);
+          else this.store.group(range)?.replica.releaseLocksOf(gateway);
+        },
         snapshotFloor: () => this.#floor.lowest(),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
         recover: (attemptId, anchor, span) =>
@@ -391,12 +478,20 @@ export class QuorateNode {
     return store;
   }
 
-  #makeKv(members: readonly NodeId[]): ClusterKvClient {
+  #makeKv(): ClusterKvClient {
     const { transport, hlc, clock } = this;
     const env = this.#env;
     const self = this.#self;
     const sender = new RangeSender(env, self, this.store, transport);
-    const router = new RangeRouter(env, sender, members, () => this.#majority.isCutOff);
+    const members = (): readonly NodeId[] => this.roster.current.nodes.map(({ id }) => id);
+    const router = new RangeRouter(env, sender, members(), {
+      isCutOff: () => this.#majority.isCutOff,
+      locate: async (key) => {
+        // Until a replica has moved, every node has every range.
+        if (this.roster.current.version === 0) return undefined;
+        return (await this.#locator.locate([key]))[0];
+      },
+    });
     const recovery = new Recovery(env, router, clock);
     this.#recovery = recovery;
     const census = new LockCensus({ self, sender, router, transport });
@@ -404,7 +499,7 @@ export class QuorateNode {
     transport.onPeerChange((peer, isUp) => {
       if (!isUp) router.forgetLeader(peer);
     });
-    const peers = members.filter((id) => id !== self);
+    const peers = (): readonly NodeId[] => this.roster.peers;
     const services = {
       self,
       env,
@@ -433,9 +528,9 @@ export class QuorateNode {
       wakeUps: new WakeUps(transport, peers),
       leaderScans: new LeaderScans(env, self, transport),
       questions: new PeerQuestions(transport, peers),
-      nodes: () => members.map((id) => this.#nodeInfo(id)),
+      nodes: () => members().map((id) => this.#nodeInfo(id)),
     };
-    return new ClusterKvClient(services, new HoldWatch({ env, self, members, transport }));
+    return new ClusterKvClient(services, new HoldWatch({ env, self, clock, transport }));
   }
 
   #makeLeaderKeeper(): LeaderKeeper {
@@ -451,7 +546,7 @@ export class QuorateNode {
         transport,
         echo: this.#echo,
         self: this.#self,
-        hosts: new Map(this.#config.members.map(({ id, host }) => [nodeId(id), host])),
+        hosts: () => new Map(this.roster.current.nodes.map(({ id, host }) => [id, host])),
       }),
     });
     transport.onPeerChange((peer, isUp) => keeper.onPeerChange(peer, isUp));
@@ -459,8 +554,17 @@ export class QuorateNode {
   }
 
   #nodeInfo(nodeId: NodeId): NodeInfo {
-    const isUp = nodeId === this.#self || this.transport.isUp(nodeId);
-    return { nodeId, isUp, locality: this.#membership.localityOf(nodeId) };
+    return { nodeId, isUp: this.#isUp(nodeId), locality: this.#membership.localityOf(nodeId) };
+  }
+
+  #isUp(node: NodeId): boolean {
+    return node === this.#self || this.transport.isUp(node);
+  }
+
+  /** Admits a new node. Throws `RosterError`, `KvError`. */
+  async join(address: NodeAddress): Promise<Admission> {
+    if (!this.#membership.takesPart) throw new KvError('unavailable', 'this node has no say yet');
+    return { ...(await this.admin.join(address)), founders: this.#membership.founders };
   }
 
   /** Connects to the peers and runs the ranges; resolves once SQL clients are let in. */
@@ -470,6 +574,7 @@ export class QuorateNode {
     this.store.start();
     this.#floor.start();
     this.#closedTimes.start();
+    this.#upkeep.start();
     await this.#sql.listen(this.#ports.sockets);
     void this.#untilReady();
     this.#watchFitness(false);
@@ -568,6 +673,7 @@ export class QuorateNode {
     this.#membership.stop();
     this.#floor.stop();
     this.#closedTimes.stop();
+    this.#upkeep.stop();
     await this.#sql.close();
     await this.store.stop();
     await this.transport.stop();
@@ -583,7 +689,7 @@ export class QuorateNode {
   status(): NodeStatus {
     const { networkStatus, usage } = this.#ports;
     return statusOf({
-      config: this.#config,
+      config: { ...this.#config, members: this.roster.current.nodes },
       isReady: this.isReady,
       waitsFor: this.waitsFor,
       sqlPort: this.#sql.port,

@@ -5,8 +5,11 @@
  */
 import { createHash } from 'node:crypto';
 import type { RangeId } from '../base/ids.ts';
-import type { Key } from '../base/span.ts';
+import type { Key, Span } from '../base/span.ts';
+import { KEY_MAX, KEY_MIN, formatKey, spanOutside, spansOverlap } from '../base/span.ts';
 import type { Timestamp } from '../base/timestamp.ts';
+import { isNewer, isSettled } from '../../cluster/protocol/range-descriptor.ts';
+import { isMerging } from '../../cluster/replica/merge-marks.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import type { VersionRecord } from '../../storage/mvcc/mvcc-types.ts';
 import type { EmbeddedCluster, Machine } from './cluster.ts';
@@ -93,16 +96,51 @@ export class ReplicaChecker {
     return left;
   }
 
-  /** Every node that is up has the data of every range that it is to have. */
+  /** Every node that is up has the data of every range that it is to have, and of no other; no change is left half done. */
   #missingReplicas(): string[] {
-    const ranges = new Set([...this.#groups()].map(([, { rangeId }]) => rangeId));
-    return this.#cluster.alive().flatMap(({ id, node }) =>
-      [...ranges].flatMap((range) => {
-        const group = node?.store.group(range);
-        const isThere = group !== undefined && !group.isBroken && !group.isInstalling;
-        return isThere ? [] : [`node ${id}: no data of range ${range}`];
-      }),
+    const states = [...this.#groups()].map(([, { state }]) => state);
+    const all = states.map(({ descriptor }) => descriptor);
+    const newest = all.filter(
+      (one) => !all.some((other) => spansOverlap(one, other) && isNewer(other, one)),
     );
+    const ranges = new Map(newest.map((descriptor) => [descriptor.rangeId, descriptor]));
+    const left = states.flatMap(({ rangeId, descriptor, merges }) =>
+      isSettled(descriptor) && !isMerging(merges) ? [] : `range ${rangeId} is being changed`,
+    );
+    for (const { id, node } of this.#cluster.alive()) {
+      for (const [range, { replicas }] of ranges) {
+        const group = node?.store.group(range);
+        const isThere = group?.hasData === true && !group.needsSnapshot;
+        if (replicas.includes(id) && !isThere) left.push(`node ${id}: no data of range ${range}`);
+      }
+      for (const { rangeId } of node?.store.groups() ?? []) {
+        if (ranges.get(rangeId)?.replicas.includes(id) === true) continue;
+        left.push(`node ${id}: a stray replica of range ${rangeId}`);
+      }
+    }
+    return left;
+  }
+
+  /** No node has rows of a range that has left it. */
+  async findStrayRows(world: SimWorld): Promise<void> {
+    for (const machine of this.#cluster.alive()) {
+      const groups = [...(machine.node?.store.groups() ?? [])];
+      const mvcc = groups[0]?.replica.host.mvcc;
+      if (mvcc === undefined || machine.isDamaged) continue;
+      let gaps: Span[] = [{ start: KEY_MIN, end: KEY_MAX }];
+      for (const { state } of groups)
+        gaps = gaps.flatMap((gap) => spanOutside(gap, state.descriptor));
+      // All in one step: a replica may be on its way.
+      for (const stream of gaps.map((gap) => mvcc.versions(gap))) {
+        const [version] = (await world.settle(stream.next())) ?? [];
+        await world.settle(stream.close());
+        if (version === undefined || machine.node?.store.groupAt(version.key) !== undefined)
+          continue;
+        throw new Violation(
+          `node ${machine.id} has ${formatKey(version.key)}, and no range for it`,
+        );
+      }
+    }
   }
 
   /**

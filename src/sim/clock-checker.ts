@@ -20,6 +20,7 @@ export class ClockChecker {
   readonly #maxAheadMs: number;
   /** By acceptor: how far its wall clock was ahead of the simulation's clock at most. */
   readonly #ahead: number[];
+  #furthest = Number.NEGATIVE_INFINITY;
 
   constructor(world: SimWorld, cluster: EmbeddedCluster, maxAheadMs: number) {
     this.#world = world;
@@ -37,8 +38,13 @@ export class ClockChecker {
     }
     const sorted = [...this.#ahead].sort((a, b) => a - b);
     const median = sorted[Math.floor(sorted.length / 2)] ?? 0;
+    // Once acceptors have changed, any node may have been their median.
+    if (machines.some(({ roster }) => (roster?.acceptors.generation ?? 0) > 0)) {
+      const aheads = machines.map(({ clock }) => clock.wallMs() - nowMs);
+      this.#furthest = Math.max(this.#furthest, ...this.#ahead, ...aheads);
+    }
     const added = this.#maxAheadMs + CEILING_MS + boots * RESTART_MS;
-    const limit = addMs(timestampOfUnixMs(nowMs + median), added);
+    const limit = addMs(timestampOfUnixMs(nowMs + Math.max(median, this.#furthest)), added);
     for (const { id, node } of this.#cluster.alive()) {
       for (const { rangeId, state } of node?.store.groups() ?? []) {
         if (state.maxTs <= limit) continue;

@@ -4,12 +4,15 @@
  */
 import { QuorateNode } from '../node/quorate-node.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
+import type { Admission } from '../node/node-ports.ts';
+import type { Roster } from '../../cluster/membership/roster.ts';
 import type { NodeConfig, NodeSettings } from '../node/config.ts';
 import { must } from '../base/assert.ts';
 import type { NodeId } from '../base/ids.ts';
 import { nodeId } from '../base/ids.ts';
 import type { Network } from '../env/env.ts';
 import type { KvClient } from '../kv/kv-client.ts';
+import { KvError } from '../kv/kv-errors.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { EngineError } from '../../storage/engine/engine.ts';
@@ -32,6 +35,8 @@ const NO_USAGE = {
   counters: {},
 };
 
+const JOIN_MAX_MS = 10_000;
+
 export interface Machine {
   readonly id: NodeId;
   disk: SimDisk;
@@ -45,8 +50,13 @@ export interface Machine {
   isDoomed: boolean;
   /** What it has stored has been changed behind its back: it is to notice that, and to end. */
   isDamaged: boolean;
-  /** It has noticed, and will not start again. */
+  /** It will not start again: it has noticed that, or is destroyed. */
   isLost: boolean;
+  /** Undefined: it is a founder. */
+  readonly admission: Admission | undefined;
+  /** As it is written down. */
+  roster: Roster | undefined;
+  isStruckOff: boolean;
   process: SimProcess | undefined;
   /** By its own clock: when its last process ended. */
   aloneSinceMs: number;
@@ -82,14 +92,21 @@ export class EmbeddedCluster {
   /** Is told where a client is about to commit. */
   onCommit: ((node: number) => void) | undefined;
   readonly #options: ClusterOptions;
+  #joins = 0;
 
   constructor(world: SimWorld, options: ClusterOptions) {
     this.world = world;
     this.net = new SimSwitch(world);
     this.#options = options;
+    this.machines = Array.from({ length: options.size }, (_, i) => this.#newMachine(i + 1));
+  }
+
+  #newMachine(id: number, admission?: Admission): Machine {
+    const { world } = this;
+    const options = this.#options;
     const around = (max: number): number => (world.random.next() - 0.5) * 2 * max;
-    this.machines = Array.from({ length: options.size }, (_, i) => ({
-      id: nodeId(i + 1),
+    return {
+      id: nodeId(id),
       disk: new SimDisk(),
       engine: new CrashEngine(),
       clock: new SimClock(world, {
@@ -101,11 +118,14 @@ export class EmbeddedCluster {
       isDoomed: false,
       isDamaged: false,
       isLost: false,
+      admission,
+      roster: admission?.roster,
+      isStruckOff: false,
       process: undefined,
       aloneSinceMs: 0,
       node: undefined,
       sessions: undefined,
-    }));
+    };
   }
 
   async start(): Promise<void> {
@@ -116,8 +136,49 @@ export class EmbeddedCluster {
     if (!isReady) throw new Error('the cluster did not come up');
   }
 
+  /** A new machine asks that node to be admitted, and starts. Throws `RosterError`, `KvError`. */
+  async join(at = must(this.alive()[0]).id): Promise<NodeId> {
+    const address = { host: this.#hostOf(this.machines.length + 1), peerPort: 1 + ++this.#joins };
+    const { node, process } = this.at(at);
+    const outcome: { admission?: Admission; error?: Error } = {};
+    must(node)
+      .join(address)
+      .then(
+        (admission) => (outcome.admission = admission),
+        (error: unknown) => (outcome.error = error as Error),
+      );
+    await this.world.run(
+      JOIN_MAX_MS,
+      () => Object.keys(outcome).length > 0 || process?.isAlive !== true,
+    );
+    const { admission, error = new KvError('unavailable', `node ${at} does not answer`) } = outcome;
+    if (admission === undefined) throw error;
+    this.machines.push(this.#newMachine(admission.id, admission));
+    await this.boot(admission.id, admission);
+    return admission.id;
+  }
+
+  /** For good. */
+  destroy(id: number): void {
+    const machine = this.at(id);
+    machine.isLost = true;
+    if (machine.node !== undefined) this.#end(machine);
+  }
+
+  #hostOf(id: number): string {
+    return this.#options.isApart === true ? `sim${id}` : 'sim';
+  }
+
   at(id: number): Machine {
-    return must(this.machines[id - 1], `there is no node ${id}`);
+    return must(
+      this.machines.find((machine) => machine.id === id),
+      `there is no node ${id}`,
+    );
+  }
+
+  /** All that were not struck off. */
+  members(): Machine[] {
+    return this.machines.filter((machine) => !machine.isStruckOff);
   }
 
   alive(): Machine[] {
@@ -129,15 +190,14 @@ export class EmbeddedCluster {
   }
 
   /** False: the node has found damage in what it has stored, and refuses to start. */
-  async boot(id: number): Promise<boolean> {
+  async boot(id: number, admission?: Admission): Promise<boolean> {
     const machine = this.at(id);
     const process = new SimProcess(this.world, machine.clock);
     machine.isDoomed = false;
     this.boots++;
     machine.disk.beforeSync = () => this.#syncTime(machine, process);
-    const hostOf = (of: number): string => (this.#options.isApart === true ? `sim${of}` : 'sim');
-    const members = this.machines.map((each) => {
-      return { id: each.id, host: hostOf(each.id), peerPort: 1 };
+    const members = this.machines.slice(0, this.#options.size).map((each) => {
+      return { id: each.id, host: this.#hostOf(each.id), peerPort: 1 };
     });
     const config: NodeConfig = {
       nodeId: machine.id,
@@ -147,6 +207,7 @@ export class EmbeddedCluster {
       httpPort: 1,
       peerPort: 1,
       members,
+      roster: machine.roster,
       settings: {
         ...DEFAULT_SETTINGS,
         logSegmentBytes: 1 << 18,
@@ -175,6 +236,16 @@ export class EmbeddedCluster {
       },
       aloneSinceMs: machine.aloneSinceMs,
       isLossAccepted: () => false,
+      admission,
+      saveRoster: async (roster) => {
+        await this.#syncTime(machine, process);
+        if (process.isAlive) machine.roster = roster;
+      },
+      onStruckOff: () => {
+        if (!process.isAlive) return;
+        machine.isStruckOff = true;
+        this.destroy(id);
+      },
       onFatal: (error) => {
         if (!process.isAlive) return;
         const hasNoticed = machine.isDamaged && isDamage(error);
@@ -200,16 +271,18 @@ export class EmbeddedCluster {
   describe(): string {
     const lines = this.machines.flatMap(({ id, node }) =>
       [...(node?.store.groups() ?? [])].map(({ state, raft, replica, isBroken, isInstalling }) => {
-        const { rangeId, generation } = state.descriptor;
+        const { rangeId, generation, replicas, outgoing, learners } = state.descriptor;
         const flags = [
           isBroken ? 'broken' : '',
+          state.merges.begun > 0 ? 'merging' : '',
+          state.merges.frozenBy > 0 ? 'frozen' : '',
           isInstalling ? 'installing' : '',
           replica.leaderState?.isServing === true ? 'serving' : '',
           replica.leaderState?.isHandingOver === true ? 'handing over' : '',
           replica.leaderState?.isSplitting === true ? 'splitting' : '',
         ];
         return (
-          `node ${id} range ${rangeId} gen ${generation} ${raft.role} term ${raft.term} leader ` +
+          `node ${id} range ${rangeId} gen ${generation} on ${[replicas, outgoing, learners].join('/')} ${raft.role} term ${raft.term} leader ` +
           `${raft.leader ?? '-'} log ${raft.firstIndex}..${raft.lastIndex} commit ` +
           `${raft.commitIndex} applied ${state.appliedIndex} prepared ${state.prepared.size} ` +
           flags.filter((flag) => flag !== '').join(', ')
@@ -275,6 +348,7 @@ export class EmbeddedCluster {
     if (machine.node !== undefined) this.#end(machine);
     machine.disk = by.disk;
     machine.engine = by.engine;
+    machine.roster = machine.admission?.roster;
     machine.isLost = false;
   }
 }

@@ -8,6 +8,8 @@ import type { NodeSettings } from '../node/config.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import type { DiskCopy, EmbeddedCluster, Machine } from './cluster.ts';
+import type { Reshape } from './reshaper.ts';
+import { Reshaper } from './reshaper.ts';
 import type { LinkFaults, SimWorld } from './world.ts';
 import { CALM_LINKS } from './world.ts';
 
@@ -60,6 +62,7 @@ export class FaultInjector {
   readonly #cluster: EmbeddedCluster;
   readonly #kinds: readonly Fault[];
   readonly #split: () => void;
+  readonly #reshaper: Reshaper;
   readonly #onStory: ((line: string) => void) | undefined;
   /** What was begun in another round is over. */
   #round = 0;
@@ -73,6 +76,7 @@ export class FaultInjector {
     cluster: EmbeddedCluster,
     options: {
       readonly kinds: readonly Fault[];
+      readonly reshapes: readonly Reshape[];
       readonly split: () => void;
       readonly onStory?: ((line: string) => void) | undefined;
     },
@@ -82,11 +86,13 @@ export class FaultInjector {
     this.#kinds = options.kinds;
     this.#split = options.split;
     this.#onStory = options.onStory;
+    this.#reshaper = new Reshaper(cluster, options.reshapes, (what) => this.#tell(what));
   }
 
   /** Ends what is going on, and begins something else. */
   async next(): Promise<void> {
     await this.heal();
+    await this.#reshaper.next();
     if (this.#kinds.length === 0) return;
     const { random } = this.#world;
     for (let count = random.int(1, 2); count > 0; count--) {
@@ -117,6 +123,7 @@ export class FaultInjector {
   }
 
   async #boot(machine: Machine): Promise<void> {
+    if (machine.isStruckOff) return;
     const isUp = await this.#cluster.boot(machine.id);
     if (!isUp) this.#tell(`node ${machine.id} does not start: what it has stored is damaged`);
   }
@@ -298,8 +305,9 @@ export class FaultInjector {
   }
 
   #allTakePart(): boolean {
-    const { machines } = this.#cluster;
-    return machines.every(({ node }) => node !== undefined && node.waitsFor === undefined);
+    return this.#cluster
+      .members()
+      .every(({ node }) => node !== undefined && node.waitsFor === undefined);
   }
 
   /**
@@ -307,7 +315,7 @@ export class FaultInjector {
    * are a majority, without those that have everything, which stay down for the rest of the round.
    */
   async #replaceDisk(kind: 'lost disk' | 'older disk', victim: Machine): Promise<void> {
-    const { machines } = this.#cluster;
+    const machines = this.#cluster.members();
     const { random } = this.#world;
     // Damage that has not been met yet is a lost disk, too: nothing outlasts two of three.
     if (!this.#allTakePart() || machines.some(({ isDamaged }) => isDamaged)) return;

@@ -21,6 +21,8 @@ import { FAULTS, FaultInjector, drawBatching } from './faults.ts';
 import { withProbes } from './probes.ts';
 import { RaftChecker } from './raft-checker.ts';
 import { Recorder } from './recorder.ts';
+import type { Reshape } from './reshaper.ts';
+import { RESHAPES } from './reshaper.ts';
 import type { SmallBulk } from './small-bulk.ts';
 import { drawSmallBulk, withBulkSizes } from './small-bulk.ts';
 import type { Workload, WorkloadContext } from './workload.ts';
@@ -34,6 +36,8 @@ export interface SimulationOptions {
   readonly nodes?: number | undefined;
   readonly workloads?: readonly Workload[] | undefined;
   readonly faults?: readonly Fault[] | undefined;
+  /** Not given: none where faults are given, else drawn. */
+  readonly reshapes?: readonly Reshape[] | undefined;
   /** Clients pause for up to this long between two pieces of work, milliseconds. */
   readonly thinkMs?: number | undefined;
   /** In place of those drawn. */
@@ -78,6 +82,8 @@ const LATER = new Map([
 ]);
 /** Of all runs: changes are deferred without waiting for contention. */
 const DEFERRING_SHARE = 0.5;
+/** Of all runs whose faults are drawn: members and replicas change. */
+const RESHAPING_SHARE = 0.4;
 /** Clients that think no longer than this keep a cluster busy. */
 export const THINK_MIN_MS = 60;
 
@@ -115,6 +121,8 @@ class Simulation {
     const reads = options.settings?.reads ?? drawn.reads;
     const rateErrorMax = reads === 'quorum' ? 0.3 : pick(random, [0, 0.03]);
     const kinds = options.faults ?? FAULTS.filter(() => random.next() < 0.3);
+    const reshapes =
+      options.reshapes ?? (options.faults === undefined ? drawReshapes(options.seed) : []);
     this.#workloads = options.workloads ?? drawWorkloads(random, options.seed);
     this.#thinkMs = options.thinkMs ?? pick(random, [THINK_MIN_MS, 300, 1500]);
     this.#bulk = this.#workloads.some(({ isBulk }) => isBulk) ? drawSmallBulk(random) : undefined;
@@ -133,12 +141,13 @@ class Simulation {
     this.#checker = new ReplicaChecker(this.#cluster);
     this.#injector = new FaultInjector(this.#world, this.#cluster, {
       kinds,
+      reshapes,
       split: () => void this.#split(),
       onStory: options.onStory,
     });
     this.#setting =
       `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}; ${JSON.stringify({ ...settings, ...this.#bulk?.sizes })}; ` +
-      `clients think ${this.#thinkMs} ms at most; clocks ${skewMaxMs} ms apart, rates off by ${rateErrorMax}; faults: ${kinds.join(', ') || 'none'}`;
+      `clients think ${this.#thinkMs} ms at most; clocks ${skewMaxMs} ms apart, rates off by ${rateErrorMax}; faults: ${[...kinds, ...reshapes].join(', ') || 'none'}`;
   }
 
   async run(): Promise<SimulationReport> {
@@ -206,6 +215,7 @@ class Simulation {
     await this.#drain();
     for (const workload of this.#workloads) await this.#world.settle(this.#audit(workload));
     await this.#checker.compareVersions(this.#world);
+    await this.#checker.findStrayRows(this.#world);
     await this.#world.settle(this.#writeEverywhere(), DRAIN_MS);
     this.#throwFailure();
   }
@@ -309,7 +319,7 @@ class Simulation {
 
   #connect(node?: number): Promise<SimClient> {
     const { random } = this.#world;
-    const id = node ?? random.int(1, this.#cluster.machines.length);
+    const id = node ?? pick(random, this.#cluster.members()).id;
     return SimClient.connect(this.#world, this.#cluster, id, this.#also);
   }
 
@@ -378,6 +388,12 @@ function drawDeferring(seed: number): number {
   const random = seededRandom(seed);
   random.next();
   return random.next() < DEFERRING_SHARE ? 0 : DEFAULT_SETTINGS.deferAfterWaits;
+}
+
+function drawReshapes(seed: number): readonly Reshape[] {
+  const random = seededRandom(seed + 1);
+  if (random.next() >= RESHAPING_SHARE) return [];
+  return RESHAPES.filter(() => random.next() < 0.8);
 }
 
 function drawWorkloads(random: Random, seed: number): Workload[] {

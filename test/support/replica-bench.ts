@@ -21,6 +21,7 @@ import type { Env, Logger } from '../../src/env/env.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';
+import { firstAcceptors } from '../../cluster/clock/acceptors.ts';
 
 const silent: Logger = {
   debug: () => undefined,
@@ -76,7 +77,11 @@ export class ReplicaBench {
       leadsEverything: () => false,
       takesPart: () => true,
     };
-    const clock = new QuorumClock({ env, hlc: this.hlc, ceiling, peers }, this.self, [this.self]);
+    const clock = new QuorumClock(
+      { env, hlc: this.hlc, ceiling, peers },
+      this.self,
+      firstAcceptors([this.self]),
+    );
     const descriptor = {
       rangeId: rangeId(1),
       generation: 0,

@@ -258,6 +258,9 @@ export function entryWords(
     case 'stage':
     case 'forget':
     case 'collect':
+    case 'replicas':
+    case 'mergeStep':
+    case 'merge':
       return undefined;
   }
 }

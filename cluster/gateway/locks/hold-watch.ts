@@ -1,6 +1,6 @@
 /**
  * Whether the sessions that hold names (`KvHold`) are still there. Their node answers for them, as long as it lives. One
- * that is silent is taken for dead when a majority of the members has not heard from it for `SILENT_MS`; and a node that
+ * that is silent is taken for dead when a majority of the acceptors has not heard from it for `SILENT_MS`; and a node that
  * has holds and was not answered by a majority for `VOUCHED_MS` ends their sessions by itself, which is before.
  *
  *   holder's node      beat ───────────── beat ✕ (cut off) ─── VOUCHED_MS after the last answered beat: sessions end
@@ -9,13 +9,17 @@
  * Two majorities have a node in common, which has heard the last beat that counts for the one, and says for the other how
  * long ago that was. So nobody gets a name while a session elsewhere believes to have it. This rests on clock *rates*
  * that differ by less than ten percent, and on the timer of the beats. Of a machine that was suspended the members say
- * with their first answer that they have given it up.
+ * with their first answer that they have given it up. When the acceptors have changed, nobody is taken for dead for
+ * `SILENT_MS`: the new ones may not have heard the beats that the old ones have answered.
  */
 import type { NodeId, TxnId } from '../../../src/base/ids.ts';
 import { txnNode } from '../../../src/base/ids.ts';
 import { reached } from '../../../src/base/probe.ts';
 import type { Env } from '../../../src/env/env.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
+import type { Acceptors } from '../../clock/acceptors.ts';
+import { allOf, isQuorum } from '../../clock/acceptors.ts';
+import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Transport } from '../../transport/transport.ts';
 
 const BEAT_MS = 1000;
@@ -44,8 +48,9 @@ interface Suspicion {
 export class HoldWatch {
   readonly #env: Env;
   readonly #self: NodeId;
-  readonly #peers: readonly NodeId[];
-  readonly #majority: number;
+  readonly #clock: QuorumClock;
+  /** The acceptors as they were last looked at, and since when they are these. */
+  #known: { readonly acceptors: Acceptors; readonly sinceMs: number };
   readonly #transport: Transport;
   readonly #holds = new Map<TxnId, WatchedHold>();
   /** When the last beat left that a majority has answered. */
@@ -57,12 +62,14 @@ export class HoldWatch {
   readonly #heardMs = new Map<NodeId, number>();
   readonly #givenUp = new Map<NodeId, number>();
 
-  constructor(ports: { env: Env; self: NodeId; members: readonly NodeId[]; transport: Transport }) {
-    const { env, self, members, transport } = ports;
+  constructor(ports: { env: Env; self: NodeId; clock: QuorumClock; transport: Transport }) {
+    const { env, self, clock, transport } = ports;
     this.#env = env;
     this.#self = self;
-    this.#peers = members.filter((id) => id !== self);
-    this.#majority = Math.floor(members.length / 2) + 1;
+    this.#clock = clock;
+    // An earlier process may have learnt of them a moment ago.
+    const sinceMs = clock.acceptors.generation === 0 ? -Infinity : env.clock.monotonicMs();
+    this.#known = { acceptors: clock.acceptors, sinceMs };
     this.#transport = transport;
     this.#startMs = env.clock.monotonicMs();
     transport.register('hold.beat', (_, { from }) => {
@@ -94,6 +101,8 @@ export class HoldWatch {
 
   /** Ends the sessions that this node cannot answer for any more. */
   check(): void {
+    // The only acceptor is taken for dead by nobody.
+    if (this.#clock.hasAcceptors([this.#self])) this.#vouchedMs = this.#env.clock.monotonicMs();
     if (this.#holds.size > 0 && !this.#isVouched()) this.#lose();
   }
 
@@ -103,22 +112,39 @@ export class HoldWatch {
     if (node === this.#self) return !this.#answerFor(txnId);
     const isThere = await this.#ask(node, 'hold.there', txnId);
     if (isThere !== undefined) return isThere === false;
-    const others = this.#peers.filter((peer) => peer !== node);
+    const { acceptors } = this.#clock;
+    if (!this.#haveStayed(acceptors)) return false;
+    const others = this.#peers().filter((peer) => peer !== node);
     const votes = await Promise.all(others.map((peer) => this.#ask(peer, 'hold.silent', node)));
-    const silent =
-      votes.filter((vote) => vote === true).length + (this.#giveUpIfSilent(node) ? 1 : 0);
-    if (silent < this.#majority) return false;
+    const silent = new Set(others.filter((_, i) => votes[i] === true));
+    if (this.#giveUpIfSilent(node)) silent.add(this.#self);
+    if (!this.#isQuorum(acceptors, silent)) return false;
     reached('hold: its node was taken for dead');
     return true;
   }
 
+  #peers(): readonly NodeId[] {
+    return allOf(this.#clock.acceptors).filter((id) => id !== this.#self);
+  }
+
+  /** Of these acceptors, which are still the newest. */
+  #isQuorum(acceptors: Acceptors, nodes: ReadonlySet<NodeId>): boolean {
+    const isCurrent = this.#clock.isCurrent && acceptors === this.#clock.acceptors;
+    return isCurrent && isQuorum(acceptors, (node) => nodes.has(node));
+  }
+
+  #haveStayed(acceptors: Acceptors): boolean {
+    const now = this.#env.clock.monotonicMs();
+    if (acceptors !== this.#known.acceptors) this.#known = { acceptors, sinceMs: now };
+    return now - this.#known.sinceMs > SILENT_MS;
+  }
+
   #isVouched(withinMs = VOUCHED_MS): boolean {
-    if (this.#peers.length === 0) return true;
     return this.#env.clock.monotonicMs() - this.#vouchedMs <= withinMs;
   }
 
   #beat(): void {
-    if (this.#isBeating || this.#peers.length === 0) return;
+    if (this.#isBeating) return;
     this.#isBeating = true;
     this.#env.scheduler.after(BEAT_MS, () => {
       this.#isBeating = false;
@@ -132,17 +158,22 @@ export class HoldWatch {
   /** Resolves when a majority has answered, or all have or will not. */
   #round(): Promise<void> {
     const sentMs = this.#env.clock.monotonicMs();
-    let answers = 1;
+    const { acceptors } = this.#clock;
+    const answered = new Set<NodeId>();
     return new Promise((resolve) => {
-      const asked = this.#peers.map(async (peer) => {
-        const count = await this.#ask(peer, 'hold.beat', null);
-        if (typeof count !== 'number') return;
-        this.#noteSuspicion(peer, count);
-        if (++answers !== this.#majority) return;
+      const note = (node: NodeId): void => {
+        if (!this.#isQuorum(acceptors, answered.add(node))) return;
         // NB: an answer that comes too late brings nothing back.
         this.check();
         this.#vouchedMs = Math.max(this.#vouchedMs, sentMs);
         resolve();
+      };
+      note(this.#self);
+      const asked = this.#peers().map(async (peer) => {
+        const count = await this.#ask(peer, 'hold.beat', null);
+        if (typeof count !== 'number') return;
+        this.#noteSuspicion(peer, count);
+        note(peer);
       });
       void Promise.all(asked).then(() => resolve());
     });
@@ -157,8 +188,9 @@ export class HoldWatch {
     }
     if (known.count === count) return;
     this.#suspicions.set(peer, { count, sinceMs: now });
-    const fresh = [...this.#suspicions.values()].filter(({ sinceMs }) => now - sinceMs < SILENT_MS);
-    if (fresh.length >= this.#majority) this.#lose();
+    const isFresh = (node: NodeId): boolean =>
+      now - (this.#suspicions.get(node)?.sinceMs ?? -Infinity) < SILENT_MS;
+    if (isQuorum(this.#clock.acceptors, isFresh)) this.#lose();
   }
 
   #lose(): void {

@@ -4,10 +4,10 @@ import type { Transport } from '../../transport/transport.ts';
 
 export class WakeUps {
   readonly #transport: Transport;
-  readonly #peers: readonly NodeId[];
+  readonly #peers: () => readonly NodeId[];
   readonly #listeners: (() => void)[] = [];
 
-  constructor(transport: Transport, peers: readonly NodeId[]) {
+  constructor(transport: Transport, peers: () => readonly NodeId[]) {
     this.#transport = transport;
     this.#peers = peers;
     transport.register('wake', () => {
@@ -20,6 +20,6 @@ export class WakeUps {
   }
 
   send(): void {
-    for (const peer of this.#peers) this.#transport.cast(peer, 'wake', null);
+    for (const peer of this.#peers()) this.#transport.cast(peer, 'wake', null);
   }
 }

@@ -25,8 +25,8 @@ export interface SnapshotFloorPorts {
   readonly transport: Pick<Transport, 'register' | 'cast'>;
   readonly clock: Pick<QuorumClock, 'tryPublish'>;
   readonly snapshots: OpenSnapshots;
-  readonly peers: readonly NodeId[];
-  /** The highest timestamp applied here. */
+  readonly peers: () => readonly NodeId[];
+  /** At or above the highest timestamp applied here. */
   readonly appliedTs: () => Timestamp;
 }
 
@@ -44,8 +44,7 @@ export class SnapshotFloor {
 
   constructor(ports: SnapshotFloorPorts) {
     this.#ports = ports;
-    const atMs = ports.env.clock.monotonicMs();
-    for (const peer of ports.peers) this.#heard.set(peer, { oldest: undefined, atMs });
+    this.#expectPeers();
     ports.transport.register('snapshots.oldest', (body, { from }) => {
       if (typeof body === 'number') this.#note(from, body as Timestamp);
     });
@@ -57,7 +56,8 @@ export class SnapshotFloor {
     env.scheduler.after(TELL_MS, () => this.start());
     this.#publish();
     const oldest = snapshots.oldest();
-    for (const peer of peers) transport.cast(peer, 'snapshots.oldest', oldest);
+    this.#expectPeers();
+    for (const peer of peers()) transport.cast(peer, 'snapshots.oldest', oldest);
   }
 
   stop(): void {
@@ -74,6 +74,14 @@ export class SnapshotFloor {
       lowest = minTimestamp(lowest, oldest);
     }
     return lowest;
+  }
+
+  /** Each has its time to be heard, from when it is first known. */
+  #expectPeers(): void {
+    const atMs = this.#ports.env.clock.monotonicMs();
+    for (const peer of this.#ports.peers()) {
+      if (!this.#heard.has(peer)) this.#heard.set(peer, { oldest: undefined, atMs });
+    }
   }
 
   #publish(): void {

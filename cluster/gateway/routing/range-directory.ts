@@ -31,8 +31,11 @@ export class RangeDirectory {
     return this.#descriptors.length > 1 && this.#descriptors.some(isGuess);
   }
 
-  has(descriptor: RangeDescriptor): boolean {
-    return this.#descriptors[this.#indexOf(descriptor.start)] === descriptor;
+  /** The range, with these replicas or others. */
+  has({ rangeId: id, generation, start, end }: RangeDescriptor): boolean {
+    const known = this.at(start);
+    const isSame = known.rangeId === id && known.generation === generation;
+    return isSame && known.start === start && known.end === end;
   }
 
   at(key: Key): RangeDescriptor {

@@ -3,6 +3,7 @@
  *
  * - `moved` carries newer descriptors.
  * - `notLeader` may name the leader; without a name, or when a node cannot be reached, the next replica is asked.
+ * - Where the replicas know less than the directory, or are gone, all nodes are asked where the range is.
  *
  * `send` re-sends until it has a real answer, or the deadline has passed or this node is cut off (`unavailable`);
  * requests that must not be sent twice blindly (prepares) use `sendOnce`. Nothing here rests on a clock but the
@@ -50,18 +51,33 @@ export type Attempted =
   /** It may have been. */
   | { readonly kind: 'unknown' };
 
+/** What the router learns of the cluster by other ways than answers. */
+export interface RouterPorts {
+  /** This node has been without a majority of the cluster for a while, and finds nobody. */
+  readonly isCutOff: () => boolean;
+  /** The newest that any node has of the range at that key. Never rejects. */
+  readonly locate: (key: Key) => Promise<Located | undefined>;
+}
+
+interface Located {
+  readonly descriptor: RangeDescriptor;
+  readonly leader: NodeId | undefined;
+}
+
 export class RangeRouter {
   readonly #env: Env;
   readonly #sender: RangeSender;
-  readonly #isCutOff: () => boolean;
+  readonly #ports: RouterPorts;
   readonly #directory: RangeDirectory;
   readonly #leaders = new Map<number, NodeId>();
+  /** Keys that all nodes are being asked for. */
+  readonly #locating = new Set<Key>();
 
-  /** `isCutOff`: this node has been without a majority of the cluster for a while, and finds nobody. */
-  constructor(env: Env, sender: RangeSender, replicas: readonly NodeId[], isCutOff: () => boolean) {
+  /** `replicas`: whom to ask at first. */
+  constructor(env: Env, sender: RangeSender, replicas: readonly NodeId[], ports: RouterPorts) {
     this.#env = env;
     this.#sender = sender;
-    this.#isCutOff = isCutOff;
+    this.#ports = ports;
     this.#directory = new RangeDirectory(replicas);
   }
 
@@ -193,7 +209,7 @@ export class RangeRouter {
 
   /** Whether to look for a leader no longer. */
   hasGivenUp(deadlineMs: number): boolean {
-    return this.#env.clock.monotonicMs() > deadlineMs || this.#isCutOff();
+    return this.#env.clock.monotonicMs() > deadlineMs || this.#ports.isCutOff();
   }
 
   /** Learns from an attempt that brought no answer; true when the leader's name is now known. */
@@ -205,10 +221,26 @@ export class RangeRouter {
     if (attempted.kind === 'reply' && attempted.reply.kind === 'notLeader') {
       const before = this.#leaders.get(descriptor.rangeId);
       this.noteLeader(descriptor.rangeId, attempted.reply.leader);
+      if (attempted.reply.leader === undefined) this.#locate(descriptor);
       return attempted.reply.leader !== undefined && attempted.reply.leader !== before;
     }
-    if (attempted.kind !== 'reply') this.noteLeader(descriptor.rangeId, undefined);
+    if (attempted.kind === 'reply') return false;
+    this.noteLeader(descriptor.rangeId, undefined);
+    this.#locate(descriptor);
     return false;
+  }
+
+  /** In the background: who tries again has the news. */
+  #locate({ start }: RangeDescriptor): void {
+    if (this.#locating.has(start)) return;
+    this.#locating.add(start);
+    void this.#ports.locate(start).then((found) => {
+      this.#locating.delete(start);
+      if (found === undefined) return;
+      const { descriptor, leader } = found;
+      this.learn([descriptor]);
+      if (!this.#leaders.has(descriptor.rangeId)) this.noteLeader(descriptor.rangeId, leader);
+    });
   }
 
   #unavailable(descriptor: RangeDescriptor, attempted: Attempted): KvError {
@@ -223,7 +255,8 @@ export class RangeRouter {
   #guess(descriptor: RangeDescriptor, tries: number): NodeId {
     const leader = this.#leaders.get(descriptor.rangeId);
     if (leader !== undefined) return leader;
-    const { replicas } = descriptor;
+    // Of whatever has its keys now: these know what has become of it.
+    const { replicas } = this.#directory.at(descriptor.start);
     assert(replicas.length > 0, 'a range without replicas');
     const own = Math.max(0, replicas.indexOf(this.#sender.self));
     return must(replicas[(own + tries) % replicas.length]);
@@ -243,7 +276,10 @@ export class RangeRouter {
     if (attempted.reply.kind === 'moved') {
       this.learn(attempted.reply.descriptors);
       // A replica that has fallen behind, or none at all, knows less than we do: others are to be asked.
-      if (this.#directory.has(descriptor)) return BEHIND;
+      if (this.#directory.has(descriptor)) {
+        this.#noteFailure(descriptor, BEHIND);
+        return BEHIND;
+      }
     }
     if (this.#leaders.get(descriptor.rangeId) !== node) {
       this.#leaders.set(descriptor.rangeId, node);

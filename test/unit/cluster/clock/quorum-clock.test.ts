@@ -10,6 +10,7 @@ import { nodeId } from '../../../../src/base/ids.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../../../src/base/timestamp.ts';
 import type { Env, Logger } from '../../../../src/env/env.ts';
+import { firstAcceptors } from '../../../../cluster/clock/acceptors.ts';
 
 const silent: Logger = {
   debug: () => undefined,
@@ -69,7 +70,10 @@ class Bench {
         takesPart: () => true,
       };
       this.hlcs.set(self, hlc);
-      this.clocks.set(self, new QuorumClock({ env, hlc, ceiling, peers }, self, ids));
+      this.clocks.set(
+        self,
+        new QuorumClock({ env, hlc, ceiling, peers }, self, firstAcceptors(ids)),
+      );
     });
   }
 

@@ -38,7 +38,10 @@ function make(
       return { kind: 'reply', reply: answers[to] };
     },
   } as unknown as RangeSender;
-  const router = new RangeRouter(env, sender, MEMBERS, () => isCutOff);
+  const router = new RangeRouter(env, sender, MEMBERS, {
+    isCutOff: () => isCutOff,
+    locate: () => Promise.resolve(undefined),
+  });
   router.learn([descriptor(1, KEY_MIN, 'm', 2), descriptor(2, 'm', KEY_MAX, 2)]);
   return { world, router, asked };
 }

@@ -55,7 +55,7 @@ class Cluster {
       const floor = new SnapshotFloor({
         env,
         snapshots,
-        peers: ids.filter((peer) => peer !== id),
+        peers: () => ids.filter((peer) => peer !== id),
         appliedTs: () => this.applied.get(id) ?? TS_ZERO,
         clock: {
           tryPublish: (ts) => {

@@ -72,6 +72,8 @@ async function restart(
       },
       schedule: () => undefined,
       onSplit: () => undefined,
+      takeOver: () => Promise.resolve(false),
+      onMerged: () => undefined,
       takesPart: () => true,
     },
     host,

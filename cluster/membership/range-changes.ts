@@ -1,0 +1,129 @@
+/**
+ * Moves and merges as any node may ask for them: they are carried out where the range is led. And what leaders do unasked, so
+ * that nothing stays half done whoever has ended in between.
+ */
+import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { KvError } from '../../src/kv/kv-errors.ts';
+import { RosterError } from '../../src/kv/roster-error.ts';
+import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
+import { isSettled } from '../protocol/range-descriptor.ts';
+import type { Store } from '../store/store.ts';
+import type { Transport } from '../transport/transport.ts';
+import { TransportError } from '../transport/transport.ts';
+import { LedRange } from './led-range.ts';
+import type { RangeLocator } from './range-locator.ts';
+import { endMerge, mergeRanges, thawRange } from './range-merge.ts';
+import type { MovePorts } from './range-move.ts';
+import { moveRange, settleReplicas } from './range-move.ts';
+import type { RosterAdmin } from './roster-admin.ts';
+import type { Env } from '../../src/env/env.ts';
+
+export interface RangeChangesPorts extends MovePorts {
+  readonly env: Env;
+  readonly transport: Transport;
+  readonly store: Store;
+  readonly locator: RangeLocator;
+  readonly admin: RosterAdmin;
+}
+
+type Order =
+  | { readonly kind: 'move'; readonly range: RangeDescriptor; readonly voters: readonly NodeId[] }
+  | { readonly kind: 'merge'; readonly range: RangeDescriptor; readonly right: RangeDescriptor }
+  | { readonly kind: 'thaw'; readonly range: RangeDescriptor; readonly merge: Timestamp };
+
+const METHOD = 'range.change';
+const TIMEOUTS_MS = { move: 1_800_000, merge: 30_000, thaw: 2000 } as const;
+const NOT_LED = 'it is not led there';
+
+export class RangeChanges {
+  readonly #ports: RangeChangesPorts;
+
+  constructor(ports: RangeChangesPorts) {
+    this.#ports = ports;
+    ports.transport.register(METHOD, (order) => this.#carryOut(order as Order));
+  }
+
+  /** Undefined: the voters are these, or will be once the next leader has finished. Else why not, or not for certain. */
+  move(
+    leader: NodeId,
+    range: RangeDescriptor,
+    voters: readonly NodeId[],
+  ): Promise<string | undefined> {
+    if (voters.length === 0) return Promise.resolve('it would have no copy');
+    return this.#order(leader, { kind: 'move', range, voters });
+  }
+
+  /** Both are led by that node, and have the same voters. As `move`. */
+  merge(
+    leader: NodeId,
+    range: RangeDescriptor,
+    right: RangeDescriptor,
+  ): Promise<string | undefined> {
+    return this.#order(leader, { kind: 'merge', range, right });
+  }
+
+  /** To be called now and then. */
+  async finishAll(): Promise<void> {
+    const unfinished = [...this.#ports.store.groups()].flatMap((group) => {
+      const { descriptor, merges } = group.state;
+      return isSettled(descriptor) && merges.begun === 0 ? [] : (LedRange.of(group) ?? []);
+    });
+    await Promise.all(unfinished.map((range) => this.#finish(range)));
+  }
+
+  async #finish(range: LedRange): Promise<void> {
+    await settleReplicas(this.#ports, range);
+    await endMerge(range, async (merge) => {
+      const [right] = await this.#ports.locator.locate([range.descriptor.end]);
+      if (right?.leader === undefined || right.descriptor.start !== range.descriptor.end)
+        return false;
+      const order = { kind: 'thaw', range: right.descriptor, merge } as const;
+      return (await this.#order(right.leader, order)) === undefined;
+    });
+  }
+
+  async #order(leader: NodeId, order: Order): Promise<string | undefined> {
+    const { self, transport, admin } = this.#ports;
+    try {
+      await admin.leaveFounding();
+      if (leader === self) return await this.#carryOut(order);
+      const options = { timeoutMs: TIMEOUTS_MS[order.kind] };
+      return (await transport.call(leader, METHOD, order, options)) as string | undefined;
+    } catch (error) {
+      const isExpected =
+        error instanceof TransportError || error instanceof KvError || error instanceof RosterError;
+      if (!isExpected) throw error;
+      return error.message;
+    }
+  }
+
+  async #carryOut(order: Order): Promise<string | undefined> {
+    const range = this.#led(order.range.rangeId);
+    if (range === undefined) return NOT_LED;
+    if (order.kind === 'thaw') return (await thawRange(range, order.merge)) ? undefined : NOT_LED;
+    const why = range.obstacle(order.range) ?? (await this.#change(range, order));
+    const fields = { range: order.range.rangeId, replicas: range.descriptor.replicas, why };
+    this.#ports.env.log.info(
+      fields,
+      `range: a ${order.kind} ${why === undefined ? 'is done' : 'was given up'}`,
+    );
+    return why;
+  }
+
+  async #change(
+    range: LedRange,
+    order: Exclude<Order, { kind: 'thaw' }>,
+  ): Promise<string | undefined> {
+    if (order.kind === 'move') return moveRange(this.#ports, range, order.voters);
+    const right = this.#led(order.right.rangeId);
+    if (right === undefined) return NOT_LED;
+    const why = right.obstacle(order.right) ?? (await mergeRanges(range, right));
+    await this.#finish(range);
+    return why;
+  }
+
+  #led(range: RangeId): LedRange | undefined {
+    return LedRange.of(this.#ports.store.group(range));
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * Finds ranges of which this node has no replica, or one that has lost touch: it asks all its peers what they have at a key.
+ * There is no directory that could fall behind, and answers are hints but for what they say is committed.
+ */
+import type { NodeId } from '../../src/base/ids.ts';
+import type { Key } from '../../src/base/span.ts';
+import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
+import { isNewer } from '../protocol/range-descriptor.ts';
+import type { LogPosition } from '../protocol/requests.ts';
+import type { Store } from '../store/store.ts';
+import type { Transport } from '../transport/transport.ts';
+
+/** A range, as one of its replicas has applied it. */
+export interface Sighting {
+  readonly descriptor: RangeDescriptor;
+  readonly applied: LogPosition;
+  readonly leader: NodeId | undefined;
+}
+
+const METHOD = 'ranges.locate';
+const ANSWER_MAX_MS = 500;
+
+export class RangeLocator {
+  readonly #transport: Transport;
+  readonly #store: Store;
+
+  constructor(transport: Transport, store: Store) {
+    this.#transport = transport;
+    this.#store = store;
+    transport.register(METHOD, (keys) => this.#here(keys as Key[]));
+  }
+
+  /** For each key the newest that anybody has, if anybody answers. Never rejects. */
+  async locate(keys: readonly Key[]): Promise<(Sighting | undefined)[]> {
+    const transport = this.#transport;
+    const asked = transport
+      .peersUp()
+      .map((peer) => transport.call(peer, METHOD, keys, { timeoutMs: ANSWER_MAX_MS }));
+    const newest = this.#here(keys);
+    for (const answer of await Promise.allSettled(asked)) {
+      if (answer.status === 'rejected') continue;
+      (answer.value as (Sighting | undefined)[]).forEach((sighting, i) => {
+        if (sighting !== undefined && isLater(sighting, newest[i])) newest[i] = sighting;
+      });
+    }
+    return newest;
+  }
+
+  #here(keys: readonly Key[]): (Sighting | undefined)[] {
+    return keys.map((key) => {
+      const group = this.#store.groupAt(key);
+      if (group?.hasData !== true) return undefined;
+      const { descriptor, appliedIndex: index, appliedTerm: term } = group.state;
+      const leader = group.raft.isOrphaned ? undefined : group.raft.leader;
+      return { descriptor, applied: { index, term }, leader };
+    });
+  }
+}
+
+function isLater(one: Sighting, other: Sighting | undefined): boolean {
+  if (other === undefined || isNewer(one.descriptor, other.descriptor)) return true;
+  if (isNewer(other.descriptor, one.descriptor)) return false;
+  if (one.applied.index !== other.applied.index) return one.applied.index > other.applied.index;
+  return other.leader === undefined;
+}

@@ -1,0 +1,96 @@
+/** What may become of a roster. Pure: each change gives the next roster, the same one where nothing is to do, or throws `RosterError`. */
+import type { NodeId } from '../../src/base/ids.ts';
+import { nodeId } from '../../src/base/ids.ts';
+import { RosterError } from '../../src/kv/roster-error.ts';
+import { allOf } from '../clock/acceptors.ts';
+import type { NodeAddress, Roster, RosterNode } from './roster.ts';
+import { isStruckOff, nodeIn } from './roster.ts';
+
+const NODES_MAX = 256;
+/** Unique numbers (`uniqueInt`) have twelve bits for their node. */
+const ID_MAX = 4095;
+const COPIES = [3, 5, 7];
+
+export function withNode(roster: Roster, { host, peerPort }: NodeAddress): Roster {
+  const { nodes, nextId } = roster;
+  const there = nodes.find((node) => node.host === host && node.peerPort === peerPort);
+  if (there !== undefined) {
+    const hint = 'Give the new node another port, or decommission that one first.';
+    throw new RosterError('refused', `node ${there.id} has the address ${host}:${peerPort}`, hint);
+  }
+  if (nodes.length >= NODES_MAX) {
+    const hint = 'Decommission nodes that are gone.';
+    throw new RosterError('refused', `a cluster has at most ${NODES_MAX} nodes`, hint);
+  }
+  if (nextId > ID_MAX) {
+    const hint = 'Restore a dump into a new cluster.';
+    throw new RosterError('refused', `all ${ID_MAX} ids of nodes have been given`, hint);
+  }
+  const node = { id: nodeId(nextId), host, peerPort, isLeaving: false };
+  return { ...roster, nodes: [...nodes, node], nextId: nextId + 1 };
+}
+
+/** `isReplaced`: its replicas may wait for a node that is yet to come. */
+export function withLeaving(roster: Roster, id: number, isReplaced: boolean): Roster {
+  const node = memberOf(roster, id);
+  if (node.isLeaving) return roster;
+  const left = stayingCount(roster) - 1;
+  if (left < roster.copies && !isReplaced) {
+    throw new RosterError(
+      'refused',
+      `without node ${id} there would be ${left} node${left === 1 ? '' : 's'} for ${roster.copies} copies of every range`,
+      'Add a node first, or replace this one.',
+    );
+  }
+  return withChanged(roster, { ...node, isLeaving: true });
+}
+
+export function withStaying(roster: Roster, id: number): Roster {
+  const node = memberOf(roster, id);
+  return node.isLeaving ? withChanged(roster, { ...node, isLeaving: false }) : roster;
+}
+
+/** Only one that is leaving, and whose clock does not count any more. */
+export function without(roster: Roster, id: NodeId): Roster {
+  if (nodeIn(roster, id)?.isLeaving !== true || allOf(roster.acceptors).includes(id)) return roster;
+  return { ...roster, nodes: roster.nodes.filter((node) => node.id !== id) };
+}
+
+export function withCopies(roster: Roster, copies: number): Roster {
+  if (!COPIES.includes(copies)) {
+    throw new RosterError('refused', `a range cannot have ${copies} copies`, 'Take 3, 5 or 7.');
+  }
+  return copies === roster.copies ? roster : { ...roster, copies };
+}
+
+/** CLOCK-3: the first half of a change, unless one is under way. */
+export function withJointAcceptors(roster: Roster, members: readonly NodeId[]): Roster {
+  const { generation, members: before, outgoing } = roster.acceptors;
+  if (outgoing.length > 0 || members.some((id) => nodeIn(roster, id) === undefined)) return roster;
+  return { ...roster, acceptors: { generation: generation + 1, members, outgoing: before } };
+}
+
+/** CLOCK-3: the second half of the change that has made this generation. */
+export function withSettledAcceptors(roster: Roster, joint: number): Roster {
+  const { generation, members } = roster.acceptors;
+  if (generation !== joint) return roster;
+  return { ...roster, acceptors: { generation: generation + 1, members, outgoing: [] } };
+}
+
+function stayingCount({ nodes }: Roster): number {
+  return nodes.filter(({ isLeaving }) => !isLeaving).length;
+}
+
+function memberOf(roster: Roster, id: number): RosterNode {
+  const node = nodeIn(roster, id);
+  if (node !== undefined) return node;
+  const message = `node ${id} is no member${isStruckOff(roster, id) ? ' any more' : ''}`;
+  throw new RosterError('no_such_node', message, 'SHOW NODES lists the members.');
+}
+
+function withChanged(roster: Roster, changed: RosterNode): Roster {
+  return {
+    ...roster,
+    nodes: roster.nodes.map((node) => (node.id === changed.id ? changed : node)),
+  };
+}

@@ -1,0 +1,48 @@
+/** What a node does unasked about who has what: spreads the roster, finishes changes that were left, discards stray replicas. */
+import { KEY_MIN } from '../../src/base/span.ts';
+import type { Env } from '../../src/env/env.ts';
+import type { Store } from '../store/store.ts';
+import type { RangeChanges } from './range-changes.ts';
+import type { RosterAdmin } from './roster-admin.ts';
+import type { RosterKeeper } from './roster-keeper.ts';
+import type { Strays } from './strays.ts';
+
+export interface UpkeepPorts {
+  readonly env: Env;
+  readonly store: Store;
+  readonly roster: RosterKeeper;
+  readonly admin: RosterAdmin;
+  readonly changes: RangeChanges;
+  readonly strays: Strays;
+  readonly onFatal: (error: unknown) => void;
+}
+
+const LOOK_MS = 250;
+
+export class Upkeep {
+  readonly #ports: UpkeepPorts;
+  #isStopped = false;
+
+  constructor(ports: UpkeepPorts) {
+    this.#ports = ports;
+  }
+
+  start(): void {
+    if (this.#isStopped) return;
+    const { env, store, roster, admin, changes, strays, onFatal } = this.#ports;
+    env.scheduler.after(LOOK_MS, () => this.start());
+    roster.look();
+    // No replica has ever moved.
+    if (roster.current.version === 0) return;
+    changes.finishAll().catch(onFatal);
+    strays.look().catch(onFatal);
+    const system = store.groupAt(KEY_MIN);
+    if (system?.replica.leaderState?.isServing !== true) return;
+    const { replicas, outgoing } = system.state.descriptor;
+    if (outgoing.length === 0) admin.followVoters(replicas).catch(onFatal);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * How replicas leave a node: one that the range does not have any more is discarded with its rows; one that is merged into its
+ * left neighbour leaves them to that one.
+ *
+ * RANGE-4: with a replica goes what it has acknowledged, so it must never come back as it was. A tombstone keeps the descriptor
+ * by which it has left, and no snapshot of those keys is taken that is not newer.
+ */
+import type { RangeId } from '../../src/base/ids.ts';
+import { isBroken } from '../../src/base/mutant.ts';
+import { reached } from '../../src/base/probe.ts';
+import { pointSpan, spanContains, spansOverlap } from '../../src/base/span.ts';
+import type { Env } from '../../src/env/env.ts';
+import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
+import type { LocalWrite } from '../../storage/mvcc/mvcc-types.ts';
+import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
+import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
+import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
+import { isNewer } from '../protocol/range-descriptor.ts';
+import { fenceBefore } from '../replica/apply.ts';
+import type { RangeState } from '../replica/range-state.ts';
+import { stagedNames } from '../replica/range-state.ts';
+import { installingBlob, stateBlob, tombstoneBlob } from './local-blobs.ts';
+import type { RaftGroup } from './raft-group.ts';
+
+export interface DeparturePorts {
+  readonly env: Env;
+  readonly mvcc: Mvcc;
+  readonly log: RaftLogStore;
+  readonly group: (range: RangeId) => RaftGroup | undefined;
+  readonly remove: (range: RangeId) => void;
+  /** Resolves when a checkpoint is durable that has begun after the call. */
+  readonly checkpoint: () => Promise<void>;
+}
+
+const APPLIED_LOOK_MS = 2;
+
+export class Departures {
+  readonly #ports: DeparturePorts;
+  readonly #tombstones = new Map<RangeId, RangeDescriptor>();
+  /** Merged away, and still in the last checkpoint or in the log. */
+  readonly #unrecorded = new Map<RangeId, RangeDescriptor>();
+
+  constructor(ports: DeparturePorts) {
+    this.#ports = ports;
+  }
+
+  get hasUnrecorded(): boolean {
+    return this.#unrecorded.size > 0;
+  }
+
+  /** At the start. */
+  restore(tombstones: ReadonlyMap<RangeId, RangeDescriptor>): void {
+    for (const [range, descriptor] of tombstones) this.#tombstones.set(range, descriptor);
+  }
+
+  /** Whether this node has left some of these keys since the range was so. */
+  isOutdated(descriptor: RangeDescriptor): boolean {
+    if (isBroken('RANGE-4')) return false;
+    for (const left of this.#tombstones.values()) {
+      if (spansOverlap(left, descriptor) && !isNewer(descriptor, left)) return true;
+    }
+    return false;
+  }
+
+  /** Of a range that is not here, and may have been before this node lost its disk. */
+  async noteAbsent(descriptor: RangeDescriptor): Promise<void> {
+    this.#tombstones.set(descriptor.rangeId, descriptor);
+    await this.#ports.mvcc.writeLocal([tombstoneBlob(descriptor.rangeId, descriptor)]);
+  }
+
+  /** Nothing is being applied there, and no split or merge is in memory only. A start that finds it half done begins again. */
+  async discard(group: RaftGroup, by: RangeDescriptor): Promise<void> {
+    const { env, mvcc, checkpoint, remove } = this.#ports;
+    const { rangeId: range, state } = group;
+    reached('replica: discarded');
+    group.retire();
+    this.#tombstones.set(range, by);
+    const marks = [tombstoneBlob(range, by), installingBlob(range, state.descriptor)];
+    await mvcc.clear(state.descriptor, marks, []);
+    const staged = stagedNames(state);
+    for (const name of staged) mvcc.unstage(name);
+    if (staged.length > 0) await checkpoint();
+    await mvcc.writeLocal([stateBlob(range, null), installingBlob(range, null)]);
+    await this.#dropLog(range);
+    remove(range);
+    env.log.info({ range }, 'range: its replica has left this node');
+  }
+
+  /** As `GroupPorts.takeOver`. The entry that has frozen the range is committed, and was in this node's log before the merge. */
+  async takeOver(frozen: RangeState): Promise<boolean> {
+    const { env, mvcc } = this.#ports;
+    const { appliedIndex: index, appliedTerm: term, descriptor } = frozen;
+    const right = this.#ports.group(frozen.rangeId);
+    if (right === undefined) return false;
+    right.learnCommitted({ index, term });
+    while (right.state.appliedIndex < index || right.isApplying) {
+      if (!right.hasData || right.needsSnapshot || right.raft.commitIndex < index) return false;
+      await env.scheduler.sleep(APPLIED_LOOK_MS);
+    }
+    if (!right.hasData) return false;
+    right.retire();
+    // Within a table it has begun with a fence of its own, which would be taken for a row.
+    const { start } = descriptor;
+    const isWithinTable = fenceBefore(start, TABLES_SPAN.start) !== start;
+    if (spanContains(TABLES_SPAN, start) && isWithinTable)
+      await mvcc.clear(pointSpan(start), [], []);
+    return true;
+  }
+
+  /** In the step that has applied the merge. */
+  onMerged(range: RangeId, into: RangeDescriptor): void {
+    reached('merge: applied');
+    this.#ports.remove(range);
+    this.#tombstones.set(range, into);
+    this.#unrecorded.set(range, into);
+  }
+
+  /** For the checkpoint that holds the merges applied so far: what it writes, and what follows once it is durable. */
+  record(): { readonly writes: readonly LocalWrite[]; readonly onDurable: () => Promise<void> } {
+    const merged = [...this.#unrecorded];
+    const writes = merged.flatMap(([range, by]) => [
+      stateBlob(range, null),
+      tombstoneBlob(range, by),
+    ]);
+    const onDurable = async (): Promise<void> => {
+      for (const [range] of merged) {
+        this.#unrecorded.delete(range);
+        await this.#dropLog(range);
+      }
+    };
+    return { writes, onDurable };
+  }
+
+  /** Behind what is still on its way there. */
+  async #dropLog(range: RangeId): Promise<void> {
+    await this.#ports.log.append({ ranges: [] });
+    this.#ports.log.removeRange(range);
+  }
+}

@@ -1,0 +1,12 @@
+/** A change of who belongs to the cluster that is refused: the message says why, the hint what to do. */
+import { QuorateError } from '../base/errors.ts';
+
+export class RosterError extends QuorateError<'no_such_node' | 'refused'> {
+  override readonly name = 'RosterError';
+  readonly hint: string;
+
+  constructor(code: 'no_such_node' | 'refused', message: string, hint: string) {
+    super(code, message);
+    this.hint = hint;
+  }
+}

@@ -1,0 +1,147 @@
+/**
+ * What an operator and a restless controller do to a simulated cluster while faults go on: nodes join, leave and are lost for
+ * good, replicas move anywhere, neighbours merge. Any of it may fail; nobody waits for it.
+ */
+import type { NodeId } from '../base/ids.ts';
+import { KvError } from '../kv/kv-errors.ts';
+import { RosterError } from '../kv/roster-error.ts';
+import type { QuorateNode } from '../node/quorate-node.ts';
+import type { RangeDescriptor } from '../../cluster/protocol/range-descriptor.ts';
+import type { EmbeddedCluster } from './cluster.ts';
+import type { SimWorld } from './world.ts';
+
+export const RESHAPES = ['join', 'move', 'merge', 'decommission', 'lost node'] as const;
+export type Reshape = (typeof RESHAPES)[number];
+
+const MACHINES_MAX = 7;
+/** One may lose its disk at any time. */
+const COPIES_MIN = 3;
+const SPREAD_MS = 300;
+
+interface Led {
+  readonly leader: NodeId;
+  readonly descriptor: RangeDescriptor;
+}
+
+export class Reshaper {
+  readonly #world: SimWorld;
+  readonly #cluster: EmbeddedCluster;
+  readonly #kinds: readonly Reshape[];
+  readonly #tell: (what: string) => void;
+
+  constructor(cluster: EmbeddedCluster, kinds: readonly Reshape[], tell: (what: string) => void) {
+    this.#world = cluster.world;
+    this.#cluster = cluster;
+    this.#kinds = kinds;
+    this.#tell = tell;
+  }
+
+  /** While all is calm: begins what the next faults will meet. */
+  async next(): Promise<void> {
+    if (this.#kinds.includes('join')) await this.#join();
+    if (this.#happens('lost node', 0.1)) this.#loseNode();
+    if (this.#happens('decommission', 0.2)) this.#soon((node) => this.#decommission(node));
+    for (let count = 0; count < 2; count++) {
+      if (this.#happens('move', 0.7)) this.#soon((node) => this.#move(node));
+      if (this.#happens('merge', 0.4)) this.#soon((node) => this.#merge(node));
+    }
+  }
+
+  #happens(kind: Reshape, share: number): boolean {
+    return this.#kinds.includes(kind) && this.#world.random.next() < share;
+  }
+
+  #pick<T>(from: readonly T[]): T | undefined {
+    return from[this.#world.random.int(0, Math.max(0, from.length - 1))];
+  }
+
+  #soon(act: (node: QuorateNode) => Promise<void>): void {
+    this.#world.after(this.#world.random.next() * SPREAD_MS, () => {
+      const { node, process } = this.#pick(this.#cluster.alive()) ?? {};
+      if (node !== undefined) process?.run(() => void act(node).catch(unlessRefused));
+    });
+  }
+
+  async #join(): Promise<void> {
+    const { machines } = this.#cluster;
+    const alive = this.#cluster.alive();
+    const at = this.#pick(alive.filter(({ node }) => node?.isReady === true));
+    const isWanted = this.#world.random.next() < (alive.length < 5 ? 0.8 : 0.1);
+    if (at === undefined || machines.length >= MACHINES_MAX || !isWanted) return;
+    const id = await this.#cluster.join(at.id).catch(unlessRefused);
+    if (id !== undefined) this.#tell(`node ${id} joins`);
+  }
+
+  /** Like damage: one at most, and none that another is rebuilt from. */
+  #loseNode(): void {
+    const members = this.#cluster.members();
+    const victim = this.#pick(members);
+    const isSound = members.every(({ node, isDamaged }) => {
+      return !isDamaged && node !== undefined && node.waitsFor === undefined;
+    });
+    if (victim === undefined || !isSound) return;
+    this.#tell(`node ${victim.id} is lost for good`);
+    victim.isDamaged = true;
+    this.#cluster.destroy(victim.id);
+  }
+
+  async #decommission({ admin, roster }: QuorateNode): Promise<void> {
+    const node = this.#pick(roster.current.nodes);
+    if (node === undefined) return;
+    this.#tell(`node ${node.id} is to ${node.isLeaving ? 'stay' : 'leave'}`);
+    await (node.isLeaving ? admin.recommission(node.id) : admin.decommission(node.id));
+  }
+
+  async #move({ changes, roster }: QuorateNode): Promise<void> {
+    const { random } = this.#world;
+    const range = this.#pick(this.#led());
+    const able = roster.current.nodes.flatMap(({ id, isLeaving }) => (isLeaving ? [] : id));
+    const count = COPIES_MIN + (random.next() < 0.2 ? random.int(1, 2) : 0);
+    while (able.length > count) able.splice(random.int(0, able.length - 1), 1);
+    if (range === undefined || able.length < COPIES_MIN) return;
+    const { leader, descriptor } = range;
+    const why = await changes.move(leader, descriptor, able);
+    this.#tell(
+      `range ${descriptor.rangeId} is to move to nodes ${able.join(', ')}: ${why ?? 'done'}`,
+    );
+  }
+
+  /** After the right one was brought to where the left one is. */
+  async #merge({ changes, kv }: QuorateNode): Promise<void> {
+    const left = this.#pick(this.#led());
+    if (left === undefined) return;
+    const { leader, descriptor } = left;
+    const neighbour = (): Led | undefined =>
+      this.#led().find((each) => each.descriptor.start === descriptor.end);
+    let right = neighbour();
+    if (right === undefined) return;
+    if (String(right.descriptor.replicas.toSorted()) !== String(descriptor.replicas.toSorted())) {
+      await changes.move(right.leader, right.descriptor, descriptor.replicas);
+    }
+    await kv.transferLeader(right.descriptor.rangeId, leader, new AbortController().signal);
+    await new Promise<void>((resolve) =>
+      this.#world.after(SPREAD_MS * this.#world.random.next(), resolve),
+    );
+    right = neighbour();
+    if (right === undefined) return;
+    const why = await changes.merge(leader, descriptor, right.descriptor);
+    this.#tell(
+      `range ${right.descriptor.rangeId} is to merge into ${descriptor.rangeId}: ${why ?? 'done'}`,
+    );
+  }
+
+  #led(): Led[] {
+    return this.#cluster
+      .alive()
+      .flatMap(({ id, node }) =>
+        [...(node?.store.groups() ?? [])]
+          .filter(({ raft }) => raft.isLeader)
+          .map(({ state }) => ({ leader: id, descriptor: state.descriptor })),
+      );
+  }
+}
+
+function unlessRefused(error: unknown): undefined {
+  if (error instanceof KvError || error instanceof RosterError) return undefined;
+  throw error;
+}
