@@ -6,6 +6,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { encodeText } from '../types/text-format.ts';
 import { BYTE_ORDER_MARK } from './copy-lines.ts';
 import type { TextCopyFormat } from './copy-options.ts';
+import { escaped } from '../types/escaping.ts';
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '\b': '\\b',
@@ -111,14 +112,14 @@ function textField(format: TextCopyFormat): FieldWriter {
   const special = new RegExp(`[\\b\\f\\n\\r\\t\\v\\\\${escapeForClass(delimiter)}]`, 'g');
   return (field) => {
     if (field === null) return format.null;
-    return field.replaceAll(special, (c) => ESCAPES[c] ?? `\\${c}`);
+    return escaped(field, special, (c) => ESCAPES[c] ?? `\\${c}`, Infinity);
   };
 }
 
 function csvField(format: TextCopyFormat, columns: readonly string[]): FieldWriter {
   const { delimiter, quote, escape, forceQuote } = format;
   const special = new RegExp(`[\\n\\r${escapeForClass(delimiter)}${escapeForClass(quote)}]`);
-  const escaped = new RegExp(`[${escapeForClass(quote)}${escapeForClass(escape)}]`, 'g');
+  const inQuotes = new RegExp(`[${escapeForClass(quote)}${escapeForClass(escape)}]`, 'g');
   return (field, index, isOnly) => {
     if (field === null) return format.null;
     const isQuoted =
@@ -127,7 +128,7 @@ function csvField(format: TextCopyFormat, columns: readonly string[]): FieldWrit
       special.test(field) ||
       forceQuote === '*' ||
       forceQuote.has(columns[index] ?? '');
-    return isQuoted ? quote + field.replaceAll(escaped, (c) => escape + c) + quote : field;
+    return isQuoted ? quote + escaped(field, inQuotes, (c) => escape + c, Infinity) + quote : field;
   };
 }
 

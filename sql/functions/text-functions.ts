@@ -17,6 +17,7 @@ import type { FunctionEntry } from './function-entry.ts';
 import { md5Hex } from './md5.ts';
 import { matchesLike } from './like.ts';
 import { REGEX_FUNCTIONS } from './regex-functions.ts';
+import { doubled, escaped } from '../types/escaping.ts';
 
 /** As Postgres' limit on one value. */
 const MAX_TEXT_LENGTH = 1 << 28;
@@ -127,10 +128,25 @@ function repeat(value: string, count: number): string {
   return value.repeat(count);
 }
 
+/** Parts that are joined at a time: all those of a long text would not fit into the heap. */
+const PARTS_MAX = 1 << 16;
+
+function replace(value: string, what: string, by: string): string {
+  let done = '';
+  for (let rest = value; ;) {
+    const parts = rest.split(what, PARTS_MAX);
+    done += parts.join(by);
+    const taken = parts.reduce((sum, part) => sum + part.length + what.length, 0);
+    if (taken > rest.length) return done;
+    done += by;
+    rest = rest.slice(taken);
+  }
+}
+
 export function quoteIdent(name: string): string {
   return /^[a-z_][a-z0-9_$]*$/.test(name) && !RESERVED.has(name)
     ? name
-    : `"${name.replaceAll('"', '""')}"`;
+    : `"${escaped(name, /"/g, doubled)}"`;
 }
 
 /** The reserved words that an identifier must not be without quotes. */
@@ -151,7 +167,7 @@ const RESERVED: ReadonlySet<string> = new Set(
 );
 
 export function quoteLiteral(value: string): string {
-  const quoted = `'${value.replaceAll("'", "''").replaceAll('\\', '\\\\')}'`;
+  const quoted = `'${escaped(value, /['\\]/g, doubled)}'`;
   return value.includes('\\') ? ` E${quoted}`.trimStart() : quoted;
 }
 
@@ -228,11 +244,9 @@ function formatArgument(datum: Datum, type: SqlType, kind: string, ctx: EvalCont
 
 /** Zero, the backslash and what is not ASCII; a value of type bytea is written with more escapes. */
 function escapeBytes(bytes: Buffer): string {
-  return bytes
-    .toString('latin1')
-    .replace(/[\0\\\x80-\xff]/g, (unit) =>
-      unit === '\\' ? '\\\\' : `\\${unit.charCodeAt(0).toString(8).padStart(3, '0')}`,
-    );
+  const escape = (unit: string): string =>
+    unit === '\\' ? '\\\\' : `\\${unit.charCodeAt(0).toString(8).padStart(3, '0')}`;
+  return escaped(bytes.toString('latin1'), /[\0\\\x80-\xff]/g, escape, Infinity);
 }
 
 function encodeBytes(bytes: Uint8Array, format: string): string {
@@ -360,7 +374,7 @@ const CHANGES: readonly FunctionEntry[] = [
   entry('replace', [TEXT, TEXT, TEXT], TEXT, (args) =>
     args[1] === ''
       ? (args[0] ?? null)
-      : (args[0] as string).replaceAll(args[1] as string, () => args[2] as string),
+      : replace(args[0] as string, args[1] as string, args[2] as string),
   ),
   entry('translate', [TEXT, TEXT, TEXT], TEXT, (args) =>
     translate(args[0] as string, args[1] as string, args[2] as string),

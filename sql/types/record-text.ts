@@ -2,13 +2,14 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { trimSpace } from './characters.ts';
+import { doubled, escaped } from './escaping.ts';
 
 /** `(1,"a b",)`: the texts of the fields, nothing for NULL. */
 export function encodeRecord(fields: readonly (string | null)[]): string {
   const shown = fields.map((text) => {
     if (text === null) return '';
     return text === '' || /["\\(), \t-\r]/.test(text)
-      ? `"${text.replace(/["\\]/g, '$&$&')}"`
+      ? `"${escaped(text, /["\\]/g, doubled)}"`
       : text;
   });
   return `(${shown.join()})`;

@@ -75,9 +75,7 @@ export const BIT_FAMILY: Family = {
   functions: [
     ...['length', 'bit_length'].map((name) => entry(name, [BIT], INT4, ([bits]) => lengthOf(bits))),
     entry('octet_length', [BIT], INT4, ([bits]) => Math.ceil(lengthOf(bits) / 8)),
-    entry('bit_count', [BIT], INT8, ([bits]) =>
-      BigInt((bits as string).replaceAll('0', '').length),
-    ),
+    entry('bit_count', [BIT], INT8, ([bits]) => BigInt(onesIn(bits as string))),
     entry('position', [BIT, BIT], INT4, ([bits, part]) => {
       return bits === '' ? 0 : (bits as string).indexOf(part as string) + 1;
     }),
@@ -98,3 +96,9 @@ export const BIT_FAMILY: Family = {
     stepsFor: () => folding(combining(logic)),
   })),
 };
+
+function onesIn(bits: string): number {
+  let count = 0;
+  for (let i = 0; i < bits.length; i++) if (bits[i] === '1') count++;
+  return count;
+}

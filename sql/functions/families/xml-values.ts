@@ -7,6 +7,7 @@ import { XML } from '../../types/modules/xml.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { isoText } from '../json/json-encode.ts';
+import { escaped } from '../../types/escaping.ts';
 
 /** What cannot stand in a name is written as its code. */
 export function xmlName(name: string): string {
@@ -30,13 +31,13 @@ export function xmlContent(type: SqlType, value: Datum, ctx: FormatContext): str
   }
   const text = plainText(type, value, ctx);
   if (type.oid === XML.oid) return text;
-  return text.replace(/[&<>\r]/g, (char) => `&${ESCAPES[char] ?? '#x0d'};`);
+  return escaped(text, /[&<>\r]/g, (char) => `&${ESCAPES[char] ?? '#x0d'};`);
 }
 
 /** The same between the quotes of an attribute. */
 export function xmlAttribute(type: SqlType, value: Datum, ctx: FormatContext): string {
   const text = (type.element === undefined ? plainText : xmlContent)(type, value, ctx);
-  return text.replace(/[&<>"\t\n\r\x80-\u{10ffff}]/gu, (char) => {
+  return escaped(text, /[&<>"\t\n\r\x80-\u{10ffff}]/gu, (char) => {
     const code = char.codePointAt(0) ?? 0;
     return `&${ESCAPES[char] ?? (code < 128 ? `#${code}` : `#x${code.toString(16).toUpperCase()}`)};`;
   });

@@ -10,6 +10,7 @@ import { parseJsonb } from '../json/jsonb-writer.ts';
 import type { SqlType } from '../sql-type.ts';
 import { typeOfModule } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';
+import { behindBackslash, escaped } from '../escaping.ts';
 
 export type Pair = readonly [key: string, value: string | null];
 
@@ -115,7 +116,7 @@ class Reader {
 const BLANKS = ' \t\n\r\f';
 
 function quoted(text: string | null): string {
-  return text === null ? 'NULL' : `"${text.replace(/["\\]/g, '\\$&')}"`;
+  return text === null ? 'NULL' : `"${escaped(text, /["\\]/g, behindBackslash)}"`;
 }
 
 function receive(input: BinaryInput): string {

@@ -4,12 +4,13 @@ import type { Datum } from '../datum.ts';
 import type { SqlType } from '../sql-type.ts';
 import { BoundOrder, lowerBound, multirangeOf, rangeOf, spansOf, upperBound } from './range.ts';
 import type { Bound, Span } from './range.ts';
+import { doubled, escaped } from '../escaping.ts';
 
 export function encodeRange(type: SqlType, datum: Datum, write: (bound: Datum) => string): string {
   const shown = ({ value }: Bound): string => {
     if (value === null) return '';
     const text = write(value);
-    return /^$|["\\()[\], \t-\r]/.test(text) ? `"${text.replace(/["\\]/g, '$&$&')}"` : text;
+    return /^$|["\\()[\], \t-\r]/.test(text) ? `"${escaped(text, /["\\]/g, doubled)}"` : text;
   };
   const texts = spansOf(type, datum).map(({ lower, upper }) => {
     const [open, close] = [lower.isInclusive ? '[' : '(', upper.isInclusive ? ']' : ')'];
