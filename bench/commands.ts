@@ -4,6 +4,7 @@ import { isBarName, runBarsCommand } from './bars-command.ts';
 import { runCompareCommand } from './compare-command.ts';
 import { runListCommand } from './list-command.ts';
 import { runPipelineCommand } from './pipeline/pipeline-command.ts';
+import { runPlacementCommand } from './placement/placement-command.ts';
 import { runReportCommand } from './pipeline/report-command.ts';
 import { runRoundTripsCommand } from './round-trips/round-trips-command.ts';
 import { runRunCommand } from './run-command.ts';
@@ -14,6 +15,7 @@ const COMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<num
   list: runListCommand,
   compare: runCompareCommand,
   pipeline: runPipelineCommand,
+  placement: runPlacementCommand,
   report: runReportCommand,
   'round-trips': runRoundTripsCommand,
 };

@@ -11,6 +11,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, intersectSpans, spanContains } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, addMs } from '../../src/base/timestamp.ts';
+import type { ClusterAdmin } from '../../src/kv/cluster-admin.ts';
 import type {
   BeginOptions,
   KvClient,
@@ -49,16 +50,21 @@ const ADMIN_TRIES = 50;
 /** Until it is known, ranges are taken to be closed at what was current so long ago. */
 const CLOSED_MS = 5000;
 
+/** What takes a view of all nodes, and is made with this client. */
+type WholeCluster = ClusterAdmin & Pick<KvClient, 'sizeOf'>;
+
 export class ClusterKvClient implements KvClient {
   readonly nodeId: NodeId;
   readonly #services: TxnServices;
   readonly #records: HoldRecords;
   readonly #holdWatch: HoldWatch;
+  readonly #whole: () => WholeCluster;
   #runner: ProgramRunner | undefined;
   #lastUniqueMs = 0;
   #uniqueCounter = 0;
 
-  constructor(services: TxnServices, holdWatch: HoldWatch) {
+  constructor(services: TxnServices, holdWatch: HoldWatch, whole: () => WholeCluster) {
+    this.#whole = whole;
     this.nodeId = services.self;
     this.#services = services;
     this.#records = new HoldRecords(services);
@@ -281,9 +287,12 @@ export class ClusterKvClient implements KvClient {
     return found;
   }
 
-  /** Every node has all ranges. */
+  get cluster(): ClusterAdmin {
+    return this.#whole();
+  }
+
   sizeOf(span: Span): Promise<number> {
-    return this.#services.replicas.sizeOf(span);
+    return this.#whole().sizeOf(span);
   }
 
   async #describeAt(at: Key, signal: AbortSignal): Promise<RangeInfo> {

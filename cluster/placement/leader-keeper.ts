@@ -1,7 +1,7 @@
 /**
  * Keeps leaders where they should be (leader-choice.ts): every node looks now and then at the ranges that it leads, and
- * hands over those that another should lead. What the tables prefer it reads from its own replica; a table that prefers
- * something and shares a range with others is cut out of it first.
+ * hands over those that another should lead. A table that prefers something, or has its own number of replicas,
+ * and shares a range with others is cut out of it first.
  *
  * Nobody is handed anything who has just come back, nor by a leader that has just become one: a node that stops gives its
  * ranges away some time before it is gone, and one that falls over again and again would take them with it each time.
@@ -11,16 +11,15 @@ import type { NodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Env } from '../../src/env/env.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
-import { TABLES_SPAN, tableIdOf, tableSpan } from '../../src/kv/keyspace.ts';
-import type { LeaderPreferences } from '../../src/kv/leader-preference.ts';
-import { LEADER_PREFERENCES_KEY, decodePreferences } from '../../src/kv/leader-preference.ts';
-import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
+import { TABLES_SPAN, tableSpan } from '../../src/kv/keyspace.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import type { Distances } from '../transport/distances.ts';
 import type { Choice, LedRange, RangeUse } from './leader-choice.ts';
 import { betterLeader, nextLeader } from './leader-choice.ts';
 import type { LeaderWatch, RequestCounts } from './leader-watch.ts';
+import type { RangeRules } from './range-rules.ts';
+import { preferenceOf } from './range-rules.ts';
 
 export interface KeeperPorts {
   readonly env: Env;
@@ -29,6 +28,7 @@ export interface KeeperPorts {
   readonly localityOf: (node: NodeId) => string | undefined;
   /** It is connected, as well as this node is, and its clock is believed. */
   readonly isFit: (peer: NodeId) => boolean;
+  readonly rules: () => RangeRules;
   readonly splitAt: (key: Key) => Promise<void>;
   readonly distances: Distances;
 }
@@ -57,7 +57,7 @@ export class LeaderKeeper {
   #periodSinceMs = Number.NEGATIVE_INFINITY;
   #isSplitting = false;
   /** As of the last look. */
-  #preferences: LeaderPreferences = new Map();
+  #rules: RangeRules = { preferences: new Map(), copies: new Map() };
 
   constructor(ports: KeeperPorts) {
     this.#ports = ports;
@@ -79,7 +79,7 @@ export class LeaderKeeper {
       this.#periodSinceMs = now;
       distances.renew();
     }
-    this.#preferences = decodePreferences(store.newestAt(LEADER_PREFERENCES_KEY));
+    this.#rules = this.#ports.rules();
     let moves = 0;
     for (const group of store.groups()) {
       const { leaderState: leader } = group.replica;
@@ -103,12 +103,41 @@ export class LeaderKeeper {
     return nextLeader(this.#rangeAs(group, able));
   }
 
+  /**
+   * Of a range that is in use: who could be given it for the sake of balance. That is who would keep it, and has half as
+   * many of its clients as this node at least; and nobody if most commits have other participants, which may be led here.
+   */
+  heirsOf(group: RaftGroup): readonly NodeId[] | undefined {
+    const { env, self } = this.#ports;
+    const counts = group.replica.leaderState?.watch.last;
+    if (counts === undefined || countOf(counts) < REQUESTS_MIN) return undefined;
+    if (counts.shared > counts.commits / 2) return [];
+    const able = this.#able(group, env.clock.monotonicMs());
+    const range = this.#rangeAs(group, [...able, self]);
+    const through = (node: NodeId): number => counts.requests.get(node) ?? 0;
+    return able.filter((leader) => {
+      const isNear = through(leader) >= through(self) / 2;
+      return isNear && betterLeader({ ...range, leader }) === undefined;
+    });
+  }
+
+  /** For the sake of balance. False: it is not led here, or the other cannot take over now. */
+  handTo(group: RaftGroup, to: NodeId): boolean {
+    const { env, store } = this.#ports;
+    const isAble = this.#able(group, env.clock.monotonicMs()).includes(to);
+    if (isAble) store.handOver(group, to);
+    return isAble;
+  }
+
   #betterLeader(group: RaftGroup, now: number): Choice | undefined {
+    return betterLeader(this.#rangeAs(group, this.#able(group, now)));
+  }
+
+  #able(group: RaftGroup, now: number): readonly NodeId[] {
     const { isFit } = this.#ports;
     const isSteady = (peer: NodeId): boolean =>
       now - (this.#upSinceMs.get(peer) ?? now) >= STEADY_MS;
-    const able = group.followers(LAG_MAX).filter((peer) => isSteady(peer) && isFit(peer));
-    return betterLeader(this.#rangeAs(group, able));
+    return group.followers(LAG_MAX).filter((peer) => isSteady(peer) && isFit(peer));
   }
 
   #rangeAs(group: RaftGroup, able: readonly NodeId[]): LedRange {
@@ -122,7 +151,7 @@ export class LeaderKeeper {
   }
 
   #preferenceOf({ state }: RaftGroup): readonly string[] {
-    return this.#preferences.get(tableWithin(state.descriptor) ?? 0) ?? [];
+    return preferenceOf(this.#rules, state.descriptor);
   }
 
   #useOf({ replica }: RaftGroup): RangeUse | undefined {
@@ -141,8 +170,9 @@ export class LeaderKeeper {
   async #cutOut(): Promise<void> {
     const { store, splitAt } = this.#ports;
     this.#isSplitting = true;
+    const { preferences, copies } = this.#rules;
     try {
-      for (const tableId of this.#preferences.keys()) {
+      for (const tableId of [...preferences.keys(), ...copies.keys()]) {
         const { start, end } = tableSpan(tableId);
         // The end first: what was cut off has no leader yet, and the next cut does not need it.
         for (const at of [end, start]) {
@@ -176,10 +206,4 @@ function countOf({ requests }: RequestCounts): number {
   let count = 0;
   for (const times of requests.values()) count += times;
   return count;
-}
-
-/** The table whose keys the range has, and no others. */
-function tableWithin({ start, end }: RangeDescriptor): number | undefined {
-  const tableId = tableIdOf(start);
-  return tableId !== undefined && end <= tableSpan(tableId).end ? tableId : undefined;
 }

@@ -1,6 +1,6 @@
 /**
  * What a leader notes of its range while it leads, for who decides whether another should (leader-keeper.ts): since when it
- * leads, and through which nodes the requests come; and for who splits it (led-ranges.ts), a sample of their keys. Every
+ * leads, and through which nodes the requests come; and for who splits it (own-ranges.ts), a sample of their keys. Every
  * request passes here, so that it is only counted: time is the affair of who takes the counts now and then.
  */
 import type { NodeId } from '../../src/base/ids.ts';
@@ -14,6 +14,8 @@ export interface RequestCounts {
   readonly requests: ReadonlyMap<NodeId, number>;
   /** Those of them that a majority had to write down. */
   readonly commits: number;
+  /** Those of the commits that have other participants. */
+  readonly shared: number;
 }
 
 /** A commit of more rows says nothing of where to split: a second phase is little to it. */
@@ -28,6 +30,7 @@ export class LeaderWatch {
   fartherCount = 0;
   #requests = new Map<NodeId, number>();
   #commits = 0;
+  #shared = 0;
   readonly #readKeys = new KeySamples();
   readonly #commitKeys = new KeySamples();
 
@@ -35,6 +38,9 @@ export class LeaderWatch {
   note(from: NodeId, request: RangeRequest): void {
     switch (request.kind) {
       case 'prepare':
+        if (!request.onePhase) this.#shared++;
+        this.#commits++;
+        break;
       case 'run':
         this.#commits++;
         break;
@@ -68,8 +74,9 @@ export class LeaderWatch {
 
   /** A period has ended, and the next begins. */
   endPeriod(): void {
-    this.last = { requests: this.#requests, commits: this.#commits };
+    this.last = { requests: this.#requests, commits: this.#commits, shared: this.#shared };
     this.#requests = new Map();
     this.#commits = 0;
+    this.#shared = 0;
   }
 }

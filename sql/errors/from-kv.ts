@@ -4,16 +4,24 @@
  */
 import { ScratchError } from '../../src/base/scratch.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
+import { RosterError } from '../../src/kv/roster-error.ts';
 import { SqlError, serializationFailure } from './sql-error.ts';
 import { SQLSTATE } from './sqlstate.ts';
 
 /** The error to report: an `SqlError` as it is, a `KvError` translated, anything else unchanged (a bug). */
 export function fromKv(error: unknown): unknown {
   if (error instanceof KvError) return sqlErrorOf(error);
+  if (error instanceof RosterError) return refused(error);
   if (error instanceof ScratchError) return notKept(error);
   return isTextTooLong(error)
     ? new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'requested length too large', { cause: error })
     : error;
+}
+
+function refused({ code, message, hint }: RosterError): SqlError {
+  const state =
+    code === 'no_such_node' ? SQLSTATE.UNDEFINED_OBJECT : SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE;
+  return new SqlError(state, message, { hint });
 }
 
 function notKept(error: ScratchError): SqlError {

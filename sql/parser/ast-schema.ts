@@ -533,6 +533,20 @@ export interface AlterRangeTransfer {
   readonly nodeId: number;
   readonly position: number;
 }
+/** `ALTER NODE 4 DECOMMISSION [FOR REPLACEMENT]`, `ALTER NODE 4 RECOMMISSION` */
+export interface AlterNode {
+  readonly kind: 'alter node';
+  readonly nodeId: number;
+  readonly isLeaving: boolean;
+  readonly isReplaced: boolean;
+  readonly position: number;
+}
+/** `ALTER CLUSTER SET (replicas = 5)` */
+export interface AlterCluster {
+  readonly kind: 'alter cluster';
+  readonly parameters: readonly StorageParameter[];
+  readonly position: number;
+}
 /** `SHOW NODES`: where they are. */
 export interface ShowNodes {
   readonly kind: 'show nodes';

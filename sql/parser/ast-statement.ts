@@ -10,6 +10,8 @@ import type { RoleStatement } from './ast-roles.ts';
 import type { AsOf, Expr, Identifier, QualifiedName, Query, TypeName } from './ast.ts';
 import type {
   AlterIndexSplit,
+  AlterCluster,
+  AlterNode,
   AlterRangeTransfer,
   AlterSequence,
   AlterTable,
@@ -62,6 +64,8 @@ export type Statement =
   | PolicyStatement
   | AlterIndexSplit
   | AlterRangeTransfer
+  | AlterNode
+  | AlterCluster
   | ShowNodes
   | ShowRanges
   | Begin

@@ -9,7 +9,7 @@ import type {
   StorageParameter,
 } from './ast-schema.ts';
 import type { Statement } from './ast-statement.ts';
-import { CreateGrammar } from './grammar-create.ts';
+import { ClusterGrammar } from './grammar-cluster.ts';
 import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
@@ -23,13 +23,19 @@ type IdentityChange = Pick<
   'always' | 'options'
 >;
 
-export abstract class AlterGrammar extends CreateGrammar {
+export abstract class AlterGrammar extends ClusterGrammar {
   protected readonly alter: Rule<Statement> = this.RULE('alter', (): Statement => {
     const position = this.CONSUME(K.alter).startOffset;
     return this.OR<Statement>([
       { ALT: () => this.SUBRULE(this.alterTable, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.alterIndex, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.alterRange, { ARGS: [position] }) },
+      { ALT: () => this.SUBRULE(this.alterCluster, { ARGS: [position] }) },
+      {
+        GATE: () => this.isNodeNext(),
+        ALT: () => this.SUBRULE(this.alterNode, { ARGS: [position] }),
+        IGNORE_AMBIGUITIES: true,
+      },
       { ALT: () => this.SUBRULE(this.alterSequence, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.alterType, { ARGS: [position] }) },
       { ALT: () => this.SUBRULE(this.alterDomain, { ARGS: [position] }) },
@@ -668,21 +674,6 @@ export abstract class AlterGrammar extends CreateGrammar {
           },
         },
       ]);
-    },
-  );
-
-  /** `ALTER RANGE 7 TRANSFER LEADER TO 2` */
-  protected readonly alterRange: Rule<Statement, [position: number]> = this.RULE(
-    'alterRange',
-    (position: number): Statement => {
-      this.CONSUME(K.range);
-      const rangeId = Number(this.CONSUME(T.IntegerLiteral).image);
-      const word = this.CONSUME(T.Identifier);
-      if (!this.RECORDING_PHASE && valueOf(word) !== 'transfer') throw this.syntaxErrorAt(word);
-      this.CONSUME(K.leader);
-      this.CONSUME(K.to);
-      const nodeId = Number(this.CONSUME1(T.IntegerLiteral).image);
-      return { kind: 'alter range transfer', rangeId, nodeId, position };
     },
   );
 }

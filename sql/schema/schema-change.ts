@@ -72,6 +72,7 @@ import type { OverloadsDescriptor, RoutineDescriptor } from '../catalog/routines
 import { usedByTrigger } from '../catalog/routines.ts';
 import type { CreateTrigger } from '../parser/ast-routine.ts';
 import type { SearchDescriptor, TableNaming } from '../catalog/search-objects.ts';
+import { changeCopies, forgetCopies } from './table-copies.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -495,6 +496,7 @@ export class SchemaEditor {
     const keepsReads = known !== undefined && onlyAdds(known, table);
     yield* wait(txn.bumpFence({ tableId: table.id, version: table.version, keepsReads }, lock));
     yield* catalog.write(table);
+    yield* changeCopies(this, known, table);
     const { unsettled } = this.ports;
     if (table.family !== undefined && !unsettled.has(table.id)) unsettled.set(table.id, known);
     yield* this.#writeUses(table.id, known && readByTable(known), readByTable(table));
@@ -509,6 +511,7 @@ export class SchemaEditor {
     for (const sequence of yield* this.sequencesOf(table.columns))
       yield* this.dropSequence(sequence);
     yield* catalog.remove(table.id);
+    yield* forgetCopies(this, table);
     yield* this.#writeUses(table.id, readByTable(table), []);
     yield* tellHolders(this, table, undefined);
     yield* this.discard(table, [table.primary, ...table.indexes]);

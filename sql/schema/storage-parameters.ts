@@ -1,6 +1,6 @@
 /**
  * WITH (...) of tables and indexes. There are no heap pages and no vacuum here, so only those parameters are kept that say
- * when a table is analyzed. But a name or a value that Postgres refuses is refused as it would be: it is most often
+ * when a table is analyzed, and how many replicas it has. But a name or a value that Postgres refuses is refused as it would be: it is most often
  * a slip.
  */
 import { SqlError, notSupported } from '../errors/sql-error.ts';
@@ -10,13 +10,14 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
 
 interface Kind {
-  readonly type: 'boolean' | 'integer' | 'real' | 'cleanup';
+  readonly type: 'boolean' | 'integer' | 'real' | 'cleanup' | 'replicas';
   readonly min?: number;
   readonly max?: number;
 }
 
 const INT_MAX = 2147483647;
 const BOOLEAN: Kind = { type: 'boolean' };
+const REPLICAS: Kind = { type: 'replicas' };
 const within = (min: number, max: number): Kind => ({ type: 'integer', min, max });
 const share = (max: number): Kind => ({ type: 'real', min: 0, max });
 
@@ -47,6 +48,7 @@ const TABLE: ReadonlyMap<string, Kind> = new Map([
   ['toast_tuple_target', within(128, 8160)],
   ['parallel_workers', within(0, 1024)],
   ['user_catalog_table', BOOLEAN],
+  ['replicas', REPLICAS],
 ]);
 const FILLFACTOR = ['fillfactor', within(10, 100)] as const;
 const INDEX: Readonly<Record<IndexMethod, ReadonlyMap<string, Kind>>> = {
@@ -89,7 +91,16 @@ export function checkTableParameters(parameters: readonly StorageParameter[]): v
   });
 }
 
+/** Of ALTER CLUSTER, which has this one parameter. */
+export function clusterCopiesOf(parameters: readonly StorageParameter[]): number {
+  const other = parameters.find(({ name }) => name !== 'replicas');
+  if (other !== undefined) throw invalid(`unrecognized parameter "${other.name}"`);
+  check(parameters, () => REPLICAS);
+  return Number(parameters[0]?.value);
+}
+
 const KEPT: ReadonlySet<string> = new Set([
+  'replicas',
   'autovacuum_enabled',
   'autovacuum_analyze_threshold',
   'autovacuum_analyze_scale_factor',
@@ -167,6 +178,13 @@ function check(
 }
 
 function checkValue(name: string, { type, min = 0, max = 0 }: Kind, value: string): void {
+  if (type === 'replicas') {
+    if (['3', '5', '7'].includes(value)) return;
+    const message = `invalid value for option "${name}": ${value}`;
+    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, {
+      detail: 'Valid values are "3", "5", and "7".',
+    });
+  }
   if (type === 'boolean' || type === 'cleanup') {
     const words = type === 'cleanup' ? [...BOOLEAN_WORDS, 'auto'] : BOOLEAN_WORDS;
     if (words.includes(value.toLowerCase())) return;

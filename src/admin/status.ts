@@ -10,6 +10,8 @@ export interface RangeStatus {
   readonly appliedIndex: number;
   readonly commitIndex: number;
   readonly lastIndex: number;
+  /** What is being done with it, or why nothing can be: said by its leader, or by all where it has no majority. */
+  readonly why?: string | undefined;
 }
 
 export interface NodeStatus {

@@ -53,6 +53,7 @@ export const SECTIONS: Readonly<Record<string, string>> = {
              --restart: does not go on where an earlier import of the file broke off`,
   status: `
   status   nodes and ranges of a cluster: --data DIR or --http HOST:PORT,...
+             --why: only the ranges with which something is being done, or cannot be
              of nodes on other machines, by https: --user ROLE (its password: PGPASSWORD)  --ca FILE`,
   doctor: `
   doctor   what there is to mend in a cluster that runs: with the flags of status`,
@@ -69,6 +70,7 @@ export const SECTIONS: Readonly<Record<string, string>> = {
                --nodes N  --set NAME=VALUE | --cluster DIR | --url HOST:PORT,...
              compare A.json B.json: ratios of medians
              pipeline [--quick] [--out DIR]: what batching and pipelining are worth, as a page
+             placement: a million rows, then a hot stretch of them; ranges and throughput as time goes by
              report FILE.json: that page again`,
 };
 

@@ -26,7 +26,8 @@ export function addressesIn(args: readonly string[]): readonly HttpAddress[] {
 }
 
 export async function runStatus(args: readonly string[]): Promise<number> {
-  const addresses = addressesIn(args);
+  const addresses = addressesIn(args.filter((arg) => arg !== '--why'));
+  const whys = new Map<number, string>();
   let isAllGood = true;
   const ranges = new Map<number, string>();
   for (const address of addresses) {
@@ -51,6 +52,8 @@ export async function runStatus(args: readonly string[]): Promise<number> {
     }
     for (const warning of status.warnings) process.stdout.write(`  ${warning}\n`);
     for (const range of status.ranges) {
+      if (range.why !== undefined)
+        whys.set(range.rangeId, `range ${range.rangeId}  ${range.why}\n`);
       if (!range.isLeader) continue;
       ranges.set(
         range.rangeId,
@@ -59,9 +62,11 @@ export async function runStatus(args: readonly string[]): Promise<number> {
       );
     }
   }
-  for (const id of [...ranges.keys()].sort((a, b) => a - b)) {
-    process.stdout.write(ranges.get(id) ?? '');
+  const shown = args.includes('--why') ? whys : ranges;
+  for (const id of [...shown.keys()].sort((a, b) => a - b)) {
+    process.stdout.write(shown.get(id) ?? '');
   }
+  if (shown === whys && whys.size === 0) process.stdout.write('nothing is said of any range\n');
   return isAllGood ? 0 : 1;
 }
 

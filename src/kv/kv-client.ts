@@ -15,6 +15,7 @@ import type { LockQueue, TableUse } from './lock-queue.ts';
 import type { HeldName, HoldOptions, KvHold, LockGroup } from './kv-hold.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { ScanPieces } from './scan-programs.ts';
+import type { ClusterAdmin } from './cluster-admin.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -394,4 +395,5 @@ export interface KvClient {
   sizeOf(span: Span): Promise<number>;
   transferLeader(range: RangeId, to: NodeId, signal: AbortSignal): Promise<void>;
   nodes(): readonly NodeInfo[];
+  readonly cluster: ClusterAdmin;
 }

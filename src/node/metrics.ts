@@ -9,12 +9,7 @@ type Labels = Readonly<Record<string, string | number>>;
 type Sample = readonly [labels: Labels, value: number];
 
 /** Counters of `/status` that also go down. */
-const GAUGES: readonly string[] = [
-  'memoryTableBytes',
-  'raftInflightNow',
-  'certificatesLeftMs',
-  'repairsLastDay',
-];
+const GAUGES: readonly string[] = ['memoryTableBytes', 'certificatesLeftMs', 'repairsLastDay'];
 
 export function metricsOf(status: NodeStatus): string {
   const { memory, disk, peers, ranges, counters, nodeId: node, clusterId: cluster } = status;
@@ -52,7 +47,7 @@ export function metricsOf(status: NodeStatus): string {
     ['memory_external_bytes', 'Buffers outside of the heap.', memory.externalBytes],
   ];
   const counted = Object.entries(counters).map(([name, value]) => {
-    const isGauge = name.endsWith('Max') || GAUGES.includes(name);
+    const isGauge = /(Max|Now)$/.test(name) || GAUGES.includes(name);
     const help = `${name} in docs/operations.md#counters.`;
     const inSeconds = /Ms(Max)?$/.test(name) ? value / 1000 : value;
     return family(metricName(name, isGauge), isGauge ? 'gauge' : 'counter', help, inSeconds);

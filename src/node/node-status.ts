@@ -11,6 +11,7 @@ import { nodeId } from '../base/ids.ts';
 import { formatKey } from '../base/span.ts';
 import type { Env } from '../env/env.ts';
 import type { QuorumClock } from '../../cluster/clock/quorum-clock.ts';
+import type { Explained } from '../../cluster/placement/overview.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import type { Store } from '../../cluster/store/store.ts';
 import type { PeerEcho } from '../../cluster/transport/peer-echo.ts';
@@ -34,6 +35,8 @@ export interface NodeParts {
   readonly clock: QuorumClock;
   readonly store: Store;
   readonly transport: Transport;
+  /** Of the store's replicas, in their order. */
+  readonly explained: readonly Explained[];
   readonly echo: PeerEcho;
   readonly membership: Membership;
   readonly log: RaftLogStore;
@@ -61,7 +64,7 @@ export function statusOf(node: NodeParts): NodeStatus {
     gcLongest: usage.gcLongest,
     disk: usage.disk,
     memory: memoryStatus(config.settings, usage),
-    ranges: [...node.store.groups()].map(rangeStatus),
+    ranges: [...node.store.groups()].map((group, i) => rangeStatus(group, node.explained[i]?.why)),
     counters: countersOf(node),
   };
 }
@@ -76,7 +79,7 @@ function peerStatus(
   return { nodeId: id, host, isUp, locality, ...(isUp ? echo.distanceTo(peer) : {}) };
 }
 
-function rangeStatus({ state, raft }: RaftGroup): RangeStatus {
+function rangeStatus({ state, raft }: RaftGroup, why: string | undefined): RangeStatus {
   return {
     rangeId: state.rangeId,
     generation: state.descriptor.generation,
@@ -87,6 +90,7 @@ function rangeStatus({ state, raft }: RaftGroup): RangeStatus {
     appliedIndex: state.appliedIndex,
     commitIndex: raft.commitIndex,
     lastIndex: raft.lastIndex,
+    why,
   };
 }
 
@@ -106,6 +110,8 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     versionsCollected: node.store.versionsCollected,
     memoryTableBytes: node.mvcc.memoryBytes(),
     raftInflightNow: inflightOf(node.store),
+    rangesShortNow: node.explained.filter(({ isShort }) => isShort).length,
+    rangesStuckNow: node.explained.filter(({ hasMajority }) => !hasMajority).length,
     txnsAborted: txnsEnded - txnsOnePhase - txnsTwoPhase - txnsReadOnly,
     ...Object.fromEntries(Object.entries(env.counters)),
     ...usage.counters,

@@ -62,7 +62,7 @@ import type { NodeAddress, Roster } from '../../cluster/membership/roster.ts';
 import { ROSTER_KEY, foundingRoster, isStruckOff } from '../../cluster/membership/roster.ts';
 import { Strays } from '../../cluster/membership/strays.ts';
 import { Upkeep } from '../../cluster/membership/upkeep.ts';
-import { LeaderKeeper } from '../../cluster/placement/leader-keeper.ts';
+import { Placement } from '../../cluster/placement/placement.ts';
 import { Distances } from '../../cluster/transport/distances.ts';
 import { PeerEcho } from '../../cluster/transport/peer-echo.ts';
 import { MajorityWatch } from '../../cluster/transport/majority-watch.ts';
@@ -133,7 +133,7 @@ export class QuorateNode {
   readonly #majority: MajorityWatch;
   readonly #echo: PeerEcho;
   readonly #membership: Membership;
-  readonly #leaders: LeaderKeeper;
+  readonly #placement: Placement;
   readonly kv: ClusterKvClient;
   readonly #mvcc: MvccStore;
   readonly #log: RaftLogStore;
@@ -284,10 +284,10 @@ export class QuorateNode {
     });
     this.#locator = new RangeLocator(transport, this.store);
     this.kv = this.#makeKv();
-    this.#leaders = this.#makeLeaderKeeper();
     this.admin = this.#makeAdmin();
     this.changes = this.#makeChanges();
     this.#upkeep = this.#makeUpkeep();
+    this.#placement = this.#makePlacement();
     this.#follow(roster);
     this.roster.onChange((changed) => this.#follow(changed));
     this.#sql = new SqlServer(
@@ -357,7 +357,7 @@ export class QuorateNode {
       locator: this.#locator,
       isSendingTo: (peer) => this.#transfers.isSendingTo(peer),
       handOver: ({ group }, able) => {
-        const to = this.#leaders.successorOf(group, able);
+        const to = this.#placement.leaders.successorOf(group, able);
         if (to !== undefined) store.handOver(group, to);
       },
     });
@@ -429,7 +429,7 @@ export class QuorateNode {
         flushAnswers: () => this.#sql.flush(),
         sendSnapshot: (group, to) => snapshots.send(group, to),
         requestSnapshot: (range, leader) => snapshots.request(range, leader),
-        successorOf: (group, able) => this.#leaders.successorOf(group, able),
+        successorOf: (group, able) => this.#placement.leaders.successorOf(group, able),
         takesPart: () => this.#membership.takesPart,
         onFatal: (error) => this.#ports.onFatal(error),
       },
@@ -530,18 +530,26 @@ export class QuorateNode {
       questions: new PeerQuestions(transport, peers),
       nodes: () => members().map((id) => this.#nodeInfo(id)),
     };
-    return new ClusterKvClient(services, new HoldWatch({ env, self, clock, transport }));
+    const holdWatch = new HoldWatch({ env, self, clock, transport });
+    return new ClusterKvClient(services, holdWatch, () => this.#placement);
   }
 
-  #makeLeaderKeeper(): LeaderKeeper {
-    const { transport, store } = this;
-    const keeper = new LeaderKeeper({
+  #makePlacement(): Placement {
+    const { transport, store, kv, roster, admin, changes } = this;
+    return new Placement({
       env: this.#env,
       self: this.#self,
+      settings: this.#config.settings,
+      transport,
       store,
+      kv,
+      roster,
+      admin,
+      changes,
+      disk: () => this.#ports.usage().disk,
+      onFatal: this.#ports.onFatal,
       localityOf: (node) => this.#membership.localityOf(node),
       isFit: (peer) => transport.isAsConnected(peer) && !this.#guard.isOutside(peer),
-      splitAt: (key) => this.kv.splitAt(key, new AbortController().signal),
       distances: new Distances({
         transport,
         echo: this.#echo,
@@ -549,8 +557,6 @@ export class QuorateNode {
         hosts: () => new Map(this.roster.current.nodes.map(({ id, host }) => [id, host])),
       }),
     });
-    transport.onPeerChange((peer, isUp) => keeper.onPeerChange(peer, isUp));
-    return keeper;
   }
 
   #nodeInfo(nodeId: NodeId): NodeInfo {
@@ -575,6 +581,7 @@ export class QuorateNode {
     this.#floor.start();
     this.#closedTimes.start();
     this.#upkeep.start();
+    this.#placement.start();
     await this.#sql.listen(this.#ports.sockets);
     void this.#untilReady();
     this.#watchFitness(false);
@@ -599,7 +606,7 @@ export class QuorateNode {
       const isFit = (peer: NodeId): boolean =>
         better.includes(peer) && !this.#guard.isOutside(peer);
       if (better.length > 0) this.store.giveUpLeaderships(isFit);
-      else this.#leaders.look();
+      else this.#placement.leaders.look();
     }
     this.#env.scheduler.after(FITNESS_WATCH_MS, () => this.#watchFitness(isAhead));
   }
@@ -674,6 +681,7 @@ export class QuorateNode {
     this.#floor.stop();
     this.#closedTimes.stop();
     this.#upkeep.stop();
+    this.#placement.stop();
     await this.#sql.close();
     await this.store.stop();
     await this.transport.stop();
@@ -700,6 +708,7 @@ export class QuorateNode {
       clock: this.clock,
       store: this.store,
       transport: this.transport,
+      explained: this.#placement.explain(),
       echo: this.#echo,
       membership: this.#membership,
       log: this.#log,

@@ -89,7 +89,7 @@ describe.skipIf(!hasPsql)(hasPsql ? 'psql' : 'psql: skipped, it is not installed
     expect(await ask(1, make)).toBe('');
     const show = await psql(cluster.node(1), 'SHOW RANGES FROM TABLE spread;', { args: ['-A'] });
     expect(show.output.split('\n')[0]).toBe(
-      'range_id|start_key|end_key|leader|replicas|size_bytes|generation|leader_preference',
+      'range_id|start_key|end_key|leader|replicas|size_bytes|generation|leader_preference|why',
     );
     const ranges = async (): Promise<string[][]> =>
       (await ask(2, 'SHOW RANGES FROM TABLE spread;'))

@@ -62,7 +62,7 @@ it('follow the preference of their table, as far as somebody is there', async ()
   await query('ALTER TABLE t LEADER PREFERENCE DEFAULT');
   expect(await leaders('t')).toBe('1 1 1');
   const shown = await query('SHOW RANGES FROM TABLE t');
-  expect(shown.map((row) => row.at(-1))).toEqual([null, null, null]);
+  expect(shown.map((row) => row.at(-2))).toEqual([null, null, null]);
 });
 
 interface Used {

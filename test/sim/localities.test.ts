@@ -11,8 +11,10 @@ it('is known of all members, until they say something else', async () => {
     await cluster.boot(id);
     await world.run(3000);
   };
-  const shown = async (): Promise<string> =>
-    world.settle(setting.connect(1).then((client) => client.run('SHOW NODES')));
+  const shown = async (): Promise<string> => {
+    const all = await world.settle(setting.connect(1).then((client) => client.run('SHOW NODES')));
+    return all.replaceAll(/ sim\S* active 1 [01]/g, '');
+  };
   expect(await shown()).toBe('SHOW 1  t 2  t 3  t');
   await restart(1, 'region=eu,zone=a');
   await restart(2, 'region=us');

@@ -36,6 +36,7 @@ import { LocalLocks } from './local-kv-locks.ts';
 import type { LockOwner } from './local-kv-locks.ts';
 import { LocalTxn } from './local-kv-txn.ts';
 import type { LocalStore } from './local-kv-txn.ts';
+import { localCluster } from './local-cluster.ts';
 
 export interface Version {
   readonly ts: Timestamp;
@@ -69,6 +70,7 @@ const BATCH_ROWS = 1000;
 export class LocalKv implements KvClient, LocalStore {
   readonly nodeId: NodeId;
   readonly locks = new LocalLocks();
+  readonly cluster = localCluster(this);
   readonly holds = new Set<LocalHold>();
   readonly #options: LocalKvOptions;
   /** Versions of a key, oldest first, never empty. */

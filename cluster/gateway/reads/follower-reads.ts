@@ -7,7 +7,7 @@
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import { reached } from '../../../src/base/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import type { Key } from '../../../src/base/span.ts';
 import type { RangeId } from '../../../src/base/ids.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../../src/base/timestamp.ts';
@@ -35,8 +35,6 @@ export interface OwnReplicas {
   newestHere(range: RangeId, key: Key): Uint8Array | undefined;
   /** Of the ranges led here. */
   lockQueues(): readonly LockQueue[];
-  /** Approximate bytes of what a span has here. */
-  sizeOf(span: Span): Promise<number>;
 }
 
 interface Mark extends ClosedAt, LogPosition {

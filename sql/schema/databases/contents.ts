@@ -24,6 +24,7 @@ import { renumbered, renumberedDescriptor } from './renumbering.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
 import type { NewFence } from '../../../src/kv/kv-client.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { forgetCopies, inheritCopies } from '../table-copies.ts';
 
 /** Others have a turn after so many descriptors, or rows. */
 const DESCRIPTORS_AT_ONCE = 32;
@@ -68,6 +69,7 @@ export function* copyContents(
     yield* wait(txn.bumpFence(unusedFence(tableId, descriptor.version), lock));
     yield* writeHome(txn, tableId, database);
     if (descriptor.kind !== 'table') continue;
+    yield* inheritCopies(editor, descriptor, tableId);
     for (const index of indexesOf(descriptor)) yield* copyIndex(copy, descriptor, index);
   }
   yield* copyCatalog(copy);
@@ -82,7 +84,9 @@ export function* dropContents(editor: SchemaEditor, database: number): Steps<voi
     if (isFixedOid(descriptor.id)) continue;
     yield* wait(txn.bumpFence(unusedFence(descriptor.id, 0), lock));
     yield* wait(txn.delete(homeKey(descriptor.id), undefined));
-    if (descriptor.kind === 'table') yield* editor.discard(descriptor, indexesOf(descriptor));
+    if (descriptor.kind !== 'table') continue;
+    yield* forgetCopies(editor, descriptor);
+    yield* editor.discard(descriptor, indexesOf(descriptor));
   }
   for (const part of Object.keys(PARTS) as CatalogPart[]) {
     const rows = yield* rowsIn(txn, keys.span(part));

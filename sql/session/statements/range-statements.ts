@@ -1,6 +1,6 @@
 /**
  * What SQL says of ranges, and of the nodes that lead them: SHOW RANGES, ALTER TABLE ... SPLIT AT, ALTER RANGE ... TRANSFER
- * LEADER, SHOW NODES.
+ * LEADER.
  */
 import { nodeId, rangeId } from '../../../src/base/ids.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
@@ -8,7 +8,7 @@ import { KEY_MAX, KEY_MIN, formatKey } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { tableIdOf, tableSpan } from '../../../src/kv/keyspace.ts';
-import type { RangeInfo } from '../../../src/kv/kv-client.ts';
+import type { ShownRange } from '../../../src/kv/cluster-admin.ts';
 import type { LeaderPreferences } from '../../../src/kv/leader-preference.ts';
 import {
   LEADER_PREFERENCES_KEY,
@@ -22,7 +22,7 @@ import { columnById, indexSpan, keyColumnsOf } from '../../exec/table-codec.ts';
 import { codecOf } from '../../exec/table-codec.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
-import { BOOL, INT4, INT8, TEXT } from '../../types/sql-type.ts';
+import { INT4, INT8, TEXT } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import type { ResultColumn, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -37,21 +37,8 @@ export const RANGE_COLUMNS: readonly ResultColumn[] = [
   { name: 'size_bytes', type: INT8, tableId: 0, columnNumber: 0 },
   { name: 'generation', type: INT8, tableId: 0, columnNumber: 0 },
   { name: 'leader_preference', type: TEXT, tableId: 0, columnNumber: 0 },
+  { name: 'why', type: TEXT, tableId: 0, columnNumber: 0 },
 ];
-
-export const NODE_COLUMNS: readonly ResultColumn[] = [
-  { name: 'node_id', type: INT4, tableId: 0, columnNumber: 0 },
-  { name: 'locality', type: TEXT, tableId: 0, columnNumber: 0 },
-  { name: 'is_up', type: BOOL, tableId: 0, columnNumber: 0 },
-];
-
-export function* showNodes(ctx: SessionContext, sink: ResultSink): Steps<string> {
-  sink.columns(NODE_COLUMNS);
-  for (const { nodeId, locality, isUp } of ctx.shared.kv.nodes()) {
-    yield* wait(sink.row([nodeId, locality ?? null, isUp]));
-  }
-  return 'SHOW';
-}
 
 /** `table` undefined: all ranges. */
 export function* showRanges(
@@ -61,12 +48,15 @@ export function* showRanges(
 ): Steps<string> {
   if (table !== undefined) mustBeInRanges(table);
   const span: Span = table === undefined ? { start: KEY_MIN, end: KEY_MAX } : tableSpan(table.id);
-  const ranges = yield* wait(ctx.shared.kv.listRanges(span, ctx.signal));
-  const preferences = yield* leaderPreferences(ctx);
+  const ranges = yield* wait(ctx.shared.kv.cluster.showRanges(span, ctx.signal));
+  // Without the first range nothing can be read; the ranges are shown all the same.
+  const isStuck = ranges.some(({ start, leader }) => start === KEY_MIN && leader === undefined);
+  const preferences = isStuck ? undefined : yield* leaderPreferences(ctx);
   sink.columns(RANGE_COLUMNS);
   for (const range of ranges) {
-    const preference = preferences.get(table?.id ?? tableIdOf(range.start) ?? 0);
-    yield* wait(sink.row([...rangeRow(ctx, range, table), shownPlaces(preference)]));
+    const preference = preferences?.get(table?.id ?? tableIdOf(range.start) ?? 0);
+    const row = [...rangeRow(ctx, range, table), shownPlaces(preference), range.why ?? null];
+    yield* wait(sink.row(row));
   }
   return 'SHOW';
 }
@@ -141,7 +131,7 @@ export function* splitTable(
 
 function rangeRow(
   ctx: SessionContext,
-  range: RangeInfo,
+  range: ShownRange,
   table: TableDescriptor | undefined,
 ): Datum[] {
   return [
@@ -150,7 +140,7 @@ function rangeRow(
     shownKey(ctx, range.end, table),
     range.leader ?? null,
     range.replicas.join(','),
-    BigInt(range.sizeBytes),
+    range.sizeBytes === undefined ? null : BigInt(range.sizeBytes),
     BigInt(range.generation),
   ];
 }

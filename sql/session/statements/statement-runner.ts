@@ -24,15 +24,10 @@ import { descriptionOf } from '../run/prepared-statement.ts';
 import { hasOwnParts } from '../../types/enumeration.ts';
 import { runAlterSplit, runSchemaStatement } from './schema-statements.ts';
 import { maintain } from './maintenance.ts';
+import { NODE_COLUMNS, alterCluster, showNodes } from './cluster-statements.ts';
 import { mustCheckpoint, mustOwn, mustRuleRanges } from './rights-checks.ts';
 import type { SchemaStatement } from './schema-statements.ts';
-import {
-  NODE_COLUMNS,
-  RANGE_COLUMNS,
-  showNodes,
-  showRanges,
-  transferLeader,
-} from './range-statements.ts';
+import { RANGE_COLUMNS, showRanges, transferLeader } from './range-statements.ts';
 import type { Plan, PlannedStatement } from '../../plan/statement-planner.ts';
 import type { PreparedDescription, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -264,6 +259,11 @@ export class StatementRunner {
       case 'alter range transfer':
         mustRuleRanges(ctx);
         return yield* transferLeader(ctx, statement);
+      case 'alter node':
+      case 'alter cluster':
+        mustRuleRanges(ctx);
+        if (ctx.block?.isExplicit === true) throw inBlock(statement.kind.toUpperCase());
+        return yield* alterCluster(ctx, statement);
       case 'alter index split':
         throw notSupported('splitting an index is not supported', 'Split the table.');
       case 'alter table':

@@ -20,13 +20,13 @@ import { isSame, unusedEnds } from './range-facts.ts';
 import type { SplitLimits } from './split-watch.ts';
 import { SplitWatch } from './split-watch.ts';
 
-export interface LedRangePorts {
+export interface OwnRangePorts {
   readonly env: Env;
   readonly self: NodeId;
   readonly store: Store;
   readonly kv: Pick<KvClient, 'begin' | 'transferLeader'>;
   readonly signal: AbortSignal;
-  readonly settings: SplitLimits & { readonly autoSplit: boolean };
+  readonly settings: SplitLimits & { readonly autoSplit: boolean; readonly mergeAfterMs: number };
   /** As in `RangeFacts`. */
   readonly heirsOf: (group: RaftGroup) => readonly NodeId[] | undefined;
   /** Requests a second to the ranges that a node leads; undefined: not known. */
@@ -51,17 +51,17 @@ interface Led {
 export const PERIOD_MS = 5000;
 /** The store is asked for the sizes of so many ranges in a period, those first that have waited longest. */
 const SIZES_MAX = 200;
-/** Without a write a range still shrinks, as old versions go. */
-const SIZE_KEPT_MS = 300_000;
+/** Without a write a range still shrinks as old versions go: one with this share of the size is looked at again. */
+const SHRINKING_SHARE = 1 / 8;
 /** With a half of the range the other node has to have less than this of what this one has now. */
 const RELIEF = 0.8;
 
-export class LedRanges {
-  readonly #ports: LedRangePorts;
+export class OwnRanges {
+  readonly #ports: OwnRangePorts;
   readonly #known = new WeakMap<LeaderState, Known>();
   #isSplitting = false;
 
-  constructor(ports: LedRangePorts) {
+  constructor(ports: OwnRangePorts) {
     this.#ports = ports;
   }
 
@@ -113,11 +113,13 @@ export class LedRanges {
   }
 
   async #estimate(led: readonly Led[]): Promise<void> {
-    const { env, store } = this.#ports;
+    const { env, store, settings } = this.#ports;
     const atMs = env.clock.monotonicMs();
     const due = led
       .filter(({ group, known: { size } }) => {
-        return size?.index !== group.state.appliedIndex || atMs - size.atMs > SIZE_KEPT_MS;
+        if (size?.index !== group.state.appliedIndex) return true;
+        const mayShrink = size.bytes >= settings.rangeBytes * SHRINKING_SHARE;
+        return mayShrink && atMs - size.atMs > settings.mergeAfterMs / 4;
       })
       .sort((a, b) => (a.known.size?.atMs ?? 0) - (b.known.size?.atMs ?? 0));
     for (const each of due.slice(0, SIZES_MAX)) {

@@ -1,0 +1,113 @@
+/**
+ * `quorate bench placement`: what a cluster does with a table by itself. One statement loads it, and its ranges are shown
+ * when it has been split; then clients of all nodes keep a stretch of it busy, and throughput and leaders are shown as
+ * time goes by. Exit code 1 when the table is not split, or its rows are not what they should be.
+ */
+import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { QuorateError } from '../../src/base/errors.ts';
+import { CLUSTER_DEFAULTS, startCluster } from '../driver/cluster.ts';
+import { measure, withSession } from '../driver/measure.ts';
+import type { Target } from '../driver/target.ts';
+import type { Field } from '../workload.ts';
+import { HotKeys, TABLE } from './hot-keys.ts';
+
+const FLAGS = {
+  rows: 1_000_000,
+  clients: 48,
+  seconds: 60,
+  nodes: CLUSTER_DEFAULTS.nodes,
+  'sql-port': CLUSTER_DEFAULTS.sqlPort,
+  'http-port': CLUSTER_DEFAULTS.httpPort,
+  'peer-port': CLUSTER_DEFAULTS.peerPort,
+};
+type Plan = Readonly<typeof FLAGS>;
+
+const WINDOW_S = 5;
+const SPLIT_MAX_S = 60;
+/** For the further cuts of the same range. */
+const SETTLE_MS = 2000;
+
+export async function runPlacementCommand(args: readonly string[]): Promise<number> {
+  const plan = parsePlan(args);
+  const cluster = await startCluster({
+    nodes: plan.nodes,
+    sqlPort: plan['sql-port'],
+    httpPort: plan['http-port'],
+    peerPort: plan['peer-port'],
+    flags: [],
+  });
+  try {
+    const { target } = cluster;
+    const workload = new HotKeys(plan.rows);
+    if (!(await loadUntilSplit(target, workload))) return 1;
+    await keepBusy(target, workload, plan);
+    const violations = await withSession(target, (session) => workload.check(session));
+    for (const violation of violations) say(`VIOLATED: ${violation}`);
+    return violations.length === 0 ? 0 : 1;
+  } finally {
+    await cluster.stop();
+  }
+}
+
+function parsePlan(args: readonly string[]): Plan {
+  const options = Object.fromEntries(
+    Object.keys(FLAGS).map((flag) => [flag, { type: 'string' as const }]),
+  );
+  const given = Object.entries(parseArgs({ args: [...args], options }).values);
+  const numbers = given.map(([flag, text]) => {
+    const value = Number(text);
+    if (Number.isSafeInteger(value) && value >= 1) return [flag, value] as const;
+    throw new QuorateError('config', `--${flag} takes a whole number, not "${String(text)}"`);
+  });
+  return { ...FLAGS, ...Object.fromEntries(numbers) };
+}
+
+async function loadUntilSplit(target: Target, workload: HotKeys): Promise<boolean> {
+  const began = performance.now();
+  const seconds = (): number => (performance.now() - began) / 1000;
+  await withSession(target, (session) => workload.load(session));
+  say(`loaded after ${seconds().toFixed(1)} s`);
+  const deadline = seconds() + SPLIT_MAX_S;
+  while ((await rangesOf(target)).length === 1) {
+    if (seconds() > deadline) {
+      say('the table is still one range');
+      return false;
+    }
+    await sleep(250);
+  }
+  say(`split after ${seconds().toFixed(1)} s`);
+  await sleep(SETTLE_MS);
+  await sayRanges(target);
+  return true;
+}
+
+async function keepBusy(target: Target, workload: HotKeys, plan: Plan): Promise<void> {
+  const window = { warmUpSeconds: 0, seconds: WINDOW_S, isLoading: false, isChecking: false };
+  for (let second = WINDOW_S; second <= plan.seconds; second += WINDOW_S) {
+    const options = { ...window, clients: plan.clients, repetition: second };
+    const { throughput, errors } = await measure(target, workload, options);
+    const failed = Object.entries(errors).map(([state, count]) => `, ${count} times ${state}`);
+    const leaders = (await rangesOf(target)).map(([, , , leader]) => leader).join(' ');
+    say(`${second} s: ${Math.round(throughput)} /s${failed.join('')}; leaders ${leaders}`);
+  }
+  await sayRanges(target);
+}
+
+async function rangesOf(target: Target): Promise<readonly (readonly Field[])[]> {
+  const shown = `SHOW RANGES FROM TABLE ${TABLE}`;
+  const [result] = await withSession(target, (session) => session.query(shown));
+  return result?.rows ?? [];
+}
+
+async function sayRanges(target: Target): Promise<void> {
+  for (const [id, start, , leader, , bytes, , , why] of await rangesOf(target)) {
+    const size = `${Math.round(Number(bytes) / 2 ** 20)} MiB`;
+    say(`  range ${id} from ${start}: ${size}, led by ${leader}${why ? `; ${why}` : ''}`);
+  }
+}
+
+function say(text: string): void {
+  process.stdout.write(`${text}\n`);
+}

@@ -1,0 +1,179 @@
+/**
+ * Looks after all ranges, for as long as its node leads the first one: surveys the nodes, asks the planner, and has its
+ * steps carried out. It decides nothing itself and keeps nothing durable. Each step names the descriptor that it was
+ * planned for, so that one which is out of date, as those of an earlier controller may be, is refused.
+ */
+import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
+import type { Env } from '../../src/env/env.ts';
+import { holdersOf } from '../protocol/range-descriptor.ts';
+import type { NodeCall } from './node-calls.ts';
+import type { NodeKnowledge } from './node-knowledge.ts';
+import type { NodeView, RangeView, Step } from './planner/cluster-view.ts';
+import { rangesOf } from './planner/cluster-view.ts';
+import { nextSteps } from './planner/planner.ts';
+import { RangeHistory } from './range-history.ts';
+import { copiesOf, preferenceOf } from './range-rules.ts';
+import type { SplitLimits } from './split-watch.ts';
+import type { Bulletin, SurveyAnswer, SurveyQuestion, SurveyedRange } from './survey.ts';
+import { Survey } from './survey.ts';
+
+export interface ControllerPorts {
+  readonly env: Env;
+  readonly knowledge: NodeKnowledge;
+  readonly settings: SplitLimits & { readonly autoSplit: boolean; readonly mergeAfterMs: number };
+  readonly ask: NodeCall<SurveyQuestion, SurveyAnswer>;
+  /** False: a node of the last release may be about, which knows neither moves nor merges. */
+  readonly mayAct: () => boolean;
+  readonly isAutomatic: (range: RangeId) => boolean;
+  /** Resolves with why it was not done. */
+  readonly carryOut: (step: Step) => Promise<string | undefined>;
+  /** Resolves when it is done, or cannot be now. */
+  readonly strikeOff: (node: NodeId) => Promise<void>;
+}
+
+/** While the nodes tell nothing new it plans so often, for what only time changes. */
+const PLAN_AGAIN_MS = 6000;
+const NOTES_MAX = 200;
+
+export class Controller {
+  readonly #ports: ControllerPorts;
+  readonly #survey = new Survey();
+  readonly #history: RangeHistory;
+  readonly #underWay = new Set<Step>();
+  /** Have ended, which the survey may not show yet. */
+  #ended: Step[] = [];
+  readonly #strikingOff = new Set<NodeId>();
+  /** Their start was asked for, and that never changes. */
+  readonly #manual = new WeakSet<SurveyedRange['descriptor']>();
+  #nodes: Bulletin['nodes'] = [];
+  #planned: { ranges: unknown; nodes: string; atMs: number } | undefined;
+
+  constructor(ports: ControllerPorts) {
+    this.#ports = ports;
+    this.#history = new RangeHistory(ports.settings.mergeAfterMs);
+  }
+
+  /** The next round is worth having soon. */
+  get isAtWork(): boolean {
+    return this.#underWay.size + this.#ended.length > 0;
+  }
+
+  /** One at a time. `isLeading`: whether it still is the controller. */
+  async round(isLeading: () => boolean): Promise<void> {
+    const { env, knowledge, settings, mayAct } = this.#ports;
+    const ended = this.#ended.length;
+    const answers = await this.#askAll();
+    this.#ended = this.#ended.slice(ended);
+    const ranges = this.#survey.ranges();
+    const nodes = knowledge.nodesBy(answers);
+    this.#nodes = bulletinOf(nodes, ranges);
+    if (!isLeading() || !mayAct()) return;
+    const now = env.clock.monotonicMs();
+    const states = nodes.map((node) => [node.id, node.health, node.isLeaving, node.isSteady]);
+    const planned = { ranges, nodes: [knowledge.usualCopies, states].join(), atMs: now };
+    const last = this.#planned;
+    const isSame = last?.ranges === ranges && last.nodes === planned.nodes && ended === 0;
+    if (isSame && now - last.atMs < PLAN_AGAIN_MS) return;
+    this.#planned = planned;
+    const steps = nextSteps({
+      nodes,
+      ranges: this.#viewsOf(ranges, now),
+      underWay: [...this.#underWay, ...this.#ended],
+      limits: settings,
+      mayMerge: settings.autoSplit,
+    });
+    for (const step of steps) void this.#carryOut(step);
+    for (const { id, isLeaving } of nodes) {
+      if (isLeaving && isNamedByNone(id, ranges)) void this.#strikeOff(id);
+    }
+  }
+
+  async #askAll(): Promise<ReadonlyMap<NodeId, SurveyAnswer>> {
+    const { env, knowledge, ask } = this.#ports;
+    const doing = [...this.#underWay].flatMap((step) =>
+      rangesOf(step).map(({ descriptor }) => [descriptor.rangeId, step.why] as const),
+    );
+    const notes = [...doing, ...this.#history.failures(env.clock.monotonicMs())];
+    const bulletin = { ...knowledge.rows(), nodes: this.#nodes, notes: notes.slice(0, NOTES_MAX) };
+    const answers = new Map<NodeId, SurveyAnswer>();
+    await Promise.all(
+      knowledge.memberIds().map(async (id) => {
+        const answer = await ask(id, { since: this.#survey.tokenOf(id), bulletin });
+        if (answer !== undefined) answers.set(id, answer);
+      }),
+    );
+    this.#survey.note(answers);
+    return answers;
+  }
+
+  #viewsOf(ranges: readonly SurveyedRange[], now: number): readonly RangeView[] {
+    const { knowledge } = this.#ports;
+    const rules = knowledge.rules();
+    this.#history.forgetUnseen(now);
+    return ranges.map((range) => {
+      const { descriptor, leader } = range;
+      const { facts, rest, isCold } = this.#history.note(range, now);
+      const copies = copiesOf(rules, knowledge.usualCopies, descriptor);
+      const preference = preferenceOf(rules, descriptor);
+      const isAutomatic = isCold && this.#isAutomatic(range);
+      return { descriptor, leader, facts, copies, preference, rest, isCold, isAutomatic };
+    });
+  }
+
+  #isAutomatic({ descriptor }: SurveyedRange): boolean {
+    if (this.#manual.has(descriptor)) return false;
+    if (this.#ports.isAutomatic(descriptor.rangeId)) return true;
+    this.#manual.add(descriptor);
+    return false;
+  }
+
+  async #carryOut(step: Step): Promise<void> {
+    const { env, carryOut } = this.#ports;
+    const { rangeId: range } = step.range.descriptor;
+    env.log.info({ range, why: step.why }, 'placement: a step begins');
+    this.#underWay.add(step);
+    const whyNot = await carryOut(step);
+    this.#underWay.delete(step);
+    this.#ended.push(step);
+    const failure = whyNot === undefined ? undefined : `${step.why}; not yet: ${whyNot}`;
+    for (const { descriptor } of rangesOf(step)) {
+      this.#history.noteEnd(descriptor.rangeId, failure, env.clock.monotonicMs());
+    }
+    if (whyNot === undefined) env.counters[COUNTERS[step.kind]]++;
+    else env.log.info({ range, whyNot }, 'placement: a step was not done');
+  }
+
+  async #strikeOff(node: NodeId): Promise<void> {
+    const isArriving = (step: Step): boolean => step.kind === 'move' && step.voters.includes(node);
+    if (this.#strikingOff.has(node) || [...this.#underWay, ...this.#ended].some(isArriving)) return;
+    this.#strikingOff.add(node);
+    await this.#ports.strikeOff(node);
+    this.#strikingOff.delete(node);
+  }
+}
+
+const COUNTERS = { move: 'rangeMoves', lead: 'rangeLeaderMoves', merge: 'rangeMerges' } as const;
+
+/** Of a range that has no leader nothing is known. */
+function isNamedByNone(node: NodeId, ranges: readonly SurveyedRange[]): boolean {
+  let at = KEY_MIN;
+  for (const { descriptor } of ranges) {
+    if (descriptor.start !== at || holdersOf(descriptor).includes(node)) return false;
+    at = descriptor.end;
+  }
+  return at === KEY_MAX;
+}
+
+function bulletinOf(
+  nodes: readonly NodeView[],
+  ranges: readonly SurveyedRange[],
+): Bulletin['nodes'] {
+  const loads = new Map<NodeId, number>();
+  for (const { leader, facts } of ranges) {
+    loads.set(leader, (loads.get(leader) ?? 0) + (facts?.load ?? 0));
+  }
+  return nodes.map(({ id, health, roomBytes }) => {
+    return { id, isDead: health === 'dead', roomBytes, load: loads.get(id) ?? 0 };
+  });
+}

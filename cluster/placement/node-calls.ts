@@ -1,0 +1,33 @@
+/** A question that any node can be asked, this one too. Nodes of an older version do not answer it. */
+import type { NodeId } from '../../src/base/ids.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { Transport } from '../transport/transport.ts';
+import { TransportError } from '../transport/transport.ts';
+
+export interface CallPorts {
+  readonly self: NodeId;
+  readonly transport: Transport;
+}
+
+/** Undefined: no answer has come. */
+export type NodeCall<Q, A> = (node: NodeId, question: Q) => Promise<A | undefined>;
+
+const ANSWER_MAX_MS = 2000;
+
+export function nodeCall<Q, A>(
+  { self, transport }: CallPorts,
+  method: string,
+  answer: (question: Q) => MaybePromise<A>,
+): NodeCall<Q, A> {
+  transport.register(method, (question) => answer(question as Q));
+  return async (node, question) => {
+    if (node === self) return answer(question);
+    if (!transport.isUp(node)) return undefined;
+    try {
+      return (await transport.call(node, method, question, { timeoutMs: ANSWER_MAX_MS })) as A;
+    } catch (error) {
+      if (error instanceof TransportError) return undefined;
+      throw error;
+    }
+  };
+}

@@ -1,0 +1,129 @@
+/**
+ * What is shown of nodes and ranges. Each node explains the ranges that it leads, and those that it has and nobody leads;
+ * who shows them asks all nodes. So there is an answer without a controller, and of ranges without a majority.
+ */
+import type { NodeId } from '../../src/base/ids.ts';
+import type { Span } from '../../src/base/span.ts';
+import { pointSpan, spanContains, spansOverlap } from '../../src/base/span.ts';
+import type { ShownNode, ShownRange } from '../../src/kv/cluster-admin.ts';
+import type { KvClient } from '../../src/kv/kv-client.ts';
+import type { Roster } from '../membership/roster.ts';
+import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
+import { holdersOf, isSettled } from '../protocol/range-descriptor.ts';
+import type { RaftGroup } from '../store/raft-group.ts';
+import type { Store } from '../store/store.ts';
+import type { OwnRanges } from './own-ranges.ts';
+import type { CallPorts, NodeCall } from './node-calls.ts';
+import { nodeCall } from './node-calls.ts';
+import type { NodeKnowledge } from './node-knowledge.ts';
+import { isShortOfCopies, lostMajority, troubleOf } from './planner/trouble.ts';
+import { copiesOf } from './range-rules.ts';
+import { newestOf } from './survey.ts';
+
+export interface OverviewPorts extends CallPorts {
+  readonly store: Store;
+  readonly kv: Pick<KvClient, 'listRanges'>;
+  readonly roster: { readonly current: Roster };
+  readonly knowledge: NodeKnowledge;
+  readonly led: OwnRanges;
+}
+
+/** What a node says of a replica that it has. */
+export interface Explained {
+  readonly descriptor: RangeDescriptor;
+  readonly leader: NodeId | undefined;
+  readonly isLedHere: boolean;
+  readonly hasMajority: boolean;
+  /** Said by its leader, or by all where it has no majority. */
+  readonly isShort: boolean;
+  readonly why: string | undefined;
+}
+
+/** Undefined: all replicas; else those in the span of which there is something to say. */
+type Asked = { readonly span: Span | undefined };
+
+export class Overview {
+  readonly #ports: OverviewPorts;
+  readonly #ask: NodeCall<Asked, readonly Explained[]>;
+
+  constructor(ports: OverviewPorts) {
+    this.#ports = ports;
+    this.#ask = nodeCall(ports, 'placement.explain', ({ span }: Asked) => {
+      const isAsked = ({ descriptor, why }: Explained): boolean =>
+        span === undefined || (why !== undefined && spansOverlap(descriptor, span));
+      return this.explain().filter(isAsked);
+    });
+  }
+
+  /** All replicas here. */
+  explain(): readonly Explained[] {
+    const { store, knowledge, led } = this.#ports;
+    const nodes = knowledge.nodes();
+    const rules = knowledge.rules();
+    return Array.from(store.groups(), (group: RaftGroup): Explained => {
+      const { descriptor } = group.state;
+      const { isLeader: isLedHere, leader } = group.raft;
+      const isLed = leader !== undefined && nodes.get(leader)?.health === 'up' && !isLedHere;
+      const lost = isLed ? undefined : lostMajority(descriptor, nodes);
+      const known = { descriptor, leader, isLedHere, hasMajority: lost === undefined };
+      if (lost !== undefined) return { ...known, leader: undefined, isShort: true, why: lost };
+      if (!isLedHere) return { ...known, isShort: false, why: undefined };
+      const copies = copiesOf(rules, knowledge.usualCopies, descriptor);
+      const why =
+        knowledge.noteOf(descriptor.rangeId) ??
+        (isSettled(descriptor) ? undefined : 'its replicas are being changed') ??
+        troubleOf(descriptor, { copies, bytes: led.factsOf(group)?.bytes ?? 0 }, nodes) ??
+        led.whyWhole(group);
+      return { ...known, isShort: isShortOfCopies(descriptor, copies, nodes), why };
+    });
+  }
+
+  async showNodes(): Promise<readonly ShownNode[]> {
+    const { roster, knowledge } = this.#ports;
+    const replicas = new Map<NodeId, number>();
+    const leaders = new Map<NodeId | undefined, number>();
+    for (const { descriptor, leader } of await this.#askAll(undefined)) {
+      for (const id of holdersOf(descriptor)) replicas.set(id, (replicas.get(id) ?? 0) + 1);
+      leaders.set(leader, (leaders.get(leader) ?? 0) + 1);
+    }
+    const nodes = knowledge.nodes();
+    return roster.current.nodes.map(({ id, host, peerPort, isLeaving }) => {
+      const { health, locality } = nodes.get(id) ?? {};
+      const staying = health === 'dead' ? 'dead' : 'active';
+      return {
+        nodeId: id,
+        locality,
+        isUp: health === 'up',
+        address: `${host.includes(':') ? `[${host}]` : host}:${peerPort}`,
+        state: isLeaving ? 'leaving' : staying,
+        replicas: replicas.get(id) ?? 0,
+        leaders: health === 'up' ? (leaders.get(id) ?? 0) : 0,
+      };
+    });
+  }
+
+  async showRanges(span: Span, signal: AbortSignal): Promise<readonly ShownRange[]> {
+    const explained = await this.#askAll(span);
+    const stuck = explained.filter(({ hasMajority }) => !hasMajority);
+    const whys = new Map(explained.map(({ descriptor, why }) => [descriptor.rangeId, why]));
+    const shown: ShownRange[] = [];
+    for (let at = span.start; at < span.end; at = shown.at(-1)?.end ?? span.end) {
+      const from = at;
+      const lost = stuck.find(({ descriptor }) => spanContains(descriptor, from));
+      const found =
+        lost === undefined
+          ? await this.#ports.kv.listRanges(pointSpan(from), signal)
+          : [{ ...lost.descriptor, leader: undefined, sizeBytes: undefined }];
+      for (const range of found) shown.push({ ...range, why: whys.get(range.rangeId) });
+    }
+    return shown;
+  }
+
+  /** Each range once, in the words of its leader if it has one. */
+  async #askAll(span: Span | undefined): Promise<readonly Explained[]> {
+    const ids = this.#ports.knowledge.memberIds();
+    const answers = await Promise.all(ids.map((id) => this.#ask(id, { span })));
+    const all = answers.flatMap((answer) => answer ?? []);
+    return newestOf(all.sort((a, b) => Number(b.isLedHere) - Number(a.isLedHere)));
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * A node's part in keeping ranges in shape, put together: it splits those that it leads (own-ranges.ts), keeps their
+ * leaders where they should be (leader-keeper.ts), answers the controller, is the controller while it leads the first range
+ * (controller.ts), and is what SQL asks about the cluster.
+ */
+import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import type { Span } from '../../src/base/span.ts';
+import { KEY_MIN } from '../../src/base/span.ts';
+import type { Env } from '../../src/env/env.ts';
+import type {
+  ClusterAdmin,
+  RosterChanges,
+  ShownNode,
+  ShownRange,
+} from '../../src/kv/cluster-admin.ts';
+import type { KvClient } from '../../src/kv/kv-client.ts';
+import { KvError } from '../../src/kv/kv-errors.ts';
+import { RosterError } from '../../src/kv/roster-error.ts';
+import { automaticKey, unmark } from '../gateway/range-ids.ts';
+import type { RangeChanges } from '../membership/range-changes.ts';
+import type { RosterAdmin } from '../membership/roster-admin.ts';
+import type { Distances } from '../transport/distances.ts';
+import type { ControllerPorts } from './controller.ts';
+import { Controller } from './controller.ts';
+import { LeaderKeeper } from './leader-keeper.ts';
+import { OwnRanges, PERIOD_MS } from './own-ranges.ts';
+import type { NodeCall } from './node-calls.ts';
+import { nodeCall } from './node-calls.ts';
+import type { KnowledgePorts } from './node-knowledge.ts';
+import { NodeKnowledge } from './node-knowledge.ts';
+import type { Explained } from './overview.ts';
+import { Overview } from './overview.ts';
+import type { Step } from './planner/cluster-view.ts';
+import { SpanSizes } from './span-sizes.ts';
+import type { SurveyAnswer, SurveyQuestion } from './survey.ts';
+import { Told } from './survey.ts';
+
+export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfterMs'> {
+  readonly env: Env;
+  readonly kv: KvClient;
+  readonly admin: RosterAdmin;
+  readonly changes: RangeChanges;
+  readonly distances: Distances;
+  readonly settings: ControllerPorts['settings'] & { readonly deadAfterMs: number };
+  /** It is connected, as well as this node is, and its clock is believed. */
+  readonly isFit: (peer: NodeId) => boolean;
+  readonly onFatal: (error: unknown) => void;
+  /** Of size 0: not known. */
+  readonly disk: () => { readonly freeBytes: number; readonly sizeBytes: number };
+}
+
+interface HandOver {
+  readonly range: RangeId;
+  readonly to: NodeId;
+}
+
+/** Between the controller's rounds, and while it has something done. */
+const ROUND_MS = 2000;
+const ROUND_AT_WORK_MS = 250;
+/** Of a disk so much is left to what is there already. */
+const RESERVE_SHARE = 0.05;
+const RESERVE_MIN_BYTES = 2 ** 29;
+const RESERVE_MAX_BYTES = 2 ** 31;
+
+export class Placement implements ClusterAdmin {
+  readonly leaders: LeaderKeeper;
+  readonly #ports: PlacementPorts;
+  readonly #stopping = new AbortController();
+  readonly #knowledge: NodeKnowledge;
+  readonly #led: OwnRanges;
+  readonly #overview: Overview;
+  readonly #sizes: SpanSizes;
+  readonly #told: Told;
+  readonly #ask: NodeCall<SurveyQuestion, SurveyAnswer>;
+  readonly #handOver: NodeCall<HandOver, boolean>;
+  #controller: Controller | undefined;
+
+  constructor(ports: PlacementPorts) {
+    const { env, store, transport, kv, settings } = ports;
+    const { signal } = this.#stopping;
+    this.#ports = ports;
+    const { deadAfterMs } = settings;
+    const knowledge = new NodeKnowledge({ ...ports, clock: env.clock, deadAfterMs });
+    this.#knowledge = knowledge;
+    this.leaders = new LeaderKeeper({
+      ...ports,
+      rules: () => knowledge.rules(),
+      splitAt: (key) => kv.splitAt(key, signal),
+    });
+    transport.onPeerChange((peer, isUp) => this.leaders.onPeerChange(peer, isUp));
+    this.#led = new OwnRanges({
+      ...ports,
+      signal,
+      heirsOf: (group) => this.leaders.heirsOf(group),
+      loadOf: (node) => knowledge.loadOf(node),
+    });
+    this.#overview = new Overview({ ...ports, knowledge, led: this.#led });
+    this.#sizes = new SpanSizes({ ...ports, signal });
+    this.#told = new Told(Math.floor(env.clock.wallMs()));
+    this.#ask = nodeCall(ports, 'placement.survey', (asked: SurveyQuestion) => this.#answer(asked));
+    this.#handOver = nodeCall(ports, 'placement.lead', ({ range, to }: HandOver) => {
+      const group = store.group(range);
+      return group !== undefined && this.leaders.handTo(group, to);
+    });
+  }
+
+  start(): void {
+    this.#repeat(PERIOD_MS, async () => {
+      this.#knowledge.noteMembers();
+      await this.#led.look();
+      return PERIOD_MS;
+    });
+    this.#repeat(ROUND_MS, () => this.#control());
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  /* ---------- what SQL and the status ask ---------- */
+
+  get roster(): RosterChanges {
+    return this.#ports.admin;
+  }
+
+  showNodes(): Promise<readonly ShownNode[]> {
+    return this.#overview.showNodes();
+  }
+
+  showRanges(span: Span, signal: AbortSignal): Promise<readonly ShownRange[]> {
+    return this.#overview.showRanges(span, signal);
+  }
+
+  explain(): readonly Explained[] {
+    return this.#overview.explain();
+  }
+
+  sizeOf(span: Span): Promise<number> {
+    return this.#sizes.sizeOf(span);
+  }
+
+  /* ---------- the controller, and what it asks ---------- */
+
+  #answer({ since, bulletin }: SurveyQuestion): SurveyAnswer {
+    const { store, transport, disk } = this.#ports;
+    this.#knowledge.noteBulletin(bulletin);
+    const led = [...store.groups()]
+      .filter(({ replica }) => replica.leaderState?.isServing === true)
+      .map((group) => ({ descriptor: group.state.descriptor, facts: this.#led.factsOf(group) }));
+    const { freeBytes, sizeBytes } = disk();
+    const share = Math.max(RESERVE_MIN_BYTES, sizeBytes * RESERVE_SHARE);
+    const reserveBytes = Math.min(RESERVE_MAX_BYTES, share);
+    const roomBytes = sizeBytes === 0 ? Infinity : freeBytes - reserveBytes;
+    return { ...this.#told.changes(since, led), roomBytes, peersUp: transport.peersUp() };
+  }
+
+  /** Resolves with the pause until the next time. */
+  async #control(): Promise<number> {
+    const { env, store, admin, settings } = this.#ports;
+    const isLeading = (): boolean =>
+      !this.#stopping.signal.aborted &&
+      store.groupAt(KEY_MIN)?.replica.leaderState?.isServing === true;
+    if (!isLeading()) {
+      this.#controller = undefined;
+      return ROUND_MS;
+    }
+    this.#controller ??= new Controller({
+      env,
+      settings,
+      knowledge: this.#knowledge,
+      ask: this.#ask,
+      mayAct: () => admin.isUpgraded(),
+      isAutomatic: (range) => store.newestAt(automaticKey(range)) !== undefined,
+      carryOut: (step) => this.#whyNot(this.#carryOut(step)),
+      strikeOff: async (node) => {
+        await this.#whyNot(admin.strikeOff(node).then(() => undefined));
+      },
+    });
+    await this.#controller.round(isLeading);
+    return this.#controller.isAtWork ? ROUND_AT_WORK_MS : ROUND_MS;
+  }
+
+  async #carryOut(step: Step): Promise<string | undefined> {
+    const { changes, kv } = this.#ports;
+    const { leader, descriptor } = step.range;
+    if (step.kind === 'move') return changes.move(leader, descriptor, step.voters);
+    if (step.kind === 'lead') {
+      const isBegun = await this.#handOver(leader, { range: descriptor.rangeId, to: step.to });
+      return isBegun === true ? undefined : `node ${step.to} cannot take over now`;
+    }
+    const { descriptor: right, isAutomatic } = step.right;
+    const whyNot = await changes.merge(leader, descriptor, right);
+    if (whyNot === undefined && isAutomatic) {
+      // Ids are not used again: a mark that stays is of no range.
+      await this.#whyNot(unmark(kv, right.rangeId, this.#stopping.signal).then(() => undefined));
+    }
+    return whyNot;
+  }
+
+  /** What fails for reasons of the cluster is tried again later. */
+  async #whyNot(work: Promise<string | undefined>): Promise<string | undefined> {
+    try {
+      return await work;
+    } catch (error) {
+      if (error instanceof KvError || error instanceof RosterError) return error.message;
+      if (this.#stopping.signal.aborted) return 'the node stops';
+      throw error;
+    }
+  }
+
+  /** `work` resolves with the next pause. */
+  #repeat(pauseMs: number, work: () => Promise<number>): void {
+    const { signal } = this.#stopping;
+    this.#ports.env.scheduler.after(pauseMs, () => {
+      if (signal.aborted) return;
+      work().then(
+        (nextMs) => this.#repeat(nextMs, work),
+        (error: unknown) => {
+          // Its store is closed under it.
+          if (!signal.aborted) this.#ports.onFatal(error);
+        },
+      );
+    });
+  }
+}

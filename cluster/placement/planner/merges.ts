@@ -1,0 +1,59 @@
+/**
+ * Merges neighbours that have been cold for long and are together far below the size at which a range is split, where
+ * nobody has asked for the boundary between them or no table is left on it. The right one is first brought to the nodes
+ * of the left one, then to its leader; meanwhile the balance leaves both alone.
+ */
+import type { RangeView, Step } from './cluster-view.ts';
+import type { Plan } from './plan.ts';
+import { mayLead } from './leader-balance.ts';
+import { hasRoomToImprove } from './replica-balance.ts';
+
+/** Of the size at which a range is split. */
+const SMALL = 0.25;
+
+export function planMerges(plan: Plan): void {
+  if (!plan.view.mayMerge) return;
+  let left: RangeView | undefined;
+  for (const right of plan.view.ranges) {
+    if (left === undefined || !belongTogether(plan, left, right)) {
+      left = right;
+      continue;
+    }
+    const step = plan.isSound(left) && plan.isSound(right) ? stepOf(plan, left, right) : undefined;
+    if (step !== undefined) plan.add(step);
+    plan.reserve(left);
+    plan.reserve(right);
+    left = undefined;
+  }
+}
+
+function belongTogether(plan: Plan, left: RangeView, right: RangeView): boolean {
+  if (!left.isCold || !right.isCold || !left.facts || !right.facts) return false;
+  return (
+    left.descriptor.end === right.descriptor.start &&
+    (right.isAutomatic || (left.facts.isEndUnused && right.facts.isStartUnused)) &&
+    left.facts.bytes + right.facts.bytes < plan.view.limits.rangeBytes * SMALL &&
+    left.copies === right.copies &&
+    left.descriptor.replicas.length === right.descriptor.replicas.length &&
+    left.preference.join(' ') === right.preference.join(' ')
+  );
+}
+
+function stepOf(plan: Plan, left: RangeView, right: RangeView): Step | undefined {
+  const { rangeId, replicas: voters } = left.descriptor;
+  const aim = `to be merged with range ${rangeId}`;
+  const lacking = voters.filter((id) => !right.descriptor.replicas.includes(id));
+  if (lacking.length > 0) {
+    const takers = plan.takers(right).map(({ id }) => id);
+    const isPossible = lacking.every((id) => takers.includes(id) && !plan.isReceiving(id));
+    if (!isPossible || !hasRoomToImprove(plan)) return undefined;
+    return { kind: 'move', range: right, voters, why: `its replicas move, ${aim}` };
+  }
+  const { leader: to } = left;
+  if (right.leader !== to) {
+    if (!plan.hasRoomFor('lead') || !mayLead(plan, right, to)) return undefined;
+    return { kind: 'lead', range: right, to, why: `it is handed to node ${to}, ${aim}` };
+  }
+  const why = `ranges ${rangeId} and ${right.descriptor.rangeId} are small and cold, and are merged`;
+  return plan.hasRoomFor('merge') ? { kind: 'merge', range: left, right, why } : undefined;
+}

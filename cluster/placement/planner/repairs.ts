@@ -1,0 +1,73 @@
+/**
+ * Brings ranges to their number of copies, on nodes that stay: those first that are nearest to losing their majority. A
+ * replica on a node that is dead or leaving goes only when another takes its place, or there are enough without it. A node
+ * that is merely down keeps its own.
+ */
+import type { NodeId } from '../../../src/base/ids.ts';
+import type { Move, RangeView } from './cluster-view.ts';
+import { isStaying } from './cluster-view.ts';
+import type { Plan } from './plan.ts';
+import { bestOf, without } from './plan.ts';
+import { crowding } from './spread.ts';
+
+export function planRepairs(plan: Plan): void {
+  const amiss = plan.view.ranges.filter((range) => isAmiss(plan, range) && plan.isFree(range));
+  const spare = new Map(amiss.map((range) => [range, spareOf(plan, range.descriptor.replicas)]));
+  for (const range of amiss.sort((a, b) => (spare.get(a) ?? 0) - (spare.get(b) ?? 0))) {
+    if (!plan.hasRoomFor('move')) return;
+    const move = repairOf(plan, range);
+    if (move === undefined || Math.min(spare.get(range) ?? 0, spareOf(plan, move.voters)) < 0) {
+      continue;
+    }
+    const isNew = (id: NodeId): boolean => !range.descriptor.replicas.includes(id);
+    // It waits for the best place, rather than be moved twice.
+    if (move.voters.some((id) => isNew(id) && plan.isReceiving(id))) plan.reserve(range);
+    else plan.add(move);
+  }
+}
+
+function isAmiss(plan: Plan, { descriptor: { replicas }, copies }: RangeView): boolean {
+  const isShort = replicas.length < Math.min(copies, plan.view.nodes.length);
+  return isShort || replicas.length > copies || replicas.some((id) => !isStaying(plan.node(id)));
+}
+
+/** How many more of these voters may fail; below 0: they are no majority. */
+function spareOf(plan: Plan, voters: readonly NodeId[]): number {
+  const up = voters.filter((id) => plan.node(id)?.health === 'up').length;
+  return up - Math.floor(voters.length / 2) - 1;
+}
+
+function repairOf(plan: Plan, range: RangeView): Move | undefined {
+  const { replicas } = range.descriptor;
+  const going = replicas.filter((id) => !isStaying(plan.node(id)));
+  const gone = bestOf(going, (id) => [Number(plan.node(id)?.health === 'up')]);
+  if (replicas.length > range.copies) {
+    const from = gone ?? leastMissed(plan, range);
+    const why = `its replica on node ${from} is removed: it is to have ${range.copies}`;
+    return { kind: 'move', range, voters: without(replicas, from), why };
+  }
+  const staying = plan.nodes(replicas).filter(isStaying);
+  const to = bestOf(plan.takers(range), (node) => [
+    crowding([...staying, node], range.preference),
+    Number(!node.isSteady),
+    Number(plan.isReceiving(node.id)),
+    plan.burdenOf(node.id).weight,
+  ])?.id;
+  if (to === undefined) return undefined;
+  const state = gone !== undefined && plan.node(gone)?.isLeaving === true ? 'leaving' : 'dead';
+  const why =
+    gone === undefined
+      ? `it gets a replica on node ${to}: it is to have ${range.copies}`
+      : `its replica moves from node ${gone}, which is ${state}, to node ${to}`;
+  return { kind: 'move', range, voters: [...without(replicas, gone), to], why };
+}
+
+function leastMissed(plan: Plan, range: RangeView): NodeId | undefined {
+  const { replicas } = range.descriptor;
+  return bestOf(replicas, (id) => [
+    Number(plan.node(id)?.health === 'up'),
+    crowding(plan.nodes(without(replicas, id)), range.preference),
+    Number(id === range.leader),
+    -plan.burdenOf(id).weight,
+  ]);
+}

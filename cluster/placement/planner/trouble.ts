@@ -1,0 +1,61 @@
+/** What is amiss with the replicas of a range, and what will come of it, in words for people. Pure. */
+import type { NodeId } from '../../../src/base/ids.ts';
+import type { ReplicaSet } from '../../protocol/range-descriptor.ts';
+import type { NodeView } from './cluster-view.ts';
+import { hasRoom, isStaying } from './cluster-view.ts';
+
+type Nodes = ReadonlyMap<NodeId, NodeView>;
+
+/** Fewer nodes cannot lose one, however many replicas they have: that is not said of each range. */
+const NODES_MIN = 3;
+
+/** Undefined: a majority of its voters is up. */
+export function lostMajority(set: ReplicaSet, nodes: Nodes): string | undefined {
+  for (const voters of [set.replicas, set.outgoing]) {
+    const down = voters.filter((id) => nodes.get(id)?.health !== 'up');
+    if (down.length > 0 && down.length * 2 >= voters.length) {
+      return `no majority: ${named(down)} down`;
+    }
+  }
+  return undefined;
+}
+
+/** Fewer of its voters are up than it is to have, and could. */
+export function isShortOfCopies({ replicas }: ReplicaSet, copies: number, nodes: Nodes): boolean {
+  const up = replicas.filter((id) => nodes.get(id)?.health === 'up');
+  return up.length < Math.min(copies, nodes.size);
+}
+
+/** Undefined: nothing. */
+export function troubleOf(
+  { replicas }: ReplicaSet,
+  { copies, bytes }: { readonly copies: number; readonly bytes: number },
+  nodes: Nodes,
+): string | undefined {
+  const gone = replicas.find((id) => !isStaying(nodes.get(id)));
+  const count = `it has ${replicas.length} replicas, and is to have ${copies}`;
+  if (replicas.length > copies) return `${count}: it waits for its turn`;
+  if (gone !== undefined) {
+    const state = nodes.get(gone)?.isLeaving === true ? 'leaving' : 'dead';
+    return `node ${gone} is ${state}: ${prospectOf(replicas, bytes, nodes)}`;
+  }
+  if (replicas.length < copies && (nodes.size >= NODES_MIN || nodes.size > replicas.length)) {
+    return `${count}: ${prospectOf(replicas, bytes, nodes)}`;
+  }
+  const down = replicas.filter((id) => nodes.get(id)?.health === 'down');
+  return down.length === 0 ? undefined : `${named(down)} down, and waited for`;
+}
+
+function prospectOf(replicas: readonly NodeId[], bytes: number, nodes: Nodes): string {
+  const others = [...nodes.values()].filter((node) => {
+    return isStaying(node) && node.health === 'up' && !replicas.includes(node.id);
+  });
+  if (others.length === 0) return 'there is no other node to take a replica';
+  if (others.some((node) => hasRoom(node, bytes))) return 'it waits for its turn';
+  return `${named(others.map(({ id }) => id))} too short of disk space to take a replica`;
+}
+
+function named(ids: readonly NodeId[]): string {
+  const list = ids.toSorted((a, b) => a - b).join(', ');
+  return ids.length === 1 ? `node ${list} is` : `nodes ${list} are`;
+}

@@ -1,0 +1,90 @@
+/**
+ * What the controller remembers of each range from one survey to the next: when it last changed, failed or was in use.
+ * A new controller remembers nothing, and so waits before it does more than repair.
+ */
+import type { RangeId } from '../../src/base/ids.ts';
+import type { RangeView } from './planner/cluster-view.ts';
+import type { RangeFacts } from './range-facts.ts';
+import type { SurveyedRange } from './survey.ts';
+
+interface Entry {
+  last: SurveyedRange;
+  /** A new leader has none yet: those of the last one. */
+  facts: RangeFacts | undefined;
+  restsUntilMs: number;
+  warmMs: number;
+  seenMs: number;
+  failure: { readonly why: string; readonly untilMs: number; readonly count: number } | undefined;
+}
+
+/** A range is left alone for so long when it is first seen, and when its leader or its replicas have changed. */
+const FIRST_REST_MS = 8000;
+const REST_MS = 30_000;
+/** After a failure, twice as long for each further one. */
+const RETRY_MS = 2000;
+const RETRY_MAX_MS = 60_000;
+/** One that has had no leader for so long is new again. */
+const FORGOTTEN_MS = 60_000;
+/** Requests a second below which a range is cold. */
+const COLD_LOAD = 5;
+
+export class RangeHistory {
+  readonly #entries = new Map<RangeId, Entry>();
+  readonly #mergeAfterMs: number;
+
+  constructor(mergeAfterMs: number) {
+    this.#mergeAfterMs = mergeAfterMs;
+  }
+
+  /** With each range that has been surveyed. */
+  note(range: SurveyedRange, now: number): Pick<RangeView, 'facts' | 'rest' | 'isCold'> {
+    const entry = this.#entryOf(range, now);
+    const { descriptor, leader } = entry.last;
+    if (descriptor.generation !== range.descriptor.generation) entry.facts = undefined;
+    else if (leader !== range.leader || descriptor.edition !== range.descriptor.edition) {
+      entry.restsUntilMs = now + REST_MS;
+    }
+    entry.last = range;
+    entry.seenMs = now;
+    entry.facts = range.facts ?? entry.facts;
+    if ((entry.facts?.load ?? 0) >= COLD_LOAD) entry.warmMs = now;
+    const hasFailed = now < (entry.failure?.untilMs ?? 0);
+    const rest = now < entry.restsUntilMs ? 'new' : 'none';
+    const isCold = now - entry.warmMs >= this.#mergeAfterMs;
+    return { facts: entry.facts, rest: hasFailed ? 'failed' : rest, isCold };
+  }
+
+  /** A step has ended; `whyNot` undefined: it was done. */
+  noteEnd(id: RangeId, whyNot: string | undefined, now: number): void {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return;
+    const count = entry.failure?.count ?? 0;
+    const untilMs = now + Math.min(RETRY_MAX_MS, RETRY_MS * 2 ** count);
+    entry.failure = whyNot === undefined ? undefined : { why: whyNot, untilMs, count: count + 1 };
+    if (whyNot === undefined) entry.restsUntilMs = now + REST_MS;
+  }
+
+  /** Of ranges that wait for their next try. */
+  failures(now: number): (readonly [RangeId, string])[] {
+    return [...this.#entries].flatMap(([id, { failure }]) =>
+      failure !== undefined && now < failure.untilMs ? [[id, failure.why] as const] : [],
+    );
+  }
+
+  forgetUnseen(now: number): void {
+    for (const [id, { seenMs }] of this.#entries) {
+      if (now - seenMs > FORGOTTEN_MS) this.#entries.delete(id);
+    }
+  }
+
+  #entryOf(last: SurveyedRange, now: number): Entry {
+    const { rangeId } = last.descriptor;
+    let entry = this.#entries.get(rangeId);
+    if (entry === undefined) {
+      const times = { restsUntilMs: now + FIRST_REST_MS, warmMs: now, seenMs: now };
+      entry = { last, facts: undefined, failure: undefined, ...times };
+      this.#entries.set(rangeId, entry);
+    }
+    return entry;
+  }
+}

@@ -1,0 +1,52 @@
+/** How large a span is: by this node's own store where it has all of it, else by the leaders of its ranges. */
+import type { NodeId } from '../../src/base/ids.ts';
+import type { Span } from '../../src/base/span.ts';
+import { intersectSpans } from '../../src/base/span.ts';
+import type { KvClient } from '../../src/kv/kv-client.ts';
+import { KvError } from '../../src/kv/kv-errors.ts';
+import type { Store } from '../store/store.ts';
+import type { CallPorts, NodeCall } from './node-calls.ts';
+import { nodeCall } from './node-calls.ts';
+
+export interface SizePorts extends CallPorts {
+  readonly store: Store;
+  readonly kv: Pick<KvClient, 'listRanges'>;
+  readonly signal: AbortSignal;
+}
+
+export class SpanSizes {
+  readonly #ports: SizePorts;
+  readonly #ask: NodeCall<Span, number>;
+
+  constructor(ports: SizePorts) {
+    this.#ports = ports;
+    this.#ask = nodeCall(ports, 'placement.size', (span: Span) => ports.store.sizeOf(span));
+  }
+
+  async sizeOf(span: Span): Promise<number> {
+    const { store, kv, signal } = this.#ports;
+    if (this.#isHere(span)) return store.sizeOf(span);
+    let bytes = 0;
+    for (const range of await kv.listRanges(span, signal)) {
+      const part = intersectSpans(range, span) ?? span;
+      const isWhole = part.start === range.start && part.end === range.end;
+      bytes += isWhole ? range.sizeBytes : await this.#sizeAt(range.leader, part);
+    }
+    return bytes;
+  }
+
+  #isHere({ start, end }: Span): boolean {
+    for (let at = start; at < end;) {
+      const group = this.#ports.store.groupAt(at);
+      if (group?.hasData !== true) return false;
+      at = group.state.descriptor.end;
+    }
+    return true;
+  }
+
+  async #sizeAt(leader: NodeId | undefined, part: Span): Promise<number> {
+    const bytes = leader === undefined ? undefined : await this.#ask(leader, part);
+    if (bytes === undefined) throw new KvError('unavailable', 'a range does not tell its size');
+    return bytes;
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * `WITH (replicas = 5)` of a table: it is kept in the descriptor as other parameters are, and, for the cluster, which
+ * reads no descriptors, in one row for all tables.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import { TABLE_COPIES_KEY, decodeCopies, encodeCopies } from '../../src/kv/table-copies.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { isPartitioned } from '../catalog/family-tree.ts';
+import { mustBeInRanges } from '../catalog/temporary/kept-apart.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+function copiesOf(table: TableDescriptor | undefined): number | undefined {
+  const text = table?.parameters?.['replicas'];
+  return text === undefined ? undefined : Number(text);
+}
+
+/** A table is written; `before` undefined: it is new. */
+export function* changeCopies(
+  editor: SchemaEditor,
+  before: TableDescriptor | undefined,
+  table: TableDescriptor,
+): Steps<void> {
+  if (copiesOf(table) !== undefined && isPartitioned(table)) {
+    throw notSupported('a partitioned table has no rows to replicate', 'Say it of each partition.');
+  }
+  if (copiesOf(before) === copiesOf(table)) return;
+  mustBeInRanges(table);
+  if (!(yield* editor.rights()).isSuperuser) {
+    const message = 'must be superuser to set the number of replicas';
+    throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
+  }
+  yield* writeCopies(editor, table.id, copiesOf(table));
+}
+
+/** Of a table that is dropped. */
+export function* forgetCopies(editor: SchemaEditor, table: TableDescriptor): Steps<void> {
+  if (copiesOf(table) !== undefined) yield* writeCopies(editor, table.id, undefined);
+}
+
+/** Of a table that is copied with its database. */
+export function* inheritCopies(
+  editor: SchemaEditor,
+  template: TableDescriptor,
+  tableId: number,
+): Steps<void> {
+  if (copiesOf(template) !== undefined) yield* writeCopies(editor, tableId, copiesOf(template));
+}
+
+function* writeCopies(
+  { ports: { txn, lock } }: SchemaEditor,
+  tableId: number,
+  count: number | undefined,
+): Steps<void> {
+  const [row] = yield* wait(txn.lock([TABLE_COPIES_KEY], undefined, lock));
+  const copies = new Map(decodeCopies(row?.value));
+  if (count === undefined) copies.delete(tableId);
+  else copies.set(tableId, count);
+  yield* wait(txn.put(TABLE_COPIES_KEY, encodeCopies(copies), undefined));
+}

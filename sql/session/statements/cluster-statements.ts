@@ -1,0 +1,46 @@
+/**
+ * What SQL says of the cluster as a whole: SHOW NODES, ALTER NODE, ALTER CLUSTER. A change is written down at once, and
+ * no part of the session's transaction; the cluster follows it in its own time.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { AlterCluster, AlterNode } from '../../parser/ast-schema.ts';
+import { clusterCopiesOf } from '../../schema/storage-parameters.ts';
+import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
+import type { ResultColumn, ResultSink } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+
+export const NODE_COLUMNS: readonly ResultColumn[] = [
+  { name: 'node_id', type: INT4, tableId: 0, columnNumber: 0 },
+  { name: 'locality', type: TEXT, tableId: 0, columnNumber: 0 },
+  { name: 'is_up', type: BOOL, tableId: 0, columnNumber: 0 },
+  { name: 'address', type: TEXT, tableId: 0, columnNumber: 0 },
+  { name: 'state', type: TEXT, tableId: 0, columnNumber: 0 },
+  { name: 'replicas', type: INT4, tableId: 0, columnNumber: 0 },
+  { name: 'leaders', type: INT4, tableId: 0, columnNumber: 0 },
+];
+
+export function* showNodes(ctx: SessionContext, sink: ResultSink): Steps<string> {
+  const nodes = yield* wait(ctx.shared.kv.cluster.showNodes());
+  sink.columns(NODE_COLUMNS);
+  for (const { nodeId, locality, isUp, address, state, replicas, leaders } of nodes) {
+    yield* wait(sink.row([nodeId, locality ?? null, isUp, address, state, replicas, leaders]));
+  }
+  return 'SHOW';
+}
+
+export function* alterCluster(
+  ctx: SessionContext,
+  statement: AlterNode | AlterCluster,
+): Steps<string> {
+  const { roster } = ctx.shared.kv.cluster;
+  if (statement.kind === 'alter cluster') {
+    yield* wait(roster.setCopies(clusterCopiesOf(statement.parameters)));
+    return 'ALTER CLUSTER';
+  }
+  const { nodeId, isLeaving, isReplaced } = statement;
+  yield* wait(
+    isLeaving ? roster.decommission(nodeId, { isReplaced }) : roster.recommission(nodeId),
+  );
+  return 'ALTER NODE';
+}

@@ -1,0 +1,96 @@
+/** Where and when a range is split. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { KeySamples } from '../../../cluster/placement/key-samples.ts';
+import type { Contents, Traffic } from '../../../cluster/placement/split-choice.ts';
+import { cutBefore, evenCuts } from '../../../cluster/placement/split-choice.ts';
+import { SplitWatch } from '../../../cluster/placement/split-watch.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../src/base/span.ts';
+import { ROW_END, indexPrefix } from '../../../src/kv/keyspace.ts';
+
+const ALL = { start: KEY_MIN, end: KEY_MAX };
+const LIMITS = { rangeBytes: 1000, busyRequests: 1000 };
+const MINUTE = 60_000;
+
+const row = (n: number, table = 7): Key =>
+  key(indexPrefix(table, 1) + String(n).padStart(6, '0') + ROW_END);
+const numberOf = (cut: Key): number => Number(cut.slice(-6));
+const scattered = (i: number): number => (i * 7919) % 1000;
+
+/** Of so many rows of a byte each. */
+function contentsOf(rows: number, isShared = false): Contents {
+  const cuts = Array.from({ length: rows }, (_, n) => ({
+    at: must(cutBefore(row(n), ALL)),
+    bytesBefore: n,
+  }));
+  return { bytes: rows, cuts, isShared };
+}
+
+function commitsOf(keysOf: (i: number) => Key[], from = 0): Traffic {
+  const samples = new KeySamples();
+  for (let i = from; i < from + 10_000; i++) if (samples.isDue()) samples.note(keysOf(i));
+  return { reads: { count: 0, touches: [] }, commits: samples.take() };
+}
+
+/** After so many busy periods. */
+function watched(periods: number, keysOf: (i: number) => Key[]): SplitWatch {
+  const watch = new SplitWatch(ALL, LIMITS);
+  for (let i = 0; i < periods; i++) watch.noteTraffic(commitsOf(keysOf, i * 10_000), 2000, 0);
+  return watch;
+}
+
+describe('a large range', () => {
+  it('is cut into even parts below the size', () => {
+    const property = fc.property(fc.integer({ min: 1001, max: 6000 }), (rows) => {
+      const ends = [...evenCuts(contentsOf(rows), 1000).map(numberOf), rows];
+      const sizes = ends.map((end, i) => end - (ends[i - 1] ?? 0));
+      expect(Math.max(...sizes)).toBeLessThanOrEqual(751);
+      expect(Math.max(...sizes) - Math.min(...sizes)).toBeLessThanOrEqual(1);
+    });
+    fc.assert(property, { seed: 27, numRuns: 10 });
+    expect(evenCuts(contentsOf(1000), 1000)).toEqual([]);
+  });
+
+  it('is cut before rows of tables only', () => {
+    expect(cutBefore(row(5), ALL)).toBe(row(5).slice(0, -1));
+    expect(cutBefore(key(`\x02name${ROW_END}`), ALL)).toBeUndefined();
+    expect(cutBefore(row(5), { start: key(row(5).slice(0, -1)), end: KEY_MAX })).toBeUndefined();
+  });
+
+  it('stays whole for its transactions, up to four times the size', () => {
+    const watch = watched(1, (i) => [row(scattered(i)), row(1, 8)]);
+    watch.noteContents(contentsOf(3000), 3000, 0);
+    expect(watch.cutsBySize(20 * MINUTE)).toEqual([]);
+    expect(watch.whyWhole).toContain('two-phase');
+    watch.noteContents(contentsOf(4001), 4001, 0);
+    expect(watch.cutsBySize(0)).toHaveLength(5);
+  });
+
+  it('is watched for a while if tables share it', () => {
+    const watch = new SplitWatch(ALL, LIMITS);
+    watch.noteContents(contentsOf(1200, true), 1200, 0);
+    expect(watch.cutsBySize(MINUTE)).toEqual([]);
+    expect(watch.cutsBySize(10 * MINUTE).map(numberOf)).toEqual([600]);
+  });
+});
+
+describe('a busy range', () => {
+  const spread = (i: number): Key[] => [row(scattered(i))];
+
+  it('is halved when the load has lasted, and a half has somewhere to go', () => {
+    expect(numberOf(must(watched(4, spread).cutByLoad(() => true)))).toBeCloseTo(500, -2.3);
+    expect(watched(3, spread).cutByLoad(() => true)).toBeUndefined();
+    expect(watched(4, spread).cutByLoad(() => false)).toBeUndefined();
+  });
+
+  it.each<[string, (i: number) => Key[]]>([
+    ['one hot row', (i) => [row(i % 11 === 0 ? scattered(i) : 500)]],
+    ['rows that are added at the end', (i) => [row(i)]],
+    ['transactions over two tables', (i) => [row(scattered(i)), row(i, 8)]],
+    ['transfers between any two rows', (i) => [row(scattered(i)), row(scattered(i * i))]],
+  ])('is not split for %s', (_, keysOf) => {
+    expect(watched(10, keysOf).cutByLoad(() => true)).toBeUndefined();
+  });
+});

@@ -1,0 +1,110 @@
+/** Ranges are split, merged and moved without a command. */
+import { expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import type { NodeSettings } from '../../src/node/config.ts';
+import { SimClient } from '../../src/sim/client.ts';
+import { EmbeddedCluster } from '../../src/sim/cluster.ts';
+import { SimWorld } from '../../src/sim/world.ts';
+
+type Rows = (string | null)[][];
+
+interface Setting {
+  readonly world: SimWorld;
+  readonly cluster: EmbeddedCluster;
+  readonly query: (text: string, node?: number) => Promise<Rows>;
+  /** Some columns of each row of a SHOW, after a while. */
+  readonly shown: (what: string, columns: readonly number[], afterMs?: number) => Promise<string[]>;
+}
+
+const [START, LEADER, VOTERS, WHY] = [1, 3, 4, 8];
+const [STATE, REPLICAS] = [4, 5];
+const RANGES = 'RANGES FROM TABLE t';
+
+async function start(settings: Partial<NodeSettings>): Promise<Setting> {
+  const world = new SimWorld(1);
+  const cluster = new EmbeddedCluster(world, { size: 3, settings });
+  await cluster.start();
+  const query: Setting['query'] = async (text, node = cluster.alive()[0]?.id ?? 1) => {
+    const client = await world.settle(SimClient.connect(world, cluster, node));
+    return world.settle(client.query(text));
+  };
+  const shown: Setting['shown'] = async (what, columns, afterMs = 0) => {
+    await world.run(afterMs);
+    const rows = await query(`SHOW ${what}`);
+    return rows.map((row) => columns.map((i) => row[i] ?? '-').join(' '));
+  };
+  await query('CREATE TABLE t (id int PRIMARY KEY, filler text)');
+  await query("INSERT INTO t SELECT i, repeat('x', 2000) FROM generate_series(1, 300) i");
+  return { world, cluster, query, shown };
+}
+
+it('a large table is cut into even parts, which are merged when it is small', async () => {
+  const settings = { rangeBytes: 220_000, mergeAfterMs: 20_000, historyMs: 0, retentionMs: 5000 };
+  const { cluster, query, shown } = await start(settings);
+  const starts = (await shown(RANGES, [START], 11_000)).slice(1);
+  const ends = [...starts.map((text) => Number(text.slice(1, -1))), 301];
+  expect(ends).toHaveLength(4);
+  for (const [i, end] of ends.entries()) expect(end).toBeCloseTo(75 * (i + 1), -1);
+  expect(await query('SELECT count(*) FROM t')).toEqual([['300']]);
+  await query(`ALTER TABLE t SPLIT AT VALUES ${starts[1]}`);
+  await query('DELETE FROM t WHERE id % 100 <> 0');
+  for (let i = 0; i < 2; i++) {
+    await shown(RANGES, [], 10_000);
+    for (const { node } of cluster.machines) void node?.store.checkpoint();
+  }
+  expect(await shown(RANGES, [START], 40_000)).toEqual(['<min>', starts[1]]);
+  expect(await query('SELECT id FROM t')).toEqual([['100'], ['200'], ['300']]);
+  expect(cluster.fatal).toEqual([]);
+});
+
+it('a busy range is halved, and the halves have two leaders', async () => {
+  const { world, cluster, shown } = await start({ busyRequests: 20 });
+  const read = async (node: number): Promise<void> => {
+    const client = await SimClient.connect(world, cluster, node);
+    for (let i = 0; i < 450; i++) {
+      await client.query(`SELECT id FROM t WHERE id = ${world.random.int(1, 100)}`);
+      await new Promise<void>((resolve) => world.after(100, resolve));
+    }
+  };
+  await world.settle(Promise.all([1, 2, 3].map(read)));
+  const [, cut, ...others] = await shown(RANGES, [START]);
+  expect([Math.abs(Number(cut?.slice(1, -1)) - 50) < 15, others]).toEqual([true, []]);
+  expect(new Set(await shown(RANGES, [LEADER])).size).toBe(2);
+});
+
+it('replicas follow the nodes that come, die and leave', async () => {
+  const { world, cluster, query, shown } = await start({ deadAfterMs: 10_000 });
+  await query('ALTER TABLE t SPLIT AT VALUES (75), (150), (225)');
+  await expect(query('ALTER NODE 3 DECOMMISSION')).rejects.toMatchObject({ sqlState: '55000' });
+  cluster.crash(3);
+  expect(await shown(RANGES, [WHY], 5000)).toContain('node 3 is down, and waited for');
+  expect(await shown(RANGES, [WHY], 10_000)).toContain(
+    'node 3 is dead: there is no other node to take a replica',
+  );
+  expect(must(cluster.at(1).node).status().ranges).toHaveLength(4);
+  await cluster.join();
+  const healed = ['active 4', 'active 4', 'dead 0', 'active 4'];
+  expect(await shown('NODES', [STATE, REPLICAS], 10_000)).toEqual(healed);
+  await query('ALTER NODE 3 DECOMMISSION');
+  await cluster.join();
+  const balanced = ['1 3', '2 3', '4 3', '5 3'];
+  expect(await shown('NODES', [0, REPLICAS], 40_000)).toEqual(balanced);
+  for (const node of [1, 2, 4, 5]) {
+    const [[size] = []] = await query("SELECT pg_table_size('t')", node);
+    expect(Number(size)).toBeGreaterThan(590_000);
+  }
+  await query('ALTER TABLE t SET (replicas = 5)');
+  const voters = await shown('RANGES', [VOTERS], 15_000);
+  expect(voters.map((each) => each.split(',').length)).toEqual([4, 4, 4, 4, 4, 3]);
+  await query('ALTER TABLE t RESET (replicas)');
+  await query('ALTER NODE 1 DECOMMISSION');
+  await world.run(20_000);
+  expect((await query('SHOW NODES', 2)).map((row) => row[REPLICAS])).toEqual(['6', '6', '6']);
+  expect(await query('SELECT count(*) FROM t', 5)).toEqual([['300']]);
+  const client = await world.settle(SimClient.connect(world, cluster, 2));
+  for (const id of [4, 5]) cluster.crash(id);
+  await world.run(3000);
+  const stuck = await world.settle(client.query('SHOW RANGES'));
+  expect(stuck.map((row) => row[WHY])).toEqual(Array(6).fill('no majority: nodes 4, 5 are down'));
+  expect(cluster.fatal).toEqual([]);
+});
