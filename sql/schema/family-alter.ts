@@ -9,7 +9,8 @@ import type { AlterTable, AlterTableAction, ColumnConstraint } from '../parser/a
 import { parseExpression } from '../parser/parse.ts';
 import { sameType } from '../types/sql-type.ts';
 import { inOrder } from './alter-order.ts';
-import { alterTable, alterWith, applyAction } from './alter-table.ts';
+import { alterTable, applyAction } from './alter-table.ts';
+import { alterWith } from './alteration.ts';
 import { attachIndex, changeRelatives } from './family-attach.ts';
 import {
   changeTable,

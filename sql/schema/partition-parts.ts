@@ -9,7 +9,7 @@ import type {
   TableDescriptor,
 } from '../catalog/descriptors.ts';
 import { columnIdIn } from '../catalog/family-tree.ts';
-import type { Alteration } from './alter-table.ts';
+import type { Alteration } from './alteration.ts';
 import { applyAction } from './alter-table.ts';
 import { copyIndex } from './copy-table.ts';
 import type { Reference } from './foreign-keys.ts';

@@ -93,6 +93,22 @@ describe('an index of a large table', () => {
     expect(counts).toBe(await run('SELECT count(*), sum(n + 0) FROM t WHERE n + 0 >= 0'));
   });
 
+  it('that is inverted has the entries of all keys of all rows', async () => {
+    const keys = 'ARRAY[n, -1 - u % 3]';
+    const probes = new Set<Probe>();
+    const { failures } = await withProbes(probes, () =>
+      writing(client.run(`CREATE INDEX t_keys ON t USING gin ((${keys}))`)),
+    );
+    expect(probes).toContain('index: an entry was left to its writer');
+    expect(failures).toEqual([]);
+    for (const wanted of ['ARRAY(SELECT generate_series(0, 110))', "'{-1,-2,-3}'"]) {
+      const found = `SELECT count(*), sum(id) FROM t WHERE ${keys} && ${wanted}`;
+      expect(await run(`EXPLAIN ${found}`)).toContain('t_keys');
+      expect(await run(found)).toBe(await run('SELECT count(*), sum(id) FROM t'));
+    }
+    await run('DROP INDEX t_keys');
+  });
+
   it('that is unique refuses what is there twice, and leaves nothing behind', async () => {
     await run(`UPDATE t SET u = 1 WHERE id = ${ROWS}`);
     expect(await run('CREATE UNIQUE INDEX t_u ON t (u)')).toBe('23505');

@@ -1,0 +1,292 @@
+/** What ALTER TABLE does to columns: ADD, DROP, NOT NULL and TYPE. */
+import type { Steps } from '../../src/base/steps.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { TableConstraint } from '../parser/ast-schema.ts';
+import { parseExpression } from '../parser/parse.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName } from '../types/sql-type.ts';
+import { refuseDefault, setIdentityType } from './alter-identity.ts';
+import { addColumn, collatedType } from './create-table.ts';
+import { setDefault } from './column-defaults.ts';
+import { dropDependents } from './dependents.ts';
+import type {
+  ColumnDescriptor,
+  SequenceDescriptor,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
+import { referenceAsDependent, referencesTo, replaceInForeignKeys } from './foreign-keys.ts';
+import { ownPoliciesNaming, policiesNaming, policyAsDependent, withoutPolicy } from './policies.ts';
+import { mustUseType } from './roles/type-usage.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { defaultOf, usersOf } from './sequence-uses.ts';
+import { needsColumn } from '../catalog/index-parts.ts';
+import { isOnlyWidened } from './stored-form.ts';
+import { resolveTypeName, writtenType } from '../catalog/type-names.ts';
+import { readersAsDependents, viewsOf } from './view-changes.ts';
+import { alsoHolding, defaultSqlOf } from '../catalog/held-types.ts';
+import { hasDomains } from '../types/made-types.ts';
+import { generatedFrom } from '../catalog/generated.ts';
+import { checkGenerated, mustLetConvert } from './generated-columns.ts';
+import { descendantsOf } from './family-links.ts';
+import { kindOf } from '../catalog/table-kinds.ts';
+import {
+  keptTriggers,
+  otherTriggers,
+  shownTrigger,
+  triggersNaming,
+} from './triggers/stored-triggers.ts';
+import { typesNamedIn } from './named-types.ts';
+import type { Action, Alteration } from './alteration.ts';
+import { verifyLater } from './alteration.ts';
+import { addConstraintAction } from './alter-constraints.ts';
+
+export function* addColumnAction(
+  alteration: Alteration,
+  action: Action<'add column'>,
+): Steps<boolean> {
+  const { editor, before, builder } = alteration;
+  const { name } = action.column;
+  if (action.ifNotExists && builder.columns.some((c) => c.name === name && !c.isHidden)) {
+    const relation = `column "${name}" of relation "${before.name}"`;
+    editor.ports.notice('42701', `${relation} already exists, skipping`);
+    return false;
+  }
+  const constraints: TableConstraint[] = [];
+  const { schema } = before;
+  const column = yield* addColumn(editor, builder, {
+    schema,
+    definition: action.column,
+    constraints,
+  });
+  yield* checkGenerated(editor, builder, action.column);
+  yield* fillNewColumn(alteration, column);
+  for (const constraint of constraints) yield* addConstraintAction(alteration, constraint);
+  return true;
+}
+
+/** A constant default is remembered in the catalog; what differs from row to row is written to each. */
+function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps<void> {
+  const { editor, before, builder } = alteration;
+  const { rows, expressions } = editor.ports;
+  if (column.generatedSql !== undefined) {
+    // It gets its value when the row is complete.
+    (alteration.rewrite ??= new Map()).set(column.id, () => null);
+    return;
+  }
+  const { type, defaultTypes } = column;
+  const defaultSql = defaultSqlOf(column);
+  if (hasDomains(type) && (yield* rows.isEmpty(before))) return;
+  if (defaultSql === undefined) expressions.valueCheck(type)(null);
+  const constant =
+    defaultSql === undefined ? null : expressions.constantOf(defaultSql, type, defaultTypes);
+  if (defaultSql !== undefined && constant !== null) {
+    if (constant !== undefined) {
+      builder.replaceColumn({ ...column, missing: constant });
+      return;
+    }
+    if (yield* rows.isEmpty(before)) return;
+    alteration.rewrite ??= new Map();
+    alteration.rewrite.set(column.id, expressions.valueOf(defaultSql, type, defaultTypes));
+  } else if (column.isNotNull && !(yield* rows.isEmpty(before))) {
+    throw new SqlError(
+      SQLSTATE.NOT_NULL_VIOLATION,
+      `column "${column.name}" of relation "${before.name}" contains null values`,
+      { table: before.name, column: column.name },
+    );
+  }
+}
+
+export function* dropColumn(alteration: Alteration, action: Action<'drop column'>): Steps<boolean> {
+  const { editor, before, builder } = alteration;
+  const { name } = action.column;
+  const column = builder.columns.find((other) => other.name === name && !other.isHidden);
+  if (column === undefined && action.ifExists) {
+    const relation = `column "${name}" of relation "${before.name}"`;
+    editor.ports.notice('00000', `${relation} does not exist, skipping`);
+    return false;
+  }
+  const dropped = column ?? builder.mustColumn(name);
+  const { id } = dropped;
+  const sequences = yield* editor.sequencesOf([dropped]);
+  yield* dropUsers(alteration, dropped, sequences, action.cascade);
+  builder.foreignKeys = builder.foreignKeys.filter((key) => !key.columnIds.includes(id));
+  if (needsColumn(builder.primary, dropped)) {
+    builder.dropPrimaryKey();
+    yield* editor.ports.catalog.removeName(before.schema, before.primary.name);
+  }
+  for (const index of builder.indexes) {
+    if (!needsColumn(index, dropped)) continue;
+    builder.indexes = builder.indexes.filter((other) => other !== index);
+    yield* editor.ports.catalog.removeName(before.schema, index.name);
+  }
+  const { expressions } = editor.ports;
+  builder.checks = builder.checks.filter(
+    (check) => !expressions.columnsOf(parseExpression(check.sql)).includes(name),
+  );
+  builder.columns = builder.columns.filter((other) => other.id !== id);
+  builder.replaceInGroups(id, undefined);
+  for (const sequence of sequences) yield* editor.dropSequence(sequence);
+  return true;
+}
+
+/** Defaults of other columns that take numbers of the sequences of a column that goes. */
+function* dropUsers(
+  alteration: Alteration,
+  column: ColumnDescriptor,
+  sequences: readonly SequenceDescriptor[],
+  cascade: boolean,
+): Steps<void> {
+  const { editor, before, builder } = alteration;
+  const target = `column ${column.name} of table ${editor.shown(before)}`;
+  const dependents = yield* readersAsDependents(editor, before, target, new Set(), column.id);
+  for (const { name } of generatedFrom(builder.columns, column)) {
+    const drop = function* (): Steps<void> {
+      const named = { column: { name, position: 0 }, position: 0 };
+      yield* dropColumn(alteration, { kind: 'drop column', ...named, ifExists: true, cascade });
+    };
+    dependents.push({ what: `column ${name} of table ${editor.shown(before)}`, on: target, drop });
+  }
+  for (const trigger of triggersNaming(builder, column.name)) {
+    const drop = function* (): Steps<void> {
+      builder.triggers = keptTriggers(otherTriggers(builder, trigger));
+    };
+    if (trigger.parentOid !== undefined) yield* drop();
+    else dependents.push({ what: shownTrigger(editor, before, trigger), on: target, drop });
+  }
+  for (const place of ownPoliciesNaming(before, column.id)) {
+    // This table is written at the end.
+    const drop = function* (): Steps<void> {
+      builder.rowSecurity = withoutPolicy(builder.rowSecurity, place.policy);
+    };
+    dependents.push({ ...policyAsDependent(editor, place, target), drop });
+  }
+  for (const sequence of sequences) {
+    for (const user of yield* usersOf(editor, sequence)) {
+      const isHere = user.table.id === before.id;
+      if (isHere && user.column.id === column.id) continue;
+      // In tables below it goes too.
+      const isHeir = user.column.isInherited === true && user.column.name === column.name;
+      if (isHeir && (yield* descendantsOf(editor, before)).some(({ id }) => id === user.table.id))
+        continue;
+      const dependent = defaultOf(editor, user, sequence);
+      // This table is written at the end.
+      const drop = function* (): Steps<void> {
+        const now = builder.mustColumn(user.column.name);
+        yield* setDefault(editor, builder, now, undefined);
+      };
+      dependents.push(isHere ? { ...dependent, drop } : dependent);
+    }
+  }
+  for (const reference of yield* referencesTo(editor, builder.finish())) {
+    const { from, key } = reference;
+    const goesToo = from.id === before.id && key.columnIds.includes(column.id);
+    if (goesToo || !key.referencedColumnIds.includes(column.id)) continue;
+    dependents.push(referenceAsDependent(editor, reference, target, builder));
+  }
+  yield* dropDependents(editor, target, dependents, cascade);
+}
+
+export function setNotNull(alteration: Alteration, action: Action<'set not null'>): boolean {
+  const { builder, before, editor } = alteration;
+  const column = builder.mustColumn(action.column.name);
+  if (column.isNotNull === action.notNull) return false;
+  if (column.identity !== undefined && !action.notNull) refuseDefault(before, column, false);
+  const primary = builder.indexes.find((index) => index.isPrimaryKey) ?? builder.primary;
+  const isKey = primary.columns.some((key) => key.columnId === column.id);
+  if (isKey && !action.notNull) {
+    throw new SqlError(
+      SQLSTATE.INVALID_TABLE_DEFINITION,
+      `column "${column.name}" is in a primary key`,
+    );
+  }
+  builder.replaceColumn({ ...column, isNotNull: action.notNull });
+  if (action.notNull) {
+    alteration.verify.push(() => editor.ports.rows.verifyNotNull(builder.finish(), column));
+  }
+  return true;
+}
+
+/**
+ * Rows and indexes stay where every value keeps its form. Else the converted column is a new one with the old name and
+ * place, so that no row holds two meanings of one id.
+ */
+export function* setType(alteration: Alteration, action: Action<'set type'>): Steps<void> {
+  const { builder, before, editor } = alteration;
+  const column = builder.mustColumn(action.column.name);
+  const named = resolveTypeName(action.type, yield* editor.typesFor(action.type));
+  const type = yield* collatedType(editor, named, action.collation);
+  yield* mustUseType(editor, type);
+  yield* refuseUsed(editor, before, column);
+  mustLetConvert(builder, column, action.using !== undefined);
+  const inUsing = action.using && (yield* typesNamedIn(editor, action.using, before.columns));
+  const convert = editor.ports.expressions.conversion(
+    alsoHolding(before, inUsing),
+    column,
+    type,
+    action.using,
+  );
+  if (column.identity !== undefined) yield* setIdentityType(editor, column, type);
+  else if (column.defaultSql !== undefined) checkDefaultType(editor, column, type);
+  if (action.using === undefined && isOnlyWidened(column.type, type)) {
+    builder.replaceColumn({ ...column, type });
+    return;
+  }
+  const { id } = builder.addColumn({ name: `${column.name}\0`, type });
+  const changed = { ...column, id, type, missing: null };
+  builder.columns = builder.columns
+    .filter((other) => other.id !== id)
+    .map((other) => (other.id === column.id ? changed : other));
+  builder.replaceInIndexes(column, id);
+  builder.replaceInGroups(column.id, id);
+  const references = yield* replaceInForeignKeys(editor, builder, column.id, id);
+  for (const reference of references) verifyLater(alteration, reference);
+  for (const sequence of yield* editor.sequencesOf([column])) {
+    yield* editor.changeSequence(sequence, { ownedBy: { tableId: before.id, columnId: id } });
+  }
+  alteration.rewrite ??= new Map();
+  alteration.rewrite.set(id, convert);
+}
+
+function* refuseUsed(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  column: ColumnDescriptor,
+): Steps<void> {
+  const [policy] = [
+    ...ownPoliciesNaming(table, column.id),
+    ...(yield* policiesNaming(editor, table.id, column.id)),
+  ];
+  if (policy !== undefined) {
+    const place = `policy ${policy.policy.name} on table ${editor.shown(policy.table)}`;
+    throw notSupported('cannot alter type of a column used in a policy definition').with({
+      detail: `${place} depends on column "${column.name}"`,
+    });
+  }
+  const [trigger] = triggersNaming(table, column.name);
+  if (trigger !== undefined) {
+    throw notSupported('cannot alter type of a column used in a trigger definition').with({
+      detail: `${shownTrigger(editor, table, trigger)} depends on column "${column.name}"`,
+    });
+  }
+  const [view] = yield* viewsOf(editor, table.id, column.id);
+  if (view === undefined) return;
+  throw notSupported('cannot alter type of a column used by a view or rule').with({
+    detail: `rule _RETURN on ${kindOf(view)} ${editor.shown(view)} depends on column "${column.name}"`,
+  });
+}
+
+/** The default is converted like a value that is assigned: of its old type. */
+function checkDefaultType(editor: SchemaEditor, column: ColumnDescriptor, type: SqlType): void {
+  const typed = `(${column.defaultSql ?? 'NULL'})::${writtenType(column.type)}`;
+  try {
+    const named = [column.type, ...(column.defaultTypes ?? [])];
+    editor.ports.expressions.defaultSql(parseExpression(typed), column.name, type, named);
+  } catch (error) {
+    if (!(error instanceof SqlError) || error.sqlState !== SQLSTATE.DATATYPE_MISMATCH) throw error;
+    throw new SqlError(
+      SQLSTATE.DATATYPE_MISMATCH,
+      `default for column "${column.name}" cannot be cast automatically to type ${displayName(type)}`,
+    );
+  }
+}

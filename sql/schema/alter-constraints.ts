@@ -1,0 +1,148 @@
+/** What ALTER TABLE does to constraints: ADD, DROP, ALTER and VALIDATE. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { TableConstraint } from '../parser/ast-schema.ts';
+import { addConstraint } from './create-table.ts';
+import type { Dependent } from './dependents.ts';
+import { dropDependents } from './dependents.ts';
+import { referencedIndex } from '../catalog/descriptors.ts';
+import { referenceAsDependent, referencesTo, timingOf } from './foreign-keys.ts';
+import { takeOverIndex } from './index-options.ts';
+import { keptTriggers, otherTriggers } from './triggers/stored-triggers.ts';
+import type { Action, Alteration } from './alteration.ts';
+import { verifyLater } from './alteration.ts';
+
+export function* addConstraintAction(
+  alteration: Alteration,
+  constraint: TableConstraint,
+): Steps<void> {
+  const { editor, before, builder } = alteration;
+  if (constraint.kind === 'unique' && constraint.usingIndex !== undefined) {
+    const instead = yield* takeOverIndex(editor, builder, constraint, constraint.usingIndex);
+    if (instead !== undefined) yield* addConstraintAction(alteration, instead);
+    return;
+  }
+  const { rows } = editor.ports;
+  const checkCount = builder.checks.length;
+  const keyCount = builder.foreignKeys.length;
+  const hadPrimaryKey = builder.hasPrimaryKey;
+  const index = yield* addConstraint(editor, builder, {
+    schema: before.schema,
+    constraint,
+    isEmpty: false,
+  });
+  const entry = { kind: 'index' as const, id: before.id };
+  if (index !== undefined) {
+    alteration.newIndexes.push(index);
+    yield* editor.takeName(before.schema, index.name, entry);
+  }
+  for (const { columnId } of index?.isPrimaryKey === true ? index.columns : []) {
+    const column = must(builder.columns.find(({ id }) => id === columnId));
+    alteration.verify.push(() => rows.verifyNotNull(builder.finish(), column));
+  }
+  if (builder.hasPrimaryKey && !hadPrimaryKey) {
+    yield* editor.takeName(before.schema, builder.primary.name, entry);
+    alteration.rewrite ??= new Map();
+  }
+  const isValid = constraint.kind === 'check' && constraint.notValid;
+  for (const check of isValid ? [] : builder.checks.slice(checkCount)) {
+    alteration.verify.push(() => rows.verifyCheck(builder.finish(), check));
+  }
+  for (const key of builder.foreignKeys.slice(keyCount)) {
+    if (key.isNotValidated !== true) verifyLater(alteration, { from: before, key });
+  }
+}
+
+export function* dropConstraint(
+  alteration: Alteration,
+  action: Action<'drop constraint'>,
+): Steps<boolean> {
+  const { editor, before, builder } = alteration;
+  const { name } = action.name;
+  const { catalog } = editor.ports;
+  if (builder.checks.some((check) => check.name === name)) {
+    builder.checks = builder.checks.filter((check) => check.name !== name);
+    return true;
+  }
+  if (builder.foreignKeys.some((key) => key.name === name)) {
+    builder.foreignKeys = builder.foreignKeys.filter((key) => key.name !== name);
+    return true;
+  }
+  const trigger = builder.triggers?.find((each) => each.name === name && each.constraint);
+  if (trigger !== undefined) {
+    builder.triggers = keptTriggers(otherTriggers(builder, trigger));
+    return true;
+  }
+  yield* dropReferences(alteration, action);
+  const index = builder.indexes.find((other) => other.name === name && other.isConstraint);
+  if (index !== undefined) {
+    builder.indexes = builder.indexes.filter((other) => other !== index);
+    yield* catalog.removeName(before.schema, name);
+    return true;
+  }
+  if (builder.hasPrimaryKey && builder.primary.name === name) {
+    builder.dropPrimaryKey();
+    yield* catalog.removeName(before.schema, name);
+    alteration.rewrite ??= new Map();
+    return true;
+  }
+  const message = `constraint "${name}" of relation "${before.name}" does not exist`;
+  if (!action.ifExists) throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+  editor.ports.notice('00000', `${message}, skipping`);
+  return false;
+}
+
+/** Foreign keys that need the constraint that is to be dropped. */
+function* dropReferences(
+  { editor, before, builder }: Alteration,
+  { name: { name }, cascade }: Action<'drop constraint'>,
+): Steps<void> {
+  const table = builder.finish();
+  const dependents: Dependent[] = [];
+  for (const reference of yield* referencesTo(editor, table)) {
+    if (referencedIndex(table, reference.key.referencedColumnIds)?.name !== name) continue;
+    dependents.push(referenceAsDependent(editor, reference, `index ${name}`, builder));
+  }
+  const target = `constraint ${name} on table ${editor.shown(before)}`;
+  yield* dropDependents(editor, target, dependents, cascade);
+}
+
+export function alterConstraint(
+  { before, builder }: Alteration,
+  action: Action<'alter constraint'>,
+): boolean {
+  const { name } = action.name;
+  const of = `constraint "${name}" of relation "${before.name}"`;
+  const timing = timingOf(action);
+  const key = builder.foreignKeys.find((each) => each.name === name);
+  if (key !== undefined) {
+    const changed = { ...key, timing };
+    builder.foreignKeys = builder.foreignKeys.map((each) => (each === key ? changed : each));
+    return key.timing !== timing;
+  }
+  if (!builder.hasConstraint(name)) {
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `${of} does not exist`);
+  }
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${of} is not a foreign key constraint`);
+}
+
+/** All but foreign keys are valid already. False: nothing is to be done. */
+export function validateConstraint(alteration: Alteration, name: string): boolean {
+  const { before, builder } = alteration;
+  const of = `constraint "${name}" of relation "${before.name}"`;
+  if (!builder.hasConstraint(name)) {
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `${of} does not exist`);
+  }
+  const key = builder.foreignKeys.find((each) => each.name === name);
+  if (key !== undefined) {
+    if (key.isNotValidated !== true) return false;
+    const valid = { ...key, isNotValidated: undefined };
+    builder.foreignKeys = builder.foreignKeys.map((each) => (each === key ? valid : each));
+    verifyLater(alteration, { from: before, key: valid });
+    return true;
+  }
+  if (builder.checks.some((each) => each.name === name)) return false;
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${of} is not a foreign key or check constraint`);
+}
