@@ -1,5 +1,5 @@
 /** What the transactions of a node share. */
-import type { AttemptId, NodeId } from '../../src/base/ids.ts';
+import type { AttemptId, NodeId, RangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { addMs } from '../../src/base/timestamp.ts';
 import { makeAttemptId } from '../../src/base/ids.ts';
@@ -32,7 +32,11 @@ export interface TxnServices {
   readonly sender: RangeSender;
   readonly replicas: OwnReplicas;
   readonly versions: OwnVersions;
-  readonly closedTimes: { everywhere(): Timestamp };
+  readonly closedTimes: {
+    everywhere(): Timestamp;
+    /** Up to where the range can be read here whoever leads it (TXN-19); 0: it is not known. */
+    of(range: RangeId): Timestamp;
+  };
   readonly recovery: Recovery;
   readonly deadlocks: DeadlockDetector;
   readonly census: LockCensus;

@@ -65,7 +65,7 @@ export class RangeChanges {
 
   /** To be called now and then. */
   async finishAll(): Promise<void> {
-    const unfinished = [...this.#ports.store.groups()].flatMap((group) => {
+    const unfinished = [...this.#ports.store.quiet.awake()].flatMap((group) => {
       const { descriptor, merges } = group.state;
       return isSettled(descriptor) && merges.begun === 0 ? [] : (LedRange.of(group) ?? []);
     });

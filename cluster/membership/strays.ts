@@ -27,7 +27,7 @@ export class Strays {
   /** To be called now and then. */
   async look(): Promise<void> {
     if (this.#isLooking) return;
-    const orphans = [...this.#store.groups()].filter(({ raft }) => raft.isOrphaned);
+    const orphans = [...this.#store.quiet.awake()].filter(({ raft }) => raft.isOrphaned);
     const from = this.#passedCount < orphans.length ? this.#passedCount : 0;
     const asked = orphans.slice(from, from + RANGES_MAX);
     this.#passedCount = from + asked.length;

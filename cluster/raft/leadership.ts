@@ -347,7 +347,11 @@ export class Leadership {
     const progress = this.progressOf(message.from);
     if (progress === undefined || !this.#noteHeard(progress, message)) return;
     if (progress.state === 'probe') progress.isPaused = false;
-    if (progress.match >= this.#log.lastIndex) return;
+    if (progress.match >= this.#log.lastIndex) {
+      // It is back, and lacks nothing: no append would show that it follows.
+      if (progress.state === 'probe') progress.become('replicate');
+      return;
+    }
     this.wantsAppends = true;
     if (progress.state !== 'replicate') return;
     // An append that was lost shows itself when one after it is refused: an empty one will do.

@@ -41,6 +41,7 @@ import { NO_LOCKS } from './handed-locks.ts';
 import { LeaderState, whenReleased } from '../leader/leader-state.ts';
 import type { Holder } from '../leader/pending-writes.ts';
 import { deletesOf, holderKeys } from '../leader/pending-writes.ts';
+import { isMerging } from './merge-marks.ts';
 import type { RangeState } from './range-state.ts';
 
 /** What a replica needs of its Raft node. */
@@ -53,6 +54,7 @@ export interface RaftHandle {
   /** Of the newest round that a quorum has acknowledged: when it was sent, monotonic ms. -Infinity: none yet. */
   leaseQuorumSentAt(): number;
   hasSentTimeoutNow(): boolean;
+  isQuiet(): boolean;
   transferLeader(to: NodeId): void;
   stepDown(): void;
 }
@@ -133,6 +135,15 @@ export class Replica {
 
   get leaderState(): LeaderState | undefined {
     return this.#leaderState;
+  }
+
+  /** It leads and serves, and nothing is undecided, locked or under way. */
+  get isIdle(): boolean {
+    const leader = this.#leaderState;
+    if (leader?.isServing !== true || leader.isHandingOver || leader.isSplitting) return false;
+    if (leader.change !== undefined || isMerging(this.state.merges)) return false;
+    const { pending, locks, lockJobs, passing } = leader;
+    return pending.size + locks.lockCount + lockJobs.size + passing.size === 0;
   }
 
   owns(key: Key): boolean {
@@ -401,6 +412,8 @@ export class Replica {
         ? TS_ZERO
         : minTimestamp(addMs(floor, -UNREAD_MARGIN_MS), leader.history.aged(now));
     const target = maxTimestamp(byAge, unread);
+    // One that is quiet is woken once, for all its versions.
+    if (target < maxTs && this.raft.isQuiet()) return;
     const isDue = target >= addMs(threshold, THRESHOLD_STEP_MS);
     if (!isDue || maxTs <= threshold || leader.isSplitting) return;
     // It gives out no timestamp, so that its own need not lie above those given out.

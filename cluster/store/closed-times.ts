@@ -3,8 +3,9 @@
  * message. Twice a second a node that leads ranges publishes its clock, and tells the others which of them are closed at
  * what it has published before, each behind which entry of its log.
  *
- * Most ranges are quiet most of the time: of those that were closed behind the same entry the last time nothing is said,
- * and the time moves on for all of them together. Who has missed something waits until everything is said again.
+ * Most ranges are idle most of the time: of those that were closed behind the same entry the last time nothing is said, and
+ * the time moves on for all of them together (closed-book.ts). Quiet ones are not even looked at, as long as the beats that
+ * stand for their heartbeats are answered (LEASE-6). Who has missed something asks that everything be said again.
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { isBroken } from '../../src/base/mutant.ts';
@@ -16,55 +17,51 @@ import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { Published } from '../leader/closing.ts';
 import { closedSince } from '../leader/closing.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { Announcement, Position } from './closed-book.ts';
+import { ClosedBook } from './closed-book.ts';
+import type { RaftGroup } from './raft-group.ts';
 import type { Store } from './store.ts';
 
 export interface ClosedTimesPorts {
   readonly env: Pick<Env, 'clock' | 'scheduler'>;
-  readonly transport: Pick<Transport, 'register' | 'cast'>;
+  readonly self: NodeId;
+  readonly transport: Pick<Transport, 'register' | 'cast' | 'peersUp'>;
   readonly clock: Pick<QuorumClock, 'tryPublish'>;
   readonly hlc: Hlc;
-  readonly peers: () => readonly NodeId[];
-  readonly store: Pick<Store, 'group' | 'groups' | 'learnCommitted'>;
+  readonly store: Pick<Store, 'group' | 'groups' | 'learnCommitted' | 'quiet'>;
   readonly onPublished: (ts: Timestamp) => void;
 }
 
 const TELL_MS = 500;
-/** So often everything is said. */
+/** So often everything is said unasked, while ranges are awake: nodes of older versions do not ask, and keep them so. */
 const WHOLE_ROUNDS = 20;
-
-type Position = readonly [id: RangeId, index: number, term: number];
-
-/** What a node tells the others. */
-interface Announcement {
-  readonly number: number;
-  readonly ts: Timestamp;
-  /** `closed` are all that there are; else those that were not, or behind another entry, the last time. */
-  readonly isWhole: boolean;
-  readonly closed: readonly Position[];
-  /** No longer among them. */
-  readonly open: readonly RangeId[];
-}
-
-interface Heard {
-  number: number;
-  readonly closed: Map<RangeId, number>;
-}
 
 export class ClosedTimes {
   readonly #ports: ClosedTimesPorts;
+  readonly #book: ClosedBook;
   #published: Published | undefined;
   #isPublishing = false;
   #number = 0;
-  /** What the others know, by range: the index of the entry. */
-  readonly #said = new Map<RangeId, number>();
-  readonly #heard = new Map<NodeId, Heard>();
+  #isWholeWanted = true;
+  /** What the others know. */
+  readonly #said = new Map<RangeId, Position>();
+  /** All ranges but those that have been quiet since the last look, and were closed then or led elsewhere. */
+  readonly #restless = new Set<RaftGroup>();
   #everywhere = TS_ZERO;
+  /** Something was said since `#everywhere` was worked out. */
+  #hasNews = true;
   #isStopped = false;
 
   constructor(ports: ClosedTimesPorts) {
+    const { store, transport } = ports;
     this.#ports = ports;
-    ports.transport.register('ranges.closed', (body, { from }) => {
-      this.#onAnnouncement(from, body as Announcement);
+    this.#book = new ClosedBook((range) => store.group(range)?.replica);
+    transport.register('ranges.closed', (body, { from }) => this.#take(from, body as Announcement));
+    transport.register('ranges.missed', () => (this.#isWholeWanted = true));
+    store.quiet.onAwake((group) => {
+      this.#restless.add(group);
+      // It may be split: both halves begin with what it knows.
+      this.#book.closedTs(group.rangeId);
     });
   }
 
@@ -79,21 +76,26 @@ export class ClosedTimes {
     this.#isStopped = true;
   }
 
+  /** Up to where the range can be read here without asking anyone; 0: it is not known, or not here. */
+  of(range: RangeId): Timestamp {
+    return this.#book.closedTs(range);
+  }
+
   /** The newest time at which every range can be read here; 0: none is known yet. */
   everywhere(): Timestamp {
+    if (!this.#hasNews) return this.#everywhere;
     let lowest: Timestamp | undefined;
-    for (const { replica } of this.#ports.store.groups()) {
-      const { closedTs } = replica;
+    for (const { rangeId } of this.#ports.store.groups()) {
+      const closedTs = this.of(rangeId);
       lowest = lowest === undefined ? closedTs : minTimestamp(lowest, closedTs);
     }
+    this.#hasNews = false;
     return (this.#everywhere = maxTimestamp(this.#everywhere, lowest ?? TS_ZERO));
   }
 
   #publish(): void {
-    const { clock, env, hlc, store, onPublished } = this.#ports;
-    if (this.#isPublishing) return;
-    const isLeading = [...store.groups()].some(({ replica }) => replica.leaderState !== undefined);
-    if (!isLeading) return;
+    const { clock, env, hlc, onPublished } = this.#ports;
+    if (this.#isPublishing || !this.#isLeading()) return;
     this.#isPublishing = true;
     const ts = hlc.read();
     clock.tryPublish(ts).then(
@@ -107,52 +109,69 @@ export class ClosedTimes {
     );
   }
 
+  #isLeading(): boolean {
+    return this.#said.size > 0 || [...this.#restless].some(({ raft }) => raft.isLeader);
+  }
+
   #announce(): void {
-    const { store, peers, transport, hlc } = this.#ports;
+    const { self, store, transport, hlc } = this.#ports;
+    for (const group of this.#restless) {
+      const isGone = store.group(group.rangeId) !== group;
+      const isOthers = isGone || (group.quiet !== undefined && !group.raft.isLeader);
+      if (isOthers && !this.#said.has(group.rangeId)) this.#restless.delete(group);
+    }
     const published = isBroken('TXN-19') ? { ts: hlc.read(), atMs: 0 } : this.#published;
     this.#published = undefined;
     if (published === undefined) return;
-    const isWhole = this.#number % WHOLE_ROUNDS === 0;
-    const before = new Map(this.#said);
-    const closed: Position[] = [];
-    this.#said.clear();
-    for (const { replica } of store.groups()) {
-      const position = closedSince(replica, published);
-      if (position === undefined) continue;
-      const { index, term } = position;
-      const { rangeId } = replica;
-      replica.state.closed.note(published.ts, index);
-      if (isWhole || before.get(rangeId) !== index) closed.push([rangeId, index, term]);
-      this.#said.set(rangeId, index);
-    }
-    const open = isWhole ? [] : [...before.keys()].filter((id) => !this.#said.has(id));
+    const { closed, open } = this.#changes(published);
+    const isDue = this.#number % WHOLE_ROUNDS === 0 && this.#restless.size > 0;
+    const isWhole = this.#isWholeWanted || isDue;
+    this.#isWholeWanted = false;
     const announcement: Announcement = {
       number: this.#number++,
       ts: published.ts,
       isWhole,
-      closed,
-      open,
+      closed: isWhole ? [...this.#said.values()] : closed,
+      open: isWhole ? [] : open,
     };
-    for (const peer of peers()) transport.cast(peer, 'ranges.closed', announcement);
+    this.#take(self, announcement);
+    for (const peer of transport.peersUp()) transport.cast(peer, 'ranges.closed', announcement);
   }
 
-  #onAnnouncement(from: NodeId, { number, ts, isWhole, closed, open }: Announcement): void {
+  /**
+   * A range that has stayed quiet has had no proposal. It was offered before the last announcement, hence before this
+   * publication ended: so the answer to a beat that left after that counts for it.
+   */
+  #changes(published: Published): Pick<Announcement, 'closed' | 'open'> {
     const { store } = this.#ports;
-    let heard = this.#heard.get(from);
-    if (isWhole) {
-      heard = { number, closed: new Map() };
-      this.#heard.set(from, heard);
-    } else if (heard?.number !== number - 1) {
-      // Something was missed.
-      this.#heard.delete(from);
+    if (!store.quiet.isAnsweredSince(published.atMs)) {
+      for (const group of store.groups()) if (group.raft.isLeader) this.#restless.add(group);
+    }
+    const closed: Position[] = [];
+    const open: RangeId[] = [];
+    for (const group of this.#restless) {
+      const { rangeId, replica } = group;
+      const found = closedSince(replica, published);
+      if (found === undefined) {
+        if (this.#said.delete(rangeId)) open.push(rangeId);
+        continue;
+      }
+      if (group.quiet !== undefined) this.#restless.delete(group);
+      if (this.#said.get(rangeId)?.[1] === found.index) continue;
+      const position: Position = [rangeId, found.index, found.term];
+      this.#said.set(rangeId, position);
+      closed.push(position);
+    }
+    return { closed, open };
+  }
+
+  #take(from: NodeId, announcement: Announcement): void {
+    const { store, transport } = this.#ports;
+    if (!this.#book.take(from, announcement)) {
+      transport.cast(from, 'ranges.missed', true);
       return;
     }
-    heard.number = number;
-    for (const id of open) heard.closed.delete(id);
-    for (const [id, index, term] of closed) {
-      heard.closed.set(id, index);
-      store.learnCommitted(id, { index, term });
-    }
-    for (const [id, index] of heard.closed) store.group(id)?.replica.state.closed.note(ts, index);
+    this.#hasNews = true;
+    for (const [id, index, term] of announcement.closed) store.learnCommitted(id, { index, term });
   }
 }

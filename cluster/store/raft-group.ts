@@ -74,6 +74,13 @@ export interface Persisting {
   readonly raft: RaftNode;
 }
 
+/** Of a range that is quiet (LEASE-6): it is not ticked, and has to be woken before anything happens in it. */
+interface Quiet {
+  readonly wake: () => void;
+  /** Only where it is led: tells Raft what its followers have answered meanwhile. */
+  readonly renew?: () => void;
+}
+
 /** Committed entries that wait to be applied beyond which Raft is not asked for more. */
 const APPLY_QUEUE_MAX = 10_000;
 /** A replica without data asks for a snapshot this often. */
@@ -110,8 +117,10 @@ export class RaftGroup {
   #isRetired = false;
   /** The store is about to ask it what there is to do. */
   isDirty = false;
-  /** A checkpoint holds this range, or what is on disk of it came by a snapshot. */
-  isRecorded = false;
+  /** The entry behind which its state was last put into a checkpoint, or was found there. */
+  recordedIndex: number | undefined;
+  /** Undefined: it is awake. */
+  quiet: Quiet | undefined;
   #brokenTicks = 0;
   /** While installing: ticks since a piece of the snapshot came. */
   #quietTicks = 0;
@@ -189,7 +198,19 @@ export class RaftGroup {
     return this.#isApplying;
   }
 
+  /** All that its log has is durable and applied. */
+  get isAtRest(): boolean {
+    if (!this.hasData || this.#persistingCount > 0 || this.#raft.hasReady()) return false;
+    return this.state.appliedIndex === this.#raft.lastIndex;
+  }
+
   /* ---------- inputs ---------- */
+
+  wake(): void {
+    const { quiet } = this;
+    this.quiet = undefined;
+    quiet?.wake();
+  }
 
   step(from: NodeId, bytes: Uint8Array): void {
     if (this.#isInstalling) return;
@@ -203,6 +224,8 @@ export class RaftGroup {
     if (message.from !== from || message.to !== this.#ports.self) return;
     if (this.needsSnapshot && message.kind === 'timeoutNow') return;
     if (isCandidacy(message) && !this.#ports.takesPart()) return;
+    // The replies to its last heartbeats come when a range is quiet.
+    if (message.kind !== 'heartbeatReply' || message.abstains === true) this.wake();
     this.#setNow();
     this.#raft.step(message);
   }
@@ -275,6 +298,7 @@ export class RaftGroup {
   takeReady(): Persisting | undefined {
     if (this.#isInstalling || !this.#raft.hasReady()) return undefined;
     if (this.#isApplyQueueFull()) return undefined;
+    if (this.#wasLeader) this.wake();
     this.#setNow();
     const ready = this.#raft.ready();
     this.#followRole();
@@ -413,9 +437,14 @@ export class RaftGroup {
       isLeader: () => this.#raft.isLeader,
       term: () => this.#raft.term,
       leader: () => this.#raft.leader,
-      propose: (data) => this.#raft.propose(data),
+      propose: (data) => {
+        this.wake();
+        return this.#raft.propose(data);
+      },
+      isQuiet: () => this.quiet !== undefined,
       leaseQuorumSentAt: () => {
         this.#setNow();
+        this.quiet?.renew?.();
         return this.#raft.leaseQuorumSentAt();
       },
       hasSentTimeoutNow: () => this.#raft.hasSentTimeoutNow,
@@ -476,6 +505,7 @@ export class RaftGroup {
   /** The receiver's side begins to replace everything: nothing is stepped or applied until it ends. */
   beginInstall(): void {
     assert(!this.#isApplying, 'installing while an entry is applied');
+    this.wake();
     this.#isInstalling = true;
     this.#quietTicks = 0;
     this.#clearApplyQueue();

@@ -1,36 +1,63 @@
-/** Finds the ranges of keys that are asked for in key order, or nearly. */
+/** Finds ranges by key. The start of a range stays what it is, and no two of a node overlap. */
 import type { Key, Span } from '../../src/base/span.ts';
-import { spanContains } from '../../src/base/span.ts';
 
 interface Located {
   readonly state: { readonly descriptor: Span };
 }
 
 export class RangeFinder<R extends Located> {
-  readonly #ranges: () => Iterable<R>;
-  #last: R | undefined;
+  /** In key order. */
+  readonly #ranges: R[];
 
-  /** `ranges`: all there are at that moment. */
-  constructor(ranges: () => Iterable<R>) {
-    this.#ranges = ranges;
+  constructor(ranges: Iterable<R> = []) {
+    this.#ranges = [...ranges].sort((a, b) => (startOf(a) < startOf(b) ? -1 : 1));
+  }
+
+  add(range: R): void {
+    this.#ranges.splice(this.#countUpTo(startOf(range)), 0, range);
+  }
+
+  delete(range: R): void {
+    const at = this.#ranges.lastIndexOf(range, this.#countUpTo(startOf(range)) - 1);
+    if (at >= 0) this.#ranges.splice(at, 1);
   }
 
   at(key: Key): R | undefined {
-    if (this.#last === undefined || !spanContains(this.#last.state.descriptor, key)) {
-      this.#last = this.#find(key);
-    }
-    return this.#last;
+    const found = this.#ranges[this.#countUpTo(key) - 1];
+    return found !== undefined && key < found.state.descriptor.end ? found : undefined;
   }
 
-  /** A range has gone. */
-  forget(): void {
-    this.#last = undefined;
+  /** The first that have keys of the span. */
+  overlapping({ start, end }: Span, countMax: number): R[] {
+    const from = this.#countUpTo(start) - (this.at(start) === undefined ? 0 : 1);
+    const to = Math.min(this.#countUpTo(end), from + countMax);
+    return this.#ranges.slice(from, to).filter((range) => startOf(range) < end);
   }
 
-  #find(key: Key): R | undefined {
-    for (const range of this.#ranges()) {
-      if (spanContains(range.state.descriptor, key)) return range;
-    }
-    return undefined;
+  /** Those that end where this range begins, or begin where it ends. */
+  nextTo({ start, end }: Span): R[] {
+    const left = this.#ranges[this.#countUpTo(start) - 2];
+    const right = this.at(end);
+    return [
+      ...(left?.state.descriptor.end === start ? [left] : []),
+      ...(right?.state.descriptor.start === end ? [right] : []),
+    ];
   }
+
+  /** How many begin at or below the key. */
+  #countUpTo(key: Key): number {
+    let low = 0;
+    let high = this.#ranges.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const range = this.#ranges[middle];
+      if (range !== undefined && startOf(range) <= key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+function startOf({ state }: Located): Key {
+  return state.descriptor.start;
 }

@@ -19,6 +19,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import type { Key, Span } from '../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { LockQueue } from '../../src/kv/lock-queue.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
@@ -36,6 +37,8 @@ import { RaftGroup } from './raft-group.ts';
 import type { GroupLog, GroupPorts, Persisting } from './raft-group.ts';
 import { Departures } from './departures.ts';
 import { rangesIn, stateBlob } from './local-blobs.ts';
+import type { QuietPorts } from './quiet/quiet-ranges.ts';
+import { QuietRanges } from './quiet/quiet-ranges.ts';
 import { RangeFinder } from './range-finder.ts';
 import { leadsEverything } from './sole-leader.ts';
 import { VersionCollector } from './version-collector.ts';
@@ -45,6 +48,9 @@ export interface StorePorts {
   readonly mvcc: Mvcc;
   readonly log: RaftLogStore;
   readonly ceiling: ClockCeiling;
+  readonly transport: QuietPorts['transport'];
+  /** Whether Raft's messages of that node are taken. */
+  readonly accepts: (peer: NodeId) => boolean;
   readonly sendRaft: (to: NodeId, range: RangeId, bytes: Uint8Array) => void;
   /** Lets messages leave that wait for the end of the turn. */
   readonly flushSends: () => void;
@@ -75,18 +81,26 @@ const UNKNOWN_RANGE_MS = 2000;
 const UNKNOWN_RANGES_MAX = 10_000;
 /** In the answer to who asks for a range that is not here. */
 const DESCRIPTORS_MAX = 100;
+const ALL_KEYS: Span = { start: KEY_MIN, end: KEY_MAX };
+
+/** Others may leave something with the leader that it has to look after. */
+const LEAVES_QUIET: ReadonlySet<RangeRequest['kind']> = new Set(['get', 'scan', 'describe']);
 
 export interface StoreOptions extends RaftOptions {
   /** `tailBytesMax` of all ranges together, an equal share each. */
   readonly tailsBytesMax: number;
+  readonly quietAfterMs: number;
 }
 
 export class Store {
+  readonly quiet: QuietRanges;
   readonly #ports: StorePorts;
   readonly #host: ReplicaHost;
   readonly #options: RaftOptions;
   readonly #groups = new Map<RangeId, RaftGroup>();
-  readonly #finder = new RangeFinder(() => this.#groups.values());
+  readonly #finder = new RangeFinder<RaftGroup>();
+  /** Made by splits, and in no checkpoint yet. */
+  readonly #unrecorded = new Set<RaftGroup>();
   /** Each once. */
   #dirty: RaftGroup[] = [];
   /** Ranges that peers speak of and this node does not have: since when, or when it last asked. */
@@ -118,19 +132,26 @@ export class Store {
       mvcc: ports.mvcc,
       log: ports.log,
       group: (range) => this.#groups.get(range),
-      remove: (range) => {
-        this.#groups.delete(range);
-        this.#finder.forget();
-      },
+      remove: (range) => this.#removeGroup(range),
       checkpoint: async () => {
         while (this.#isCheckpointing) await ports.env.scheduler.sleep(5);
         await this.checkpoint();
       },
     });
+    this.quiet = new QuietRanges({
+      env: ports.env,
+      self: host.self,
+      transport: ports.transport,
+      silentTicks: options.electionTicks,
+      idleTicks: Math.ceil(options.quietAfterMs / TICK_MS),
+      group: (range) => this.#groups.get(range),
+      listensTo: (peer) => !this.#isStopped && ports.takesPart() && ports.accepts(peer),
+      schedule: (group) => this.#schedule(group),
+    });
     this.#options = withSharedTails(options, this.#groups);
     this.#host = {
       ...host,
-      neighbours: (of) => this.#neighbours(of),
+      neighbours: (of) => this.#finder.nextTo(of).map(({ state }) => state.descriptor),
       wake: (range) => this.#wake(range),
     };
   }
@@ -215,14 +236,16 @@ export class Store {
     from = this.#host.self,
   ): MaybePromise<RangeReply> {
     const group = this.#groups.get(rangeId(request.rangeId));
-    if (group === undefined)
-      return { kind: 'moved', descriptors: this.allDescriptors().slice(0, DESCRIPTORS_MAX) };
+    if (group === undefined) {
+      return { kind: 'moved', descriptors: this.descriptorsIn(ALL_KEYS, DESCRIPTORS_MAX) };
+    }
     const isWrite = request.kind === 'prepare' || request.kind === 'run';
     const { mvcc } = this.#ports;
     // Both memory tables are full: writers wait for the checkpoint.
     if (isWrite && mvcc.isFull()) {
       return mvcc.whenRoom().then(() => this.handle(request, cancellation, from));
     }
+    if (group.quiet?.renew !== undefined && !LEAVES_QUIET.has(request.kind)) group.wake();
     group.replica.leaderState?.watch.note(from, request);
     return group.replica.handle(request, cancellation);
   }
@@ -234,11 +257,6 @@ export class Store {
     closedAt: ClosedAt,
   ): MaybePromise<RangeReply> | undefined {
     return this.#groups.get(range)?.readClosed(request, closedAt);
-  }
-
-  /** Up to where the range can be read here without asking anyone (TXN-19); 0: it is not known, or not here. */
-  closedTs(range: RangeId): Timestamp {
-    return this.#groups.get(range)?.replica.closedTs ?? TS_ZERO;
   }
 
   /** A leader has said that the entry is committed. */
@@ -264,7 +282,7 @@ export class Store {
   }
 
   lockQueues(): readonly LockQueue[] {
-    return Array.from(this.#groups.values(), ({ replica, state }) => {
+    return Array.from(this.quiet.awake(), ({ replica, state }) => {
       return replica.leaderState?.locks.queues(state.descriptor.start) ?? [];
     }).flat();
   }
@@ -273,8 +291,9 @@ export class Store {
     return this.#host.mvcc.sizeOf(span);
   }
 
-  allDescriptors(): RangeDescriptor[] {
-    return Array.from(this.#groups.values(), (group) => group.state.descriptor);
+  /** Of the first ranges here that have keys of the span. */
+  descriptorsIn(span: Span, countMax = Infinity): RangeDescriptor[] {
+    return this.#finder.overlapping(span, countMax).map(({ state }) => state.descriptor);
   }
 
   onRaftMessage(from: NodeId, range: RangeId, bytes: Uint8Array): void {
@@ -314,6 +333,7 @@ export class Store {
 
   /** Leads nothing any more. */
   stepDown(): void {
+    this.quiet.wakeAll();
     for (const group of this.#groups.values()) {
       group.raft.stepDown();
       this.#schedule(group);
@@ -362,8 +382,7 @@ export class Store {
    * installed snapshot does, would part what the replay of that split makes as one: a checkpoint has to come first.
    */
   hasUnrecorded(): boolean {
-    for (const group of this.#groups.values()) if (!group.isRecorded) return true;
-    return this.departures.hasUnrecorded;
+    return this.#unrecorded.size > 0 || this.departures.hasUnrecorded;
   }
 
   /** The replica goes, soon: the range is `by` now, and has it no more. False: not at this moment. */
@@ -389,12 +408,24 @@ export class Store {
     this.#ports.recovered.delete(id);
     const start = { state, log, ticks: this.#ticks };
     const group = new RaftGroup(this.#groupPorts(), this.#host, start, this.#options);
-    group.isRecorded = isRecorded;
+    if (isRecorded) group.recordedIndex = state.appliedIndex;
+    else this.#unrecorded.add(group);
     this.#groups.set(id, group);
+    this.#finder.add(group);
+    this.quiet.add(group);
     this.#unknown.delete(id);
     group.learnFromSplits((range) => this.#ports.recovered.has(range));
     this.#schedule(group);
     return group;
+  }
+
+  #removeGroup(range: RangeId): void {
+    const group = this.#groups.get(range);
+    if (group === undefined) return;
+    this.quiet.delete(group);
+    this.#finder.delete(group);
+    this.#unrecorded.delete(group);
+    this.#groups.delete(range);
   }
 
   #groupPorts(): GroupPorts {
@@ -413,15 +444,6 @@ export class Store {
       takeOver: (right) => this.departures.takeOver(right),
       onMerged: (right, into) => this.departures.onMerged(right.rangeId, into.state.descriptor),
     };
-  }
-
-  #neighbours(of: RangeDescriptor): RangeDescriptor[] {
-    const near: RangeDescriptor[] = [];
-    for (const { state } of this.#groups.values()) {
-      const { descriptor } = state;
-      if (descriptor.start === of.end || descriptor.end === of.start) near.push(descriptor);
-    }
-    return near;
   }
 
   /* ---------- the Ready loop ---------- */
@@ -498,15 +520,12 @@ export class Store {
     this.#ticks++;
     const now = this.#ports.env.clock.monotonicMs();
     this.#host.suspendWatch.sample();
-    for (const group of this.#groups.values()) {
-      group.tick();
-      if (group.hasWork()) this.#schedule(group);
-    }
+    this.quiet.tick();
     const covered = this.#ports.ceiling.ensure(this.#host.hlc.read());
     if (isPromise(covered)) covered.catch((error: unknown) => this.#ports.onFatal(error));
     if (now - this.#lastLeaderTickMs >= LEADER_TICK_MS) {
       this.#lastLeaderTickMs = now;
-      for (const group of this.#groups.values()) {
+      for (const group of this.quiet.tended()) {
         group.replica.tick();
         // A learner is silent until it has its snapshot.
         for (const peer of group.silentPeers()) {
@@ -533,7 +552,7 @@ export class Store {
     else if ((this.#unrecordedSinceMs ??= now) <= now - RECORD_AFTER_MS) this.onCheckpointNeeded();
   }
 
-  /** Writes the memory table and the state of all ranges, then lets go of log entries that are no longer needed. */
+  /** Writes the memory table and the states of the ranges that have changed, then lets go of log entries that are no longer needed. */
   async checkpoint(): Promise<void> {
     if (this.#isCheckpointing || this.#isStopped) return;
     this.#isCheckpointing = true;
@@ -550,6 +569,7 @@ export class Store {
             if (!group.hasData) continue;
             applied.set(group, group.state.appliedIndex);
             thresholds.set(group, group.state.threshold);
+            if (group.recordedIndex === group.state.appliedIndex) continue;
             writes.push(stateBlob(group.rangeId, group.state.encode()));
           }
           return writes;
@@ -557,7 +577,8 @@ export class Store {
         (key) => this.#thresholdOf(key),
       );
       for (const [group, index] of applied) {
-        group.isRecorded = true;
+        group.recordedIndex = index;
+        this.#unrecorded.delete(group);
         group.compactTo(index);
       }
       this.#collector.want(thresholds);

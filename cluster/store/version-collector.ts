@@ -95,7 +95,7 @@ class RangeThresholds implements Thresholds {
 
   constructor(thresholds: ReadonlyMap<CollectedRange, Timestamp>) {
     this.#thresholds = thresholds;
-    this.#finder = new RangeFinder(() => thresholds.keys());
+    this.#finder = new RangeFinder(thresholds.keys());
     this.highest = [...thresholds.values()].reduce(maxTimestamp, TS_ZERO);
   }
 

@@ -16,6 +16,7 @@ export type Rule =
   | 'LEASE-3'
   | 'LEASE-4'
   | 'LEASE-5'
+  | 'LEASE-6'
   | 'NODE-1'
   | 'RAFT-6'
   | 'RANGE-1'

@@ -44,6 +44,8 @@ export const PROBES = [
   'prepare: below the horizon',
   'prepare: met an outcome',
   'prepare: waited for a schema change',
+  'quiet: a session has ended',
+  'quiet: the leader fell silent',
   'read: closed, and answered by a follower',
   'read: its answer was the gather',
   'read: the ceiling was in the way',

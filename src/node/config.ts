@@ -70,6 +70,8 @@ export interface NodeSettings extends MemoryShares {
   readonly retentionMs: number;
   /** How long they are kept though no open transaction reads them, for those who ask for the past. */
   readonly historyMs: number;
+  /** A range that has had no new entry for so long goes quiet (LEASE-6). */
+  readonly quietAfterMs: number;
   /** The directory of its certificates, absolute; undefined: it has none, and nodes speak in the clear. */
   readonly certs?: string | undefined;
   /** Where the node is (src/kv/locality.ts); undefined: nobody has said so. */
@@ -110,6 +112,7 @@ export const DEFAULT_SETTINGS: NodeSettings = {
   deferAfterWaits: 16,
   retentionMs: 3_600_000,
   historyMs: 600_000,
+  quietAfterMs: 3000,
   maxClockAheadMs: 500,
   autoSplit: true,
   rangeBytes: 64 << 20,

@@ -110,6 +110,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     versionsCollected: node.store.versionsCollected,
     memoryTableBytes: node.mvcc.memoryBytes(),
     raftInflightNow: inflightOf(node.store),
+    rangesAwakeNow: node.store.quiet.awakeCount,
     rangesShortNow: node.explained.filter(({ isShort }) => isShort).length,
     rangesStuckNow: node.explained.filter(({ hasMajority }) => !hasMajority).length,
     txnsAborted: txnsEnded - txnsOnePhase - txnsTwoPhase - txnsReadOnly,
@@ -132,7 +133,7 @@ function memoryStatus(
 /** Appends that this node's ranges have out now. */
 function inflightOf(store: Store): number {
   let count = 0;
-  for (const { raft } of store.groups()) {
+  for (const { raft } of store.quiet.awake()) {
     for (const { inflightCount } of raft.status().peers) count += inflightCount;
   }
   return count;

@@ -278,7 +278,7 @@ export class QuorateNode {
       transport,
       clock: this.clock,
       hlc: this.hlc,
-      peers,
+      self: this.#self,
       store: this.store,
       onPublished: (ts) => this.#snapshots.notePublished(ts),
     });
@@ -424,6 +424,8 @@ export class QuorateNode {
         recovered,
         mvcc: this.#mvcc,
         log: this.#log,
+        transport,
+        accepts: (peer) => this.#membership.accepts(peer),
         sendRaft: (to, range, bytes) => transport.sendRaft(to, range, bytes),
         flushSends: () => transport.flush(),
         flushAnswers: () => this.#sql.flush(),
@@ -456,6 +458,7 @@ export class QuorateNode {
       },
       {
         ...raftOptionsOf(settings),
+        quietAfterMs: settings.quietAfterMs,
         tailsBytesMax: settings.raftTailsBytes,
         // A budget that is stated is kept.
       },

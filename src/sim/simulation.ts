@@ -84,6 +84,8 @@ const LATER = new Map([
 const DEFERRING_SHARE = 0.5;
 /** Of all runs whose faults are drawn: members and replicas change. */
 const RESHAPING_SHARE = 0.4;
+/** By the seed, in turn: ranges go quiet as ever, or between two requests. */
+const QUIET_AFTER_MS = [DEFAULT_SETTINGS.quietAfterMs, 500, 100];
 /** Clients that think no longer than this keep a cluster busy. */
 export const THINK_MIN_MS = 60;
 
@@ -115,7 +117,11 @@ class Simulation {
     this.#world = new SimWorld(options.seed);
     const { random } = this.#world;
     const size = options.nodes ?? pick(random, [3, 3, 3, 5]);
-    const drawn = { ...drawSettings(random), deferAfterWaits: drawDeferring(options.seed) };
+    const drawn = {
+      ...drawSettings(random),
+      deferAfterWaits: drawDeferring(options.seed),
+      quietAfterMs: QUIET_AFTER_MS[options.seed % QUIET_AFTER_MS.length] ?? 0,
+    };
     const skewMaxMs = pick(random, [0, 1000, 120_000, 3e10]);
     // Rates are the one thing that leases trust.
     const reads = options.settings?.reads ?? drawn.reads;

@@ -112,6 +112,7 @@ export class ReplicaBench {
         leader: () => this.self,
         propose: (data) => this.#propose(data),
         leaseQuorumSentAt: () => (this.hasLease ? this.nowMs : Number.NEGATIVE_INFINITY),
+        isQuiet: () => false,
         hasSentTimeoutNow: () => false,
         transferLeader: () => undefined,
         stepDown: () => this.replica.onFollower(),

@@ -28,8 +28,6 @@ export interface OwnReplicas {
     request: SnapshotRead,
     closedAt: ClosedAt,
   ): MaybePromise<RangeReply> | undefined;
-  /** Up to where the range can be read here whoever leads it (TXN-19); 0: it is not known. */
-  closedTs(range: RangeId): Timestamp;
   learnCommitted(range: RangeId, position: LogPosition): void;
   /** What a replica here has applied of a row, which may be behind; undefined: nothing, or there is no replica here. */
   newestHere(range: RangeId, key: Key): Uint8Array | undefined;
@@ -43,7 +41,7 @@ interface Mark extends ClosedAt, LogPosition {
 
 const FIRST_BYTES = 16 << 10;
 
-type Services = Pick<TxnServices, 'self' | 'env' | 'clock' | 'router' | 'replicas'>;
+type Services = Pick<TxnServices, 'self' | 'env' | 'clock' | 'router' | 'replicas' | 'closedTimes'>;
 
 export class FollowerReads {
   readonly #services: Services;
@@ -92,14 +90,14 @@ export class FollowerReads {
     request: SnapshotRead,
     options: SendOptions,
   ): MaybePromise<RangeReply> {
-    const { self, router, replicas } = this.#services;
+    const { self, router, replicas, closedTimes } = this.#services;
     const opening = this.#opening;
     this.#opening = undefined;
     if (opening?.reply.openedAt === request.ts && isSame(opening.request, request)) {
       return opening.reply;
     }
     const isLatest = request.ts === TS_ZERO;
-    const isPast = !isLatest && request.ts <= replicas.closedTs(descriptor.rangeId);
+    const isPast = !isLatest && request.ts <= closedTimes.of(descriptor.rangeId);
     if (!isPast && router.leaderOf(descriptor.rangeId) === self) {
       return router.send(descriptor, request, options);
     }

@@ -11,7 +11,9 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { firstReplicas, isNewer } from '../../protocol/range-descriptor.ts';
 
 export class RangeDirectory {
-  #descriptors: RangeDescriptor[];
+  readonly #descriptors: RangeDescriptor[];
+  /** By id: all but the guesses. */
+  readonly #known = new Map<number, RangeDescriptor>();
 
   constructor(replicas: readonly NodeId[]) {
     this.#descriptors = [
@@ -25,10 +27,10 @@ export class RangeDirectory {
     ];
   }
 
-  /** Some of the key space is only guessed at. */
-  get hasGuesses(): boolean {
-    const isGuess = ({ generation }: RangeDescriptor): boolean => generation === 0;
-    return this.#descriptors.length > 1 && this.#descriptors.some(isGuess);
+  /** What is only guessed at, on either side of the span. */
+  guessesNextTo({ start, end }: Span): RangeDescriptor[] {
+    const near = [this.#indexOf(start) - 1, this.#indexOf(end)];
+    return near.flatMap((at) => this.#descriptors[at] ?? []).filter(isGuess);
   }
 
   /** The range, with these replicas or others. */
@@ -56,26 +58,33 @@ export class RangeDirectory {
   }
 
   byId(range: number): RangeDescriptor | undefined {
-    let newest: RangeDescriptor | undefined;
-    for (const descriptor of this.#descriptors) {
-      if (descriptor.rangeId !== range) continue;
-      if (newest === undefined || descriptor.generation > newest.generation) newest = descriptor;
-    }
-    return newest;
+    const [first] = this.#descriptors;
+    return this.#known.get(range) ?? (first?.rangeId === range ? first : undefined);
   }
 
   /** Takes in newer descriptors; what is older, or cut off by them, is dropped. */
   learn(news: readonly RangeDescriptor[]): void {
-    let hasChanged = false;
     for (const descriptor of news) {
       const first = this.#indexOf(descriptor.start);
       const end = this.#endOf(descriptor, first);
       const overlapping = this.#descriptors.slice(first, end);
       if (overlapping.some((known) => !isNewer(descriptor, known))) continue;
-      this.#descriptors.splice(first, end - first, ...replaced(overlapping, descriptor));
-      hasChanged = true;
+      for (const old of overlapping) if (!isGuess(old)) this.#known.delete(old.rangeId);
+      if (!isGuess(descriptor)) this.#known.set(descriptor.rangeId, descriptor);
+      const by = replaced(overlapping, descriptor);
+      this.#descriptors.splice(first, end - first, ...by);
+      this.#guessAround(first, first + by.length - 1);
     }
-    if (hasChanged) this.#descriptors = guessed(this.#descriptors);
+  }
+
+  /** From the last range before these that is known, to the first behind them. */
+  #guessAround(first: number, last: number): void {
+    const all = this.#descriptors;
+    let [from, to] = [first, last];
+    while (from > 0 && (from === first || isGuess(must(all[from])))) from--;
+    while (all[to + 1]?.generation === 0) to++;
+    const near = all.slice(from, to + 1);
+    all.splice(from, near.length, ...guessed(near));
   }
 
   #indexOf(key: Key): number {
@@ -95,6 +104,10 @@ export class RangeDirectory {
     while ((this.#descriptors[end]?.start ?? KEY_MAX) < span.end) end++;
     return end;
   }
+}
+
+function isGuess({ generation }: RangeDescriptor): boolean {
+  return generation === 0;
 }
 
 /** What stuck out on either side is not known any more. */

@@ -131,7 +131,11 @@ export class RangeRouter {
   /** Takes in what is newer. Where that leaves gaps, this node's own replicas may know what is there. */
   learn(news: readonly RangeDescriptor[]): void {
     this.#directory.learn(news);
-    if (this.#directory.hasGuesses) this.#directory.learn(this.#sender.descriptorsHere());
+    for (const descriptor of news) {
+      for (const guess of this.#directory.guessesNextTo(descriptor)) {
+        this.#directory.learn(this.#sender.descriptorsHere(guess));
+      }
+    }
   }
 
   /** Who is believed to lead. */

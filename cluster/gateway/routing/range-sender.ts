@@ -17,10 +17,11 @@ import type { Attempted, SendOptions } from './range-router.ts';
 import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
 import { meterOf } from '../../../src/kv/meter.ts';
 import { meterRequest, meterRound } from '../metering.ts';
+import type { Span } from '../../../src/base/span.ts';
 
 export interface LocalRanges {
   /** Of all replicas here. */
-  allDescriptors(): readonly RangeDescriptor[];
+  descriptorsIn(span: Span): readonly RangeDescriptor[];
   handle(request: RangeRequest, cancellation: Cancellation | undefined): MaybePromise<RangeReply>;
 }
 
@@ -42,8 +43,8 @@ export class RangeSender {
   }
 
   /** What this node's own replicas say of the ranges. */
-  descriptorsHere(): readonly RangeDescriptor[] {
-    return this.#local.allDescriptors();
+  descriptorsHere(span: Span): readonly RangeDescriptor[] {
+    return this.#local.descriptorsIn(span);
   }
 
   send(to: NodeId, request: RangeRequest, options: SendOptions): MaybePromise<Attempted> {
