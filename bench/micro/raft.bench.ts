@@ -6,7 +6,6 @@
 import { afterAll, bench, describe } from 'vitest';
 import { decodeMessage, encodeMessage } from '../../cluster/raft/codec.ts';
 import type { Append, Message } from '../../cluster/raft/messages.ts';
-import { configurationOf } from '../../cluster/raft/quorum.ts';
 import { RaftNode } from '../../cluster/raft/raft-node.ts';
 import { decodeCommand, encodeCommand } from '../../cluster/replica/command.ts';
 import { Counters } from '../../src/base/counters.ts';
@@ -45,7 +44,7 @@ class Trio {
       int: (min: number) => min,
       bytes: (n: number) => Buffer.alloc(n),
     };
-    const configuration = configurationOf(IDS);
+    const configuration = { voters: IDS, outgoing: [], learners: [] };
     this.#nodes = IDS.map((self) => {
       const start = { self, configuration, hardState: { term: 0, vote: 0 }, entries: [], random };
       return new RaftNode(

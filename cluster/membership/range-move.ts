@@ -14,6 +14,7 @@ import type { LedRange } from './led-range.ts';
 
 export interface MovePorts {
   readonly self: NodeId;
+  readonly isUp: (peer: NodeId) => boolean;
   readonly isSendingTo: (peer: NodeId) => boolean;
   /** To the best of these. */
   readonly handOver: (range: LedRange, able: readonly NodeId[]) => void;
@@ -48,6 +49,8 @@ async function enterJoint(
 ): Promise<string | undefined> {
   const { replicas } = range.descriptor;
   const learners = voters.filter((node) => !replicas.includes(node));
+  const down = learners.find((node) => !ports.isUp(node));
+  if (down !== undefined) return `node ${down} is down`;
   if (learners.length > 0 && !(await change(range, { replicas, outgoing: [], learners }))) {
     return 'it has lost its leader';
   }
@@ -67,7 +70,7 @@ async function enterJoint(
 
 /** RANGE-4: until the learner has the entry `since`, which has made it one: then no older news has it discard its replica. */
 async function catchUp(
-  { isSendingTo }: MovePorts,
+  { isUp, isSendingTo }: MovePorts,
   range: LedRange,
   { learner, since }: { readonly learner: NodeId; readonly since: number },
 ): Promise<boolean> {
@@ -75,7 +78,7 @@ async function catchUp(
   const follows = (): boolean =>
     group.followers(Math.min(LAG_MAX, group.raft.lastIndex - since)).includes(learner);
   const isFree = (): boolean => !isSendingTo(learner);
-  for (let count = 0; count < SNAPSHOTS_MAX; count++) {
+  for (let count = 0; count < SNAPSHOTS_MAX && isUp(learner); count++) {
     if (!(await range.until(isFree, SNAPSHOT_MAX_MS))) return false;
     group.sendSnapshotTo(learner);
     await range.until(isFree, SNAPSHOT_MAX_MS);

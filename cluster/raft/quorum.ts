@@ -11,10 +11,6 @@ export interface Configuration {
   readonly learners: readonly NodeId[];
 }
 
-export function configurationOf(voters: readonly NodeId[]): Configuration {
-  return { voters, outgoing: [], learners: [] };
-}
-
 /** Everyone who gets entries. */
 export function membersOf(configuration: Configuration): readonly NodeId[] {
   const { voters, outgoing, learners } = configuration;

@@ -355,6 +355,7 @@ export class QuorateNode {
       store,
       admin,
       locator: this.#locator,
+      isUp: (peer) => this.#isUp(peer),
       isSendingTo: (peer) => this.#transfers.isSendingTo(peer),
       handOver: ({ group }, able) => {
         const to = this.#placement.leaders.successorOf(group, able);

@@ -4,7 +4,7 @@
  * snapshot. Checks Raft's properties, and the lease where time is kept, after every step.
  */
 import type { Entry, Message } from '../../cluster/raft/messages.ts';
-import { configurationOf } from '../../cluster/raft/quorum.ts';
+import type { Configuration } from '../../cluster/raft/quorum.ts';
 import { RaftNode } from '../../cluster/raft/raft-node.ts';
 import type { RaftOptions } from '../../cluster/raft/raft-options.ts';
 import type { HardState, LogRead, Ready } from '../../cluster/raft/ready.ts';
@@ -44,6 +44,8 @@ export interface Member {
 
 export interface ClusterOptions {
   readonly size: number;
+  /** How many of them the group begins with; missing: all. */
+  readonly voters?: number;
   /** The durable log answers for what memory no longer has. */
   readonly readsLog?: boolean;
   readonly raft?: Partial<RaftOptions>;
@@ -70,6 +72,20 @@ const textOf = (entry: Entry): string =>
   `${entry.term}:${Buffer.from(entry.data).toString('latin1')}`;
 const termOf = (text: string): number => Number(text.slice(0, text.indexOf(':')));
 
+/** The data of an entry that changes the configuration: `=124/123/5` has voters, outgoing voters and learners. */
+export function changeTo({ voters, outgoing, learners }: Configuration): string {
+  return `=${[voters, outgoing, learners].map((ids) => ids.join('')).join('/')}`;
+}
+
+function configurationIn(text: string): Configuration | undefined {
+  const [, sets] = text.split('=');
+  if (sets === undefined) return undefined;
+  const [voters = [], outgoing = [], learners = []] = sets
+    .split('/')
+    .map((ids) => Array.from(ids, (id) => nodeId(Number(id))));
+  return { voters, outgoing, learners };
+}
+
 export class RaftCluster {
   readonly members: Member[] = [];
   wire: Message[] = [];
@@ -77,9 +93,18 @@ export class RaftCluster {
   readonly cut = new Set<string>();
   now = 0;
   /** How often the rare ways were taken. */
-  readonly seen = { snapshots: 0, reads: 0, transfers: 0, leases: 0, leaders: 0, applied: 0 };
+  readonly seen = {
+    snapshots: 0,
+    reads: 0,
+    transfers: 0,
+    leases: 0,
+    leaders: 0,
+    applied: 0,
+    changes: 0,
+  };
   readonly #random: Random;
   readonly #ids: readonly NodeId[];
+  readonly #first: Configuration;
   readonly #readsLog: boolean;
   readonly #options: RaftOptions;
   readonly #trace: (line: string) => void;
@@ -95,6 +120,7 @@ export class RaftCluster {
     this.#randomOf = options.randomOf ?? ((): Random => random);
     this.#trace = options.trace ?? ((): void => undefined);
     this.#ids = Array.from({ length: options.size }, (_, i) => nodeId(i + 1));
+    this.#first = { voters: this.#ids.slice(0, options.voters), outgoing: [], learners: [] };
     for (const id of this.#ids) {
       const checkpoint = { index: 0, term: 0, applied: [] };
       const disk: Disk = { hardState: { term: 0, vote: 0 }, checkpoint, entries: [] };
@@ -118,7 +144,9 @@ export class RaftCluster {
     return new RaftNode(
       {
         self: id,
-        configuration: configurationOf(this.#ids),
+        configuration:
+          checkpoint.applied.flatMap((text) => configurationIn(text) ?? []).at(-1) ?? this.#first,
+        configurationIn: (data) => configurationIn(Buffer.from(data).toString('latin1')),
         hardState: disk.hardState,
         applied: checkpoint,
         entries: disk.entries.filter(({ index }) => index > checkpoint.index),
@@ -356,6 +384,7 @@ export class RaftCluster {
       throw new Error(`RAFT-5: ${known} and ${value} applied at ${entry.index}`);
     }
     if (known === undefined) this.seen.applied++;
+    if (known === undefined && value.includes('=')) this.seen.changes++;
     this.#applied[entry.index] = value;
   }
 

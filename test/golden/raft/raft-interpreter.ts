@@ -1,7 +1,8 @@
 /**
  * The commands of the raft scripts, over `RaftCluster`, which also checks Raft's invariants at every step. Nothing
  * happens but by command: messages wait on the wire for `deliver`, writes for `sync`. Chance is gone: node n waits an
- * election timeout of 5 ticks and n more, up to 4.
+ * election timeout of 5 ticks and n more, up to 4. An entry such as `=124/123/5` changes the configuration: voters,
+ * outgoing voters, learners.
  */
 import type { Message } from '../../../cluster/raft/messages.ts';
 import type { Command, Interpreter } from '../../support/goldenscript.ts';
@@ -44,6 +45,7 @@ class RaftScript {
     this.#cluster = new RaftCluster(
       {
         size,
+        voters: command.number('voters', size),
         randomOf,
         readsLog: command.key('log') === 'readable',
         trace: (line) => this.#lines.push(line),
@@ -80,6 +82,12 @@ class RaftScript {
       case 'propose':
         this.#propose(cluster, id(), command.rest());
         return;
+      case 'change': {
+        const node = id();
+        const sets = ['voters', 'outgoing', 'learners'].map((key) => command.key(key) ?? '');
+        this.#propose(cluster, node, [`=${sets.join('/').replaceAll(',', '')}`]);
+        return;
+      }
       case 'sync':
         this.#sync(cluster, id(), command.number('count', Infinity));
         return;

@@ -3,13 +3,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeMessage, encodeMessage } from '../../../cluster/raft/codec.ts';
 import type { Entry, Message } from '../../../cluster/raft/messages.ts';
-import { quorumValue, voteResult } from '../../../cluster/raft/quorum.ts';
+import { membersOf, quorumValue, voteResult } from '../../../cluster/raft/quorum.ts';
 import { ByteDecodeError } from '../../../src/base/bytes.ts';
 import { nodeId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/env/env.ts';
+import { withBroken } from '../../../src/sim/mutants.ts';
 import { seededRandom } from '../../../src/sim/world.ts';
 import type { ClusterOptions } from '../../support/raft-cluster.ts';
-import { RaftCluster } from '../../support/raft-cluster.ts';
+import { RaftCluster, changeTo } from '../../support/raft-cluster.ts';
 
 /** How often each event comes, among all; drawn for each run, so that rare ones are common in some. */
 type Weights = readonly (readonly [event: Event, weight: number])[];
@@ -67,6 +68,20 @@ function campaign(cluster: RaftCluster, id: number): void {
   cluster.collect(id);
 }
 
+/** Any leader, deposed or not, tries any configuration; most often one that may follow its own. */
+function change(cluster: RaftCluster, random: Random, id: number): void {
+  const { node } = cluster.at(id);
+  const { voters, outgoing } = node.configuration;
+  const some = () => cluster.members.flatMap((member) => (random.next() < 0.5 ? member.id : []));
+  const others = some();
+  if (others.length === 0) return;
+  const learners = some().filter((each) => !voters.includes(each) && !others.includes(each));
+  const next =
+    outgoing.length > 0 ? { voters, outgoing: [] } : { voters: others, outgoing: voters };
+  const tried = random.next() < 0.2 ? { voters: others, outgoing: [] } : next;
+  cluster.propose(id, changeTo({ ...tried, learners }));
+}
+
 function drawWeights(random: Random): Weights {
   return EVENTS.map(([event, weights]) => [event, weights[random.int(0, weights.length - 1)]!]);
 }
@@ -90,7 +105,7 @@ function heal(cluster: RaftCluster, seed: number): void {
   expect(leader, `seed ${seed}: no leader after healing`).toBeDefined();
   expect(cluster.propose(leader!.id, 'last')).toBe(true);
   cluster.settle(20);
-  for (const member of cluster.members) {
+  for (const member of membersOf(leader!.node.configuration).map((id) => cluster.at(id))) {
     expect(member.applied, `seed ${seed}: node ${member.id}`).toEqual(leader!.applied);
     expect(member.applied.at(-1)).toMatch(/:last$/);
   }
@@ -141,8 +156,38 @@ function runTimed(seed: number, options: ClusterOptions): RaftCluster {
   return cluster;
 }
 
+/** Five nodes, of which three vote at first, in two parts that change now and then; all leaders change what they can. */
+function runChanging(seed: number): RaftCluster {
+  const random = seededRandom(seed);
+  const cluster = new RaftCluster({ size: 5, voters: 3, raft: { electionTicks: 3 } }, random);
+  const weights = drawWeights(random);
+  for (let round = 0; round < 120; round++) {
+    if (round % 12 === 0) {
+      cluster.cut.clear();
+      const sides = cluster.members.map(() => random.next() < 0.5);
+      for (const [a, b] of sides.flatMap((_, i) => sides.map((__, j) => [i, j] as const))) {
+        if (sides[a] !== sides[b]) cluster.cutPair(a + 1, b + 1, true);
+      }
+    }
+    for (const { id, node } of cluster.members) if (node.isLeader) change(cluster, random, id);
+    for (let i = random.int(0, 8); i > 0; i--) disturb(cluster, random, weights, `p${round}.${i}`);
+    cluster.settle(1);
+    cluster.checkLease();
+  }
+  heal(cluster, seed);
+  return cluster;
+}
+
 function runMany(count: number, run: (seed: number) => RaftCluster): RaftCluster['seen'] {
-  const total = { snapshots: 0, reads: 0, transfers: 0, leases: 0, leaders: 0, applied: 0 };
+  const total = {
+    snapshots: 0,
+    reads: 0,
+    transfers: 0,
+    leases: 0,
+    leaders: 0,
+    applied: 0,
+    changes: 0,
+  };
   for (let seed = 1; seed <= count; seed++) {
     const { seen } = run(seed);
     for (const name of Object.keys(total) as (keyof typeof total)[]) total[name] += seen[name];
@@ -175,6 +220,15 @@ describe('raft', () => {
   it('keeps its properties when entries gather for spare voters', () => {
     runMany(300, (seed) => runFree(seed, { size: 3, raft: { spareDelayMs: 5 * (seed % 8) } }));
     runMany(200, (seed) => runFree(seed, { size: 5, raft: { spareDelayMs: 5 * (seed % 8) } }));
+  });
+
+  it('keeps its properties, and one lease at a time, while voters change (RAFT-6)', () => {
+    expect(runMany(150, runChanging).changes).toBeGreaterThan(300);
+  });
+
+  it('does not keep them where voters change at once', async () => {
+    const broken = withBroken('RAFT-6', async () => Promise.resolve(runMany(150, runChanging)));
+    await expect(broken).rejects.toThrow(/RAFT-[145]|LEASE/);
   });
 
   it('has one lease at a time where clocks run at one rate (LEASE)', () => {

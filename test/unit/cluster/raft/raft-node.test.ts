@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Append, Entry, Message, VoteRequest } from '../../../../cluster/raft/messages.ts';
 import type { Configuration } from '../../../../cluster/raft/quorum.ts';
-import { configurationOf } from '../../../../cluster/raft/quorum.ts';
 import { RaftNode } from '../../../../cluster/raft/raft-node.ts';
 import type { RaftOptions, RaftStart } from '../../../../cluster/raft/raft-options.ts';
 import type { Ready } from '../../../../cluster/raft/ready.ts';
@@ -31,7 +30,7 @@ function makeNode(start: Partial<RaftStart> = {}, options: Partial<RaftOptions> 
   return new RaftNode(
     {
       self: ME,
-      configuration: configurationOf([ME, A, B]),
+      configuration: { voters: [ME, A, B], outgoing: [], learners: [] },
       hardState: { term: 1, vote: 0 },
       applied: { index: 0, term: 0 },
       entries: [],
@@ -389,7 +388,7 @@ describe('roles', () => {
   });
 
   it('a group of one elects itself and commits by its own sync', () => {
-    const node = makeNode({ configuration: configurationOf([ME]) });
+    const node = makeNode({ configuration: { voters: [ME], outgoing: [], learners: [] } });
     ticks(node, TICKS + 1);
     expect(node.isLeader).toBe(true);
     expect(node.commitIndex).toBe(0);
