@@ -4,7 +4,6 @@
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import { must } from '../../src/base/assert.ts';
-import { isBroken } from '../../src/base/mutant.ts';
 import type { KvClient } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import { RosterError } from '../../src/kv/roster-error.ts';
@@ -106,8 +105,7 @@ export class RosterAdmin {
     const { generation, outgoing } = roster.current.acceptors;
     const answers = await Promise.all(outgoing.map((node) => roster.confirmAt(node)));
     const old = { generation, members: outgoing, outgoing: [] };
-    const isKnown = isQuorum(old, (node) => answers[outgoing.indexOf(node)] === true);
-    if (!isKnown && !isBroken('CLOCK-3')) return;
+    if (!isQuorum(old, (node) => answers[outgoing.indexOf(node)] === true)) return;
     await clock.tryPublish(hlc.read());
     await this.#change((before) => withSettledAcceptors(before, generation));
   }

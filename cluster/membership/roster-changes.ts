@@ -1,6 +1,7 @@
 /** What may become of a roster. Pure: each change gives the next roster, the same one where nothing is to do, or throws `RosterError`. */
 import type { NodeId } from '../../src/base/ids.ts';
 import { nodeId } from '../../src/base/ids.ts';
+import { isBroken } from '../../src/base/mutant.ts';
 import { RosterError } from '../../src/kv/roster-error.ts';
 import { allOf } from '../clock/acceptors.ts';
 import type { NodeAddress, Roster, RosterNode } from './roster.ts';
@@ -67,7 +68,12 @@ export function withCopies(roster: Roster, copies: number): Roster {
 export function withJointAcceptors(roster: Roster, members: readonly NodeId[]): Roster {
   const { generation, members: before, outgoing } = roster.acceptors;
   if (outgoing.length > 0 || members.some((id) => nodeIn(roster, id) === undefined)) return roster;
-  return { ...roster, acceptors: { generation: generation + 1, members, outgoing: before } };
+  const acceptors = {
+    generation: generation + 1,
+    members,
+    outgoing: isBroken('CLOCK-3') ? [] : before,
+  };
+  return { ...roster, acceptors };
 }
 
 /** CLOCK-3: the second half of the change that has made this generation. */

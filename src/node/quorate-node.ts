@@ -133,7 +133,7 @@ export class QuorateNode {
   readonly #majority: MajorityWatch;
   readonly #echo: PeerEcho;
   readonly #membership: Membership;
-  readonly #placement: Placement;
+  readonly placement: Placement;
   readonly kv: ClusterKvClient;
   readonly #mvcc: MvccStore;
   readonly #log: RaftLogStore;
@@ -287,7 +287,7 @@ export class QuorateNode {
     this.admin = this.#makeAdmin();
     this.changes = this.#makeChanges();
     this.#upkeep = this.#makeUpkeep();
-    this.#placement = this.#makePlacement();
+    this.placement = this.#makePlacement();
     this.#follow(roster);
     this.roster.onChange((changed) => this.#follow(changed));
     this.#sql = new SqlServer(
@@ -358,7 +358,7 @@ export class QuorateNode {
       isUp: (peer) => this.#isUp(peer),
       isSendingTo: (peer) => this.#transfers.isSendingTo(peer),
       handOver: ({ group }, able) => {
-        const to = this.#placement.leaders.successorOf(group, able);
+        const to = this.placement.leaders.successorOf(group, able);
         if (to !== undefined) store.handOver(group, to);
       },
     });
@@ -432,7 +432,7 @@ export class QuorateNode {
         flushAnswers: () => this.#sql.flush(),
         sendSnapshot: (group, to) => snapshots.send(group, to),
         requestSnapshot: (range, leader) => snapshots.request(range, leader),
-        successorOf: (group, able) => this.#placement.leaders.successorOf(group, able),
+        successorOf: (group, able) => this.placement.leaders.successorOf(group, able),
         takesPart: () => this.#membership.takesPart,
         onFatal: (error) => this.#ports.onFatal(error),
       },
@@ -535,7 +535,7 @@ export class QuorateNode {
       nodes: () => members().map((id) => this.#nodeInfo(id)),
     };
     const holdWatch = new HoldWatch({ env, self, clock, transport });
-    return new ClusterKvClient(services, holdWatch, () => this.#placement);
+    return new ClusterKvClient(services, holdWatch, () => this.placement);
   }
 
   #makePlacement(): Placement {
@@ -585,7 +585,7 @@ export class QuorateNode {
     this.#floor.start();
     this.#closedTimes.start();
     this.#upkeep.start();
-    this.#placement.start();
+    this.placement.start();
     await this.#sql.listen(this.#ports.sockets);
     void this.#untilReady();
     this.#watchFitness(false);
@@ -610,7 +610,7 @@ export class QuorateNode {
       const isFit = (peer: NodeId): boolean =>
         better.includes(peer) && !this.#guard.isOutside(peer);
       if (better.length > 0) this.store.giveUpLeaderships(isFit);
-      else this.#placement.leaders.look();
+      else this.placement.leaders.look();
     }
     this.#env.scheduler.after(FITNESS_WATCH_MS, () => this.#watchFitness(isAhead));
   }
@@ -685,7 +685,7 @@ export class QuorateNode {
     this.#floor.stop();
     this.#closedTimes.stop();
     this.#upkeep.stop();
-    this.#placement.stop();
+    this.placement.stop();
     await this.#sql.close();
     await this.store.stop();
     await this.transport.stop();
@@ -712,7 +712,7 @@ export class QuorateNode {
       clock: this.clock,
       store: this.store,
       transport: this.transport,
-      explained: this.#placement.explain(),
+      explained: this.placement.explain(),
       echo: this.#echo,
       membership: this.#membership,
       log: this.#log,

@@ -1,0 +1,167 @@
+/** Nodes join and leave, and replicas move between them, under transactions and faults. */
+import { describe, expect, it } from 'vitest';
+import type { Rule } from '../../src/base/mutant.ts';
+import type { Probe } from '../../src/base/probe.ts';
+import { addMs } from '../../src/base/timestamp.ts';
+import { withBroken } from '../../src/sim/mutants.ts';
+import { withProbes } from '../../src/sim/probes.ts';
+import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
+
+const SUM = 'select count(*), sum(n) from t';
+
+describe('a range that moves', () => {
+  it('leaves all its nodes under a transaction, which keeps its locks', async () => {
+    const at = await Reshaping.start({ joining: 3 });
+    const [holder, rival] = [await at.setting.connect(4), await at.setting.connect(1)];
+    await at.setting.all(holder, ['begin', 'select n from t where id = 150 for update']);
+    const waiting = rival.run('update t set n = n * 10 where id = 150 returning n');
+    for (const range of [RIGHT, LEFT, SYSTEM]) await at.move(range, [4, 5, 6]);
+    const said = await at.setting.all(holder, ['update t set n = 2 where id = 150', 'commit']);
+    expect([...said, await at.world.settle(waiting)]).toEqual([
+      'UPDATE 1',
+      'COMMIT',
+      'UPDATE 1 20',
+    ]);
+    await at.checkReplicas();
+    expect(at.holders(RIGHT)).toEqual([4, 5, 6]);
+    expect(at.node(1).clock.acceptors).toEqual({ generation: 2, members: [4, 5, 6], outgoing: [] });
+
+    for (const { id } of at.cluster.alive()) at.cluster.crash(id);
+    for (const id of [2, 5, 6]) await at.boot(id);
+    await at.until(() => at.node(2).isReady);
+    expect(await at.sql(2, SUM)).toBe('SELECT 1 200 219');
+  });
+
+  it('grows from one node, and comes back to a node that it has left', async () => {
+    const at = await Reshaping.start({ founders: 1, joining: 3 });
+    await at.move(RIGHT, [1, 2, 3]);
+    await at.move(RIGHT, [2, 3, 4]);
+    await at.checkReplicas();
+    await at.sql(1, 'update t set n = 2');
+    await at.move(RIGHT, [1, 3, 4]);
+    await at.lead(RIGHT, 1);
+    expect(await at.sql(2, SUM)).toBe('SELECT 1 200 400');
+    await at.checkReplicas();
+  });
+
+  it('goes on with a snapshot whose link was cut, and begins again one whose receiver was killed', async () => {
+    const at = await Reshaping.start({ rows: 3000 });
+    const reached = new Set<Probe>();
+    const isUnderWay = (id: number) => () => at.replica(id, RIGHT)?.isInstalling === true;
+    await withProbes(reached, async () => {
+      const { done } = await at.beginMove(RIGHT, [1, 2, 4]);
+      await at.until(isUnderWay(4));
+      await at.world.run(2);
+      at.cutOff([4]);
+      await at.world.run(3000);
+      at.cluster.net.heal();
+      expect(await at.world.settle(done)).toBeUndefined();
+    });
+    expect(reached).toContain('snapshot: a chunk was sent again');
+    expect(at.replica(4, RIGHT)?.replica.installs).toBe(1);
+
+    const { done } = await at.beginMove(RIGHT, [1, 2, 5]);
+    await at.until(isUnderWay(5));
+    await at.world.run(3);
+    at.cluster.crash(5);
+    expect(await at.world.settle(done)).toBe('node 5 has not caught up');
+    await at.boot(5);
+    await at.checkReplicas();
+    expect(at.holders(RIGHT)).toEqual([1, 2, 4]);
+  });
+
+  it('is rebuilt at a node that has only some ranges, and has lost its disk', async () => {
+    const at = await Reshaping.start();
+    await at.move(RIGHT, [3, 4, 5]);
+    for (const id of [1, 4]) {
+      at.cluster.replaceDisk(id);
+      await at.boot(id);
+      await at.until(() => at.node(id).isReady);
+      expect(await at.sql(id, SUM)).toBe('SELECT 1 200 200');
+    }
+    await at.checkReplicas();
+  });
+
+  it('is refused where no majority would be left', async () => {
+    const at = await Reshaping.start();
+    await at.lead(RIGHT, 1);
+    for (const id of [3, 5]) at.cluster.crash(id);
+    await at.world.run(2000);
+    const whyNot = async (voters: number[]) =>
+      at.world.settle((await at.beginMove(RIGHT, voters)).done);
+    expect(await whyNot([1, 3])).toBe('no majority of the new voters follows its log');
+    expect(await whyNot([1, 2, 5])).toBe('node 5 is down');
+    expect(await whyNot([])).toBe('it would have no copy');
+  });
+});
+
+describe('the roster', () => {
+  it('gives two that join at once an id each, and no id twice', async () => {
+    const at = await Reshaping.start({ joining: 0 });
+    const join = (via: number, peerPort: number) => at.node(via).join({ host: 'new', peerPort });
+    const both = await at.world.settle(Promise.all([join(1, 1), join(2, 2)]));
+    expect(both.map(({ id }) => id).sort()).toEqual([4, 5]);
+    await expect(at.world.settle(join(3, 1))).rejects.toThrow(/has the address new:1/);
+    const { admin, roster } = at.node(1);
+    for (const { id } of both)
+      await at.world.settle(admin.decommission(id).then(() => admin.strikeOff(id)));
+    await expect(at.world.settle(admin.decommission(3))).rejects.toThrow(/2 nodes for 3 copies/);
+    await expect(at.world.settle(admin.recommission(5))).rejects.toThrow(
+      'node 5 is no member any more',
+    );
+    expect((await at.world.settle(join(3, 1))).id).toBe(6);
+    await at.until(() => roster.peers.join() === '2,3,6');
+  });
+});
+
+/** Nodes 2 and 3 are cut off in the moment in which the others learn of new acceptors. How far is their gather behind? */
+async function missedMs(rule?: Rule): Promise<number> {
+  const at = await Reshaping.start();
+  return withBroken(rule, async () => {
+    await at.lead(SYSTEM, 1);
+    await at.move(SYSTEM, [1, 4, 5]);
+    await at.until(() => at.node(1).clock.acceptors.generation > 0);
+    at.cutOff([2, 3]);
+    await at.world.run(1000);
+    const ahead = addMs(at.node(4).hlc.read(), 60_000);
+    const seen = { published: 0, gathered: Infinity };
+    void at
+      .node(4)
+      .clock.publish(ahead)
+      .then(() => (seen.published = ahead));
+    await at.world.run(500);
+    void at
+      .node(3)
+      .clock.gather()
+      .then((ts) => (seen.gathered = ts));
+    await at.world.run(500);
+    return Math.max(0, seen.published - seen.gathered);
+  });
+}
+
+/** Node 2 sleeps through a move, node 3 is removed by it and forgets the range; then they are alone. Who leads it there? */
+async function oldLeaders(rule?: Rule): Promise<number[]> {
+  const at = await Reshaping.start();
+  return withBroken(rule, async () => {
+    await at.lead(RIGHT, 1);
+    at.cutOff([2]);
+    await at.move(RIGHT, [1, 4, 5]);
+    await at.until(() => at.replica(3, RIGHT) === undefined);
+    at.cluster.net.heal();
+    at.cutOff([2, 3]);
+    await at.world.run(10_000);
+    return [2, 3].filter((id) => at.replica(id, RIGHT)?.raft.isLeader === true);
+  });
+}
+
+describe('a rule that is kept, and broken', () => {
+  it('CLOCK-3: old acceptors do not gather behind what new ones have published', async () => {
+    expect(await missedMs()).toBe(0);
+    expect(await missedMs('CLOCK-3')).toBeGreaterThan(0);
+  });
+
+  it('RANGE-4: a replica that was removed does not come back to vote', async () => {
+    expect(await oldLeaders()).toEqual([]);
+    expect(await oldLeaders('RANGE-4')).toHaveLength(1);
+  });
+});

@@ -1,0 +1,139 @@
+/** A simulated cluster whose ranges are moved and merged by the test alone, and a table `t` of two ranges of its own. */
+import { expect } from 'vitest';
+import type { RangeDescriptor } from '../../cluster/protocol/range-descriptor.ts';
+import { isSettled } from '../../cluster/protocol/range-descriptor.ts';
+import type { RaftGroup } from '../../cluster/store/raft-group.ts';
+import { must } from '../../src/base/assert.ts';
+import { nodeId } from '../../src/base/ids.ts';
+import type { QuorateNode } from '../../src/node/quorate-node.ts';
+import { ReplicaChecker } from '../../src/sim/checkers.ts';
+import type { EmbeddedCluster } from '../../src/sim/cluster.ts';
+import type { SimWorld } from '../../src/sim/world.ts';
+import { Setting } from './setting.ts';
+
+/** The ranges: all but the table, its rows below 100, and the others. */
+export const [SYSTEM, LEFT, RIGHT] = [1, 3, 2];
+const SOON_MS = 20_000;
+
+export class Reshaping {
+  readonly setting: Setting;
+  readonly world: SimWorld;
+  readonly cluster: EmbeddedCluster;
+
+  private constructor(setting: Setting) {
+    this.setting = setting;
+    this.world = setting.world;
+    this.cluster = setting.cluster;
+  }
+
+  static async start({ founders = 3, joining = 2, rows = 200 } = {}): Promise<Reshaping> {
+    const it = new Reshaping(await Setting.start(1, {}, founders));
+    for (let count = 0; count < joining; count++) await it.cluster.join();
+    for (const { node } of it.cluster.alive()) node?.placement.stop();
+    await it.until(() => it.cluster.alive().every(({ node }) => node?.isReady === true));
+    await it.sql(1, 'create table t (id int primary key, n int, pad text)');
+    await it.sql(
+      1,
+      `insert into t select g, 1, repeat('x', 500) from generate_series(1, ${rows}) g`,
+    );
+    await it.sql(1, 'alter table t split at values (0), (100)');
+    return it;
+  }
+
+  node(id: number): QuorateNode {
+    return must(this.cluster.at(id).node);
+  }
+
+  async boot(id: number): Promise<void> {
+    await this.cluster.boot(id);
+    this.node(id).placement.stop();
+  }
+
+  async sql(id: number, text: string): Promise<string> {
+    const client = await this.world.settle(this.setting.connect(id));
+    return this.world.settle(client.run(text)).finally(() => client.session.close());
+  }
+
+  async until(holds: () => boolean): Promise<void> {
+    expect(await this.world.run(SOON_MS, holds), this.cluster.describe()).toBe(true);
+  }
+
+  replica(id: number, range: number): RaftGroup | undefined {
+    return [...(this.cluster.at(id).node?.store.groups() ?? [])].find(
+      ({ rangeId }) => rangeId === range,
+    );
+  }
+
+  /** The nodes that have something of it. */
+  holders(range: number): number[] {
+    return this.cluster
+      .alive()
+      .flatMap(({ id }) => (this.replica(id, range) === undefined ? [] : id));
+  }
+
+  /** Once one serves it, with no change under way. */
+  async leaderOf(range: number): Promise<{ id: number; descriptor: RangeDescriptor }> {
+    const find = (): number | undefined =>
+      this.holders(range).find((id) => {
+        const { replica, state } = must(this.replica(id, range));
+        const { isServing = false, isHandingOver = false } = replica.leaderState ?? {};
+        return isServing && !isHandingOver && isSettled(state.descriptor);
+      });
+    await this.until(() => find() !== undefined);
+    const id = must(find());
+    return { id, descriptor: must(this.replica(id, range)).state.descriptor };
+  }
+
+  async lead(range: number, id: number): Promise<void> {
+    const { descriptor } = await this.leaderOf(range);
+    const { signal } = new AbortController();
+    await this.world.settle(
+      this.node(id).kv.transferLeader(descriptor.rangeId, nodeId(id), signal),
+    );
+    await this.until(() => this.replica(id, range)?.replica.leaderState?.isServing === true);
+  }
+
+  /** `done`: with why not. */
+  async beginMove(
+    range: number,
+    voters: readonly number[],
+  ): Promise<{ done: Promise<string | undefined> }> {
+    const { id, descriptor } = await this.leaderOf(range);
+    return { done: this.node(id).changes.move(nodeId(id), descriptor, voters.map(nodeId)) };
+  }
+
+  async move(range: number, voters: readonly number[]): Promise<void> {
+    const { done } = await this.beginMove(range, voters);
+    expect(await this.world.settle(done)).toBeUndefined();
+    expect((await this.leaderOf(range)).descriptor.replicas).toEqual(voters);
+  }
+
+  /** Of the table's two ranges, at node 1. */
+  async beginMerge(): Promise<{ done: Promise<string | undefined> }> {
+    for (const range of [LEFT, RIGHT]) await this.lead(range, 1);
+    await this.world.run(200);
+    const [left, right] = [await this.leaderOf(LEFT), await this.leaderOf(RIGHT)];
+    return { done: this.node(1).changes.merge(nodeId(1), left.descriptor, right.descriptor) };
+  }
+
+  /** Nothing stays half done, replicas are alike, and no node has rows that are not its own. */
+  async checkReplicas(): Promise<void> {
+    const checker = new ReplicaChecker(this.cluster);
+    await this.until(() => checker.leftovers().length === 0);
+    await this.world.run(500);
+    await checker.compareVersions(this.world);
+    await checker.findStrayRows(this.world);
+    expect(this.cluster.fatal).toEqual([]);
+  }
+
+  /** They hear each other, and nobody else. */
+  cutOff(ids: readonly number[]): void {
+    const { net, machines } = this.cluster;
+    for (const { id: other } of machines.filter(({ id }) => !ids.includes(id))) {
+      for (const id of ids.map(nodeId)) {
+        net.cut(id, other);
+        net.cut(other, id);
+      }
+    }
+  }
+}
