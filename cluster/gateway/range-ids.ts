@@ -9,7 +9,7 @@ import type { KvClient, SessionTxn } from '../../src/kv/kv-client.ts';
 type Transactions = Pick<KvClient, 'begin'>;
 
 /** The next range id, as decimal text. */
-const RANGE_ID_KEY = `${SYSTEM_SPAN.start}next-range` as Key;
+export const RANGE_ID_KEY = `${SYSTEM_SPAN.start}next-range` as Key;
 const TXN_BYTES = 1 << 20;
 const LOCK = { strength: 'update', wait: 'block', timeoutMs: 5000 } as const;
 const MARK = Uint8Array.of(1);

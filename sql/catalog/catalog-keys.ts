@@ -130,6 +130,12 @@ export class DatabaseKeys {
 
 export const FIRST_KEYS = new DatabaseKeys(FIRST_DATABASE);
 
+/** Of any database. */
+export function isDescriptorKey(key: Key): boolean {
+  const partAt = key[1] === 'D' ? 3 + key.charCodeAt(2) : 1;
+  return key.startsWith(ROOT) && key[partAt] === PARTS.descriptors;
+}
+
 export function homeKey(id: number): Key {
   return (ROOT + 'w' + encodeId(id)) as Key;
 }

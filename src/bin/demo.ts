@@ -2,6 +2,8 @@
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { MEMBERS_MAX } from '../node/config.ts';
+import { formatMembers } from '../node/members.ts';
+import { MEMBERS_CHANGED, todayIn } from './host-nodes.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from './setting-flags.ts';
 import type { HostOptions } from './supervisor.ts';
 import { intOf, runHost } from './supervisor.ts';
@@ -41,16 +43,19 @@ function parseOptions(args: readonly string[]): HostOptions {
     httpPort: httpPort + i,
     peerPort: peerPort + i,
   }));
+  const dataDir = path.resolve(values.data);
+  const today = todayIn(dataDir);
+  const founders = today === undefined ? nodes : today.founders;
   return {
-    dataDir: path.resolve(values.data),
+    dataDir,
     restartAfterMs: intOf('restart-after', values['restart-after'], 0, 3600) * 1000,
-    nodes,
-    members: nodes.map((each) => `${each.id}=${each.host}:${each.peerPort}`).join(','),
+    nodes: today?.nodes ?? nodes,
+    members: formatMembers(founders),
     clusterId: undefined,
     // What is wrong is said here, not in the logs of the nodes.
     memoryBytes: settingsOf(values).memoryBytes,
     passOn: argumentsOf(SETTING_FLAGS, values),
     isGivingUp: true,
-    notes: [],
+    notes: today === undefined ? [] : [MEMBERS_CHANGED],
   };
 }

@@ -37,3 +37,10 @@ async function open(lockDir: string): Promise<DirectoryLock> {
   await engine.open();
   return { release: () => engine.close() };
 }
+
+/** Whether a process runs on the directory now. */
+export async function isLocked(dir: string): Promise<boolean> {
+  const lock = await lockDirectory(dir);
+  await lock?.release();
+  return lock === undefined;
+}

@@ -9,7 +9,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { ConfigError, decodeConfig } from '../node/config.ts';
-import { lockDirectory } from './directory-lock.ts';
+import { isLocked } from './directory-lock.ts';
 
 const FILE = 'drain';
 const LOOK_MS = 100;
@@ -21,18 +21,12 @@ export async function runDrain(args: readonly string[]): Promise<number> {
   const file = path.join(dir, 'node.json');
   if (!fs.existsSync(file)) throw new ConfigError(`${dir} holds no node`);
   const { nodeId } = decodeConfig(fs.readFileSync(file, 'utf8'), file);
-  if (await isFree(dir)) throw new ConfigError(`node ${nodeId} does not run`);
+  if (!(await isLocked(dir))) throw new ConfigError(`node ${nodeId} does not run`);
   fs.writeFileSync(path.join(dir, FILE), '');
   process.stdout.write(`quorate: node ${nodeId} waits for its clients' transactions to end ...\n`);
-  while (!(await isFree(dir))) await sleep(LOOK_MS);
+  while (await isLocked(dir)) await sleep(LOOK_MS);
   process.stdout.write(`quorate: node ${nodeId} has stopped\n`);
   return 0;
-}
-
-async function isFree(dir: string): Promise<boolean> {
-  const lock = await lockDirectory(dir);
-  await lock?.release();
-  return lock !== undefined;
 }
 
 /** Resolves once it is told to; what was meant for an earlier process does not count. */

@@ -11,6 +11,7 @@ export const SECTIONS: Readonly<Record<string, string>> = {
   start    run one node
              --data DIR; at the first start also --join HOST:PORT,...: where all members of the new cluster
              are, itself among them. They wait for quorate init
+             or --join HOST:PORT,... --host H  --peer-port P (7532): members of a cluster that runs, which it joins
              or --id N --init-nodes 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT --cluster-id NAME, and none waits
              --host H  --sql-port P  --http-port P
              --reads lease|quorum  --raft-batch on|off|N  --raft-pipeline on|off|N
@@ -23,9 +24,16 @@ export const SECTIONS: Readonly<Record<string, string>> = {
              --nodes-per-host N  --data DIR  --host H (127.0.0.1)  --restart-after SECONDS (5)
              --sql-port P (7432)  --http-port P (7480)  --peer-port P (7532): the first of each
              --listen ADDRESS,DIR,...  --hba FILE  --insecure-network on|off
-             --init-nodes ...: of several hosts; the members on H run here`,
+             --init-nodes ...: of several hosts; the members on H run here
+             --join HOST:PORT,...: they are new members of a cluster that runs`,
   init: `
   init     has a cluster begin, once, at one of the nodes that wait for it: --data DIR`,
+  node: `
+  node     the members of a cluster that runs: --data DIR (./quorate-data), or --url ... as for sql
+             list: each with its address, its state, and how many ranges it holds and leads
+             add: one more process in a demo or with --nodes-per-host; elsewhere see start --join
+             decommission N: moves its replicas to the others, then it ends for good  --cancel: takes that back
+             replace N: the same, for a node that a new one is to take the place of; --data of a demo adds that`,
   cert: `
   cert     makes certificates, in the directory that start --certs DIR takes
              ca --certs DIR: an authority, which signs the others
@@ -39,6 +47,10 @@ export const SECTIONS: Readonly<Record<string, string>> = {
   'accept-loss': `
   accept-loss
            has a node that waits for members which are gone for good go on with the data that is left: --data DIR`,
+  recover: `
+  recover  has a cluster that has lost a majority for good go on with what is left; all survivors are stopped
+             --data DIR, for each survivor here: says what may be lost, prints a token, and changes nothing
+             --confirm TOKEN: does it  --plan FILE: carried from host to host, where survivors are on several`,
   sql: `
   sql      a small SQL shell: --url postgres://USER@HOST:PORT/DB?sslmode=verify-full&sslrootcert=FILE  [-c SQL]
              the password: in the URL or in PGPASSWORD`,

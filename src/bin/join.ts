@@ -1,66 +1,84 @@
 /**
- * How a cluster on several hosts is born. Every node is started with the same `--join HOST:PORT,...`, the addresses of all
+ * `start --join HOST:PORT,...`. A cluster on several hosts is born so: every node is started with the addresses of all
  * members to be, and waits. `quorate init`, once, at one of them, has that one give the cluster its id; the others ask until
- * they hear of it. From then on each node knows its cluster, and no other takes it in.
+ * they hear of it. From then on each node knows its cluster, and no other takes it in. Any other node that is started so,
+ * then or later, becomes a further member (ask-members.ts).
  */
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
-import net from 'node:net';
 import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import type { NodeAddress } from '../../cluster/membership/roster.ts';
 import { Counters } from '../base/counters.ts';
-import type { Cluster } from '../env/node/founding.ts';
-import { askForCluster } from '../env/node/founding.ts';
+import { isOwnMachine } from '../base/ip-address.ts';
 import { NodeCertificates } from '../env/node/node-certificates.ts';
 import { nodeClock } from '../env/node/node-clock.ts';
 import { nodeScheduler } from '../env/node/node-scheduler.ts';
 import { pinoLogger } from '../env/node/pino-logger.ts';
-import type { MemberConfig, NodeSettings } from '../node/config.ts';
-import { ConfigError, decodeConfig, parseMembers } from '../node/config.ts';
+import type { NodeSettings } from '../node/config.ts';
+import { ConfigError, isPort, parseMembers } from '../node/config.ts';
+import type { ClusterConfig } from '../node/members.ts';
+import { addressOf, formatMembers, membersOf } from '../node/members.ts';
 import { networkWarnings } from '../node/network-trust.ts';
+import type { Place } from './ask-members.ts';
+import { seekPlace } from './ask-members.ts';
+import { checkPort, portProblem } from './free-port.ts';
+import { readConfig } from './node-file.ts';
+import { hasData } from './rebuild.ts';
 
 /** Left in the directory of a node that waits. */
 const FILE = 'init';
 const LOOK_MS = 200;
+/** From when a node has taken that file until it has written down its cluster. */
+const BIRTH_LOOKS = 25;
+const PEER_PORT = 7532;
+const EVERY_ADDRESS: readonly string[] = ['0.0.0.0', '::'];
 
 export interface Joining {
   readonly dir: string;
   /** `HOST:PORT,...` */
   readonly join: string;
-  /** Which of them is this node: needed where this machine has several. */
+  /** Where this node is: needed unless it is the only one of these on this machine. */
   readonly host: string | undefined;
+  readonly peerPort: number | undefined;
+  /** Its place in the list; with a port, the member that it is. */
   readonly id: string | undefined;
+  /** Those for clients. */
+  readonly ports: readonly number[];
   readonly settings: NodeSettings;
 }
 
-export interface Birth {
-  readonly id: number;
-  readonly clusterId: string;
-  readonly members: readonly MemberConfig[];
-}
-
-/** Resolves once the cluster is born. */
-export async function joinCluster(joining: Joining): Promise<Birth> {
+/** Resolves once the cluster is born, and this node is a member. */
+export async function joinCluster(joining: Joining): Promise<Place> {
   const { dir, settings } = joining;
-  const planned = membersOf(joining.join);
-  const own = await ownMember(planned, joining);
-  const [danger] = networkWarnings(planned, settings);
-  if (danger !== undefined) throw new ConfigError(danger);
+  const listed = parseAddresses(joining.join);
+  const own = await ownAddress(listed, joining);
+  const members = listed.filter((member) => addressOf(member) !== addressOf(own));
+  checkTrust([...members, own], settings);
   fs.mkdirSync(dir, { recursive: true });
   const certificates = await openCertificates(settings, own, dir);
-  process.stdout.write(
-    `quorate: ${addressOf(own)} waits for its cluster to be born. At one of its hosts, once: quorate init --data DIR\n`,
+  const place = listed.findIndex((member) => addressOf(member) === addressOf(own)) + 1;
+  const said = new Set<string>();
+  const sayOnce = (text: string): void => {
+    if (!said.has(text)) process.stdout.write(`quorate: ${text}\n`);
+    said.add(text);
+  };
+  sayOnce(
+    place === 0
+      ? `${addressOf(own)} asks to join the cluster at ${members.map(addressOf).join(', ')}`
+      : `${addressOf(own)} waits for its cluster. If that is a new one, at one of its hosts, once: quorate init --data DIR`,
   );
+  const id =
+    joining.peerPort === undefined || joining.id === undefined ? undefined : Number(joining.id);
+  const beforeAdmission = (cluster: ClusterConfig) => checkNewcomer(joining, own, cluster);
   try {
-    const others = planned.filter((member) => member !== own);
     for (;;) {
-      const cluster = await firstAnswer(others, certificates);
-      if (cluster !== undefined) return birthOf(cluster, own);
-      if (fs.existsSync(path.join(dir, FILE))) {
-        return { id: own.id, clusterId: randomUUID(), members: planned };
-      }
+      const found = await seekPlace({ members, certificates }, { own, id, beforeAdmission });
+      if ('id' in found) return found;
+      for (const problem of found.problems) sayOnce(problem);
+      if (fs.existsSync(path.join(dir, FILE))) return founding(listed, place);
       await sleep(LOOK_MS);
     }
   } finally {
@@ -69,99 +87,106 @@ export async function joinCluster(joining: Joining): Promise<Birth> {
   }
 }
 
+/** The ids of the founders are their places in the list. */
+function founding(listed: readonly NodeAddress[], place: number): Place {
+  if (place === 0) throw new ConfigError('a node that founds a cluster is among those in --join');
+  const members = parseMembers(formatMembers(listed.map((each, i) => ({ ...each, id: i + 1 }))));
+  return { id: place, clusterId: randomUUID(), members };
+}
+
+function checkTrust(members: readonly NodeAddress[], settings: NodeSettings): void {
+  const [danger] = networkWarnings(members, settings);
+  if (danger !== undefined) throw new ConfigError(danger);
+}
+
+/** No member is made that could not start. */
+async function checkNewcomer(
+  { dir, ports, settings }: Joining,
+  own: NodeAddress,
+  cluster: ClusterConfig,
+): Promise<void> {
+  if (hasData(dir)) throw new ConfigError(`${dir} holds data: a new member begins with none`);
+  if (EVERY_ADDRESS.includes(own.host)) {
+    throw new ConfigError(`--host is where the others reach a new member, not ${own.host}`);
+  }
+  checkTrust([...membersOf(cluster), own], settings);
+  for (const port of [own.peerPort, ...ports]) await checkPort(own.host, port);
+}
+
 /** `quorate init`. */
 export async function runInit(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({ args: [...args], options: { data: { type: 'string' } } });
   if (values.data === undefined) throw new ConfigError('init takes --data DIR of one node');
   const dir = path.resolve(values.data);
-  const config = path.join(dir, 'node.json');
-  if (fs.existsSync(config)) {
-    const { clusterId } = decodeConfig(fs.readFileSync(config, 'utf8'), config);
-    throw new ConfigError(`the node in ${dir} is of a cluster already: ${clusterId}`);
+  const before = readConfig(dir);
+  if (before !== undefined) {
+    throw new ConfigError(`the node in ${dir} is of a cluster already: ${before.clusterId}`);
   }
   if (!fs.existsSync(dir)) {
     throw new ConfigError(`no node waits in ${dir}: start one there with --join HOST:PORT,...`);
   }
-  fs.writeFileSync(path.join(dir, FILE), '');
-  while (!fs.existsSync(config)) await sleep(LOOK_MS);
-  const { clusterId, members } = decodeConfig(fs.readFileSync(config, 'utf8'), config);
-  process.stdout.write(
-    `quorate: cluster ${clusterId} is born, of ${members.map(addressOf).join(', ')}\n`,
-  );
-  return 0;
+  const file = path.join(dir, FILE);
+  fs.writeFileSync(file, '');
+  for (let looks = 0; looks < BIRTH_LOOKS; looks += Number(!fs.existsSync(file))) {
+    await sleep(LOOK_MS);
+    const config = readConfig(dir);
+    if (config === undefined) continue;
+    const addresses = config.members.map(addressOf).join(', ');
+    process.stdout.write(`quorate: cluster ${config.clusterId} is born, of ${addresses}\n`);
+    return 0;
+  }
+  throw new ConfigError(`the node in ${dir} has ended: what it has printed says why`);
 }
 
-/** Their ids are their places in the list. */
-function membersOf(join: string): readonly MemberConfig[] {
-  const numbered = join.split(',').map((address, i) => {
-    if (/^[^=]+:\d+$/.test(address.trim())) return `${i + 1}=${address.trim()}`;
+export function parseAddresses(join: string): readonly NodeAddress[] {
+  return join.split(',').map((address) => {
+    const [, host, port] = /^([^=]+):(\d+)$/.exec(address.trim()) ?? [];
+    if (host !== undefined && isPort(Number(port))) return { host, peerPort: Number(port) };
     throw new ConfigError(`"${address}" in --join is not HOST:PORT`);
   });
-  return parseMembers(numbered.join(','));
 }
 
-async function ownMember(
-  planned: readonly MemberConfig[],
-  { host, id }: Joining,
-): Promise<MemberConfig> {
-  const named = planned.filter((each) => {
-    return (
-      (host === undefined || each.host === host) && (id === undefined || String(each.id) === id)
-    );
+async function ownAddress(
+  listed: readonly NodeAddress[],
+  { host, id, peerPort }: Joining,
+): Promise<NodeAddress> {
+  const local = listed.every((each) => isOwnMachine(each.host)) ? listed[0]?.host : undefined;
+  const stated = host ?? local;
+  if (peerPort !== undefined && stated !== undefined) return { host: stated, peerPort };
+  const named = listed.filter((each, i) => {
+    const isAtPlace =
+      peerPort === undefined
+        ? id === undefined || String(i + 1) === id
+        : each.peerPort === peerPort;
+    return isAtPlace && (host === undefined || each.host === host);
   });
-  const isNamed = host !== undefined || id !== undefined;
-  const here = isNamed ? named : await thoseHere(planned);
+  const isNamed = host !== undefined || (id !== undefined && peerPort === undefined);
+  const here = isNamed ? named : await thoseHere(named);
   const [own] = here;
   if (own !== undefined && here.length === 1) return own;
+  if (own === undefined && host !== undefined && id === undefined) {
+    return { host, peerPort: PEER_PORT };
+  }
   const what = own === undefined ? 'none' : 'more than one';
   throw new ConfigError(
-    `${what} of the addresses in --join is this node's: say which by --host HOST, or --id N, its place in the list`,
+    `${what} of the addresses in --join is this node's: say where it is by --host HOST and --peer-port P, or by --id N, its place in the list`,
   );
 }
 
 /** At whose addresses this machine can listen. */
-async function thoseHere(planned: readonly MemberConfig[]): Promise<readonly MemberConfig[]> {
-  const canListen = await Promise.all(
-    planned.map(({ host, peerPort: port }) => {
-      return new Promise<boolean>((resolve) => {
-        const server = net.createServer();
-        server.once('error', () => resolve(false));
-        server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(true)));
-      });
-    }),
+async function thoseHere(listed: readonly NodeAddress[]): Promise<readonly NodeAddress[]> {
+  const problems = await Promise.all(
+    listed.map(({ host, peerPort }) => portProblem(host, peerPort)),
   );
-  return planned.filter((_, i) => canListen[i]);
+  return listed.filter((_, i) => problems[i] === undefined);
 }
 
-async function openCertificates(
+export async function openCertificates(
   { certs }: NodeSettings,
-  { host }: MemberConfig,
+  { host }: NodeAddress,
   dir: string,
 ): Promise<NodeCertificates | undefined> {
   if (certs === undefined) return undefined;
   const log = pinoLogger(path.join(dir, 'log'), {}, new Counters());
   return NodeCertificates.open(certs, host, { clock: nodeClock, scheduler: nodeScheduler, log });
-}
-
-async function firstAnswer(
-  others: readonly MemberConfig[],
-  certificates: NodeCertificates | undefined,
-): Promise<Cluster | undefined> {
-  const answers = await Promise.all(
-    others.map(({ host, peerPort: port }) => askForCluster({ host, port }, certificates)),
-  );
-  return answers.find((answer) => 'id' in answer);
-}
-
-function birthOf({ id: clusterId, founders: text }: Cluster, own: MemberConfig): Birth {
-  const members = parseMembers(text);
-  const member = members.find((each) => addressOf(each) === addressOf(own));
-  if (member !== undefined) return { id: member.id, clusterId, members };
-  throw new ConfigError(
-    `cluster ${clusterId} has no member at ${addressOf(own)}, but at ${members.map(addressOf).join(', ')}`,
-  );
-}
-
-function addressOf({ host, peerPort }: MemberConfig): string {
-  return `${host}:${peerPort}`;
 }

@@ -6,6 +6,7 @@
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
+import type { NodeAddress } from '../../cluster/membership/roster.ts';
 import { Counters } from '../base/counters.ts';
 import { QuorateError } from '../base/errors.ts';
 import { nodeId } from '../base/ids.ts';
@@ -29,12 +30,13 @@ import { TcpNetwork } from '../env/node/tcp-network.ts';
 import { PasswordStretcher } from '../env/node/stretch-password.ts';
 import { clientSockets } from '../env/node/tcp-sockets.ts';
 import type { NodeConfig } from '../node/config.ts';
-import { ConfigError, encodeConfig } from '../node/config.ts';
+import { ConfigError } from '../node/config.ts';
 import { listenAddressesOf } from '../node/listen-addresses.ts';
 import { formatSize, heapBytesOf, heapFlags } from '../node/memory-shares.ts';
+import { membersOf } from '../node/members.ts';
 import { networkWarnings } from '../node/network-trust.ts';
 import { NodePages } from '../node/node-pages.ts';
-import type { NodePorts } from '../node/node-ports.ts';
+import type { Admission, NodePorts } from '../node/node-ports.ts';
 import { QuorateNode } from '../node/quorate-node.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import { RESERVED_CONNECTIONS } from '../pgwire/server.ts';
@@ -46,10 +48,13 @@ import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { readRules, writtenRules } from './client-rules.ts';
 import { takeAcceptance } from './accept-loss.ts';
+import { finishRecovery } from './after-recovery.ts';
+import { KnownRoster } from './known-roster.ts';
+import { NodeReception } from './reception.ts';
 import { toldToDrain } from './drain.ts';
 import { CANNOT_GO_ON, START_AGAIN, STOPPED } from './exit-codes.ts';
 import { damageIn, rebuildAdvice } from './rebuild.ts';
-import { SelfRepair } from './self-repair.ts';
+import { SelfRepair, keepDamagedData } from './self-repair.ts';
 import { EngineError } from '../../storage/engine/engine.ts';
 import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../storage/engine/level-engine.ts';
 import { LevelFiles } from '../../storage/engine/level-files.ts';
@@ -66,6 +71,10 @@ export interface NodeProcess {
   readonly lockedMs: number;
   /** Which clients are let in, until SIGHUP has them read again. */
   readonly rules: AccessRules;
+  /** If this very process has been admitted as a new member. */
+  readonly admission: Admission | undefined;
+  /** Members that it may not know of. */
+  readonly join: readonly NodeAddress[];
 }
 
 /** Resolves with the exit code, once all that was open is closed. */
@@ -75,25 +84,26 @@ export async function runNode(started: NodeProcess): Promise<number> {
   const counters = new Counters();
   const log = pinoLogger(path.join(dir, 'log'), { node: config.nodeId }, counters);
   warnOfHeap(config, log);
-  for (const warning of networkWarnings(config.members, config.settings)) {
+  for (const warning of networkWarnings(membersOf(config), config.settings)) {
     log.warn({}, `node: ${warning}`);
     process.stderr.write(`quorate: node ${config.nodeId}: ${warning}\n`);
   }
   const certificates = await openCertificates(config, log);
-  const mayRepair = (): boolean => config.settings.selfRepair && config.members.length > 1;
+  const known = new KnownRoster(dir, config, log);
+  const mayRepair = (): boolean => config.settings.selfRepair && membersOf(known.config).length > 1;
   const repair = new SelfRepair(dir, log, mayRepair);
-  const onFatal = endingOf(started, log, repair);
+  const onFatal = endingOf({ known, repair }, dir, log);
   process.on('uncaughtException', onFatal);
   process.on('unhandledRejection', onFatal);
   const opened = await openNode(
     started,
     { log, counters },
-    { certificates, repair, onFatal },
+    { certificates, known, repair, onFatal },
   ).catch((error: unknown) => {
     const damage = damageIn(error);
     if (damage === undefined) throw error;
     log.error({ error: (error as Error).stack }, 'node: its data is damaged');
-    const advice = config.members.length === 1 ? '' : `; ${rebuildAdvice(dir)}`;
+    const advice = membersOf(config).length === 1 ? '' : `; ${rebuildAdvice(dir)}`;
     process.stderr.write(`quorate: ${damage}${advice}\n`);
     return undefined;
   });
@@ -102,6 +112,8 @@ export async function runNode(started: NodeProcess): Promise<number> {
   const http = await openPages(node, config, { log, certificates });
   await node.start();
   repair.finish(node).catch(onFatal);
+  finishRecovery(dir, node, log).catch(onFatal);
+  known.catchUp(node, started.join, certificates).catch(onFatal);
   const sweeper = new GarbageSweeper(node.kv, { clock: nodeClock, scheduler: nodeScheduler });
   sweeper.start();
   const autoAnalyze = sessions.autoAnalyze({
@@ -111,7 +123,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   autoAnalyze.start();
   log.info({ sqlPort: config.sqlPort, httpPort: config.httpPort }, 'node: started');
   process.on('SIGHUP', () => renewRules(node, started, log));
-  const why = await Promise.race([nextSignal(), toldToDrain(dir)]);
+  const why = await Promise.race([nextSignal(), toldToDrain(dir), known.struckOff]);
   log.info({ why: why ?? 'drain' }, 'node: stopping');
   sweeper.stop();
   autoAnalyze.stop();
@@ -125,15 +137,15 @@ export async function runNode(started: NodeProcess): Promise<number> {
 
 /** What ends the process at once, and says why. */
 function endingOf(
-  { config, dir }: NodeProcess,
+  { known, repair }: Pick<Surroundings, 'known' | 'repair'>,
+  dir: string,
   log: Logger,
-  repair: SelfRepair,
 ): (error: unknown) => never {
   return (error) => {
     const isRepaired = repair.takesOn(error);
     const text = isRepaired
       ? `${error.message}; started again, it is made anew from the other members`
-      : whyItEnds(error, config, dir);
+      : whyItEnds(error, known.config, dir);
     log.error({ error: text }, 'node: cannot go on');
     process.stderr.write(`quorate: ${text}\n`);
     process.exit(isRepaired ? START_AGAIN : CANNOT_GO_ON);
@@ -149,11 +161,12 @@ function nextSignal(): Promise<'SIGTERM' | 'SIGINT'> {
 
 /** What is wrong with them ends the start. */
 async function openCertificates(
-  { settings, members, nodeId: id }: NodeConfig,
+  config: NodeConfig,
   log: Logger,
 ): Promise<NodeCertificates | undefined> {
+  const { settings, nodeId: id } = config;
   if (settings.certs === undefined) return undefined;
-  const host = members.find((member) => member.id === id)?.host;
+  const host = membersOf(config).find((member) => member.id === id)?.host;
   const ports = { clock: nodeClock, scheduler: nodeScheduler, log };
   return NodeCertificates.open(settings.certs, host, ports);
 }
@@ -173,6 +186,7 @@ function renewRules(node: QuorateNode, { dir, config }: NodeProcess, log: Logger
 /** What a node has of its process. */
 interface Surroundings {
   readonly certificates: NodeCertificates | undefined;
+  readonly known: KnownRoster;
   readonly repair: SelfRepair;
   readonly onFatal: (error: unknown) => void;
 }
@@ -182,9 +196,9 @@ async function openNode(
   watched: { readonly log: Logger; readonly counters: Counters },
   surroundings: Surroundings,
 ): Promise<{ readonly node: QuorateNode; readonly sessions: SqlSessionFactory }> {
-  const { certificates, repair, onFatal } = surroundings;
+  const { certificates, known, repair, onFatal } = surroundings;
   await repair.begin();
-  const { config, dir, lockedMs, rules } = started;
+  const { config, dir, lockedMs, rules, admission } = started;
   const { log } = watched;
   const opened: { node?: QuorateNode; sessions?: SqlSessionFactory } = {};
   const env = { clock: nodeClock, random: nodeRandom, scheduler: nodeScheduler, ...watched };
@@ -195,13 +209,18 @@ async function openNode(
   }));
   const { clusterId, host, peerPort: port } = config;
   const { peerQueuesBytes, blockCacheBytes, writeBufferBytes } = config.settings;
-  const founders = peers.map((peer) => `${peer.id}=${peer.host}:${peer.port}`).join(',');
-  const reception = {
-    cluster: () => ({ id: clusterId, founders, roster: '' }),
-    admit: () => Promise.resolve({ kind: 'refused' as const, text: 'its members are fixed' }),
-  };
+  const reception = new NodeReception({ log, config: () => known.config, node: () => opened.node });
+  const onStruckOff = (): void => known.strikeOff();
   const identity = { self: nodeId(config.nodeId), clusterId, certificates };
-  const network = { ...identity, host, port, peers, reception, queuesBytesMax: peerQueuesBytes };
+  const network = {
+    ...identity,
+    host,
+    port,
+    peers,
+    reception,
+    onStruckOff,
+    queuesBytesMax: peerQueuesBytes,
+  };
   const stateDir = path.join(dir, 'state');
   const scratch = new NodeScratchFiles(path.join(dir, 'scratch'));
   const engine = new LevelEngine(stateDir, {
@@ -222,7 +241,7 @@ async function openNode(
       const used = usage();
       return { ...used, counters: { ...used.counters, repairsLastDay: repair.countToday } };
     },
-    networkStatus: () => networkStatusOf(config, surroundings),
+    networkStatus: () => networkStatusOf(surroundings),
     makeSessions: (kv, isReady) =>
       (opened.sessions = new SqlSessionFactory(kv, env, {
         planner: new Planner(),
@@ -247,12 +266,12 @@ async function openNode(
         ]),
       })),
     aloneSinceMs: lockedMs,
-    saveRoster: (roster) =>
-      new NodeDisk(dir).replace('node.json', Buffer.from(encodeConfig({ ...config, roster }))),
-    onStruckOff: () => process.kill(process.pid, 'SIGTERM'),
+    admission,
+    saveRoster: (roster) => known.save(roster),
+    onStruckOff,
     isLossAccepted: () => {
       const isAccepted = takeAcceptance(dir);
-      if (isAccepted) repair.keepData();
+      if (isAccepted) keepDamagedData(dir);
       return isAccepted;
     },
     onFatal,
@@ -270,22 +289,19 @@ async function openNode(
       if (opened.sessions !== undefined) onFatal(error);
       process.stderr.write(`quorate: ${error.message}; it is made anew from the other members\n`);
       await engine.close();
-      return openNode(started, watched, surroundings);
+      return openNode({ ...started, admission: undefined }, watched, surroundings);
     }
     if (isDiskFailure(error)) onFatal(error);
     throw error;
   }
 }
 
-function networkStatusOf(
-  { members, settings }: NodeConfig,
-  { certificates, repair }: Surroundings,
-): NetworkStatus {
+function networkStatusOf({ certificates, known, repair }: Surroundings): NetworkStatus {
   const { expiresMs, warning } = certificates?.status ?? {};
   return {
     certificatesExpireMs: expiresMs,
     warnings: [
-      ...networkWarnings(members, settings),
+      ...networkWarnings(membersOf(known.config), known.config.settings),
       ...(warning === undefined ? [] : [`certificates: ${warning}`]),
       ...repair.warnings,
     ],
@@ -293,13 +309,13 @@ function networkStatusOf(
 }
 
 /** What the operator is to know, and to do; with a stack only where nobody expected it. */
-function whyItEnds(error: unknown, { nodeId: id, members }: NodeConfig, dir: string): string {
+function whyItEnds(error: unknown, config: NodeConfig, dir: string): string {
   const damage = error instanceof QuorateError ? damageIn(error) : undefined;
   if (damage !== undefined) {
-    return members.length === 1 ? damage : `${damage}; ${rebuildAdvice(dir)}`;
+    return membersOf(config).length === 1 ? damage : `${damage}; ${rebuildAdvice(dir)}`;
   }
   const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  return `node ${id} cannot go on: ${isDiskFailure(error) ? error.message : stack}`;
+  return `node ${config.nodeId} cannot go on: ${isDiskFailure(error) ? error.message : stack}`;
 }
 
 /** As PostgreSQL has them. */
@@ -319,11 +335,12 @@ function isDiskFailure(error: unknown): error is QuorateError {
 
 function openPages(
   node: QuorateNode,
-  { host, httpPort: port, members, nodeId: id, settings }: NodeConfig,
+  config: NodeConfig,
   { log, certificates }: { log: Logger; certificates: NodeCertificates | undefined },
 ): Promise<HttpServer> {
+  const { host, httpPort: port, nodeId: id, settings } = config;
   const passwords = new PasswordStretcher(nodeClock);
-  const ownMembers = members.filter((member) => member.id === id);
+  const ownMembers = membersOf(config).filter((member) => member.id === id);
   const names = [host, os.hostname(), ...ownMembers.map((member) => member.host)].map((name) =>
     name.toLowerCase(),
   );

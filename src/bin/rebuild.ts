@@ -9,9 +9,11 @@ import { parseArgs } from 'node:util';
 import { QuorateError } from '../base/errors.ts';
 import { nodeRandom } from '../env/node/node-random.ts';
 import { NodeDisk } from '../env/node/node-disk.ts';
-import { ConfigError, decodeConfig } from '../node/config.ts';
+import { ConfigError } from '../node/config.ts';
 import { openRecord } from '../node/member-record.ts';
+import { membersOf } from '../node/members.ts';
 import { lockDirectory } from './directory-lock.ts';
+import { readConfig } from './node-file.ts';
 
 /** The log first: what is left without it is known for a part. */
 const DATA = ['raft', 'state'];
@@ -24,9 +26,9 @@ export async function runRebuild(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({ args: [...args], options: { data: { type: 'string' } } });
   if (values.data === undefined) throw new ConfigError('rebuild takes --data DIR of one node');
   const dir = path.resolve(values.data);
-  const file = path.join(dir, 'node.json');
-  if (!fs.existsSync(file)) throw new ConfigError(`${dir} holds no node`);
-  if (decodeConfig(fs.readFileSync(file, 'utf8'), file).members.length === 1) {
+  const config = readConfig(dir);
+  if (config === undefined) throw new ConfigError(`${dir} holds no node`);
+  if (membersOf(config).length === 1) {
     throw new ConfigError(`${dir} holds the only node of its cluster: nobody else has its data`);
   }
   const lock = await lockDirectory(dir);

@@ -6,13 +6,13 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../base/errors.ts';
 import { KEY_MAX, KEY_MIN } from '../base/span.ts';
 import { DiskError } from '../env/disk.ts';
 import type { Logger } from '../env/env.ts';
 import { formatTime } from '../env/node/certificate-files.ts';
 import { nodeClock } from '../env/node/node-clock.ts';
-import { nodeScheduler } from '../env/node/node-scheduler.ts';
 import { KvError } from '../kv/kv-errors.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import { damageIn, keepAside, putAside } from './rebuild.ts';
@@ -78,19 +78,15 @@ export class SelfRepair {
 
   /** Deletes what was put aside, as soon as it is needed no more. */
   async finish(node: Pick<QuorateNode, 'isReady' | 'kv'>): Promise<void> {
-    if (this.#putAside().length === 0) return;
-    while (!node.isReady || !(await servesAll(node))) await nodeScheduler.sleep(LOOK_MS);
-    for (const aside of this.#putAside()) {
+    if (damagedIn(this.#dir).length === 0) return;
+    while (!node.isReady || !(await servesAll(node)))
+      await sleep(LOOK_MS, undefined, { ref: false });
+    for (const aside of damagedIn(this.#dir)) {
       await fs.promises.rm(aside, { recursive: true }).catch((error: unknown) => {
         this.#log.warn({ aside, error: String(error) }, 'node: damaged data cannot be deleted');
       });
     }
     this.#log.info({}, 'node: is repaired');
-  }
-
-  /** The node goes on without having been rebuilt: what was put aside may hold what nobody else has. */
-  keepData(): void {
-    for (const aside of this.#putAside()) keepAside(aside);
   }
 
   get countToday(): number {
@@ -108,11 +104,17 @@ export class SelfRepair {
     const nowMs = nodeClock.wallMs();
     return this.#repairs.filter(({ atMs }) => Math.abs(nowMs - atMs) < DAY_MS);
   }
+}
 
-  #putAside(): readonly string[] {
-    const names = fs.readdirSync(this.#dir).filter((name) => /^damaged-\d+$/.test(name));
-    return names.map((name) => path.join(this.#dir, name));
-  }
+/** The node goes on without having been rebuilt: what was put aside may hold what nobody else has. */
+export function keepDamagedData(dir: string): void {
+  for (const aside of damagedIn(dir)) keepAside(aside);
+  fs.rmSync(path.join(dir, FOUND), { force: true });
+}
+
+function damagedIn(dir: string): readonly string[] {
+  const names = fs.readdirSync(dir).filter((name) => /^damaged-\d+$/.test(name));
+  return names.map((name) => path.join(dir, name));
 }
 
 /** Not what makes no sense to a reader: that may be a fault of the program, which all nodes would have. */

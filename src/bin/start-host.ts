@@ -1,7 +1,8 @@
 /**
  * `quorate start --nodes-per-host N`: the nodes that a cluster has on this host, a process each, by one command. Without
  * `--init-nodes` they are the whole cluster. With it, the same list is given at every host, and those of its members
- * whose HOST is this one's `--host` run here. Later starts need no list: each node's directory has it.
+ * whose HOST is this one's `--host` run here. Later starts need no list: each node's directory has it. With `--join`
+ * they are new members of a cluster that runs.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -9,13 +10,18 @@ import { parseArgs } from 'node:util';
 import { ConfigError, DEFAULT_SETTINGS, MEMBERS_MAX, parseMembers } from '../node/config.ts';
 import type { MemberConfig, NodeConfig } from '../node/config.ts';
 import { parseListenAddress } from '../node/listen-addresses.ts';
+import { formatMembers } from '../node/members.ts';
 import { networkWarnings } from '../node/network-trust.ts';
 import { hostWarnings } from '../node/placement.ts';
 import { ACCESS_FLAGS, accessSettingsOf } from './access-flags.ts';
+import { addNode } from './add-node.ts';
+import type { HostNode, Today } from './host-nodes.ts';
+import { MEMBERS_CHANGED, knownNodes, listedNodes, todayIn } from './host-nodes.ts';
+import { parseAddresses } from './join.ts';
 import { readRules } from './client-rules.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from './setting-flags.ts';
-import type { HostNode, HostOptions } from './supervisor.ts';
-import { intOf, knownNodes, runHost } from './supervisor.ts';
+import type { HostOptions } from './supervisor.ts';
+import { intOf, runHost } from './supervisor.ts';
 
 const FLAG = 'nodes-per-host';
 const SQL_PORT = 7432;
@@ -27,13 +33,30 @@ export function isForHost(args: readonly string[]): boolean {
   return args.some((arg) => arg === `--${FLAG}` || arg.startsWith(`--${FLAG}=`));
 }
 
-export function runStartHost(args: readonly string[]): Promise<number> {
+export async function runStartHost(args: readonly string[]): Promise<number> {
+  const values = parse(args);
+  if (values.join !== undefined) await joinAll(values, values.join);
   return runHost(hostOptionsOf(args));
 }
 
+/** Only before the first start: later a node that is missing has been decommissioned. */
+async function joinAll(values: Values, join: string): Promise<void> {
+  const { count, dataDir, known, host, settings } = hereOf(values);
+  if (listedNodes(dataDir).length > 0) return;
+  const sqlPort = basePort(values, 'sql-port', SQL_PORT, count);
+  const httpPort = basePort(values, 'http-port', HTTP_PORT, count);
+  const ports = {
+    sqlPort,
+    httpPort,
+    peerPort: basePort(values, 'peer-port', sqlPort + 100, count),
+  };
+  const members = parseAddresses(join);
+  for (let i = known.length; i < count; i++)
+    await addNode({ dataDir, host, ports, settings, members });
+}
+
 /** Reads what nodes of the directory were told before; throws `ConfigError` for what does not fit. */
-export function hostOptionsOf(args: readonly string[]): HostOptions {
-  const values = parse(args);
+function hereOf(values: Values) {
   const count = intOf(FLAG, values[FLAG] ?? '', 1, MEMBERS_MAX);
   const dataDir = path.resolve(values.data);
   if (fs.existsSync(path.join(dataDir, 'node.json'))) {
@@ -46,10 +69,24 @@ export function hostOptionsOf(args: readonly string[]): HostOptions {
   const settings = { ...(known[0]?.settings ?? DEFAULT_SETTINGS), ...stated };
   const { file } = readRules(dataDir, { host, sqlPort: SQL_PORT, settings });
   if (count > 1) checkShared(settings.listen ?? []);
-  const members = membersOf(values, host, known, count);
-  const own = ownMembers(members, { host, known, count, dataDir });
-  const nodes = own.map((member, i) => nodeOf(member, { host, values, known, index: i }));
-  const isAlone = own.length === members.length;
+  return { count, dataDir, known, host, stated, settings, file };
+}
+
+export function hostOptionsOf(args: readonly string[]): HostOptions {
+  const values = parse(args);
+  const here = hereOf(values);
+  const { count, dataDir, known, host, stated, settings, file } = here;
+  const founders = foundersOf(values, host, known, count);
+  const today = todayIn(dataDir);
+  const nodes =
+    today === undefined
+      ? ownMembers(founders, here).map((each, index) =>
+          nodeOf(each, { host, values, known, index }),
+        )
+      : nodesOf(today, founders);
+  const members = today?.members ?? founders;
+  const isAlone = nodes.length === members.length;
+  const ofHosts = isAlone ? [] : hostWarnings(members);
   const clusterId =
     known[0]?.clusterId ?? values['cluster-id'] ?? (isAlone ? undefined : 'quorate');
   return {
@@ -58,14 +95,25 @@ export function hostOptionsOf(args: readonly string[]): HostOptions {
     clusterId,
     memoryBytes: stated.memoryBytes,
     restartAfterMs: intOf('restart-after', values['restart-after'], 0, 3600) * 1000,
-    members: members.map((each) => `${each.id}=${each.host}:${each.peerPort}`).join(','),
+    members: formatMembers(founders),
     passOn: [
+      ...(values.join === undefined ? [] : ['--join', values.join]),
       ...argumentsOf(SETTING_FLAGS, values),
       ...argumentsOf(ACCESS_FLAGS, { ...values, hba: file ?? values.hba }),
     ],
     isGivingUp: false,
-    notes: [...(isAlone ? [] : hostWarnings(members)), ...networkWarnings(members, settings)],
+    notes: [
+      ...(today === undefined ? ofHosts : [MEMBERS_CHANGED]),
+      ...networkWarnings(members, settings),
+    ],
   };
+}
+
+/** `--init-nodes` may have moved founders. */
+function nodesOf({ nodes }: Today, founders: readonly MemberConfig[]): readonly HostNode[] {
+  return nodes.map((node) => {
+    return { ...node, peerPort: (founders.find(({ id }) => id === node.id) ?? node).peerPort };
+  });
 }
 
 /** Of several nodes each needs a port of its own. */
@@ -88,6 +136,7 @@ function parse(args: readonly string[]) {
       data: { type: 'string', default: './quorate-node' },
       id: { type: 'string' },
       'init-nodes': { type: 'string' },
+      join: { type: 'string' },
       'cluster-id': { type: 'string' },
       host: { type: 'string' },
       'sql-port': { type: 'string' },
@@ -111,7 +160,7 @@ function parse(args: readonly string[]) {
   return values;
 }
 
-function membersOf(
+function foundersOf(
   values: Values,
   host: string,
   known: readonly NodeConfig[],

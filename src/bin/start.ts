@@ -9,46 +9,59 @@ import { parseArgs } from 'node:util';
 import { QuorateError } from '../base/errors.ts';
 import { nodeClock } from '../env/node/node-clock.ts';
 import { lockDirectory } from './directory-lock.ts';
-import type { NodeConfig } from '../node/config.ts';
-import {
-  ConfigError,
-  DEFAULT_SETTINGS,
-  decodeConfig,
-  encodeConfig,
-  parseMembers,
-} from '../node/config.ts';
+import type { MemberConfig, NodeConfig } from '../node/config.ts';
+import { ConfigError, DEFAULT_SETTINGS, parseMembers } from '../node/config.ts';
+import { membersOf } from '../node/members.ts';
 import { checkNetworkTrust } from '../node/network-trust.ts';
+import type { Admission } from '../node/node-ports.ts';
 import { ACCESS_FLAGS, accessSettingsOf } from './access-flags.ts';
 import { readRules } from './client-rules.ts';
-import { joinCluster } from './join.ts';
+import { STOPPED } from './exit-codes.ts';
+import { knownNodes } from './host-nodes.ts';
+import { joinCluster, parseAddresses } from './join.ts';
+import {
+  configFileOf,
+  farewell,
+  isOfFormerMember,
+  readConfig,
+  recoveryFileOf,
+  saveConfig,
+} from './node-file.ts';
 import { isForHost, runStartHost } from './start-host.ts';
 import { SETTING_FLAGS, settingsOf } from './setting-flags.ts';
-import { knownNodes } from './supervisor.ts';
+
+type Values = ReturnType<typeof parse>;
 
 export async function runStart(args: readonly string[]): Promise<number> {
   if (isForHost(args)) return runStartHost(args);
-  const { config, dir, file } = await readConfig(args);
+  const values = parse(args);
+  const dir = path.resolve(values.data);
+  const known = readConfig(dir);
+  if (known !== undefined && isOfFormerMember(dir)) {
+    process.stdout.write(`quorate: ${farewell(known.nodeId, dir)}\n`);
+    return STOPPED;
+  }
+  const join = values.join === undefined ? [] : parseAddresses(values.join);
+  const { config, admission } = await configure(values, dir, known);
   const { rules } = readRules(dir, config);
   makeDirectory(dir);
   const lock = await lockDirectory(dir);
   if (lock === undefined) throw new ConfigError(`another process is running on ${dir}`);
   const lockedMs = nodeClock.monotonicMs();
-  save(file, config);
+  if (fs.existsSync(recoveryFileOf(dir))) {
+    throw new ConfigError(`"quorate recover" has broken off in ${dir}: run it again`);
+  }
+  // The process before may have heard of a newer roster since it was read.
+  const started = { ...config, roster: readConfig(dir)?.roster ?? config.roster };
+  saveConfig(dir, started);
   const { runNode } = await import('./node-process.ts');
-  const exitCode = await runNode({ config, dir, lockedMs, rules });
+  const exitCode = await runNode({ config: started, dir, lockedMs, rules, admission, join });
   // Otherwise what is still open ends with the process, and the lock with it.
-  if (exitCode === 0) await lock.release();
+  if (exitCode === STOPPED) await lock.release();
   return exitCode;
 }
 
-interface StartConfig {
-  readonly config: NodeConfig;
-  readonly dir: string;
-  /** Where the configuration is kept. */
-  readonly file: string;
-}
-
-async function readConfig(args: readonly string[]): Promise<StartConfig> {
+function parse(args: readonly string[]) {
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -60,62 +73,73 @@ async function readConfig(args: readonly string[]): Promise<StartConfig> {
       host: { type: 'string' },
       'sql-port': { type: 'string' },
       'http-port': { type: 'string' },
+      'peer-port': { type: 'string' },
       ...SETTING_FLAGS,
       ...ACCESS_FLAGS,
     },
   });
+  return values;
+}
+
+/** What the flags say, over what the node has known; at its first start that may take asking the members. */
+async function configure(
+  values: Values,
+  dir: string,
+  known: NodeConfig | undefined,
+): Promise<{ readonly config: NodeConfig; readonly admission: Admission | undefined }> {
   const stated = { ...settingsOf(values), ...accessSettingsOf(values) };
-  const dir = path.resolve(values.data);
-  const file = path.join(dir, 'node.json');
-  const known = fs.existsSync(file) ? decodeConfig(fs.readFileSync(file, 'utf8'), file) : undefined;
   if (known === undefined && knownNodes(dir).length > 0) {
     throw new ConfigError(`${dir} holds several nodes: start them with --nodes-per-host`);
   }
   const settings = { ...(known?.settings ?? DEFAULT_SETTINGS), ...stated };
-  const { join, host } = values;
-  const birth =
+  const sqlPort = portOf(values, 'sql-port') ?? known?.sqlPort ?? 7432;
+  const httpPort = portOf(values, 'http-port') ?? known?.httpPort ?? 7480;
+  const peerPort = portOf(values, 'peer-port');
+  const { join, host, 'init-nodes': initial } = values;
+  const ports = [sqlPort, httpPort];
+  const place =
     known === undefined && join !== undefined
-      ? await joinCluster({ dir, join, host, id: values.id, settings })
+      ? await joinCluster({ dir, join, host, peerPort, ports, id: values.id, settings })
       : undefined;
-  const initial = values['init-nodes'];
-  const members =
-    birth?.members ?? (initial === undefined ? known?.members : parseMembers(initial));
-  const id = birth?.id ?? (values.id === undefined ? known?.nodeId : Number(values.id));
-  const self = members?.find((member) => member.id === id);
-  if (members === undefined || id === undefined || self === undefined) {
+  const before = known ?? place;
+  const members = initial === undefined ? before?.members : parseMembers(initial);
+  // Beside --join it is a place in that list, which need not be the node's id.
+  const isIdStated = values.id !== undefined && (join === undefined || initial !== undefined);
+  const id = place?.id ?? (isIdStated ? Number(values.id) : known?.nodeId);
+  const clusterId = before?.clusterId ?? values['cluster-id'] ?? 'quorate';
+  const cluster = { clusterId, members: members ?? [], roster: before?.roster };
+  if (before !== undefined) checkFounders(before.members, cluster.members, dir);
+  if (known !== undefined && known.nodeId !== id) {
+    throw new ConfigError(`${configFileOf(dir)} belongs to node ${known.nodeId}`);
+  }
+  const self = membersOf(cluster).find((member) => member.id === id);
+  if (self === undefined) {
     throw new ConfigError(
       'a node starts for the first time with --join HOST:PORT,... (see "quorate start --help")',
     );
   }
-  if (known !== undefined)
-    checkSame(
-      known,
-      id,
-      members.map((member) => member.id),
-      file,
-    );
-  checkNetworkTrust(members, settings, known?.settings);
-  const config: NodeConfig = {
-    nodeId: id,
-    clusterId: known?.clusterId ?? birth?.clusterId ?? values['cluster-id'] ?? 'quorate',
-    host: values.host ?? known?.host ?? self.host,
-    sqlPort: portOf('sql-port', values['sql-port'], known?.sqlPort ?? 7432),
-    httpPort: portOf('http-port', values['http-port'], known?.httpPort ?? 7480),
+  if (peerPort !== undefined && peerPort !== self.peerPort) {
+    throw new ConfigError(`the members know node ${self.id} by the --peer-port ${self.peerPort}`);
+  }
+  checkNetworkTrust(membersOf(cluster), settings, known?.settings);
+  const own = {
+    host: host ?? known?.host ?? self.host,
+    sqlPort,
+    httpPort,
     peerPort: self.peerPort,
-    members,
-    roster: known?.roster,
-    settings,
   };
-  return { config, dir, file };
+  return { config: { nodeId: self.id, ...own, ...cluster, settings }, admission: place?.admission };
 }
 
-/** Who a node is, and with whom it was born, does not change. */
-function checkSame(known: NodeConfig, id: number, ids: readonly number[], file: string): void {
-  const before = known.members.map((member) => member.id).join(',');
-  if (known.nodeId !== id) throw new ConfigError(`${file} belongs to node ${known.nodeId}`);
-  if (before !== ids.join(',')) {
-    throw new ConfigError(`${file} belongs to a cluster of nodes ${before}`);
-  }
+/** With whom a cluster was born does not change. */
+function checkFounders(
+  known: readonly MemberConfig[],
+  stated: readonly MemberConfig[],
+  dir: string,
+): void {
+  const [before, now] = [known, stated].map((members) => members.map(({ id }) => id).join(','));
+  if (before === now) return;
+  throw new ConfigError(`${configFileOf(dir)} belongs to a cluster of nodes ${before ?? ''}`);
 }
 
 function makeDirectory(dir: string): void {
@@ -126,18 +150,9 @@ function makeDirectory(dir: string): void {
   }
 }
 
-/** Only the holder of the directory's lock may. */
-function save(file: string, config: NodeConfig): void {
-  try {
-    fs.writeFileSync(`${file}.new`, encodeConfig(config), { flush: true });
-    fs.renameSync(`${file}.new`, file);
-  } catch (cause) {
-    throw new QuorateError('config', `cannot write to ${path.dirname(file)}: ${String(cause)}`);
-  }
-}
-
-function portOf(name: string, text: string | undefined, otherwise: number): number {
-  if (text === undefined) return otherwise;
+function portOf(values: Values, name: 'sql-port' | 'http-port' | 'peer-port'): number | undefined {
+  const text = values[name];
+  if (text === undefined) return undefined;
   const port = Number(text);
   if (Number.isSafeInteger(port) && port > 0 && port < 65536) return port;
   throw new ConfigError(`--${name} takes a port number, not "${text}"`);

@@ -7,31 +7,28 @@
  * keep its promises, or repair its data. The others go on, and it is started again once `quorate rebuild` has been
  * run on it. One that ends with exit code 1 before all serve could not start: then all end. SIGINT, SIGTERM and SIGHUP
  * stop all nodes in order. When none is left this process ends, too.
+ *
+ * Members come and go (host-nodes.ts): a new directory gets a process, and a node that is struck off is forgotten.
  */
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
-import net from 'node:net';
 import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { lockDirectory } from './directory-lock.ts';
 import { CANNOT_GO_ON, COULD_NOT_START, START_AGAIN } from './exit-codes.ts';
+import { checkPort } from './free-port.ts';
+import type { HostNode, Today } from './host-nodes.ts';
+import { knownNodes, nodeDirOf, todayIn } from './host-nodes.ts';
+import { farewell, readConfig } from './node-file.ts';
 import { hasData, rebuildAdvice, rebuildCommand, takeRebuilt } from './rebuild.ts';
 import { askNode } from '../admin/ask-node.ts';
-import { ConfigError, decodeConfig } from '../node/config.ts';
-import type { NodeConfig } from '../node/config.ts';
+import { ConfigError } from '../node/config.ts';
+import { addressOf } from '../node/members.ts';
 import { heapFlags } from '../node/memory-shares.ts';
-
-export interface HostNode {
-  readonly id: number;
-  readonly host: string;
-  readonly sqlPort: number;
-  readonly httpPort: number;
-  readonly peerPort: number;
-}
 
 export interface HostOptions {
   readonly dataDir: string;
@@ -39,7 +36,7 @@ export interface HostOptions {
   readonly restartAfterMs: number;
   /** Those of this host. */
   readonly nodes: readonly HostNode[];
-  /** All of the cluster, as `--init-nodes` takes them. */
+  /** The founders of the cluster, as `--init-nodes` takes them. */
   readonly members: string;
   /** Undefined: the id of this directory, made once. */
   readonly clusterId: string | undefined;
@@ -61,9 +58,14 @@ const REASONS_AFTER_MS = 10_000;
 const STDERR_TAIL_BYTES = 4096;
 /** How often the directory of a node that stays down is looked at. */
 const REBUILD_LOOK_MS = 500;
+const MEMBERS_LOOK_MS = 250;
 
 /** Runs until it is told to stop, or no node is left; returns the exit code. Nothing is started where a port is taken. */
 export async function runHost(options: HostOptions): Promise<number> {
+  if (options.nodes.length === 0) {
+    say(`all nodes in ${options.dataDir} have been struck off: it can be deleted`);
+    return 0;
+  }
   makeDirectory(options.dataDir);
   const lock = await lockDirectory(options.dataDir);
   if (lock === undefined) {
@@ -85,18 +87,6 @@ export async function runHost(options: HostOptions): Promise<number> {
   }
 }
 
-/** What nodes under this directory were told at earlier starts, in the order of their ids. */
-export function knownNodes(dataDir: string): NodeConfig[] {
-  if (!fs.existsSync(dataDir)) return [];
-  const files = fs
-    .readdirSync(dataDir)
-    .filter((name) => /^node\d+$/.test(name))
-    .map((name) => path.join(dataDir, name, 'node.json'))
-    .filter((file) => fs.existsSync(file));
-  const configs = files.map((file) => decodeConfig(fs.readFileSync(file, 'utf8'), file));
-  return configs.sort((a, b) => a.nodeId - b.nodeId);
-}
-
 export function intOf(name: string, text: string, min: number, max: number): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
@@ -112,20 +102,11 @@ function makeDirectory(dir: string): void {
   }
 }
 
-function checkPort(host: string, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const server = net.createServer();
-    server.once('error', (error: NodeJS.ErrnoException) => {
-      const why = error.code === 'EADDRINUSE' ? 'is taken' : `cannot be used (${error.code ?? ''})`;
-      reject(new ConfigError(`port ${port} on ${host} ${why}`));
-    });
-    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve()));
-  });
-}
-
 class Supervisor {
   readonly #options: HostOptions;
   readonly #clusterId: string;
+  readonly #nodes: Map<number, HostNode>;
+  #today: Today | undefined;
   readonly #children = new Map<number, ChildProcess>();
   /** Of each node's last process. */
   readonly #pids = new Map<number, number>();
@@ -140,6 +121,8 @@ class Supervisor {
 
   constructor(options: HostOptions) {
     this.#options = options;
+    this.#nodes = new Map(options.nodes.map((node) => [node.id, node]));
+    this.#today = todayIn(options.dataDir);
     this.#clusterId = options.clusterId ?? clusterIdOf(options.dataDir);
   }
 
@@ -155,6 +138,7 @@ class Supervisor {
     this.#sayLost();
     for (const node of nodes) this.#spawn(node);
     this.#writeClusterFile();
+    setInterval(() => this.#followMembers(), MEMBERS_LOOK_MS).unref();
     if (await this.#whenReady()) {
       this.#hasServed = true;
       this.#greet();
@@ -178,7 +162,51 @@ class Supervisor {
   }
 
   #nodeDir(node: HostNode): string {
-    return path.join(this.#options.dataDir, `node${node.id}`);
+    return nodeDirOf(this.#options.dataDir, node.id);
+  }
+
+  /** One that is struck off and still runs ends by itself. */
+  #followMembers(): void {
+    try {
+      this.#today = todayIn(this.#options.dataDir);
+    } catch (error) {
+      // A file of a node is damaged, which that node says.
+      if (!(error instanceof ConfigError)) throw error;
+    }
+    const nodes = this.#today?.nodes;
+    if (nodes === undefined || this.#isStopping) return;
+    for (const node of nodes) {
+      if (this.#nodes.has(node.id)) continue;
+      say(
+        `node ${node.id} is a new member: psql -h ${node.host} -p ${node.sqlPort} -U quorate quorate`,
+      );
+      this.#nodes.set(node.id, node);
+      this.#spawn(node);
+      this.#writeClusterFile();
+    }
+    for (const node of this.#nodes.values()) {
+      if (!this.#children.has(node.id) && !nodes.some(({ id }) => id === node.id))
+        this.#forget(node);
+    }
+  }
+
+  #forget(node: HostNode): void {
+    say(farewell(node.id, this.#nodeDir(node)));
+    clearTimeout(this.#pauses.get(node.id));
+    for (const of of [this.#nodes, this.#pauses, this.#down, this.#pids]) of.delete(node.id);
+    this.#writeClusterFile();
+    if (this.#nodes.size === 0) void this.#stop();
+  }
+
+  /** Where today's members are; a node without a directory has to be told where it is among them. */
+  #joinArguments(node: HostNode, isKnown: boolean): readonly string[] {
+    if (this.#today === undefined) return [];
+    const join = ['--join', this.#today.members.map(addressOf).join(',')];
+    return isKnown ? join : [...join, '--peer-port', String(node.peerPort)];
+  }
+
+  get #memberCount(): number {
+    return (this.#today?.members ?? this.#options.members.split(',')).length;
   }
 
   #spawn(node: HostNode): void {
@@ -186,11 +214,12 @@ class Supervisor {
     const dir = this.#nodeDir(node);
     fs.mkdirSync(dir, { recursive: true });
     takeRebuilt(dir);
+    const known = readConfig(dir);
     const output = fs.openSync(path.join(dir, 'stderr'), 'a');
     const child = spawn(
       process.execPath,
       [
-        ...heapFlags(memoryBytes ?? knownMemory(dir)),
+        ...heapFlags(memoryBytes ?? known?.settings.memoryBytes),
         // Later ones hold.
         ...process.execArgv,
         fileURLToPath(new URL('./quorate.js', import.meta.url)),
@@ -209,6 +238,7 @@ class Supervisor {
         members,
         '--cluster-id',
         this.#clusterId,
+        ...this.#joinArguments(node, known !== undefined),
         ...passOn,
       ],
       // A group of its own: Ctrl-C in the terminal reaches the supervisor only, which stops the nodes in order.
@@ -226,6 +256,8 @@ class Supervisor {
       if (this.#children.size === 0) this.#stopped?.();
       return;
     }
+    this.#followMembers();
+    if (!this.#nodes.has(node.id)) return;
     const { restartAfterMs } = this.#options;
     if (code === COULD_NOT_START && !this.#hasServed) {
       say(`node ${node.id} could not start: ${lastError(this.#nodeDir(node))}`);
@@ -239,7 +271,7 @@ class Supervisor {
       const dir = this.#nodeDir(node);
       const why = lastError(dir).replace(`; ${rebuildAdvice(dir)}`, '');
       say(`${ended}; it stays down: ${why}`);
-      if (this.#options.members.includes(',')) {
+      if (this.#memberCount > 1) {
         say(
           `  if its disk is sound, this has it made anew from the others: ${rebuildCommand(dir)}`,
         );
@@ -288,13 +320,13 @@ class Supervisor {
 
   /** All nodes serve, but for those that stay down; or, after a while, some do. */
   async #whenReady(): Promise<boolean> {
-    const { nodes, isGivingUp, dataDir } = this.#options;
+    const { isGivingUp, dataDir } = this.#options;
     const begun = performance.now();
     const deadline = begun + READY_MAX_MS;
     const saidReasons = new Set<string>();
     let isSaid = false;
     while (!this.#isStopping) {
-      const pending = nodes.filter(({ id }) => !this.#down.has(id));
+      const pending = [...this.#nodes.values()].filter(({ id }) => !this.#down.has(id));
       const said = await Promise.all(pending.map((node) => healthOf(node, this.#nodeDir(node))));
       const waiting = said.filter((each) => each !== 'ready');
       if (pending.length > 0 && waiting.length === 0) return true;
@@ -317,7 +349,7 @@ class Supervisor {
 
   #writeClusterFile(): void {
     const file = path.join(this.#options.dataDir, 'cluster.json');
-    const nodes = this.#options.nodes.map(({ id, ...node }) => ({
+    const nodes = [...this.#nodes.values()].map(({ id, ...node }) => ({
       id,
       pid: this.#pids.get(id) ?? 0,
       ...node,
@@ -327,9 +359,9 @@ class Supervisor {
   }
 
   #greet(): void {
-    const { nodes, dataDir } = this.#options;
+    const { dataDir } = this.#options;
     say('the cluster serves. Connect to any node:');
-    for (const node of nodes) {
+    for (const node of this.#nodes.values()) {
       process.stdout.write(`  psql -h ${node.host} -p ${node.sqlPort} -U quorate quorate\n`);
     }
     process.stdout.write(`data and logs: ${dataDir}   processes and ports: cluster.json there\n`);
@@ -343,19 +375,12 @@ class Supervisor {
     for (const pause of this.#pauses.values()) clearTimeout(pause);
     if (this.#children.size === 0) this.#stopped?.();
     // Where all nodes end, no client has another to go to: they need not wait for its transactions.
-    const isAll = this.#options.members.split(',').length === this.#options.nodes.length;
+    const isAll = this.#memberCount === this.#nodes.size;
     for (const child of this.#children.values()) child.kill(isAll ? 'SIGINT' : 'SIGTERM');
     const deadline = performance.now() + STOP_MAX_MS;
     while (this.#children.size > 0 && performance.now() < deadline) await sleep(20);
     for (const child of this.#children.values()) child.kill('SIGKILL');
   }
-}
-
-/** The budget that a node was given at an earlier start. */
-function knownMemory(dir: string): number | undefined {
-  const file = path.join(dir, 'node.json');
-  if (!fs.existsSync(file)) return undefined;
-  return decodeConfig(fs.readFileSync(file, 'utf8'), file).settings.memoryBytes;
 }
 
 /** What the node's process said last, without its name. */

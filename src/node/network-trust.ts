@@ -6,7 +6,8 @@
  * and say what is missing wherever an operator may look. But what has had certificates never goes without by accident.
  */
 import { isOwnMachine } from '../base/ip-address.ts';
-import type { MemberConfig, NodeSettings } from './config.ts';
+import type { NodeAddress } from '../../cluster/membership/roster.ts';
+import type { NodeSettings } from './config.ts';
 import { ConfigError } from './config.ts';
 
 type Trust = Pick<NodeSettings, 'certs' | 'isNetworkInsecure'>;
@@ -17,13 +18,13 @@ const REMEDY =
   'make some with "quorate cert" and start all nodes with --certs DIR, or say with --insecure-network on that nobody else is on this network';
 
 /** Sentences for people, wherever an operator may look. */
-export function networkWarnings(members: readonly MemberConfig[], trust: Trust): readonly string[] {
+export function networkWarnings(members: readonly NodeAddress[], trust: Trust): readonly string[] {
   return isOpen(members, trust) ? [`${DANGER}: ${REMEDY}`] : [];
 }
 
 /** `before`: as the node was started the last time. Throws `ConfigError`. */
 export function checkNetworkTrust(
-  members: readonly MemberConfig[],
+  members: readonly NodeAddress[],
   trust: Trust,
   before: Trust | undefined,
 ): void {
@@ -31,7 +32,7 @@ export function checkNetworkTrust(
   throw new ConfigError(`this node has had certificates, and is not started without: ${REMEDY}`);
 }
 
-function isOpen(members: readonly MemberConfig[], { certs, isNetworkInsecure }: Trust): boolean {
+function isOpen(members: readonly NodeAddress[], { certs, isNetworkInsecure }: Trust): boolean {
   if (certs !== undefined || isNetworkInsecure || members.length === 1) return false;
   return !members.every(({ host }) => isOwnMachine(host));
 }

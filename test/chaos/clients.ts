@@ -77,16 +77,18 @@ export class ChaosClients {
   }
 
   start(): void {
-    for (const node of this.#cluster.nodes) {
-      for (let i = 0; i < CLIENTS_PER_NODE; i++) this.#runs.push(this.#work(node));
-    }
+    for (const node of this.#cluster.nodes) this.startAt(node);
+  }
+
+  startAt(node: ClusterNode): void {
+    for (let i = 0; i < CLIENTS_PER_NODE; i++) this.#runs.push(this.#work(node));
   }
 
   /** Resolves when all have ended what they were doing, and every list has been read. */
   async stop(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#runs);
-    const client = await connect(this.#cluster.node(1));
+    const client = await connect(this.#cluster.first);
     for (const [bucket, last] of this.#generations.entries()) {
       for (let generation = 0; generation <= last; generation++) {
         const key = bucket * BUCKET_KEYS + generation;
@@ -152,7 +154,7 @@ export class ChaosClients {
 
   async #work(node: ClusterNode): Promise<void> {
     let client: pg.Client | undefined;
-    while (!this.#isOver) {
+    while (!this.#isOver && this.#cluster.nodes.includes(node)) {
       try {
         client ??= await connect(node);
         await this.#transaction(client, node.id);

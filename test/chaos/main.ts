@@ -19,6 +19,7 @@ import { ChaosClients } from './clients.ts';
 import { FakeClock, findFakeTime } from './fake-clock.ts';
 import type { Fault, Hit, Room } from './faults.ts';
 import { FAULTS, begin, heal, setUpBallast } from './faults.ts';
+import { MEMBER_FLAGS, MemberChanges } from './members.ts';
 import { PgbenchLoad, hasPgbench } from './pgbench-load.ts';
 import type { Round } from './report.ts';
 import { lineOf, summary } from './report.ts';
@@ -29,6 +30,7 @@ const CALM_MS = 2500;
 const SETTLE_MS = 4000;
 
 interface Options {
+  readonly scenario: 'faults' | 'members';
   readonly minutes: number;
   readonly seed: number;
   readonly nodes: number;
@@ -55,11 +57,12 @@ class Chaos {
     const { nodes, dir } = this.#options;
     fs.mkdirSync(dir, { recursive: true });
     const historyFile = path.join(dir, 'history.jsonl');
-    const cluster = await ProcessCluster.start({
-      nodes,
-      hasRelays: true,
-      prepare: (node) => this.#prepare(node.id, node.dir),
-    });
+    const isOfMembers = this.#options.scenario === 'members';
+    const cluster = await ProcessCluster.start(
+      isOfMembers
+        ? { flags: MEMBER_FLAGS }
+        : { nodes, hasRelays: true, prepare: (node) => this.#prepare(node.id, node.dir) },
+    );
     try {
       const clients = new ChaosClients(cluster, {
         random: this.#random,
@@ -67,11 +70,20 @@ class Chaos {
         historyFile,
       });
       const pgbench = this.#options.hasPgbench ? new PgbenchLoad(cluster) : undefined;
-      const problems = await this.#play(cluster, clients, pgbench);
+      const stage = {
+        cluster,
+        clients,
+        availability: this.#availability,
+        random: this.#random,
+        say,
+      };
+      const problems = isOfMembers
+        ? [...(await new MemberChanges(stage).play())]
+        : await this.#play(cluster, clients, pgbench);
       const check = spawnSync(process.execPath, [MAIN, 'check', historyFile], { encoding: 'utf8' });
       say(check.stdout.trim());
       if (check.status !== 0) problems.push(`the history in ${historyFile} does not hold`);
-      say(summary(this.#rounds));
+      if (!isOfMembers) say(summary(this.#rounds));
       for (const problem of problems) say(`WRONG: ${problem}`);
       say(`the history and the nodes' logs: ${dir}`);
       say(problems.length === 0 ? 'everything held' : 'something did not hold');
@@ -214,7 +226,7 @@ function resumed(
 
 /** Those of nodes on a disk of their own are found through it. */
 function keepLogs(cluster: ProcessCluster, small: Room['disk'], dir: string): void {
-  for (const node of cluster.nodes) {
+  for (const node of cluster.allNodes) {
     const from = small?.node === node.id ? small.disk.pathOf(node.dir) : node.dir;
     const to = path.join(dir, `node${node.id}.log`);
     if (fs.existsSync(path.join(from, 'log'))) fs.copyFileSync(path.join(from, 'log'), to);
@@ -233,6 +245,7 @@ function usage(text: string): never {
 function readOptions(): Options {
   const { values } = parseArgs({
     options: {
+      scenario: { type: 'string', default: 'faults' },
       minutes: { type: 'string', default: '5' },
       seed: { type: 'string', default: '1' },
       nodes: { type: 'string', default: '3' },
@@ -251,7 +264,10 @@ function readOptions(): Options {
     const fault = FAULTS.find((each) => each === name.trim());
     return fault ?? usage(`there is no fault "${name}": name some of ${FAULTS.join(', ')}`);
   });
+  const { scenario } = values;
+  if (scenario !== 'faults' && scenario !== 'members') usage('--scenario takes faults or members');
   return {
+    scenario,
     faults,
     minutes: numberOf('minutes', 0, 10_000),
     nodes: numberOf('nodes', 3, 7),

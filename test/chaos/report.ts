@@ -46,7 +46,8 @@ const BARS: readonly Bar[] = [
   },
 ];
 
-const seconds = (ms: number): string => (ms === Infinity ? 'never' : `${(ms / 1000).toFixed(2)} s`);
+export const seconds = (ms: number): string =>
+  ms === Infinity ? 'never' : `${(ms / 1000).toFixed(2)} s`;
 
 export function lineOf(round: Round): string {
   const parts = [

@@ -107,13 +107,14 @@ export class BankWorkload {
   }
 
   start(): void {
-    const { nodes } = this.#cluster;
-    for (const [i, { id }] of nodes.entries()) {
-      for (let k = 0; k < WORKERS_PER_NODE; k++) {
-        this.#runs.push(this.#work(id, i * WORKERS_PER_NODE + k));
-      }
-      this.#runs.push(this.#observe(id));
+    for (const { id } of this.#cluster.nodes) this.startAt(id);
+  }
+
+  startAt(nodeId: number): void {
+    for (let k = 0; k < WORKERS_PER_NODE; k++) {
+      this.#runs.push(this.#work(nodeId, (nodeId - 1) * WORKERS_PER_NODE + k));
     }
+    this.#runs.push(this.#observe(nodeId));
   }
 
   /** Resolves once every client has finished what it was doing. */

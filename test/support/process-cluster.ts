@@ -106,8 +106,11 @@ export async function answered<T>(what: string, answer: Promise<T>): Promise<T> 
 
 export class ProcessCluster {
   readonly dir: string;
-  readonly nodes: readonly ClusterNode[];
-  readonly #peerPorts: ReadonlyMap<number, number>;
+  /** All that there have been. */
+  readonly #all: ClusterNode[];
+  readonly #forgotten = new Set<number>();
+  readonly #founderCount: number;
+  readonly #peerPorts: Map<number, number>;
   readonly #launches = new Map<number, Launch>();
   #relays: PeerRelays | undefined;
   readonly #flags: readonly string[];
@@ -155,7 +158,8 @@ export class ProcessCluster {
     this.#flags = flags;
     this.#isJoined = isJoined;
     const port = (index: number): number => ports[index] ?? 0;
-    this.nodes = Array.from({ length: count }, (_, i) => ({
+    this.#founderCount = count;
+    this.#all = Array.from({ length: count }, (_, i) => ({
       id: i + 1,
       host: hosts[i] ?? HOST,
       sqlPort: port(i),
@@ -164,6 +168,44 @@ export class ProcessCluster {
     }));
     this.#peerPorts = new Map(this.nodes.map(({ id }, i) => [id, port(2 * count + i)]));
     this.#guard.watchDirectory(this.dir);
+  }
+
+  get nodes(): readonly ClusterNode[] {
+    return this.#all.filter(({ id }) => !this.#forgotten.has(id));
+  }
+
+  get allNodes(): readonly ClusterNode[] {
+    return this.#all;
+  }
+
+  get first(): ClusterNode {
+    return this.node(this.nodes[0]?.id ?? 1);
+  }
+
+  /** Starts a new node, and resolves when it has been admitted. Not where there are relays. */
+  async addNode(): Promise<ClusterNode> {
+    // Also those of nodes that are down.
+    const given = this.#all.flatMap((each) => [
+      each.sqlPort,
+      each.httpPort,
+      this.#peerPorts.get(each.id),
+    ]);
+    let ports = await freePorts(3);
+    while (ports.some((port) => given.includes(port))) ports = await freePorts(3);
+    const [sqlPort = 0, httpPort = 0, peerPort = 0] = ports;
+    const id = this.#all.length + 1;
+    const node = { id, host: HOST, sqlPort, httpPort, dir: path.join(this.dir, `node${id}`) };
+    fs.mkdirSync(node.dir);
+    this.#all.push(node);
+    this.#peerPorts.set(id, peerPort);
+    this.startNode(id);
+    await this.until(`node ${id} admitted`, () => fs.existsSync(path.join(node.dir, 'node.json')));
+    return node;
+  }
+
+  /** It has ended for good. */
+  forget(id: number): void {
+    this.#forgotten.add(id);
   }
 
   node(id: number): ClusterNode {
@@ -222,10 +264,10 @@ export class ProcessCluster {
   }
 
   #identityOf(id: number): readonly string[] {
-    if (this.#isJoined) {
-      const places = this.nodes.map((node) => `${node.host}:${this.#peerPorts.get(node.id) ?? 0}`);
-      return ['--join', places.join(',')];
-    }
+    const places = this.nodes.map((node) => `${node.host}:${this.#peerPorts.get(node.id) ?? 0}`);
+    const join = ['--join', places.join(',')];
+    if (id > this.#founderCount) return [...join, '--peer-port', String(this.#peerPorts.get(id))];
+    if (this.#isJoined) return join;
     const { host } = this.node(id);
     const cluster = ['--init-nodes', this.#membersFor(id), '--cluster-id', path.basename(this.dir)];
     return ['--id', String(id), '--host', host, ...cluster];
@@ -233,9 +275,10 @@ export class ProcessCluster {
 
   /** Itself, and the others as it reaches them. */
   #membersFor(self: number): string {
-    const addresses = [...this.#peerPorts].map(([id, own]) => {
+    const addresses = this.#all.slice(0, this.#founderCount).map(({ id, host }) => {
+      const own = this.#peerPorts.get(id) ?? 0;
       const port = id === self ? own : (this.#relays?.port(self, id) ?? own);
-      return `${id}=${this.node(id).host}:${port}`;
+      return `${id}=${host}:${port}`;
     });
     return addresses.join(',');
   }

@@ -13,7 +13,7 @@ import tls from 'node:tls';
 import { QuorateError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { protocolOf } from '../../base/wrong-port.ts';
-import type { Logger, Network, NetworkHandlers } from '../env.ts';
+import type { Logger, Network, NetworkHandlers, PeerRoster } from '../env.ts';
 import type { Application, Reception } from './founding.ts';
 import {
   decodeApplication,
@@ -54,17 +54,6 @@ export interface TcpNetworkOptions extends LinkOptions {
   readonly onStruckOff?: () => void;
 }
 
-/** What the network has to know of the cluster's roster. */
-interface Peers {
-  readonly version: number;
-  readonly nextId: number;
-  readonly nodes: readonly {
-    readonly id: NodeId;
-    readonly host: string;
-    readonly peerPort: number;
-  }[];
-}
-
 const FRAME_BYTES_MAX = 256 * 1024 * 1024;
 const HIGH_WATER_BYTES = 1 << 20;
 const ONLY_NODES =
@@ -85,7 +74,7 @@ export class TcpNetwork implements Network {
   readonly #older = new Set<NodeId>();
   #peers: readonly PeerAddress[];
   /** Undefined as long as the members have never changed. */
-  #roster: Peers | undefined;
+  #roster: PeerRoster | undefined;
   #server: net.Server | undefined;
   #handlers: NetworkHandlers | undefined;
 
@@ -102,7 +91,7 @@ export class TcpNetwork implements Network {
     this.#link(handlers);
   }
 
-  setPeers(roster: Peers): void {
+  setPeers(roster: PeerRoster): void {
     if (roster.version === 0) return;
     this.#roster = roster;
     this.#peers = roster.nodes.map(({ id, host, peerPort: port }) => {

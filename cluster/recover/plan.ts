@@ -1,0 +1,196 @@
+/**
+ * What a cluster is to be after the loss of a majority, from what its survivors have. Pure, and the same wherever
+ * it is worked out. Every key goes to the one replica that knows most of it; the ranges that come of that cover the key
+ * space, and are newer than all that any survivor has heard of.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import { rangeId } from '../../src/base/ids.ts';
+import type { Span } from '../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, intersectSpans, spanOutside } from '../../src/base/span.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { TS_ZERO, addMs, maxTimestamp } from '../../src/base/timestamp.ts';
+import { acceptorsOf, isQuorum } from '../clock/acceptors.ts';
+import type { Roster, RosterNode } from '../membership/roster.ts';
+import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
+import type { LogPosition } from '../protocol/requests.ts';
+import type { Replayed } from './replay.ts';
+
+export interface SurveyedReplica extends Pick<Replayed, 'sureGeneration' | 'madeBy'> {
+  readonly descriptor: RangeDescriptor;
+  /** Of its log. */
+  readonly last: LogPosition;
+  /** Of the last thing that it knows to have happened. */
+  readonly lastTs: Timestamp;
+}
+
+export interface Survey {
+  readonly node: NodeId;
+  /** False: it has lost data before, and may lack what it has acknowledged. */
+  readonly takesPart: boolean;
+  readonly roster: Roster;
+  /** At or above every timestamp that it has vouched for. */
+  readonly ceiling: Timestamp;
+  readonly replicas: readonly SurveyedReplica[];
+}
+
+export interface PlannedRange extends Span {
+  readonly rangeId: RangeId;
+  /** Its only voter. */
+  readonly node: NodeId;
+  /** The replica there that it is made of, or of a part of; undefined: it begins empty. */
+  readonly source: SurveyedReplica | undefined;
+  /** Every majority of its voters had a survivor: nothing that was committed is missing. */
+  readonly isComplete: boolean;
+  /** The survivors are a majority of its voters. */
+  readonly hasMajority: boolean;
+}
+
+export interface RecoveryPlan {
+  /** In the order of their keys. */
+  readonly ranges: readonly PlannedRange[];
+  readonly generation: number;
+  readonly edition: number;
+  readonly nextRangeId: number;
+  /** Where all clocks go on. */
+  readonly ts: Timestamp;
+  readonly roster: Roster;
+  readonly lost: readonly RosterNode[];
+  /** False: the survivors can go on as they are. */
+  readonly isStuck: boolean;
+}
+
+interface Candidate extends SurveyedReplica {
+  readonly node: NodeId;
+}
+
+/** Above what the lost nodes may have counted to, unheard. */
+const COUNTS_AHEAD = 1000;
+const NODE_IDS_AHEAD = 10;
+const ACCEPTORS_MAX = 7;
+
+/** Of one survivor at least, each a member by the newest roster. */
+export function planRecovery(unsorted: readonly Survey[]): RecoveryPlan {
+  const surveys = unsorted.toSorted((a, b) => a.node - b.node);
+  const candidates = surveys.flatMap(({ node, replicas }) => {
+    return replicas.map((replica) => ({ ...replica, node }));
+  });
+  const highest = (of: (descriptor: RangeDescriptor) => number): number =>
+    candidates.reduce((most, { descriptor }) => Math.max(most, of(descriptor)), 0);
+  const ids = { next: highest((each) => each.rangeId) + COUNTS_AHEAD };
+  const ranges = rangesOf(candidates, surveys, () => rangeId(ids.next++));
+  const before = newestRoster(surveys);
+  const survives = (id: NodeId): boolean => surveys.some(({ node }) => node === id);
+  const counts = (id: NodeId): boolean =>
+    surveys.some((each) => each.node === id && each.takesPart);
+  return {
+    ranges,
+    generation: highest((each) => each.generation) + 1,
+    edition: highest((each) => each.edition) + 1,
+    nextRangeId: ids.next,
+    ts: addMs(surveys.map(({ ceiling }) => ceiling).reduce(maxTimestamp, TS_ZERO), 1),
+    roster: rosterAfter(before, survives),
+    lost: before.nodes.filter(({ id }) => !survives(id)),
+    isStuck: ranges.some(({ hasMajority }) => !hasMajority) || !isQuorum(before.acceptors, counts),
+  };
+}
+
+export function newestRoster(surveys: readonly Survey[]): Roster {
+  return must(surveys.map(({ roster }) => roster).sort((a, b) => b.version - a.version)[0]);
+}
+
+function rosterAfter(before: Roster, survives: (id: NodeId) => boolean): Roster {
+  const nodes = before.nodes.flatMap((node) =>
+    survives(node.id) ? { ...node, isLeaving: false } : [],
+  );
+  const members = acceptorsOf(nodes.slice(0, ACCEPTORS_MAX).map(({ id }) => id));
+  return {
+    version: before.version + COUNTS_AHEAD,
+    nodes,
+    nextId: before.nextId + NODE_IDS_AHEAD,
+    copies: before.copies,
+    acceptors: { generation: before.acceptors.generation + COUNTS_AHEAD, members, outgoing: [] },
+  };
+}
+
+function rangesOf(
+  candidates: readonly Candidate[],
+  surveys: readonly Survey[],
+  newId: () => RangeId,
+): readonly PlannedRange[] {
+  const byRange = new Map<RangeId, Candidate[]>();
+  for (const candidate of candidates) {
+    const { rangeId: id } = candidate.descriptor;
+    byRange.set(id, [...(byRange.get(id) ?? []), candidate]);
+  }
+  const best = bestOf(byRange);
+  const ranked = candidates.toSorted(
+    (a, b) =>
+      Number(best.has(b)) - Number(best.has(a)) ||
+      b.sureGeneration - a.sureGeneration ||
+      later(a, b),
+  );
+  const sound = new Set(surveys.flatMap(({ node, takesPart }) => (takesPart ? node : [])));
+  const ranges: PlannedRange[] = [];
+  let open: readonly Span[] = [{ start: KEY_MIN, end: KEY_MAX }];
+  for (const source of ranked) {
+    const { descriptor, node } = source;
+    for (const span of open.flatMap((each) => intersectSpans(each, descriptor) ?? [])) {
+      const isWhole =
+        best.has(source) && span.start === descriptor.start && span.end === descriptor.end;
+      const holders = (isWhole ? must(byRange.get(descriptor.rangeId)) : []).map(
+        (each) => each.node,
+      );
+      const verdict = verdictOn(descriptor, (id) => sound.has(id) && holders.includes(id));
+      const id = isWhole ? descriptor.rangeId : newId();
+      ranges.push({ start: span.start, end: span.end, rangeId: id, node, source, ...verdict });
+    }
+    open = open.flatMap((each) => spanOutside(each, descriptor));
+  }
+  const empty = {
+    node: must(surveys[0]).node,
+    source: undefined,
+    isComplete: false,
+    hasMajority: false,
+  };
+  for (const { start, end } of open) ranges.push({ start, end, rangeId: newId(), ...empty });
+  return ranges.sort((a, b) => (a.start < b.start ? -1 : 1));
+}
+
+/**
+ * For each range the replica that Raft would elect; of equals the one whose node has the fewest so far. What a split that may
+ * not have been committed has made counts only where the log with that split does.
+ */
+function bestOf(byRange: ReadonlyMap<RangeId, readonly Candidate[]>): ReadonlySet<Candidate> {
+  const chosen = new Map<RangeId, Candidate | undefined>();
+  const loads = new Map<NodeId, number>();
+  const loadOf = ({ node }: Candidate): number => loads.get(node) ?? 0;
+  const choose = (id: RangeId): Candidate | undefined => {
+    if (chosen.has(id)) return chosen.get(id);
+    chosen.set(id, undefined);
+    const able = (byRange.get(id) ?? []).filter(({ madeBy, node }) => {
+      return madeBy === undefined || choose(madeBy)?.node === node;
+    });
+    const [first] = able.sort((a, b) => later(a, b) || loadOf(a) - loadOf(b));
+    if (first !== undefined) loads.set(first.node, loadOf(first) + 1);
+    chosen.set(id, first);
+    return first;
+  };
+  // A right half has a higher id than its left one, mostly: so the calls do not go deep.
+  return new Set([...byRange.keys()].sort((a, b) => a - b).flatMap((id) => choose(id) ?? []));
+}
+
+/** The more recent log first. */
+function later({ last: a }: Candidate, { last: b }: Candidate): number {
+  return b.term - a.term || b.index - a.index;
+}
+
+function verdictOn(
+  { replicas, outgoing }: RangeDescriptor,
+  survives: (node: NodeId) => boolean,
+): Pick<PlannedRange, 'isComplete' | 'hasMajority'> {
+  const leads = (outgoing.length === 0 ? [replicas] : [replicas, outgoing]).map((voters) => {
+    return voters.filter(survives).length * 2 - voters.length;
+  });
+  return { isComplete: Math.min(...leads) >= 0, hasMajority: Math.min(...leads) > 0 };
+}

@@ -1,0 +1,130 @@
+/**
+ * Makes the replayed copy of a survivor's versions what a plan wants of that node: the ranges of which it is the only voter,
+ * and no row outside of them. Their logs begin anew behind that.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import { makeAttemptId } from '../../src/base/ids.ts';
+import type { Key } from '../../src/base/span.ts';
+import { spanContains } from '../../src/base/span.ts';
+import { TS_ZERO } from '../../src/base/timestamp.ts';
+import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
+import { applyCommand } from '../replica/apply.ts';
+import { NO_LOCKS } from '../replica/handed-locks.ts';
+import { NO_MERGES } from '../replica/merge-marks.ts';
+import { RangeState, stagedNames } from '../replica/range-state.ts';
+import type { LocalRanges } from '../store/local-blobs.ts';
+import { installingBlob, stateBlob, tombstoneBlob } from '../store/local-blobs.ts';
+import type { PlannedRange, RecoveryPlan } from './plan.ts';
+import type { Replayed } from './replay.ts';
+
+/** A row with a number in decimal text, by which ids are given out. It may have gone back, and must not give one twice. */
+export interface IdCounter {
+  readonly key: Key;
+  readonly raised: (value: number | undefined) => number;
+}
+
+export interface Survivor {
+  readonly node: NodeId;
+  readonly mvcc: Mvcc;
+  /** As they were before the replay. */
+  readonly local: LocalRanges;
+  readonly replicas: readonly Replayed[];
+}
+
+/** Nothing else writes checkpoints meanwhile. */
+export async function rewrite(
+  { node, mvcc, local, replicas }: Survivor,
+  plan: RecoveryPlan,
+  counters: readonly IdCounter[],
+): Promise<void> {
+  // What is not given to a range yet, by the replica that it was.
+  const rests = new Map(replicas.map(({ state }) => [state.rangeId, state]));
+  const states: RangeState[] = [];
+  for (const range of plan.ranges) {
+    if (range.node !== node) continue;
+    const { rangeId, start, end, source } = range;
+    const { generation, edition } = plan;
+    const set = { edition, replicas: [node], outgoing: [], learners: [] };
+    const descriptor = { rangeId, generation, start, end, ...set };
+    const state =
+      source === undefined
+        ? new RangeState(descriptor)
+        : await cutOut(mvcc, rests, source.descriptor.rangeId, range);
+    state.descriptor = descriptor;
+    state.merges = NO_MERGES;
+    // So that no new replica takes the log for all there is.
+    state.appliedIndex = Math.max(1, state.appliedIndex);
+    state.appliedTerm = Math.max(1, state.appliedTerm);
+    states.push(state);
+  }
+  const kept = new Set(states.flatMap(stagedNames));
+  const staged = [...local.states, ...rests.values()].flatMap(stagedNames);
+  for (const name of staged) if (!kept.has(name)) mvcc.unstage(name);
+  for (const range of plan.ranges) {
+    if (range.node !== node || range.source === undefined) await mvcc.clear(range, [], []);
+  }
+  for (const state of states) {
+    for (const counter of counters) raise(mvcc, state, counter, plan);
+  }
+  await mvcc.checkpoint(() => []);
+  await mvcc.writeLocal([
+    ...local.states.map(({ rangeId }) => stateBlob(rangeId, null)),
+    ...[...local.installing.keys()].map((range) => installingBlob(range, null)),
+    ...[...local.tombstones].map(([range, by]) => ({ ...tombstoneBlob(range, by), value: null })),
+  ]);
+  await mvcc.writeLocal(states.map((state) => stateBlob(state.rangeId, state.encode())));
+}
+
+/** By splits, which see to the fences. The ranges of one source come in the order of their keys. */
+async function cutOut(
+  mvcc: Mvcc,
+  rests: Map<RangeId, RangeState>,
+  source: RangeId,
+  { rangeId, start, end }: PlannedRange,
+): Promise<RangeState> {
+  const rest = must(rests.get(source));
+  rests.delete(source);
+  if (rangeId === source) return rest;
+  // Their parts are kept under the id of the range.
+  for (const attemptId of [...rest.staged.keys()]) {
+    await applyCommand(rest, mvcc, {
+      kind: 'resolve',
+      ts: rest.maxTs,
+      attemptId,
+      commitTs: TS_ZERO,
+    });
+  }
+  const splitOff = async (state: RangeState, at: Key): Promise<RangeState> => {
+    const split = {
+      kind: 'split',
+      ts: state.maxTs,
+      at,
+      rightId: rangeId,
+      locks: NO_LOCKS,
+    } as const;
+    return must((await applyCommand(state, mvcc, split)).right);
+  };
+  const state = start > rest.descriptor.start ? await splitOff(rest, start) : rest;
+  if (end < state.descriptor.end) rests.set(source, await splitOff(state, end));
+  return state;
+}
+
+function raise(
+  mvcc: Mvcc,
+  state: RangeState,
+  { key, raised }: IdCounter,
+  { ts }: RecoveryPlan,
+): void {
+  if (!spanContains(state.descriptor, key)) return;
+  // An undecided write would come later, and lie below this one.
+  for (const [attemptId, record] of [...state.prepared]) {
+    const writes = record.writes.filter((write) => write.key !== key);
+    state.prepared.set(attemptId, { ...record, writes });
+  }
+  const before = mvcc.newest(key)?.value;
+  const value = raised(before === undefined ? undefined : Number(Buffer.from(before).toString()));
+  const attemptId = makeAttemptId(ts, must(state.descriptor.replicas[0]), 0);
+  mvcc.apply([{ key, value: Buffer.from(String(value)) }], ts, attemptId);
+  state.maxTs = ts;
+}

@@ -1,0 +1,39 @@
+/** What `quorate recover` leaves for the start of a node, by files in its directory. */
+import fs from 'node:fs';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Key } from '../base/span.ts';
+import type { Logger } from '../env/env.ts';
+import { KvError } from '../kv/kv-errors.ts';
+import type { QuorateNode } from '../node/quorate-node.ts';
+import { renewFences } from '../../sql/schema/renew-fences.ts';
+import { replaceFile } from './node-file.ts';
+
+const FILE = 'recovered';
+const LOOK_MS = 50;
+
+/** Some range may have gone back. */
+export function noteRecovered(dir: string): void {
+  replaceFile(path.join(dir, FILE), '');
+}
+
+/** Makes the tables usable again that are in such ranges; every survivor does, for any may be the first to start. */
+export async function finishRecovery(
+  dir: string,
+  node: Pick<QuorateNode, 'isReady' | 'kv'>,
+  log: Logger,
+): Promise<void> {
+  const file = path.join(dir, FILE);
+  const done = new Set<Key>();
+  while (fs.existsSync(file)) {
+    await sleep(LOOK_MS, undefined, { ref: false });
+    if (!node.isReady) continue;
+    try {
+      await renewFences(node.kv, done);
+      fs.rmSync(file);
+      log.info({}, 'node: all tables serve again after the recovery');
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+    }
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * How a node finds its place in a cluster that runs, by asking members at their peer ports. One whose address is a member's
+ * is that member: it has lost its directory, or was admitted and has not heard so. Any other asks to be admitted.
+ */
+import type { NodeAddress, Roster } from '../../cluster/membership/roster.ts';
+import { nodeIn } from '../../cluster/membership/roster.ts';
+import { askForCluster, askToJoin } from '../env/node/founding.ts';
+import type { PeerCertificates } from '../env/node/peer-tls.ts';
+import { ConfigError, parseMembers } from '../node/config.ts';
+import type { ClusterConfig } from '../node/members.ts';
+import { addressOf, membersOf } from '../node/members.ts';
+import type { Admission } from '../node/node-ports.ts';
+
+export interface Asking {
+  readonly members: readonly NodeAddress[];
+  readonly certificates: PeerCertificates | undefined;
+}
+
+export interface Place extends ClusterConfig {
+  readonly id: number;
+  /** Only for the process that has just been admitted. */
+  readonly admission?: Admission;
+}
+
+/** What has kept a node from its place for now, a sentence each. */
+export interface NoPlace {
+  readonly problems: readonly string[];
+}
+
+interface Heard extends NoPlace {
+  /** Who has answered what, the newest roster first. */
+  readonly answers: readonly { readonly member: NodeAddress; readonly cluster: ClusterConfig }[];
+}
+
+export async function hearMembers({ members, certificates }: Asking): Promise<Heard> {
+  const answers: Heard['answers'][number][] = [];
+  const problems: string[] = [];
+  const hear = async (member: NodeAddress): Promise<void> => {
+    const answer = await askForCluster({ host: member.host, port: member.peerPort }, certificates);
+    if ('id' in answer) {
+      const roster = answer.roster === '' ? undefined : (JSON.parse(answer.roster) as Roster);
+      const cluster = { clusterId: answer.id, members: parseMembers(answer.founders), roster };
+      answers.push({ member, cluster });
+    } else if (answer.problem !== undefined) {
+      problems.push(`${addressOf(member)}: ${answer.problem}`);
+    }
+  };
+  await Promise.all(members.map(hear));
+  answers.sort((a, b) => (b.cluster.roster?.version ?? 0) - (a.cluster.roster?.version ?? 0));
+  return { answers, problems };
+}
+
+export interface Seeker {
+  readonly own: NodeAddress;
+  /** The member that it is; undefined: whoever has its address, or else a new one. */
+  readonly id: number | undefined;
+  /** Throws `ConfigError` if it is not to become a member of this cluster. */
+  readonly beforeAdmission: (cluster: ClusterConfig) => Promise<void>;
+}
+
+/** One attempt. Throws `ConfigError` where another one would not help. */
+export async function seekPlace(asking: Asking, seeker: Seeker): Promise<Place | NoPlace> {
+  const { answers, problems } = await hearMembers(asking);
+  const cluster = answers[0]?.cluster;
+  if (cluster === undefined) return { problems };
+  const { clusterId } = cluster;
+  if (answers.some((each) => each.cluster.clusterId !== clusterId)) {
+    throw new ConfigError('the addresses in --join are those of several clusters');
+  }
+  const place = placeIn(cluster, seeker);
+  if (place !== undefined) return place;
+  await seeker.beforeAdmission(cluster);
+  const { host, peerPort: port } = seeker.own;
+  const delays: string[] = [];
+  for (const { member } of answers) {
+    const at = { host: member.host, port: member.peerPort };
+    const { kind, text } = await askToJoin(at, asking.certificates, { clusterId, host, port });
+    if (kind === 'admitted') {
+      const admission = JSON.parse(text) as Admitted;
+      const { id, roster } = admission.admission;
+      return { id, clusterId, roster, ...admission };
+    }
+    if (kind === 'refused')
+      throw new ConfigError(`${addressOf(member)} refuses this node: ${text}`);
+    delays.push(`${addressOf(member)} cannot admit this node now: ${text}`);
+  }
+  return { problems: delays };
+}
+
+/** What a member tells the node that it has admitted. */
+export interface Admitted {
+  readonly admission: Admission;
+  /** The founders. */
+  readonly members: ClusterConfig['members'];
+}
+
+function placeIn(cluster: ClusterConfig, { own, id }: Seeker): Place | undefined {
+  const member = membersOf(cluster).find((each) => addressOf(each) === addressOf(own));
+  if (id !== undefined && member?.id !== id) {
+    throw new ConfigError(`cluster ${cluster.clusterId} has no node ${id} at ${addressOf(own)}`);
+  }
+  if (member === undefined) return undefined;
+  const isLeaving = cluster.roster !== undefined && nodeIn(cluster.roster, member.id)?.isLeaving;
+  if (isLeaving === true && id === undefined) {
+    throw new ConfigError(
+      `${addressOf(own)} is the address of node ${member.id}, which is being decommissioned: ` +
+        'give the new node another --peer-port, or wait until that one is gone',
+    );
+  }
+  return { ...cluster, id: member.id };
+}

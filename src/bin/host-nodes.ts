@@ -1,0 +1,73 @@
+/**
+ * The nodes under the directory of `demo` or `start --nodes-per-host`, where members come and go. A node belongs there by its
+ * directory, `nodeN`, or by `cluster.json` if that is lost; until the newest roster that any of them knows has struck it off.
+ */
+import fs from 'node:fs';
+import path from 'node:path';
+import { foundingRoster } from '../../cluster/membership/roster.ts';
+import type { MemberConfig, NodeConfig } from '../node/config.ts';
+import { membersOf } from '../node/members.ts';
+import { isOfFormerMember, readConfig } from './node-file.ts';
+
+export interface HostNode {
+  readonly id: number;
+  readonly host: string;
+  readonly sqlPort: number;
+  readonly httpPort: number;
+  readonly peerPort: number;
+}
+
+/** Of a cluster whose members are not its founders any more. */
+export interface Today {
+  /** Those that belong here. */
+  readonly nodes: readonly HostNode[];
+  readonly members: readonly MemberConfig[];
+  readonly founders: readonly MemberConfig[];
+}
+
+export function nodeDirOf(dataDir: string, id: number): string {
+  return path.join(dataDir, `node${id}`);
+}
+
+/** What nodes under this directory were told at earlier starts, in the order of their ids. */
+export function knownNodes(dataDir: string): NodeConfig[] {
+  if (!fs.existsSync(dataDir)) return [];
+  const names = fs.readdirSync(dataDir).filter((name) => /^node\d+$/.test(name));
+  const configs = names.flatMap((name) => readConfig(path.join(dataDir, name)) ?? []);
+  return configs.sort((a, b) => a.nodeId - b.nodeId);
+}
+
+/** As the last supervisor has written them down. */
+export function listedNodes(dataDir: string): readonly HostNode[] {
+  const file = path.join(dataDir, 'cluster.json');
+  if (!fs.existsSync(file)) return [];
+  return (JSON.parse(fs.readFileSync(file, 'utf8')) as { nodes: HostNode[] }).nodes;
+}
+
+/** The one that has heard of the newest roster. */
+export function bestInformed(known: readonly NodeConfig[]): NodeConfig | undefined {
+  const versionOf = ({ roster }: NodeConfig): number => roster?.version ?? 0;
+  return known.toSorted((a, b) => versionOf(b) - versionOf(a))[0];
+}
+
+/** Undefined as long as no member has come or gone. */
+export function todayIn(dataDir: string): Today | undefined {
+  const known = knownNodes(dataDir);
+  const config = bestInformed(known);
+  if (config === undefined) return undefined;
+  const isFormer = (id: number): boolean => isOfFormerMember(nodeDirOf(dataDir, id));
+  const members = membersOf(config).filter(({ id }) => !isFormer(id));
+  const founding = foundingRoster(config.members);
+  const hasGrown = (config.roster ?? founding).nextId > founding.nextId;
+  if (!hasGrown && members.length === founding.nodes.length) return undefined;
+  const listed = listedNodes(dataDir);
+  const nodes = members.flatMap(({ id, peerPort }) => {
+    const own = known.find(({ nodeId }) => nodeId === id) ?? listed.find((each) => each.id === id);
+    if (own === undefined) return [];
+    return { id, host: own.host, sqlPort: own.sqlPort, httpPort: own.httpPort, peerPort };
+  });
+  return { nodes, members, founders: config.members };
+}
+
+export const MEMBERS_CHANGED =
+  'members have come or gone: these are the nodes of today, on the ports that they had';

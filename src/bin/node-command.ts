@@ -1,0 +1,168 @@
+/**
+ * `quorate node list | add | decommission N | replace N`: who the members are. The cluster does the work, asked in SQL, and
+ * goes on with it when this command is ended; here it is only shown.
+ */
+import path from 'node:path';
+import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { NODE_ID_MAX } from '../base/ids.ts';
+import { askNode } from '../admin/ask-node.ts';
+import { ConfigError } from '../node/config.ts';
+import { membersOf } from '../node/members.ts';
+import { addNode } from './add-node.ts';
+import { DEFAULT_URL } from './client-connection.ts';
+import { isLocked } from './directory-lock.ts';
+import { bestInformed, knownNodes, listedNodes } from './host-nodes.ts';
+import { MemberSql } from './member-sql.ts';
+import { isOfFormerMember, readConfig } from './node-file.ts';
+
+interface Target {
+  readonly sql: MemberSql;
+  /** Of a supervisor, or of one node; undefined: the cluster is known by a URL. */
+  readonly dir: string | undefined;
+}
+
+const USAGE = 'node takes list, add, decommission N or replace N; see quorate node --help';
+const DEMO_DIR = './quorate-data';
+const LOOK_MS = 250;
+/** For a process to start or to end. */
+const LOOKS_MAX = 240;
+/** What does not get on for so many looks is explained. */
+const QUIET_LOOKS = 40;
+
+export async function runNodeCommand(args: readonly string[]): Promise<number> {
+  const { values, positionals } = parseArgs({
+    args: [...args],
+    allowPositionals: true,
+    options: { data: { type: 'string' }, url: { type: 'string' }, cancel: { type: 'boolean' } },
+  });
+  const [verb, ...rest] = positionals;
+  const takesId = verb === 'decommission' || verb === 'replace';
+  const isKnown = takesId || verb === 'list' || verb === 'add';
+  if (!isKnown || rest.length !== Number(takesId)) throw new ConfigError(USAGE);
+  if (values.cancel === true && !takesId) throw new ConfigError('--cancel is for decommission N');
+  const id = takesId ? idOf(rest[0] ?? '') : 0;
+  const target = targetOf(values, id);
+  try {
+    if (verb === 'list') await list(target);
+    else if (verb === 'add') await add(target);
+    else if (values.cancel === true) await recommission(target, id);
+    else await decommission(target, id, verb === 'replace');
+  } finally {
+    target.sql.close();
+  }
+  return 0;
+}
+
+function idOf(text: string): number {
+  const id = Number(text);
+  if (/^\d+$/.test(text) && id > 0 && id <= NODE_ID_MAX) return id;
+  throw new ConfigError(`"${text}" is not the number of a node: quorate node list has them`);
+}
+
+/** The node that is to leave is asked last. */
+function targetOf(
+  { data, url }: { readonly data?: string | undefined; readonly url?: string | undefined },
+  leaving: number,
+): Target {
+  const dir = path.resolve(data ?? DEMO_DIR);
+  if (url !== undefined) {
+    return { sql: new MemberSql(() => [url]), dir: data === undefined ? undefined : dir };
+  }
+  const urls = (): readonly string[] => {
+    const single = readConfig(dir);
+    const nodes = single === undefined ? listedNodes(dir) : [{ ...single, id: single.nodeId }];
+    const sorted = nodes.toSorted((a, b) => Number(a.id === leaving) - Number(b.id === leaving));
+    return sorted.map(({ host, sqlPort }) => {
+      return `postgres://quorate@${host.includes(':') ? `[${host}]` : host}:${sqlPort}/quorate`;
+    });
+  };
+  if (urls().length > 0) return { sql: new MemberSql(urls), dir };
+  if (data !== undefined) throw new ConfigError(`${dir} holds no node`);
+  return { sql: new MemberSql(() => [DEFAULT_URL]), dir: undefined };
+}
+
+async function list({ sql }: Target): Promise<void> {
+  const { columns, rows } = await sql.ask('SHOW NODES');
+  const lines = [columns, ...rows.map((row) => row.map((field) => field ?? ''))];
+  const widths = columns.map((_, i) => Math.max(...lines.map((line) => line[i]?.length ?? 0)));
+  for (const line of lines) {
+    const cells = line.map((cell, i) => cell.padEnd(widths[i] ?? 0));
+    process.stdout.write(`${cells.join('  ').trimEnd()}\n`);
+  }
+}
+
+async function isSupervised(dir: string | undefined): Promise<boolean> {
+  return dir !== undefined && listedNodes(dir).length > 0 && isLocked(dir);
+}
+
+async function add({ dir }: Target): Promise<void> {
+  const last = dir === undefined ? undefined : knownNodes(dir).at(-1);
+  if (dir === undefined || last === undefined || !(await isSupervised(dir))) {
+    throw new ConfigError(
+      'node add takes --data DIR of a demo or of start --nodes-per-host that runs; ' +
+        'elsewhere start the new node with --join HOST:PORT',
+    );
+  }
+  const members = membersOf(bestInformed(knownNodes(dir)) ?? last);
+  const { host, settings } = last;
+  const added = await addNode({ dataDir: dir, host, ports: last, settings, members });
+  say(`node ${added.nodeId} is admitted, and starts ...`);
+  for (let looks = 0; !(await askNode(added, '/ready')).isOk; looks++) {
+    if (looks === LOOKS_MAX) {
+      throw new ConfigError(`node ${added.nodeId} does not serve yet: quorate status says why`);
+    }
+    await sleep(LOOK_MS);
+  }
+  say(`node ${added.nodeId} serves: psql -h ${host} -p ${added.sqlPort} -U quorate quorate`);
+}
+
+async function recommission({ sql }: Target, id: number): Promise<void> {
+  await sql.ask(`ALTER NODE ${id} RECOMMISSION`);
+  say(`node ${id} stays`);
+}
+
+async function decommission(target: Target, id: number, isReplaced: boolean): Promise<void> {
+  const { sql, dir } = target;
+  const wasLeaving = (await sql.node(id))?.isLeaving === true;
+  await sql.ask(`ALTER NODE ${id} DECOMMISSION${isReplaced ? ' FOR REPLACEMENT' : ''}`);
+  say(`node ${id} is leaving, also if this command is ended; --cancel takes it back`);
+  const hasSupervisor = await isSupervised(dir);
+  if (isReplaced && hasSupervisor && !wasLeaving) await add(target);
+  else if (isReplaced) {
+    const how = hasSupervisor ? 'quorate node add' : 'quorate start --join HOST:PORT --host HOST';
+    say(`if the node that takes its place is not there yet: ${how}`);
+  }
+  await untilGone(target, id);
+  const isListed = (): boolean =>
+    dir !== undefined && listedNodes(dir).some((node) => node.id === id);
+  for (let looks = 0; hasSupervisor && isListed() && looks < LOOKS_MAX; looks++) {
+    await sleep(LOOK_MS);
+  }
+  say(`node ${id} is gone`);
+}
+
+async function untilGone({ sql, dir }: Target, id: number): Promise<void> {
+  let said: number | undefined;
+  for (let quiet = 0; ; quiet++) {
+    const node = await sql.node(id).catch((error: unknown) => {
+      // The only one that could be asked was the one that has left.
+      if (dir !== undefined && readConfig(dir)?.nodeId === id && isOfFormerMember(dir)) return;
+      throw error;
+    });
+    if (node === undefined) return;
+    if (node.isStaying) throw new ConfigError(`node ${id} stays: that has been taken back`);
+    if (node.replicas !== said) {
+      say(`node ${id}: ${node.replicas} replica${node.replicas === 1 ? '' : 's'} left`);
+      said = node.replicas;
+      quiet = 0;
+    }
+    if (quiet === QUIET_LOOKS) say('quorate status --why says what that waits for');
+    await sleep(LOOK_MS);
+  }
+}
+
+function say(text: string): void {
+  process.stdout.write(`quorate: ${text}\n`);
+}

@@ -1,0 +1,64 @@
+/** `node.json` in the directory of a node, and the note beside it that the node is no member any more. */
+import fs from 'node:fs';
+import path from 'node:path';
+import { isStruckOff } from '../../cluster/membership/roster.ts';
+import type { NodeConfig } from '../node/config.ts';
+import { ConfigError, decodeConfig, encodeConfig } from '../node/config.ts';
+
+export const CONFIG_FILE = 'node.json';
+const STRUCK_OFF = 'struck-off';
+
+export function configFileOf(dir: string): string {
+  return path.join(dir, CONFIG_FILE);
+}
+
+/** Undefined: no node has been started there. */
+export function readConfig(dir: string): NodeConfig | undefined {
+  const file = configFileOf(dir);
+  return fs.existsSync(file) ? decodeConfig(fs.readFileSync(file, 'utf8'), file) : undefined;
+}
+
+/** Durably. Only the holder of the directory's lock may, or who has just made the directory. */
+export function saveConfig(dir: string, config: NodeConfig): void {
+  replaceFile(configFileOf(dir), encodeConfig(config));
+}
+
+export function replaceFile(file: string, text: string): void {
+  const dir = path.dirname(file);
+  try {
+    fs.writeFileSync(`${file}.new`, text, { flush: true });
+    fs.renameSync(`${file}.new`, file);
+    syncDirectory(dir);
+  } catch (cause) {
+    throw new ConfigError(`cannot write to ${dir}: ${String(cause)}`);
+  }
+}
+
+export function syncDirectory(dir: string): void {
+  const entries = fs.openSync(dir, 'r');
+  try {
+    fs.fsyncSync(entries);
+  } finally {
+    fs.closeSync(entries);
+  }
+}
+
+/** While it is there `quorate recover` is not done with the directory. */
+export function recoveryFileOf(dir: string): string {
+  return path.join(dir, 'recovery.json');
+}
+
+/** For good: no process starts on the directory again. */
+export function noteStruckOff(dir: string): void {
+  replaceFile(path.join(dir, STRUCK_OFF), '');
+}
+
+export function isOfFormerMember(dir: string): boolean {
+  if (fs.existsSync(path.join(dir, STRUCK_OFF))) return true;
+  const config = readConfig(dir);
+  return config?.roster !== undefined && isStruckOff(config.roster, config.nodeId);
+}
+
+export function farewell(id: number, dir: string): string {
+  return `node ${id} has been struck off and is no member any more: ${dir} can be deleted`;
+}

@@ -1,0 +1,70 @@
+/** What a running node answers to nodes that are no members yet, or do not know that they are (ask-members.ts). */
+import type { NodeAddress } from '../../cluster/membership/roster.ts';
+import { isOwnMachine } from '../base/ip-address.ts';
+import type { Logger } from '../env/env.ts';
+import type { Application, Cluster, Reception, Verdict } from '../env/node/founding.ts';
+import { KvError } from '../kv/kv-errors.ts';
+import { RosterError } from '../kv/roster-error.ts';
+import type { NodeConfig } from '../node/config.ts';
+import { addressOf, formatMembers, membersOf } from '../node/members.ts';
+import { networkWarnings } from '../node/network-trust.ts';
+import type { QuorateNode } from '../node/quorate-node.ts';
+import type { Admitted } from './ask-members.ts';
+
+interface ReceptionPorts {
+  readonly log: Logger;
+  /** With the newest roster. */
+  readonly config: () => NodeConfig;
+  readonly node: () => Pick<QuorateNode, 'isReady' | 'join'> | undefined;
+}
+
+export class NodeReception implements Reception {
+  readonly #ports: ReceptionPorts;
+  /** One at a time: the others ask again. */
+  #isAdmitting = false;
+
+  constructor(ports: ReceptionPorts) {
+    this.#ports = ports;
+  }
+
+  cluster(): Cluster {
+    const { clusterId: id, members, roster } = this.#ports.config();
+    const founders = formatMembers(members);
+    return { id, founders, roster: roster === undefined ? '' : JSON.stringify(roster) };
+  }
+
+  async admit({ host, port: peerPort }: Application): Promise<Verdict> {
+    const address = { host, peerPort };
+    const config = this.#ports.config();
+    const problem = addressProblem(address, config);
+    if (problem !== undefined) return { kind: 'refused', text: problem };
+    const node = this.#ports.node();
+    if (node?.isReady !== true) return { kind: 'later', text: 'it does not serve' };
+    if (this.#isAdmitting) return { kind: 'later', text: 'another node is joining' };
+    this.#isAdmitting = true;
+    try {
+      const admitted: Admitted = { admission: await node.join(address), members: config.members };
+      const fields = { id: admitted.admission.id, address: addressOf(address) };
+      this.#ports.log.info(fields, 'member: has admitted a node');
+      return { kind: 'admitted', text: JSON.stringify(admitted) };
+    } catch (error) {
+      if (error instanceof KvError) return { kind: 'later', text: error.message };
+      if (!(error instanceof RosterError)) throw error;
+      // Admitted before, by an answer that was lost: it finds itself in the roster when it asks again.
+      const members = membersOf(this.#ports.config());
+      const isMember = members.some((each) => addressOf(each) === addressOf(address));
+      return { kind: isMember ? 'later' : 'refused', text: error.message };
+    } finally {
+      this.#isAdmitting = false;
+    }
+  }
+}
+
+function addressProblem(address: NodeAddress, config: NodeConfig): string | undefined {
+  const members = membersOf(config);
+  if (isOwnMachine(address.host) && !members.every(({ host }) => isOwnMachine(host))) {
+    return `members on other machines cannot reach it at ${address.host}: say by --host HOST where they can`;
+  }
+  const [danger] = networkWarnings([...members, address], config.settings);
+  return danger;
+}

@@ -1,0 +1,240 @@
+/**
+ * `quorate recover`: a cluster that has lost the majority of some range for good goes on with what is left. All
+ * survivors are stopped. The first call only looks, and prints what may be lost, with a token that stands for what it has
+ * seen; the second, with that token, does it. Where survivors are on several hosts, what was seen is carried round in a file.
+ */
+import { createHash } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import process from 'node:process';
+import { parseArgs } from 'node:util';
+import { nodeIn } from '../../cluster/membership/roster.ts';
+import type { RecoveryPlan } from '../../cluster/recover/plan.ts';
+import { newestRoster, planRecovery } from '../../cluster/recover/plan.ts';
+import { must } from '../base/assert.ts';
+import { QuorateError } from '../base/errors.ts';
+import { spansOverlap } from '../base/span.ts';
+import { CATALOG_SPAN } from '../kv/keyspace.ts';
+import { decodeCheckedJson, encodeCheckedJson } from '../node/checked-json.ts';
+import { ConfigError } from '../node/config.ts';
+import { addressOf, membersOf } from '../node/members.ts';
+import { hearMembers } from './ask-members.ts';
+import type { DirectoryLock } from './directory-lock.ts';
+import { lockDirectory } from './directory-lock.ts';
+import { knownNodes, nodeDirOf } from './host-nodes.ts';
+import { openCertificates } from './join.ts';
+import { isOfFormerMember, readConfig, recoveryFileOf, replaceFile } from './node-file.ts';
+import type { NodeSurvey, SurvivorDirectory } from './recover-directory.ts';
+import { asideIn, isBuilt, recoverDirectory, surveyDirectory } from './recover-directory.ts';
+import { recoveryReport } from './recovery-report.ts';
+
+const TOKEN_CHARACTERS = 12;
+
+export async function runRecover(args: readonly string[]): Promise<number> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      data: { type: 'string', multiple: true },
+      plan: { type: 'string' },
+      confirm: { type: 'string' },
+    },
+  });
+  if (values.data === undefined)
+    throw new ConfigError('recover takes --data DIR of every survivor');
+  const given = values.data.map((dir) => path.resolve(dir));
+  const survivors = given.flatMap(survivorsIn);
+  const file = values.plan === undefined ? undefined : path.resolve(values.plan);
+  const locks: DirectoryLock[] = [];
+  try {
+    for (const dir of new Set([...given, ...survivors.map((each) => each.dir)])) {
+      const lock = await lockDirectory(dir);
+      if (lock === undefined)
+        throw new ConfigError(`a process is running on ${dir}: stop it first`);
+      locks.push(lock);
+    }
+    if (values.confirm === undefined) await look(survivors, file);
+    else await recover(survivors, file, values.confirm);
+  } finally {
+    for (const lock of locks) await lock.release();
+  }
+  return 0;
+}
+
+/** The node of a directory, or those under that of a supervisor. */
+function survivorsIn(dir: string): readonly SurvivorDirectory[] {
+  const own = readConfig(dir);
+  const all =
+    own === undefined
+      ? knownNodes(dir).map((config) => ({ dir: nodeDirOf(dir, config.nodeId), config }))
+      : [{ dir, config: own }];
+  const members = all.filter((each) => !isOfFormerMember(each.dir));
+  if (members.length === 0) throw new ConfigError(`${dir} holds no member of a cluster`);
+  return members;
+}
+
+async function look(
+  survivors: readonly SurvivorDirectory[],
+  file: string | undefined,
+): Promise<void> {
+  const begun = begunIn(survivors);
+  if (begun !== undefined) {
+    throw new ConfigError(`a recovery has broken off: finish it with --confirm ${tokenOf(begun)}`);
+  }
+  const carried = file !== undefined && fs.existsSync(file) ? readSurveys(file) : [];
+  const others = carried.filter(
+    ({ node }) => !survivors.some(({ config }) => config.nodeId === node),
+  );
+  const surveys = [...others, ...(await surveyAll(survivors))];
+  checkTogether(surveys);
+  if (file !== undefined) writeSurveys(file, surveys);
+  const plan = planRecovery(surveys);
+  const tables = Object.fromEntries(surveys.flatMap((each) => Object.entries(each.tables)));
+  for (const line of recoveryReport(plan, tables)) say(line);
+  say(
+    file === undefined
+      ? 'If a "lost" node still has its data, name it by a further --data, or, on other hosts, use --plan FILE.'
+      : `If other hosts have survivors, take ${file} to each in turn, and run this command there.`,
+  );
+  await checkPlan(plan, must(survivors[0]));
+  const where = file === undefined ? '' : ', on every host, with the file as it is at the last';
+  say(
+    `Nothing has been changed. To go on with what is left${where}: add --confirm ${tokenOf(surveys)}`,
+  );
+}
+
+async function recover(
+  survivors: readonly SurvivorDirectory[],
+  file: string | undefined,
+  token: string,
+): Promise<void> {
+  const earlier = begunIn(survivors) ?? (file === undefined ? undefined : readSurveys(file));
+  const surveys = earlier ?? (await surveyAll(survivors));
+  if (tokenOf(surveys) !== token) {
+    throw new ConfigError(
+      `${token} is not the token of what there is now: look again, without --confirm`,
+    );
+  }
+  const plan = planRecovery(surveys);
+  await checkPlan(plan, must(survivors[0]));
+  const due = survivors.filter(({ config }) => (config.roster?.version ?? 0) < plan.roster.version);
+  for (const survivor of due) {
+    if (earlier !== undefined && !isBuilt(survivor.dir, token))
+      await checkUnchanged(survivor, surveys);
+  }
+  // From here on none of them starts before it is done.
+  for (const { dir } of due) writeSurveys(recoveryFileOf(dir), surveys);
+  for (const survivor of due) {
+    await recoverDirectory(survivor, plan, token);
+    say(
+      `node ${survivor.config.nodeId} is recovered; what it had is in ${asideIn(survivor.dir, token)}`,
+    );
+  }
+  for (const { dir } of survivors) fs.rmSync(recoveryFileOf(dir), { force: true });
+  say(
+    'Start the survivors once all are recovered. Every range has one copy until it is copied again: add nodes.',
+  );
+}
+
+async function surveyAll(survivors: readonly SurvivorDirectory[]): Promise<readonly NodeSurvey[]> {
+  const surveys: NodeSurvey[] = [];
+  for (const survivor of survivors) {
+    try {
+      surveys.push(await surveyDirectory(survivor));
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      throw new ConfigError(
+        `${survivor.dir} cannot be used, and has to count as lost: ${error.message}`,
+      );
+    }
+  }
+  return surveys;
+}
+
+function checkTogether(surveys: readonly NodeSurvey[]): void {
+  if (new Set(surveys.map(({ clusterId }) => clusterId)).size > 1) {
+    throw new ConfigError('these are nodes of several clusters');
+  }
+  const roster = newestRoster(surveys);
+  for (const [i, { node }] of surveys.entries()) {
+    if (surveys.findIndex((each) => each.node === node) < i) {
+      throw new ConfigError(`node ${node} is there twice`);
+    }
+    if (nodeIn(roster, node) === undefined) {
+      throw new ConfigError(`node ${node} has been struck off: leave its directory out`);
+    }
+  }
+}
+
+async function checkPlan(plan: RecoveryPlan, { config, dir }: SurvivorDirectory): Promise<void> {
+  if (!plan.isStuck) {
+    throw new ConfigError(
+      'there is nothing to recover: start the survivors, and have "quorate node replace N" see to the others',
+    );
+  }
+  if (
+    plan.ranges.some((range) => range.source === undefined && spansOverlap(range, CATALOG_SPAN))
+  ) {
+    throw new ConfigError(
+      'no survivor here has the catalog, without which no row can be read: find one that has, or restore a dump',
+    );
+  }
+  const members = plan.lost.map(
+    (node) => membersOf(config).find(({ id }) => id === node.id) ?? node,
+  );
+  const own = membersOf(config).find(({ id }) => id === config.nodeId) ?? config;
+  const certificates = await openCertificates(config.settings, own, dir);
+  const { answers } = await hearMembers({ members, certificates });
+  certificates?.close();
+  const alive = answers.find(({ cluster }) => cluster.clusterId === config.clusterId);
+  if (alive !== undefined) {
+    throw new ConfigError(
+      `the node at ${addressOf(alive.member)} runs: stop it, and count it among the survivors`,
+    );
+  }
+}
+
+async function checkUnchanged(
+  survivor: SurvivorDirectory,
+  surveys: readonly NodeSurvey[],
+): Promise<void> {
+  const { nodeId: id, clusterId } = survivor.config;
+  const before = surveys.find((each) => each.node === id && each.clusterId === clusterId);
+  if (before === undefined) throw new ConfigError(`the plan has node ${id} among the lost`);
+  const logsOf = ({ replicas }: NodeSurvey): string =>
+    replicas
+      .map(({ descriptor, last }) => JSON.stringify([descriptor, last]))
+      .sort()
+      .join();
+  if (logsOf(await surveyDirectory(survivor)) !== logsOf(before)) {
+    throw new ConfigError(`the data of node ${id} has changed since the plan was made`);
+  }
+}
+
+function begunIn(survivors: readonly SurvivorDirectory[]): readonly NodeSurvey[] | undefined {
+  const file = survivors.map(({ dir }) => recoveryFileOf(dir)).find((each) => fs.existsSync(each));
+  return file === undefined ? undefined : readSurveys(file);
+}
+
+function tokenOf(surveys: readonly NodeSurvey[]): string {
+  const text = JSON.stringify(surveys.toSorted((a, b) => a.node - b.node));
+  return createHash('sha256').update(text).digest('hex').slice(0, TOKEN_CHARACTERS);
+}
+
+function writeSurveys(file: string, surveys: readonly NodeSurvey[]): void {
+  replaceFile(file, encodeCheckedJson({ surveys }));
+}
+
+function readSurveys(file: string): readonly NodeSurvey[] {
+  try {
+    const plan = decodeCheckedJson(fs.readFileSync(file, 'utf8')) as
+      { surveys?: NodeSurvey[] } | undefined;
+    if (plan?.surveys !== undefined) return plan.surveys;
+  } catch (cause) {
+    throw new ConfigError(`cannot read the plan in ${file}: ${(cause as Error).message}`);
+  }
+  throw new ConfigError(`${file} is no plan of a recovery, or is damaged`);
+}
+
+function say(text: string): void {
+  process.stdout.write(`${text}\n`);
+}

@@ -1,0 +1,49 @@
+/** What a recovery would do and may lose, for the person who has to decide. */
+import type { PlannedRange, RecoveryPlan } from '../../cluster/recover/plan.ts';
+import { formatKey, spansOverlap } from '../base/span.ts';
+import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../base/timestamp.ts';
+import { CATALOG_SPAN, tableSpan } from '../kv/keyspace.ts';
+import { addressOf } from '../node/members.ts';
+
+/** Named for one range; the others are counted. */
+const TABLES_MAX = 20;
+
+/** `tables`: their names by their ids. */
+export function recoveryReport(
+  plan: RecoveryPlan,
+  tables: Readonly<Record<string, string>>,
+): readonly string[] {
+  const { ranges, roster, lost } = plan;
+  const lossy = ranges.filter(({ isComplete }) => !isComplete);
+  const stuck = ranges.filter(({ hasMajority }) => !hasMajority);
+  const losses = [
+    `${lossy.length} of them may lack writes that were acknowledged:`,
+    ...lossy.flatMap((range) => linesOf(range, tables)),
+    'Transactions that wrote there may be left in part: indexes and foreign keys may disagree with their tables.',
+  ];
+  return [
+    `surviving: ${roster.nodes.map(({ id }) => `node ${id}`).join(', ')}`,
+    `lost, and to be struck off for good: ${lost.map((node) => `node ${node.id} (${addressOf(node)})`).join(', ') || 'none'}`,
+    `${stuck.length} of ${ranges.length} ranges have no majority.`,
+    ...(lossy.length === 0 ? ['The survivors have all that was acknowledged.'] : losses),
+  ];
+}
+
+function linesOf(range: PlannedRange, tables: Readonly<Record<string, string>>): readonly string[] {
+  const { source, node, start, end } = range;
+  const keys = `keys [${formatKey(start)}, ${formatKey(end)})`;
+  const names = Object.entries(tables).flatMap(([id, name]) => {
+    return spansOverlap(range, tableSpan(Number(id))) ? name : [];
+  });
+  const parts = [
+    ...(spansOverlap(range, CATALOG_SPAN) ? ['the catalog (definitions, roles, sequences)'] : []),
+    ...names.slice(0, TABLES_MAX),
+    ...(names.length > TABLES_MAX ? [`${names.length - TABLES_MAX} more tables`] : []),
+  ];
+  const holds = parts.length === 0 ? [] : [`    in it: ${parts.join(', ')}`];
+  if (source === undefined)
+    return [`  ${keys}: no copy is left, ALL ROWS THERE ARE LOST`, ...holds];
+  const time = new Date(EPOCH_UNIX_MS + source.lastTs / TICKS_PER_MS).toISOString();
+  const what = `node ${node} has it up to ${time}, what came later is lost`;
+  return [`  range ${source.descriptor.rangeId}, ${keys}: ${what}`, ...holds];
+}

@@ -1,0 +1,182 @@
+/**
+ * `npm run chaos -- --scenario members`: under a bank and appends to lists, three nodes grow to five, lose two for good, get
+ * two new ones and shrink to three, by the commands that an operator has, with kill -9 in between. After each step every range
+ * has to be back at three copies, and at no time may nothing be committed for more than three seconds.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Random } from '../../src/env/env.ts';
+import { BankWorkload } from '../e2e/bank-workload.ts';
+import { Command } from '../support/command.ts';
+import type { ProcessCluster } from '../support/process-cluster.ts';
+import type { Availability } from './availability.ts';
+import type { ChaosClients } from './clients.ts';
+import { connect } from './clients.ts';
+import { seconds } from './report.ts';
+import { measureSingleRows, setUpSingleRows } from './single-rows.ts';
+
+/** Of `quorate start`. Longer than a node that is killed takes to come back. */
+export const MEMBER_FLAGS = ['--dead-after', '10'];
+
+const COPIES = 3;
+const GAP_MAX_MS = 3000;
+const DOWN_MS = 1000;
+const LOOK_MS = 250;
+
+interface Stage {
+  readonly cluster: ProcessCluster;
+  readonly clients: ChaosClients;
+  readonly availability: Availability;
+  readonly random: Random;
+  readonly say: (text: string) => void;
+}
+
+export class MemberChanges {
+  readonly #stage: Stage;
+  readonly #bank: BankWorkload;
+  readonly #problems: string[] = [];
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+    this.#bank = new BankWorkload(stage.cluster);
+  }
+
+  /** What does not hold, in words. */
+  async play(): Promise<readonly string[]> {
+    const { cluster, clients, say } = this.#stage;
+    await clients.setUp();
+    await this.#bank.setUp();
+    await clients.spreadLeaders();
+    clients.start();
+    this.#bank.start();
+    await this.#step('nodes 4 and 5 join', () => this.#grow());
+    await this.#step('node 1 is lost for good', () => this.#lose(1));
+    await this.#step('node 4 is lost for good', () => this.#lose(4));
+    await this.#step('nodes 6 and 7 take their places', async () => {
+      await this.#grow();
+      for (const id of [1, 4]) await this.#command('replace', id);
+    });
+    for (const id of [2, 6])
+      await this.#step(`node ${id} is decommissioned`, () => this.#shrink(id));
+    await Promise.all([clients.stop(), this.#bank.stop()]);
+    const books = await this.#bank.verify(cluster.nodes[0]?.id ?? 0);
+    say(`bank: ${this.#bank.counts.acknowledged} transfers`);
+    const wrong = Object.entries(books).filter(
+      ([, found]: [string, unknown[]]) => found.length > 0,
+    );
+    await this.#compareThroughput();
+    return [
+      ...this.#problems,
+      ...new Set([...clients.surprises, ...this.#bank.violations]),
+      ...wrong.map(([what, found]) => `bank, ${what}: ${String(found)}`),
+    ];
+  }
+
+  async #step(words: string, change: () => Promise<void>): Promise<void> {
+    const { availability, say } = this.#stage;
+    const fromMs = performance.now();
+    await change();
+    await this.#whenWhole();
+    const toMs = performance.now();
+    const gapMs = availability.longestGapMs(fromMs, toMs);
+    const gap = `nothing committed for ${seconds(gapMs)}`;
+    say(
+      `${words}: all ranges whole after ${seconds(toMs - fromMs)}; ${gap}; replicas ${await this.#spread()}`,
+    );
+    if (gapMs > GAP_MAX_MS) this.#problems.push(`${words}: ${gap}`);
+  }
+
+  async #grow(): Promise<void> {
+    const { cluster, clients } = this.#stage;
+    const added = [await cluster.addNode(), await cluster.addNode()];
+    for (const node of added) clients.startAt(node);
+    for (const { id } of added) this.#bank.startAt(id);
+    await cluster.whenReady();
+    await this.#killOne();
+    await this.#whenUsed(added.map(({ id }) => id));
+  }
+
+  async #lose(id: number): Promise<void> {
+    const { cluster } = this.#stage;
+    await cluster.kill(id);
+    cluster.forget(id);
+  }
+
+  async #shrink(id: number): Promise<void> {
+    const { cluster } = this.#stage;
+    await Promise.all([
+      this.#command('decommission', id),
+      pause(DOWN_MS).then(() => this.#killOne(id)),
+    ]);
+    await cluster.until(`the end of node ${id}`, () => !cluster.isRunning(id));
+    cluster.forget(id);
+  }
+
+  /** Not the first, at which commands are given. */
+  async #killOne(but?: number): Promise<void> {
+    const { cluster, random } = this.#stage;
+    const ids = cluster.nodes.flatMap(({ id }) => (id === but ? [] : id)).slice(1);
+    const victim = ids[random.int(0, ids.length - 1)] ?? 0;
+    await cluster.kill(victim);
+    await pause(DOWN_MS);
+    cluster.startNode(victim);
+    await cluster.whenReady(victim);
+  }
+
+  async #command(verb: string, id: number): Promise<void> {
+    const { cluster } = this.#stage;
+    const dir = cluster.nodes.find((node) => node.id !== id)?.dir ?? '';
+    const command = new Command(['node', verb, String(id), '--data', dir]);
+    await cluster.until(`the end of "node ${verb} ${id}"`, () => command.child.exitCode !== null);
+    if ((await command.exit) !== 0) throw new Error(`node ${verb} ${id}: ${command.output}`);
+  }
+
+  /** The voters of each range; none if the cluster cannot say now. */
+  async #voters(): Promise<readonly (readonly number[])[]> {
+    await pause(LOOK_MS);
+    const { cluster } = this.#stage;
+    const client = await connect(cluster.first);
+    const shown = await client.query<{ replicas: unknown }>('SHOW RANGES').catch(() => undefined);
+    await client.end();
+    return (shown?.rows ?? []).map(({ replicas }) =>
+      (String(replicas).match(/\d+/g) ?? []).map(Number),
+    );
+  }
+
+  async #whenWhole(): Promise<void> {
+    const { cluster } = this.#stage;
+    await cluster.until(`${COPIES} copies of every range`, async () => {
+      const ranges = await this.#voters();
+      const isWhole = (ids: readonly number[]): boolean =>
+        ids.length === COPIES && ids.every((id) => cluster.isRunning(id));
+      return ranges.length > 0 && ranges.every(isWhole);
+    });
+  }
+
+  /** Each has half of its share at least. */
+  async #whenUsed(ids: readonly number[]): Promise<void> {
+    const { cluster } = this.#stage;
+    await cluster.until(`replicas at nodes ${ids.join(' and ')}`, async () => {
+      const all = (await this.#voters()).flat();
+      const least = Math.max(1, all.length / cluster.nodes.length / 2);
+      return ids.every((id) => all.filter((each) => each === id).length >= least);
+    });
+  }
+
+  async #spread(): Promise<string> {
+    const all = (await this.#voters()).flat();
+    const { nodes } = this.#stage.cluster;
+    return nodes.map(({ id }) => `${id}: ${all.filter((each) => each === id).length}`).join(', ');
+  }
+
+  /** With no other clients at work. */
+  async #compareThroughput(): Promise<void> {
+    const { cluster, say } = this.#stage;
+    await setUpSingleRows(cluster);
+    const few = await measureSingleRows(cluster);
+    const added = [await cluster.addNode(), await cluster.addNode()];
+    await cluster.whenReady();
+    await this.#whenUsed(added.map(({ id }) => id));
+    const many = await measureSingleRows(cluster);
+    say(`updates of single rows a second: ${few} with 3 nodes, ${many} with 5 nodes and 3 copies`);
+  }
+}

@@ -1,0 +1,77 @@
+/** The members of a demo change by the commands that an operator has, and it starts again with those of today. */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { WireClient } from '../../src/client/wire-client.ts';
+import { Command, nodesIn } from '../support/command.ts';
+import { freePorts, until } from '../support/process-cluster.ts';
+
+const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-e2e-'));
+let demo: Command;
+
+afterAll(async () => {
+  await stop();
+  fs.rmSync(dir, { recursive: true, force: true });
+});
+
+async function start(...flags: string[]): Promise<void> {
+  demo = new Command(['demo', '--data', dir, ...flags]);
+  await until(
+    'the greeting',
+    () => demo.output.includes('Ctrl-C'),
+    () => demo.output,
+  );
+}
+
+async function stop(): Promise<void> {
+  demo.child.kill('SIGINT');
+  await demo.exit;
+}
+
+async function quorate(exitCode: number, ...args: string[]): Promise<string> {
+  const command = new Command(args);
+  await new Promise((resolve) => command.child.once('close', resolve));
+  expect([await command.exit, command.output]).toEqual([exitCode, expect.any(String)]);
+  return command.output;
+}
+
+async function run(id: number, text: string): Promise<unknown> {
+  const { host = '', sqlPort: port = 0 } = nodesIn(dir).find((node) => node.id === id) ?? {};
+  const client = await WireClient.connect({ host, port, user: 'tester', database: 'quorate' });
+  const results = await client.query(text);
+  client.close();
+  return results.at(-1)?.rows;
+}
+
+it('a node is added, and another decommissioned, which never starts again', async () => {
+  const [first = 0] = await freePorts(12);
+  await start(
+    '--sql-port',
+    `${first}`,
+    '--http-port',
+    `${first + 4}`,
+    '--peer-port',
+    `${first + 8}`,
+  );
+  await run(1, 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)');
+  const node = ['--data', dir];
+  expect(await quorate(1, 'node', 'decommission', '1', ...node)).toContain('Add a node first');
+  expect(await quorate(0, 'node', 'add', ...node)).toContain(`-p ${first + 3} `);
+  expect(await quorate(0, 'node', 'decommission', '1', ...node)).toContain('node 1 is gone');
+  expect(nodesIn(dir).map(({ id }) => id)).toEqual([2, 3, 4]);
+  expect(await run(4, 'SELECT count(*) FROM t')).toEqual([['2']]);
+  expect(await quorate(0, 'start', '--data', path.join(dir, 'node1'))).toContain('struck off');
+});
+
+it('the one node that is left goes on when it is told so twice', async () => {
+  await stop();
+  for (const id of [2, 3]) fs.rmSync(path.join(dir, `node${id}`), { recursive: true });
+  const report = await quorate(0, 'recover', '--data', dir);
+  expect(report).toMatch(/range 1, .*node 4 has it up to .*\n +in it: the catalog .*, public\.t\n/);
+  const [, token = ''] = /--confirm (\w+)/.exec(report) ?? [];
+  await quorate(0, 'recover', '--data', dir, '--confirm', token);
+  await start();
+  expect(nodesIn(dir).map(({ id }) => id)).toEqual([4]);
+  expect(await run(4, 'INSERT INTO t VALUES (3); SELECT count(*) FROM t')).toEqual([['3']]);
+});
