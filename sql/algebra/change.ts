@@ -35,9 +35,11 @@ export interface ViewCheck {
   readonly condition: Scalar;
 }
 
-/** Of row security. */
+/** Of row security, or of a view WITH CHECK OPTION. */
 export interface PolicyCheck {
   readonly table: string;
+  /** Where `table` is such a view: what has the row. */
+  readonly viewOver?: TableDescriptor;
   /** Undefined: none lets the row pass. */
   readonly policy: string | undefined;
   /** What it is about: the row that is written, or the one that ON CONFLICT DO UPDATE or MERGE would change. */

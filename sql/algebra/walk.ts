@@ -9,6 +9,7 @@ import { outputColumns } from './rel.ts';
 import { namesObjects } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { isGivenQuery } from '../functions/search/query-functions.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -148,7 +149,8 @@ export function mayWait(scalar: Scalar): boolean {
     scalar,
     (s) =>
       s.kind === 'subquery' ||
-      (s.kind === 'call' && (s.fn.routine !== undefined || WAITING_FUNCTIONS.has(s.fn.name))),
+      (s.kind === 'call' &&
+        (s.fn.routine !== undefined || WAITING_FUNCTIONS.has(s.fn.name) || isGivenQuery(s.fn))),
   );
 }
 

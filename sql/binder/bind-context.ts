@@ -31,6 +31,7 @@ import type { RoutineDescriptor } from '../catalog/routines.ts';
 import type { Volatility } from '../functions/function-types.ts';
 import type { Variables } from './variables.ts';
 import { runsQueries } from '../functions/tablefunc/table-functions.ts';
+import { isGivenQuery } from '../functions/search/query-functions.ts';
 
 /** A query as another part of the statement sees it. */
 export interface BoundQuery {
@@ -379,7 +380,7 @@ export class BindContext {
 
   /** 42501 for a function that the user may not call, himself or by reading a view. */
   calls({ name, argTypes }: Callee, kind: 'function' | 'aggregate' = 'function'): void {
-    if (runsQueries(name)) this.runs('stable');
+    if (runsQueries(name) || isGivenQuery({ name, argTypes })) this.runs('stable');
     const rights = this.#port?.user;
     if (rights === undefined) return;
     const oid = functionOf(name, argTypes);

@@ -5,7 +5,6 @@
  */
 import type { ViewCheck } from '../algebra/change.ts';
 import type { Scalar } from '../algebra/scalar.ts';
-import { hasSubquery } from '../algebra/walk.ts';
 import type {
   RelationDescriptor,
   TableDescriptor,
@@ -35,6 +34,7 @@ import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 import { hasInsteadOf } from '../catalog/triggered-views.ts';
 import { insteadTarget } from './instead-targets.ts';
 import { routinesAmong } from '../catalog/called-routines.ts';
+import { ROWS_OF } from './variables.ts';
 
 export interface ChangeTarget extends Target {
   /** By which the statement knows it. */
@@ -74,6 +74,9 @@ export function bindChangeTarget(
   kind: ChangeKind,
   { alias, only = false }: { readonly alias: string | undefined; readonly only?: boolean },
 ): ChangeTarget {
+  if (name.schema === undefined && ctx.variables?.named([ROWS_OF + name.name]) !== undefined) {
+    throw notSupported(`relation "${name.name}" cannot be the target of a modifying statement`);
+  }
   const relation = ctx.relation(name);
   return relation.kind === 'view' && !isSystemRelation(relation)
     ? viewTarget(ctx, relation, { kind, alias, only, isCascaded: false })
@@ -146,9 +149,6 @@ function viewTarget(
     const condition = new ExpressionBinder(own, scope.in('WHERE')).condition(select.where, 'WHERE');
     conditions.push(condition);
     if (isCascaded || view.checkOption !== undefined) checks.push({ view: view.name, condition });
-  }
-  if (checks.some(({ condition }) => hasSubquery(condition))) {
-    throw notSupported('CHECK OPTION of a view whose condition has a subquery is not supported');
   }
   const columns = columnsOf(own, view, select, scope);
   if (access !== undefined) access.columns = columns;

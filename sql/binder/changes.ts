@@ -33,6 +33,8 @@ import { generatedDetail, generatedFrom } from '../catalog/generated.ts';
 import { bindDefault } from './defaults.ts';
 import { isTableOfView } from '../catalog/triggered-views.ts';
 import { withOwnKeys } from './instead-targets.ts';
+import type { ViewCheck } from '../algebra/change.ts';
+import { hasSubquery } from '../algebra/walk.ts';
 
 /** RETURNING: what it gives, and which table columns these plainly are. */
 export interface BoundReturning {
@@ -69,7 +71,7 @@ export function bindUpdate(
     kind: 'update',
     scan: target.scan,
     set,
-    viewChecks: target.checks,
+    viewChecks: writersChecks(target),
     policyChecks: policyChecks(target, 'update'),
     source: withQueries(statement.with, outer, lockedRows(target, { ...visible, targets })),
     returning: returning?.items,
@@ -138,11 +140,27 @@ function visibleTargets(
 
 /** Of the rows that are written. Likewise. */
 export function policyChecks(
-  { policies, access }: ChangeTarget,
+  target: ChangeTarget,
   command: 'insert' | 'update',
-  isReading = access !== undefined && isRead(access),
+  isReading = target.access !== undefined && isRead(target.access),
 ): readonly PolicyCheck[] {
-  return policies?.checksOf(command, isReading) ?? [];
+  const ofPolicies = target.policies?.checksOf(command, isReading) ?? [];
+  if (areForWriter(target)) return ofPolicies;
+  const { table } = target.scan;
+  const ofViews = target.checks.map(({ view, condition }): PolicyCheck => {
+    return { table: view, policy: undefined, subject: 'new row', condition, viewOver: table };
+  });
+  return [...ofPolicies, ...ofViews];
+}
+
+/** The conditions of views that are checked with the constraints of the table. Others are checked as policies are. */
+export function writersChecks(target: ChangeTarget): readonly ViewCheck[] {
+  return areForWriter(target) ? target.checks : [];
+}
+
+/** A writer cannot wait for a query, and there is none where a trigger does the writing. */
+function areForWriter({ checks, scan }: ChangeTarget): boolean {
+  return !isTableOfView(scan.table) && !checks.some(({ condition }) => hasSubquery(condition));
 }
 
 /** Does it set a column by which other rows may know the row? */

@@ -16,7 +16,7 @@ import { columnScalar } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
 import { asksToChange, bindChangeTarget, writtenColumn, writtenOrdinal } from './change-targets.ts';
 import type { Bound } from './changes.ts';
-import { bindReturning, bindSet, policyChecks } from './changes.ts';
+import { bindReturning, bindSet, policyChecks, writersChecks } from './changes.ts';
 import { constant, wrongValueType } from './coerce.ts';
 import { bindDefault } from './defaults.ts';
 import { ExpressionBinder } from './expression-binder.ts';
@@ -69,7 +69,7 @@ export function bindInsert(
     values,
     columns: target.scan.columns,
     onConflict,
-    viewChecks: target.checks,
+    viewChecks: writersChecks(target),
     // An index that is to find the row in the way is read, too.
     policyChecks: policyChecks(target, 'insert', statement.onConflict?.target && true),
     source: withQueries(statement.with, outer, rel),

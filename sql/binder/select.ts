@@ -333,7 +333,7 @@ class SelectBinder {
   // -- the top -------------------------------------------------------------------------------------------------
 
   #finish(
-    items: readonly Item[],
+    listed: readonly Item[],
     top: {
       readonly keys: readonly SortKeyRel[];
       readonly distinctOn: readonly Scalar[];
@@ -341,8 +341,11 @@ class SelectBinder {
     },
   ): BoundSelect {
     const { distinct } = this.#select;
-    const exprs = items.map((item) => item.expr);
     const ordering = [...top.keys.map((key) => key.expr), ...top.distinctOn];
+    // NB: an item that gives the order is computed for that.
+    const isFree = !ordering.some(isVolatile);
+    const items = isFree ? this.#setCalls.inStep(this.#ctx, this.#rel, listed) : listed;
+    const exprs = items.map((item) => item.expr);
     // Where there is an order, functions that are not part of it run on what is in order already.
     const isLate =
       top.keys.length > 0 &&

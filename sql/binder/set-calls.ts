@@ -8,7 +8,7 @@ import type { Rel, SetCallRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import { columnsIn, isVolatile, someScalar } from '../algebra/walk.ts';
+import { columnsIn, isActing, isVolatile, someScalar } from '../algebra/walk.ts';
 import { resolveSetFunction } from '../functions/scalar-functions.ts';
 import type { FunctionCall } from '../parser/ast.ts';
 import type { BindContext } from './bind-context.ts';
@@ -55,6 +55,35 @@ export class SetCallCollector {
     );
   }
 
+  /** Items that do something are computed in step with the calls of their list, and so also where these give no row. */
+  inStep<Item extends { readonly expr: Scalar }>(
+    ctx: BindContext,
+    rel: Rel,
+    items: readonly Item[],
+  ): readonly Item[] {
+    const exprs = items.map(({ expr }) => expr);
+    if (this.#calls.length === 0 || this.#needed(exprs, outputIds(rel)).length === 0) return items;
+    return items.map((item) => {
+      const isBeside = isActing(item.expr) && !this.isIn(item.expr);
+      return isBeside ? { ...item, expr: this.#beside(ctx, item.expr) } : item;
+    });
+  }
+
+  #beside(ctx: BindContext, expr: Scalar): Scalar {
+    const fn: SetCallRel['fn'] = {
+      name: '',
+      argTypes: [expr.type],
+      argCasts: [undefined],
+      resultType: expr.type,
+      volatility: 'volatile',
+      isBeside: true,
+      rows: (values) => values,
+    };
+    const column = ctx.newColumn('', expr.type);
+    this.#calls = [...this.#calls, { column, fn, args: [expr] }];
+    return columnScalar(column);
+  }
+
   mapArguments(change: (arg: Scalar) => Scalar): void {
     this.#calls = this.#calls.map((call) => ({ ...call, args: call.args.map(change) }));
   }
@@ -66,7 +95,11 @@ export class SetCallCollector {
     let result = rel;
     while (open.length > 0) {
       const waiting = new Set(open.map((call) => call.column.id));
-      const isReady = (call: SetCallRel): boolean => !call.args.some((arg) => uses(arg, waiting));
+      const hasArguments = ({ args }: SetCallRel): boolean =>
+        !args.some((arg) => uses(arg, waiting));
+      const isLast = open.every(hasArguments);
+      const isReady = (call: SetCallRel): boolean =>
+        call.fn.isBeside === true ? isLast : hasArguments(call);
       result = { kind: 'project set', input: result, calls: open.filter(isReady) };
       open = open.filter((call) => !isReady(call));
     }

@@ -3,9 +3,10 @@ import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, hasSubquery } from '../algebra/walk.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../catalog/routines.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast.ts';
+import { columnRefs } from '../parser/column-names.ts';
 import type { BindContext } from './bind-context.ts';
 import { ExpressionBinder } from './expression-binder.ts';
 import type { ScopeColumn, ScopeTable } from './scope.ts';
@@ -36,25 +37,31 @@ export function bindTriggerCondition(
   const used = new Set<ColumnId>();
   columnsIn(scalar, used);
   const isUsed = ({ column }: ScopeColumn): boolean => used.has(column.id);
-  const generated = fresh.filter((_column, i) => table.columns[i]?.generatedSql !== undefined);
-  checkUses(trigger, {
-    old: old.some(isUsed),
-    new: fresh.some(isUsed),
-    generated: generated.some(isUsed),
+  const generated = fresh.find((column, i) => {
+    return table.columns[i]?.generatedSql !== undefined && isUsed(column);
   });
+  const uses = { old: old.some(isUsed), new: fresh.some(isUsed), generated: generated?.name };
+  checkUses(ctx, trigger, expr, uses);
   return { scalar, columns: [...old, ...fresh].map(({ column }) => column.id) };
 }
 
 function checkUses(
+  ctx: BindContext,
   { timing, events, isForEachRow }: When,
-  uses: Record<'old' | 'new' | 'generated', boolean>,
+  expr: Expr,
+  uses: { readonly old: boolean; readonly new: boolean; readonly generated: string | undefined },
 ): void {
-  const refuse = (trigger: string, what: string): never => {
+  /** `name`: a part of the name that is at fault. */
+  const refuse = (trigger: string, what: string, name: string, detail?: string): never => {
     const message = `${trigger} trigger's WHEN condition cannot reference ${what}`;
-    throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
+    const { position } = columnRefs(expr).find(({ parts }) => parts.includes(name)) ?? expr;
+    throw ctx.error(SQLSTATE.INVALID_OBJECT_DEFINITION, message, position).with({ detail });
   };
-  if (!isForEachRow && (uses.old || uses.new)) refuse('statement', 'column values');
-  if (uses.old && events.includes('insert')) refuse('INSERT', 'OLD values');
-  if (uses.new && events.includes('delete')) refuse('DELETE', 'NEW values');
-  if (uses.generated && timing === 'before') refuse('BEFORE', 'NEW generated columns');
+  const { old, generated } = uses;
+  if (!isForEachRow && (old || uses.new)) refuse('statement', 'column values', old ? 'old' : 'new');
+  if (old && events.includes('insert')) refuse('INSERT', 'OLD values', 'old');
+  if (uses.new && events.includes('delete')) refuse('DELETE', 'NEW values', 'new');
+  if (generated === undefined || timing !== 'before') return;
+  const detail = `Column "${generated}" is a generated column.`;
+  refuse('BEFORE', 'NEW generated columns', generated, detail);
 }

@@ -54,6 +54,7 @@ import { RowChanger } from './triggers/row-changer.ts';
 import { TriggerWatcher } from './triggers/row-triggers.ts';
 import { StatementTriggers } from './triggers/statement-triggers.ts';
 import type { TriggerHost } from './triggers/trigger-host.ts';
+import type { TriggerPorts } from './triggers/statement-triggers.ts';
 
 /** What is known of tables that a statement does not name. */
 export interface RelatedTables {
@@ -78,6 +79,8 @@ export interface ReferentialPorts extends ExecPorts {
   readonly isInBlock: boolean;
   readonly ctx: EvalContext;
   readonly tables: RelatedTables;
+  /** For triggers: see `TriggerPorts`. */
+  readonly reads?: TriggerPorts['reads'];
 }
 
 /** The first row for which a foreign key does not hold. */

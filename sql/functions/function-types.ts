@@ -78,6 +78,8 @@ export interface ResolvedSetFunction {
   readonly resultType: SqlType;
   /** In FROM, if it is not that of the function or its alias. */
   readonly columnName?: string | undefined;
+  /** It is no function, but a volatile expression beside some: its argument, computed anew for each of their steps. */
+  readonly isBeside?: boolean;
   /** Of a function whose rows have the columns that are defined where it is called. */
   readonly rowsAs?: ((type: SqlType) => ResolvedSetFunction['rows']) | undefined;
   readonly volatility: Volatility;

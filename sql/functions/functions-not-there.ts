@@ -5,7 +5,7 @@
 const FAMILIES = [
   /^pgp_(pub_|key_id$)/,
   /^(xml|lo|txid|enum|inet|pg|brin|gin)_/,
-  /^(to_ascii|ts_stat|mxid_age)$/,
+  /^(to_ascii|mxid_age)$/,
   /^(to|row_to|array_to)_(jsonb?|array|reg[a-z]+)$/,
   /_to_(xml|xmlschema|xml_and_xmlschema)$/,
   /^(has_[a-z_]+_privilege|row_security_active|(obj|shobj|col)_description)$/,

@@ -1,8 +1,12 @@
-/** The columns that an expression names, without their tables. */
-import type { Expr } from './ast.ts';
+/** The columns that an expression names. */
+import type { ColumnRef, Expr } from './ast.ts';
 
 export function columnNames(expr: Expr): string[] {
-  const names = new Set<string>();
+  return [...new Set(columnRefs(expr).map(({ parts }) => parts.at(-1) ?? ''))];
+}
+
+export function columnRefs(expr: Expr): ColumnRef[] {
+  const refs: ColumnRef[] = [];
   const visit = (node: unknown): void => {
     if (Array.isArray(node)) {
       node.forEach(visit);
@@ -10,11 +14,10 @@ export function columnNames(expr: Expr): string[] {
     }
     if (typeof node !== 'object' || node === null) return;
     if ('kind' in node && node.kind === 'column ref' && 'parts' in node) {
-      const { parts } = node as Extract<Expr, { kind: 'column ref' }>;
-      names.add(parts.at(-1) ?? '');
+      refs.push(node as ColumnRef);
     }
     Object.values(node).forEach(visit);
   };
   visit(expr);
-  return [...names];
+  return refs;
 }

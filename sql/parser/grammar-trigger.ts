@@ -82,6 +82,7 @@ export abstract class TriggerGrammar extends RoleGrammar {
       this.AT_LEAST_ONE_SEP({
         SEP: K.or,
         DEF: () => {
+          const start = this.here();
           const event = this.OR<TriggerEvent>([
             { ALT: () => (this.CONSUME(K.insert), 'insert') },
             { ALT: () => (this.CONSUME(K.update), 'update') },
@@ -96,7 +97,7 @@ export abstract class TriggerGrammar extends RoleGrammar {
             },
           });
           if (!this.RECORDING_PHASE && events.includes(event)) {
-            throw this.errorAt(this.here(), 'duplicate trigger events specified');
+            throw this.errorAt(start, `duplicate trigger events specified at or near "${event}"`);
           }
           events.push(event);
         },
@@ -128,7 +129,11 @@ export abstract class TriggerGrammar extends RoleGrammar {
           { ALT: () => (this.CONSUME(K.old), false) },
         ]);
         if (this.isNext(K.row)) {
-          this.refuse(this.here(), 'ROW variable naming in the REFERENCING clause');
+          this.refuse(
+            this.here(),
+            'ROW variable naming in the REFERENCING clause',
+            'Use OLD TABLE or NEW TABLE for naming transition tables.',
+          );
         }
         this.CONSUME(K.table);
         this.OPTION(() => this.CONSUME(K.as));

@@ -45,6 +45,7 @@ export function buildProjectSet(
         input.open(frame),
         calls.map(({ fn, args }) => ({
           args: args.map((arg) => evaluateIn(arg, frame)),
+          isBeside: fn.isBeside === true,
           rows: (values) => fn.rows(values, frame.ctx),
         })),
         frame.execution,

@@ -91,6 +91,7 @@ export function referentialWork(frame: Frame): ReferentialWork {
       ctx,
       tables,
       txn: txnOf(frame),
+      reads: execution.reads,
       pause: () => execution.pause(),
       slice: execution.slice,
       memory: execution.memory,

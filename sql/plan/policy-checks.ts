@@ -3,10 +3,11 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { PolicyCheck } from '../algebra/change.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import type { RowEnv } from '../compile/row-env.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, viewViolation } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
 import type { Row } from '../types/datum.ts';
+import { rowDetail } from '../exec/constraint-details.ts';
 
 export interface CompiledPolicy {
   readonly check: PolicyCheck;
@@ -18,7 +19,7 @@ export function compilePolicies(checks: readonly PolicyCheck[], env: RowEnv): Co
   return checks.map((check) => ({ check, condition: env.compile(check.condition) }));
 }
 
-/** 42501 for the first that the row violates. `row`: of the table, whole. */
+/** 42501 or 44000 for the first that the row violates. `row`: of the table, whole. */
 export function* mustPass(
   policies: readonly CompiledPolicy[],
   row: Row,
@@ -26,7 +27,8 @@ export function* mustPass(
 ): Steps<void> {
   for (const { check, condition } of policies) {
     if (yield* evaluating(() => condition(row, frame) === true)) continue;
-    throw policyViolation(check);
+    if (check.viewOver === undefined) throw policyViolation(check);
+    throw viewViolation(check.table, rowDetail(check.viewOver, row, frame.ctx));
   }
 }
 

@@ -118,9 +118,14 @@ function overRows(rows: NestedRows, targets: readonly Target[]): Turns {
       isFirst = false;
       return row !== undefined;
     },
-    hold: rows.hold?.bind(rows),
+    hold: rows.changed === undefined ? rows.hold?.bind(rows) : refuseToEnd,
     close: () => rows.close(),
   };
+}
+
+function refuseToEnd(): never {
+  const message = 'cannot perform transaction commands inside a cursor loop that is not read-only';
+  throw new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message);
 }
 
 function compileIntegers(compiler: Compiler, iteration: Of<'integers'>): Begin {

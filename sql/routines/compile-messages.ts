@@ -87,10 +87,7 @@ export function compileAssert(
   const condition = compiler.expression(statement.condition);
   const message = statement.message && compiler.expression(statement.message);
   compiler.code.emit((activation) => {
-    const isOff = /^(off|false|no|0)$/i.test(
-      activation.host.evalContext.setting('plpgsql.check_asserts') ?? '',
-    );
-    if (isOff || condition.holds(activation)) return;
+    if (!activation.host.options.checksAsserts || condition.holds(activation)) return;
     throw new SqlError(SQLSTATE.ASSERT_FAILURE, message?.text(activation) ?? 'assertion failed');
   });
 }

@@ -56,7 +56,7 @@ function returnsOf({ word, parameters, result }: RoutineDescriptor): Surrounding
 }
 
 export function compilePlpgsql(routine: RoutineDescriptor): Program {
-  const { block, conflict, slotCount } = bodyOf(routine);
+  const { block, conflict, printsStrictParameters, slotCount } = bodyOf(routine);
   const { found, result } = ownSlots(routine);
   const code = new Code();
   const outputs = routine.parameters.flatMap((parameter, slot) =>
@@ -66,6 +66,7 @@ export function compilePlpgsql(routine: RoutineDescriptor): Program {
     code,
     routine,
     conflict,
+    printsStrictParameters,
     found,
     outputs,
     end: code.address(),

@@ -20,6 +20,8 @@ import { outcomeOf, withStatement } from './statement.ts';
 import { assignAll, assignRow } from './targets.ts';
 import { ExpressionBinder } from '../binder/expression-binder.ts';
 import { Scope } from '../binder/scope.ts';
+import { textOf } from './conversions.ts';
+import { complain } from './language-options.ts';
 
 const CHANGES: ReadonlySet<string> = new Set(['insert', 'update', 'delete', 'merge']);
 const NOTHING: Outcome = { columns: undefined, first: undefined, count: 0 };
@@ -33,10 +35,10 @@ function compileAll(
     const statement = new StaticStatement(source.query, compiler.conflict);
     return (activation) => [statement.in(activation)];
   }
-  const textOf = compiler.expression(source.text);
+  const written = compiler.expression(source.text);
   const using = source.using.map((each) => compiler.expression(each));
   return (activation) => {
-    const text = textOf.text(activation);
+    const text = written.text(activation);
     if (text === null) {
       const message = 'query string argument of EXECUTE is null';
       throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, message);
@@ -77,13 +79,23 @@ export function compileSql(
   const statementsIn = compileAll(compiler, source);
   const isStatic = source.kind === 'query';
   const isChange = isStatic && CHANGES.has(source.query.parsed.statement.kind);
-  const limit = into === undefined || !isStatic ? Infinity : into.isStrict ? 2 : 1;
   compiler.code.emit((activation) => {
     const statements = statementsIn(activation);
+    const { options } = activation.host;
+    const isChecked = isStatic && options.extraChecks.has('too_many_rows');
+    const limit = into === undefined || !isStatic ? Infinity : into.isStrict || isChecked ? 2 : 1;
     const outcome = activation.host.once(() => lastOutcome(statements, limit));
     const { columns, count } = outcome;
-    if (into !== undefined) assignInto(activation, into, outcome, isChange);
-    else if (isStatic && columns !== undefined) {
+    if (into !== undefined) {
+      const misfit = misfitOf(outcome, into, isChange || isChecked);
+      if (misfit !== undefined) {
+        const prints = compiler.printsStrictParameters ?? options.printsStrictParameters;
+        const error = prints ? withGiven(misfit, activation, statements) : misfit;
+        if (into.isStrict || isChange) throw error;
+        complain(activation.host, 'too_many_rows', error);
+      }
+      assignRow(activation, into.targets, must(columns), outcome.first);
+    } else if (isStatic && columns !== undefined) {
       const hint = 'If you want to discard the results of a SELECT, use PERFORM instead.';
       const message = 'query has no destination for result data';
       throw new SqlError(SQLSTATE.SYNTAX_ERROR, message, { hint: isChange ? undefined : hint });
@@ -103,21 +115,28 @@ function* lastOutcome(statements: readonly Runnable[], limit: number): Steps<Out
   return outcome;
 }
 
-function assignInto(
-  activation: Activation,
-  { targets, isStrict }: Into,
-  { columns, first, count }: Outcome,
-  isChange: boolean,
-): void {
+/** What is wrong with the number of its rows. */
+function misfitOf(
+  { columns, count }: Outcome,
+  { isStrict }: Into,
+  isOneAtMost: boolean,
+): SqlError | undefined {
   if (columns === undefined) {
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'INTO used with a command that cannot return data');
   }
-  if (count === 0 && isStrict) throw new SqlError(SQLSTATE.NO_DATA_FOUND, 'query returned no rows');
-  if (count > 1 && (isStrict || isChange)) {
-    const hint = 'Make sure the query returns a single row, or use LIMIT 1.';
-    throw new SqlError(SQLSTATE.TOO_MANY_ROWS, 'query returned more than one row', { hint });
-  }
-  assignRow(activation, targets, columns, first);
+  if (count === 0 && isStrict)
+    return new SqlError(SQLSTATE.NO_DATA_FOUND, 'query returned no rows');
+  if (count <= 1 || !(isStrict || isOneAtMost)) return undefined;
+  const hint = 'Make sure the query returns a single row, or use LIMIT 1.';
+  return new SqlError(SQLSTATE.TOO_MANY_ROWS, 'query returned more than one row', { hint });
+}
+
+function withGiven(error: SqlError, { host }: Activation, run: readonly Runnable[]): SqlError {
+  const shown = (run.at(-1)?.given() ?? []).map(({ name, type, value }) => {
+    const text = textOf(value, type, host.evalContext);
+    return `${name} = ${text === null ? 'NULL' : `'${text.replaceAll("'", "''")}'`}`;
+  });
+  return shown.length === 0 ? error : error.with({ detail: `parameters: ${shown.join(', ')}` });
 }
 
 export function compilePerform({ code, conflict, found }: Compiler, sql: Sql): void {

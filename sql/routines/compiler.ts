@@ -9,6 +9,8 @@ export interface Compiler {
   readonly code: Code;
   readonly routine: RoutineDescriptor;
   readonly conflict: Conflict;
+  /** Undefined: as the session says. */
+  readonly printsStrictParameters: boolean | undefined;
   /** The slot of FOUND. */
   readonly found: number;
   /** The slots of the parameters that give its result. */

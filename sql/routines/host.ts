@@ -15,6 +15,7 @@ import type { Plan } from '../plan/statement-planner.ts';
 import type { Notice } from '../session/session-api.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { RecordField } from '../types/sql-type.ts';
+import type { LanguageOptions } from './language-options.ts';
 
 /** What was made with names of the catalog. It may be shared by sessions, each of which asks whether it `holds`. */
 export interface Held<T> {
@@ -61,6 +62,7 @@ export interface HeldBytes {
 
 export interface RoutineHost {
   readonly evalContext: EvalContext;
+  readonly options: LanguageOptions;
   /** Another one when the session has changed its settings or the schema. */
   readonly epoch: number;
   /** Calls `step` until it gives false; waits for what it needs, and gives way to others. */

@@ -21,12 +21,13 @@ import { must } from '../../src/base/assert.ts';
 /** For other search paths, users, or types of records. */
 const VARIANTS_MAX = 8;
 
-export type Conflict = Variables['conflict'];
+/** Undefined: as the session says. */
+export type Conflict = Variables['conflict'] | undefined;
 
 /** The variables of an activation at one moment. They note which of them are named. */
 export class SeenVariables implements Variables {
   readonly types: readonly SqlType[];
-  readonly conflict: Conflict;
+  readonly conflict: Variables['conflict'];
   readonly used = new Set<number>();
   readonly #names: Names;
   readonly #tables: Activation['tables'];
@@ -34,7 +35,7 @@ export class SeenVariables implements Variables {
   constructor(
     { types, tables }: Pick<Activation, 'types' | 'tables'>,
     names: Names,
-    conflict: Conflict,
+    conflict: Variables['conflict'],
   ) {
     this.types = types.slice();
     this.conflict = conflict;
@@ -77,6 +78,7 @@ export function noField(record: string, type: SqlType, field: string): SqlError 
 }
 
 interface Variant<T> {
+  readonly conflict: Conflict;
   readonly slots: readonly number[];
   readonly types: readonly SqlType[];
   readonly held: Held<T>;
@@ -127,15 +129,23 @@ export class Site<T> {
   }
 
   *anew(activation: Activation): Steps<T> {
-    const variables = new SeenVariables(activation, this.#names, this.#conflict);
+    const conflict = this.#conflict ?? activation.host.options.conflict;
+    const variables = new SeenVariables(activation, this.#names, conflict);
     const held = yield* this.#make(activation, variables);
-    const variant = { slots: [...variables.used], types: variables.types, held };
+    const variant = { conflict, slots: [...variables.used], types: variables.types, held };
     this.#variants = [variant, ...this.#variants.slice(0, VARIANTS_MAX - 1)];
     return held.value;
   }
 
+  /** Those of the variables that it names, once it has run. */
+  slotsIn(activation: Activation): readonly number[] {
+    return this.#find(activation)?.slots ?? [];
+  }
+
   #find({ host, types }: Activation): Variant<T> | undefined {
+    const conflict = this.#conflict ?? host.options.conflict;
     for (const variant of this.#variants) {
+      if (variant.conflict !== conflict) continue;
       if (hasTypes(variant, types) && host.holds(variant.held)) return variant;
     }
     return undefined;

@@ -5,7 +5,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import type { Statement } from '../parser/ast-statement.ts';
 import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Names } from '../parser/plpgsql/names.ts';
-import { findVariable, withName } from '../parser/plpgsql/names.ts';
+import { findVariable, nameOfSlot, withName } from '../parser/plpgsql/names.ts';
 import type { Plan } from '../plan/statement-planner.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
@@ -22,7 +22,9 @@ export interface Typed {
 /** A statement with the values that it is to run with. */
 export interface Runnable extends StatementText {
   /** `instead`: a statement that has this one within it. */
-  open(isInterleaved: boolean, instead?: Statement): Steps<NestedRows>;
+  readonly open: (isInterleaved: boolean, instead?: Statement) => Steps<NestedRows>;
+  /** The variables that it has run with, for messages. */
+  given(): readonly (Typed & { readonly name: string })[];
 }
 
 export class StaticStatement {
@@ -43,7 +45,8 @@ export class StaticStatement {
 
   in(activation: Activation): Runnable {
     const { text, parsed, names } = this.#sql;
-    const variables = (): Variables => new SeenVariables(activation, names, this.#conflict);
+    const variables = (): Variables =>
+      new SeenVariables(activation, names, this.#conflict ?? activation.host.options.conflict);
     const parameters = activation.values.slice();
     activation.share();
     const withCursor = withCursorNamed(parsed.statement, names, parameters);
@@ -59,6 +62,14 @@ export class StaticStatement {
         instead === undefined
           ? activation.host.execute({ text, parsed, variables, parameters, plan, isInterleaved })
           : unplanned(instead).open(isInterleaved),
+      given: () =>
+        this.#plans
+          .slotsIn(activation)
+          .toSorted((a, b) => a - b)
+          .flatMap((slot) => {
+            const [name, type] = [nameOfSlot(names, slot), activation.types[slot] as SqlType];
+            return name === undefined ? [] : { name, type, value: parameters[slot] ?? null };
+          }),
     };
   }
 }
@@ -92,7 +103,9 @@ export function dynamicStatement(
   const types = given.map(({ type }) => type);
   const variables = new SeenVariables({ types, tables }, names, 'use_column');
   const parameters = given.map(({ value }) => value);
-  return plannedOnce(activation, statement, variables, parameters);
+  const { text, parsed, open } = plannedOnce(activation, statement, variables, parameters);
+  const named: Runnable['given'] = () => using.map((each, i) => ({ ...each, name: `$${i + 1}` }));
+  return { text, parsed, open, given: named };
 }
 
 function plannedOnce(
@@ -106,7 +119,7 @@ function plannedOnce(
     const plan = (): Steps<Plan> => planOf(host, own, variables);
     return host.execute({ ...own, variables: () => variables, parameters, plan, isInterleaved });
   }
-  return { text, parsed: written, open };
+  return { text, parsed: written, open, given: () => [] };
 }
 
 function* planOf(host: Activation['host'], own: StatementText, variables: Variables): Steps<Plan> {

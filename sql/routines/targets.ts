@@ -11,6 +11,7 @@ import type { Activation } from './activation.ts';
 import { convert, isAnyRecord, typeOfRows } from './conversions.ts';
 import { noField } from './site.ts';
 import type { Typed } from './statement.ts';
+import { complain } from './language-options.ts';
 
 export function typeOfTarget({ types }: Pick<Activation, 'types'>, target: Target): SqlType {
   return target.fields.reduce(
@@ -51,6 +52,10 @@ export function assignRow(
     only?.fields.length === 0 &&
     other === undefined &&
     typeOfTarget(activation, only).name === 'record';
+  if (row !== undefined && activation.host.options.extraChecks.has('strict_multi_assignment')) {
+    const declared = isWhole ? activation.declaredTypes[only.variable.slot]?.fields : targets;
+    if (declared !== undefined && declared.length !== columns.length) complainOfCounts(activation);
+  }
   if (isWhole) {
     const value = listArray(columns.map((_column, i) => row?.[i] ?? null));
     assign(activation, only, { type: typeOfRows(columns), value });
@@ -60,6 +65,16 @@ export function assignRow(
     type: columns[i]?.type ?? TEXT,
     value: row?.[i] ?? null,
   }));
+}
+
+function complainOfCounts({ host }: Activation): void {
+  const check = 'strict_multi_assignment';
+  const message = 'number of source and target fields in assignment does not match';
+  const error = new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, {
+    detail: `${check} check of extra_${host.options.extraChecks.get(check)}s is active.`,
+    hint: 'Make sure the query returns the exact list of columns.',
+  });
+  complain(host, check, error);
 }
 
 /** As the target is to have it. This may have to wait, so nothing is changed yet. */

@@ -23,7 +23,8 @@ import type { SchemaEditor } from './schema-change.ts';
 export function* createInFamily(editor: SchemaEditor, statement: CreateTable): Steps<void> {
   const { partitionOf, partitionBy, inherits } = statement;
   if (partitionBy !== undefined && inherits.length > 0) {
-    throw wrongTable('cannot create partitioned table as inheritance child');
+    const message = 'cannot create partitioned table as inheritance child';
+    throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
   }
   const parents: TableDescriptor[] = [];
   const table = yield* createTable(editor, statement, function* (builder): Steps<CreateTable> {

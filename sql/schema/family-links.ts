@@ -65,9 +65,10 @@ export function* link(
 ): Steps<void> {
   const parent = yield* tableWithId(editor, parentId);
   if (isTemporaryId(parentId) !== isTemporaryId(childId)) {
-    throw notSupported(
-      'a table and its children or partitions are all temporary, or none of them is',
-    );
+    const message = 'a table and its children or partitions are all temporary, or none of them is';
+    // PostgreSQL lets a temporary table inherit from any other.
+    const isAllowed = bound === undefined && isTemporaryId(childId);
+    throw isAllowed ? notSupported(message) : new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
   }
   const { children } = parent.family ?? NO_FAMILY;
   if (children.length >= MEMBERS_MAX) throw tooLarge(`more than ${MEMBERS_MAX} children`);

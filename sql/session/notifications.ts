@@ -19,6 +19,10 @@ const CHANNEL_BYTES = 64;
 const PAYLOAD_BYTES = 8000;
 /** What may wait for a session that is in a block, or whose client does not read. */
 const WAITING_BYTES_MAX = 16 << 20;
+/** What a transaction may have to tell: more has no room in the queue. */
+const PENDING_BYTES_MAX = 64 << 20;
+/** What is counted for each, beside its texts. */
+const ACTION_BYTES = 100;
 
 type Action =
   | { readonly kind: 'listen' | 'unlisten'; readonly channel: string }
@@ -32,6 +36,9 @@ export class Notifications implements Listener, NotificationHooks {
   readonly #channels = new Set<string>();
   /** Of the running transaction, in order. */
   readonly #actions: Action[] = [];
+  #actionBytes = 0;
+  /** Channel and payload of those that notify: the same is told once. */
+  readonly #told = new Set<string>();
   #isEntered = false;
   #waiting: Notification[] = [];
   #waitingBytes = 0;
@@ -66,7 +73,10 @@ export class Notifications implements Listener, NotificationHooks {
     if (Buffer.byteLength(payload) >= PAYLOAD_BYTES) throw badParameter('payload string too long');
     const { processId } = this.#ctx.options;
     const notification = { processId, channel: this.#prefix + channel, payload };
+    const same = samenessOf(notification);
+    if (this.#told.has(same)) return;
     this.#act({ kind: 'notify', notification });
+    this.#told.add(same);
   }
 
   usage(): number {
@@ -84,7 +94,23 @@ export class Notifications implements Listener, NotificationHooks {
     const ctx = this.#ctx;
     ctx.block ??= ctx.newBlock(false);
     ctx.block.isFresh = false;
+    const bytes = this.#actionBytes + bytesOf(action);
+    if (bytes > PENDING_BYTES_MAX) {
+      const message = 'too many notifications in one transaction';
+      throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
+    }
+    this.#actionBytes = bytes;
     this.#actions.push(action);
+  }
+
+  /** Those behind the first `count`, which are pending no more. */
+  #takeActions(count: number): readonly Action[] {
+    const taken = this.#actions.splice(count);
+    for (const action of taken) {
+      this.#actionBytes -= bytesOf(action);
+      if (action.kind === 'notify') this.#told.delete(samenessOf(action.notification));
+    }
+    return taken;
   }
 
   // -- the transaction ----------------------------------------------------------------------------------------
@@ -96,7 +122,7 @@ export class Notifications implements Listener, NotificationHooks {
 
   undoSince(count: number): void {
     if (this.#actions.length <= count) return;
-    this.#actions.length = count;
+    this.#takeActions(count);
     if (count === 0) this.#leaveIfIdle();
   }
 
@@ -107,19 +133,15 @@ export class Notifications implements Listener, NotificationHooks {
       this.#isEntered = true;
       yield* wait(notifications.enter(this));
     }
-    const sent = new Map<string, Notification>();
-    for (const action of this.#actions) {
-      if (action.kind !== 'notify') continue;
-      const { channel, payload } = action.notification;
-      const same = `${channel}\0${payload}`;
-      if (!sent.has(same)) sent.set(same, action.notification);
-    }
-    if (sent.size > 0) yield* wait(notifications.put(txn, [...sent.values()]));
+    const sent = this.#actions.flatMap((action) =>
+      action.kind === 'notify' ? action.notification : [],
+    );
+    if (sent.length > 0) yield* wait(notifications.put(txn, sent));
   }
 
   /** It has. */
   *afterCommit(): Steps<void> {
-    const actions = this.#actions.splice(0);
+    const actions = this.#takeActions(0);
     for (const action of actions) {
       if (action.kind === 'listen') this.#channels.add(action.channel);
       else if (action.kind === 'unlisten') this.#channels.delete(action.channel);
@@ -134,7 +156,7 @@ export class Notifications implements Listener, NotificationHooks {
   }
 
   close(): void {
-    this.#actions.length = 0;
+    this.#takeActions(0);
     this.#channels.clear();
     this.#leaveIfIdle();
   }
@@ -171,6 +193,14 @@ export class Notifications implements Listener, NotificationHooks {
     this.#waitingBytes = 0;
     return taken.filter(({ channel }) => this.#channels.has(channel));
   }
+}
+
+function samenessOf({ channel, payload }: Notification): string {
+  return `${channel}\0${payload}`;
+}
+
+function bytesOf(action: Action): number {
+  return ACTION_BYTES + (action.kind === 'notify' ? action.notification.payload.length : 0);
 }
 
 function badParameter(message: string): SqlError {

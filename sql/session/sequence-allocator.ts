@@ -235,7 +235,10 @@ export class SequenceAllocator {
           throw new SequenceChanged(descriptor.id);
         const stored = stateOf(descriptor, row?.value);
         const next = change(await reserves.exact(stored, true));
-        if (next === stored) return txn.rollback();
+        if (next === stored) {
+          txn.rollback();
+          return;
+        }
         await txn.put(key, encodeState(next), undefined);
         await txn.commit();
         return;

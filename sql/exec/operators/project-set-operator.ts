@@ -10,12 +10,15 @@ import { BATCH_ROWS, Breather } from '../operator.ts';
 
 export interface SetCall {
   readonly args: readonly Evaluate[];
+  /** Its argument is its value at each step, and at the one that finds all others ended. */
+  readonly isBeside: boolean;
   readonly rows: (args: readonly Datum[]) => Iterable<Datum>;
 }
 
 export class ProjectSetOperator implements Operator {
   readonly #input: Operator;
   readonly #calls: readonly SetCall[];
+  readonly #hasBeside: boolean;
   readonly #breather: Breather;
   #batch: Batch | undefined = [];
   /** In `#batch`, the row whose functions run or come next. */
@@ -26,6 +29,7 @@ export class ProjectSetOperator implements Operator {
   constructor(input: Operator, calls: readonly SetCall[], ports: ExecPorts) {
     this.#input = input;
     this.#calls = calls;
+    this.#hasBeside = calls.some(({ isBeside }) => isBeside);
     this.#breather = new Breather(ports);
   }
 
@@ -43,8 +47,11 @@ export class ProjectSetOperator implements Operator {
       if (this.#breather.isDue()) yield* this.#breather.giveWay();
       this.#running ??= yield* evaluating(() => this.#start(row));
       const values = advance(this.#running);
+      if (this.#hasBeside) yield* evaluating(() => this.#computeBeside(row, values ?? []));
       if (values !== undefined) {
         out.push([...row, ...values]);
+        // NB: a limit above is to spare their effects.
+        if (this.#hasBeside) break;
         continue;
       }
       this.#running = undefined;
@@ -60,8 +67,14 @@ export class ProjectSetOperator implements Operator {
   }
 
   #start(row: Row): Iterator<Datum>[] {
-    const args = this.#calls.map((call) => call.args.map((arg) => arg(row)));
+    const args = this.#calls.map((call) => (call.isBeside ? [] : call.args.map((arg) => arg(row))));
     return this.#calls.map((call, i) => call.rows(args[i] ?? [])[Symbol.iterator]());
+  }
+
+  #computeBeside(row: Row, values: Datum[]): void {
+    this.#calls.forEach(({ isBeside, args: [value] }, i) => {
+      if (isBeside) values[i] = value?.(row) ?? null;
+    });
   }
 }
 

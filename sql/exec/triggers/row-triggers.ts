@@ -49,12 +49,12 @@ export class ApprovingTriggers implements RowApprover {
     { table, event, triggers }: Listeners,
     rows: Pick<Firing, 'old' | 'new'>,
   ): Steps<Row | undefined> {
-    const { host } = this.#statement;
+    const { host, reads } = this.#statement;
     let row = rows.new;
     for (const trigger of triggers) {
       const firing = { table, event, old: rows.old, new: row };
       if (trigger.when !== undefined && !(yield* host.holds(trigger, firing))) continue;
-      const given = yield* host.fire(trigger, firing);
+      const given = yield* host.fire(trigger, firing, reads);
       if (given === undefined) return undefined;
       if (row !== undefined) row = given;
     }

@@ -18,6 +18,7 @@ import { Breather } from '../operator.ts';
 import { RowStore } from '../spill/row-store.ts';
 import type { Firing, Transition, TriggerHost } from './trigger-host.ts';
 import type { MovedRow } from '../table-writer.ts';
+import type { KvReads } from '../../../src/kv/kv-client.ts';
 
 /** What a statement may do to the table that it names. */
 export interface TableChange {
@@ -45,6 +46,8 @@ interface Begun extends Listeners {
 export interface TriggerPorts extends ExecPorts {
   readonly host: TriggerHost;
   readonly deferred: () => DeferredConstraints;
+  /** The tables as they were before the statement. */
+  readonly reads?: KvReads | undefined;
 }
 
 export class StatementTriggers {
@@ -64,6 +67,10 @@ export class StatementTriggers {
 
   get host(): TriggerHost {
     return this.#ports.host;
+  }
+
+  get reads(): KvReads | undefined {
+    return this.#ports.reads;
   }
 
   /** Runs a change between its statement triggers. */
@@ -127,8 +134,9 @@ export class StatementTriggers {
     isForEachRow: boolean,
   ): readonly TriggerDescriptor[] {
     const set = this.#reached.get(table.id)?.change.columns ?? [];
+    const isSet = (name: string): boolean => set.includes(name) || mayChangeUnsaid(table, name);
     const isMeant = ({ columns }: TriggerDescriptor): boolean =>
-      event !== 'update' || columns.length === 0 || columns.some((name) => set.includes(name));
+      event !== 'update' || columns.length === 0 || columns.some(isSet);
     const role = this.#ports.host.isReplica ? 'replica' : 'origin';
     return (table.triggers ?? []).filter(
       (trigger) =>
@@ -202,11 +210,11 @@ export class StatementTriggers {
   }
 
   *#fire(trigger: TriggerDescriptor, firing: Firing): Steps<void> {
-    const { host, deferred } = this.#ports;
+    const { host, deferred, reads } = this.#ports;
     if (trigger.when !== undefined && !(yield* host.holds(trigger, firing))) return;
     const { constraint } = trigger;
     if (constraint === undefined || !deferred().isDeferred(constraint)) {
-      yield* host.fire(trigger, firing);
+      yield* host.fire(trigger, firing, reads);
       return;
     }
     host.mustLetDefer();
@@ -217,6 +225,14 @@ export class StatementTriggers {
       firing: { ...firing, isQueued: false },
     });
   }
+}
+
+/** A generated column, where a trigger may change what it is made of. */
+function mayChangeUnsaid({ columns, triggers = [] }: TableDescriptor, name: string): boolean {
+  const isGenerated = columns.find((each) => each.name === name)?.generatedSql !== undefined;
+  const changesRows = ({ timing, isForEachRow, events }: TriggerDescriptor): boolean =>
+    timing === 'before' && isForEachRow && events.includes('update');
+  return isGenerated && triggers.some(changesRows);
 }
 
 /** A member's row as the root of its tree has it. */

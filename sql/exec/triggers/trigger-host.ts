@@ -4,6 +4,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import type { TriggerEvent } from '../../parser/ast-routine.ts';
 import type { Datum, Row } from '../../types/datum.ts';
+import type { KvReads } from '../../../src/kv/kv-client.ts';
 
 /** All rows that a statement has changed in one way, as values of its table's type. */
 export interface Transition {
@@ -38,8 +39,8 @@ export interface TriggerHost {
   mustLetDefer(): void;
   /** Of its WHEN. */
   holds(trigger: TriggerDescriptor, firing: Firing): Steps<boolean>;
-  /** What its function gives; undefined: NULL. */
-  fire(trigger: TriggerDescriptor, firing: Firing): Steps<Row | undefined>;
+  /** What its function gives; undefined: NULL. `reads`: what that sees unless it is volatile. */
+  fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined>;
   /** The last of those that have waited has fired. */
   settle(): Steps<void>;
   /** Grows with each statement of a routine that writes rows. */

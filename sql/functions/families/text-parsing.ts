@@ -1,5 +1,5 @@
 /** Operators and functions of text search that read texts by a configuration, and those that show how that is done. */
-import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import { EMPTY_ARRAY, listArray } from '../../types/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import type { Datum } from '../../types/datum.ts';
@@ -40,6 +40,7 @@ import type { SetEntry } from '../set-functions.ts';
 import type { Family } from './family.ts';
 import { infix } from './family.ts';
 import { TEXT_ARRAY } from '../text-lists.ts';
+import { rewrittenByRules, wordCounts } from '../search/query-functions.ts';
 
 const STABLE = { volatility: 'stable' } as const;
 
@@ -162,11 +163,16 @@ const SETS: readonly SetEntry[] = [
   ]),
 ];
 
-function withoutQueries(): never {
-  throw notSupported(
-    'ts_rewrite with a query for its rules is not supported',
-    'Give it one rule after the other.',
+const WORD_COUNTS = [[TEXT], [TEXT, TEXT]].map((types): SetEntry => {
+  const counted = rowsOf('ts_stat', types, 'word:text ndoc:int4 nentry:int4', (args, ctx) =>
+    ctx.withQueries(() => wordCounts(args[0] as string, args[1] as string | undefined)),
   );
+  return { ...counted, volatility: 'volatile' };
+});
+
+function rewriteByRules([datum, rules]: readonly Datum[], ctx: EvalContext): Datum {
+  const query = queryOf(datum);
+  return formatQuery(query && ctx.withQueries(() => rewrittenByRules(query, rules as string)));
 }
 
 export const TEXT_PARSING_FAMILY: Family = {
@@ -204,7 +210,7 @@ export const TEXT_PARSING_FAMILY: Family = {
     entry('ts_lexize', [REGDICTIONARY, TEXT], TEXT_ARRAY, ([oid, text], ctx) =>
       shownLexeme(lexize(dictionaryOf(oid, ctx), text as string)),
     ),
-    entry('ts_rewrite', [TSQUERY, TEXT], TSQUERY, withoutQueries, { volatility: 'volatile' }),
+    entry('ts_rewrite', [TSQUERY, TEXT], TSQUERY, rewriteByRules, { volatility: 'volatile' }),
     entry('unaccent', [TEXT], TEXT, ([text]) => withoutAccents(text as string), STABLE),
     entry(
       'unaccent',
@@ -214,5 +220,5 @@ export const TEXT_PARSING_FAMILY: Family = {
       STABLE,
     ),
   ],
-  sets: SETS,
+  sets: [...SETS, ...WORD_COUNTS],
 };

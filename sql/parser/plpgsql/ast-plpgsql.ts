@@ -21,8 +21,12 @@ export interface Body {
   readonly slotCount: number;
   /** Of all its variables. */
   readonly types: readonly DeclaredType[];
-  /** What a name means that is a column and a variable. */
-  readonly conflict: 'error' | 'use_variable' | 'use_column';
+  /** What a name means that is a column and a variable; undefined: as the session says. */
+  readonly conflict: 'error' | 'use_variable' | 'use_column' | undefined;
+  /** Likewise. */
+  readonly printsStrictParameters: boolean | undefined;
+  /** Declarations whose name an outer variable has. */
+  readonly shadowing: readonly { readonly name: string; readonly offset: number }[];
 }
 
 export type DeclaredType =

@@ -9,7 +9,7 @@ import { parseStatements } from '../parse.ts';
 import { scan } from '../scanner.ts';
 import type { SqlToken } from '../tokens.ts';
 import * as T from '../tokens.ts';
-import type { DeclaredType, Sql, Target } from './ast-plpgsql.ts';
+import type { Body, DeclaredType, Sql, Target } from './ast-plpgsql.ts';
 import type { Names, Variable } from './names.ts';
 import { findVariable } from './names.ts';
 
@@ -27,6 +27,7 @@ export class BodyReader {
   names: Names;
   slotCount: number;
   readonly types: DeclaredType[] = [];
+  readonly shadowing: Body['shadowing'][number][] = [];
   readonly #tokens: readonly SqlToken[];
   #at = 0;
   #nesting = 0;

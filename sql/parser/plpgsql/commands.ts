@@ -265,7 +265,7 @@ function readArguments(reader: BodyReader, { name, cursor }: Variable): readonly
 type Movement = Pick<Extract<Command, { kind: 'fetch' }>, 'direction' | 'count'>;
 
 function readFetch(reader: BodyReader, isMove: boolean): Command {
-  const { offset } = reader;
+  const offset = reader.peek(-1)?.startOffset;
   const movement = readMovement(reader);
   reader.skip('from', 'in');
   const { variable: cursor } = reader.variable();

@@ -14,9 +14,10 @@ export function readDeclarations(reader: BodyReader, label: string | undefined):
   const declared = new Set<string>();
   while (reader.word() !== 'begin') {
     if (reader.skip('declare')) continue;
-    const { line } = reader;
+    const { line, offset } = reader;
     const name = reader.peek()?.value ?? '';
     if (declared.has(name)) throw reader.syntaxError('duplicate declaration');
+    if (findVariable(reader.names, [name]) !== undefined) reader.shadowing.push({ name, offset });
     declared.add(reader.name());
     if (reader.skip('alias')) {
       reader.expect('for');

@@ -33,6 +33,12 @@ export function withName(
   return { name, variable, label, outer };
 }
 
+export function nameOfSlot(names: Names, slot: number): string | undefined {
+  let at = names;
+  while (at !== undefined && at.variable.slot !== slot) at = at.outer;
+  return at?.variable.name;
+}
+
 /** The variable that a dotted name begins with, and the fields behind it. Only one that `hasFields` can have any. */
 export function findVariable(
   names: Names,

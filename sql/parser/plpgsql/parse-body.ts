@@ -50,16 +50,20 @@ class BodyParser {
 
   body(): Body {
     const reader = this.#reader;
-    let conflict: Body['conflict'] = 'error';
+    let conflict: Body['conflict'];
+    let printsStrictParameters: boolean | undefined;
     while (reader.skip('#')) {
       const option = reader.expect('variable_conflict', 'print_strict_params', 'option');
-      if (option !== 'variable_conflict') reader.name();
+      if (option === 'option') reader.name();
+      else if (option === 'print_strict_params')
+        printsStrictParameters = reader.expect('on', 'off') === 'on';
       else conflict = reader.expect('error', 'use_variable', 'use_column');
     }
     const block = this.#block(this.#labelName());
     reader.skip(';');
     if (!reader.isAtEnd) throw reader.syntaxError();
-    return { block, slotCount: reader.slotCount, types: reader.types, conflict };
+    const { slotCount, types, shadowing } = reader;
+    return { block, slotCount, types, conflict, printsStrictParameters, shadowing };
   }
 
   #labelName(): string | undefined {
@@ -130,6 +134,7 @@ class BodyParser {
     const reader = this.#reader;
     const statements: PlStatement[] = [];
     while (!ENDS.has(reader.word())) {
+      if (reader.word() === ';') throw reader.syntaxError();
       const label = this.#labelName();
       const { line } = reader;
       const control = this.#control(label);
@@ -235,6 +240,11 @@ class BodyParser {
       if (findVariable(reader.names, [reader.peek()?.value ?? '']) === undefined) {
         const message =
           'loop variable of loop over rows must be a record variable or list of scalar variables';
+        const isOverVariable = reader.word(3) === 'loop' && reader.isName(2);
+        if (reader.word(1) === 'in' && isOverVariable) {
+          const at = reader.peek(2)?.startOffset;
+          throw reader.error('cursor FOR loop must use a bound cursor variable', at);
+        }
         if (reader.word(1) === 'in') throw reader.error(message, offset);
       }
       const targets = reader.list(() => reader.target());

@@ -12,7 +12,7 @@ import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
 import type { CreateTrigger, DropTrigger, RenameTrigger } from '../../parser/ast-routine.ts';
 import type { SwitchTriggers } from '../../parser/ast-routine.ts';
 import type { QualifiedName } from '../../parser/ast.ts';
-import { tableWithId } from '../family-links.ts';
+import { descendantsOf, tableWithId } from '../family-links.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import { findRoutine } from '../routines/named-routines.ts';
 import type { SchemaEditor } from '../schema-change.ts';
@@ -20,16 +20,21 @@ import { shownName } from '../schema-change.ts';
 import type { Triggered } from './stored-triggers.ts';
 import { otherTriggers, shownTrigger, writeTriggers } from './stored-triggers.ts';
 import { checkTrigger } from './trigger-rules.ts';
+import { isPartitioned } from '../../catalog/family-tree.ts';
 
 export function* createTrigger(editor: SchemaEditor, statement: CreateTrigger): Steps<void> {
   const { name, timing, events, isForEachRow, args, transitions } = statement;
   const relation = yield* mustRelation(editor, statement.table);
   yield* editor.mustHave(relation, 't', []);
   checkTrigger(relation, statement);
+  if (statement.orReplace && statement.constraint !== undefined) {
+    throw notSupported('CREATE OR REPLACE CONSTRAINT TRIGGER is not supported');
+  }
   const when = yield* conditionOf(editor, relation, statement);
   const routine = yield* functionOf(editor, statement.routine);
   const before = relation.triggers?.find((each) => each.name === name);
   if (before !== undefined) mustLetReplace(relation, before, statement);
+  if (statement.orReplace) yield* replaceInPartitions(editor, relation, statement);
   yield* writeTriggers(editor, relation, [
     ...otherTriggers(relation, statement),
     {
@@ -70,8 +75,21 @@ function mustLetReplace(
   if (!statement.orReplace) throw duplicate(relation, name);
   if (parentOid !== undefined) throw duplicate(relation, name, 'is an internal or a child trigger');
   if (constraint !== undefined) throw duplicate(relation, name, 'is a constraint trigger');
-  if (statement.constraint === undefined) return;
-  throw notSupported('CREATE OR REPLACE CONSTRAINT TRIGGER is not supported');
+}
+
+/** Own triggers of partitions make way for the copies of one of that name. */
+function* replaceInPartitions(
+  editor: SchemaEditor,
+  relation: Triggered,
+  statement: CreateTrigger,
+): Steps<void> {
+  if (relation.kind !== 'table' || !isPartitioned(relation) || !statement.isForEachRow) return;
+  for (const partition of yield* descendantsOf(editor, relation)) {
+    const own = partition.triggers?.find(({ name }) => name === statement.name);
+    if (own === undefined || own.parentOid !== undefined) continue;
+    mustLetReplace(partition, own, statement);
+    yield* writeTriggers(editor, partition, otherTriggers(partition, own));
+  }
 }
 
 function duplicate(relation: Triggered, name: string, why = 'already exists'): SqlError {

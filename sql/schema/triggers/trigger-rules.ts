@@ -53,7 +53,7 @@ function checkTransitions(relation: Triggered, statement: CreateTrigger): void {
     new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
   if (isForEachRow && relation.kind === 'table') {
     if (isPartitioned(relation)) {
-      const detail = 'Triggers on partitioned tables cannot have transition tables.';
+      const detail = 'ROW triggers with transition tables are not supported on partitioned tables.';
       throw notSupported(`"${relation.name}" is a partitioned table`).with({ detail });
     }
     if ((relation.family?.parentIds.length ?? 0) > 0) {

@@ -47,6 +47,8 @@ import type { Key } from '../../../src/base/span.ts';
 import { ROW_END, indexPrefix } from '../../../src/kv/keyspace.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { HeldInserts } from './held-inserts.ts';
+import type { LanguageOptions } from '../../routines/language-options.ts';
+import { languageOptionsOf } from '../settings/language-settings.ts';
 
 /** Calls within each other. */
 const DEPTH_MAX = 1000;
@@ -76,6 +78,7 @@ export class RoutineRunner implements RoutineHost {
   #config: SessionConfig | undefined;
   /** Of the statements that hold rows back, while a routine with its own user or settings has not had them written. */
   #outside: Standing | undefined;
+  #options: { readonly config: SessionConfig; readonly value: LanguageOptions } | undefined;
   #epoch = 0;
   #subtransactionCount = 0;
   #cursorCount = 0;
@@ -201,10 +204,15 @@ export class RoutineRunner implements RoutineHost {
     throw new SqlError(SQLSTATE.UNDEFINED_FUNCTION, `function ${name} does not exist`);
   }
 
-  *runTrigger(routine: RoutineDescriptor, activation: Activation, { table }: Firing): Steps<void> {
+  *runTrigger(
+    routine: RoutineDescriptor,
+    activation: Activation,
+    { table }: Firing,
+    reads: KvReads | undefined,
+  ): Steps<void> {
     this.#changing.push([table]);
     try {
-      yield* this.#run(routine, activation);
+      yield* this.#run(routine, activation, reads);
     } finally {
       this.#changing.pop();
     }
@@ -278,6 +286,15 @@ export class RoutineRunner implements RoutineHost {
   get epoch(): number {
     this.#renewed();
     return this.#epoch;
+  }
+
+  get options(): LanguageOptions {
+    const { settings } = this.#ctx;
+    const { config } = settings;
+    if (this.#options?.config !== config) {
+      this.#options = { config, value: languageOptionsOf((name) => settings.show(name)) };
+    }
+    return this.#options.value;
   }
 
   get evalContext(): SessionEvalContext {

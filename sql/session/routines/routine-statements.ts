@@ -24,6 +24,8 @@ import { SessionEvalContext } from '../session-eval-context.ts';
 import type { Job, RunMode } from '../statements/statement-runner.ts';
 import { sequenceNames } from '../table-lookup.ts';
 import { bindHeld } from './held-bindings.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { complain } from '../../routines/language-options.ts';
 
 type CallSource = Pick<Job, 'text' | 'prepared' | 'variables'>;
 
@@ -117,6 +119,11 @@ export function* checkBody(
 /** Their types have to be there. */
 function* checkVariables(ctx: SessionContext, routine: RoutineDescriptor): Steps<void> {
   const within = { text: '', parameterTypes: [], variables: undefined };
+  for (const { name, offset } of bodyOf(routine).shadowing) {
+    const message = `variable "${name}" shadows a previously defined variable`;
+    const error = new SqlError(SQLSTATE.DUPLICATE_ALIAS, message).at(routine.body, offset);
+    complain(ctx.routines, 'shadowed_variables', error);
+  }
   try {
     yield* bindHeld(ctx, within, (bindCtx) => {
       for (const type of bodyOf(routine).types) {

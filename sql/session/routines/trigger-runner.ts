@@ -24,6 +24,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { INT4, NAME, OID, TEXT, arrayOf } from '../../types/sql-type.ts';
 import type { SessionContext } from '../session-context.ts';
 import { bindHeld, holds } from './held-bindings.ts';
+import type { KvReads } from '../../../src/kv/kv-client.ts';
 
 const TEXTS = must(arrayOf(TEXT));
 const [OLD_TABLE, NEW_TABLE] = [TRIGGER_VARIABLES.length - 2, TRIGGER_VARIABLES.length - 1];
@@ -95,7 +96,7 @@ export class TriggerRunner implements TriggerHost {
     return held.value;
   }
 
-  *fire(trigger: TriggerDescriptor, firing: Firing): Steps<Row | undefined> {
+  *fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined> {
     const { routines } = this.#ctx;
     if (typeof trigger.routine === 'string') {
       const call = { ...firing, trigger };
@@ -104,11 +105,13 @@ export class TriggerRunner implements TriggerHost {
     }
     const { table } = firing;
     const routine = yield* routines.routine(trigger.routine, trigger.routineVersion);
-    const activation = new Activation(routines, programToRun(routine, table), rowTypeOf(table));
+    // NB: a name may be that of the old rows to one trigger, of the new to another, and of a table to a third.
+    const user = (trigger.oldTable ?? trigger.newTable) === undefined ? table : trigger;
+    const activation = new Activation(routines, programToRun(routine, user), rowTypeOf(table));
     declareVariables(activation, trigger, firing);
     this.depth++;
     try {
-      yield* routines.runTrigger(routine, activation, firing);
+      yield* routines.runTrigger(routine, activation, firing, reads);
     } finally {
       this.depth--;
     }

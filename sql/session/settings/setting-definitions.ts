@@ -19,6 +19,7 @@ import {
   bool,
 } from './setting-kinds.ts';
 import { parseDateStyle, parseTimeZone } from './time-settings.ts';
+import { LANGUAGE_SETTINGS } from './language-settings.ts';
 import { SEARCH_SETTINGS } from './search-settings.ts';
 
 export const SERVER_VERSION = '15.0 (Quorate 0.1)';
@@ -95,6 +96,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   ...SERVER_SETTINGS,
   ...MACHINERY_SETTINGS,
   ...SEARCH_SETTINGS,
+  ...LANGUAGE_SETTINGS,
 ];
 
 const BY_NAME = new Map(

@@ -60,6 +60,7 @@ import {
   renameTrigger,
 } from '../../schema/triggers/trigger-changes.ts';
 import { changeSearchObject } from '../../schema/search-objects.ts';
+import { noParameter } from '../../parser/parse.ts';
 
 export type SchemaStatement =
   | RoleStatement
@@ -102,6 +103,10 @@ export function* runSchemaStatement(
   statement: SchemaStatement,
   mode: RunMode,
 ): Steps<string> {
+  // NB: of a table that is made of a query only the columns are kept.
+  if (job.parsed.parameterCount > 0 && statement.kind !== 'create table as') {
+    throw noParameter(job.text, job.parsed);
+  }
   const { sink } = mode;
   const isAlone = ctx.block === undefined && mode.isAlone;
   // NB: the Sync behind a portal may not have come yet.

@@ -1,0 +1,63 @@
+/** The functions of text search that are given a query: `ts_stat`, and `ts_rewrite` with a table of rules. */
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { listArray } from '../../types/array.ts';
+import type { Datum } from '../../types/datum.ts';
+import { TSQUERY, TSVECTOR } from '../../types/modules/text-search.ts';
+import type { Query } from '../../types/search/tsquery.ts';
+import { parseQuery } from '../../types/search/tsquery-parser.ts';
+import { WEIGHT_LETTERS, lexemesOf, parseVector, weightOf } from '../../types/search/tsvector.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import type { QueryResult, QueryingWork } from '../eval-context.ts';
+import { rewritten } from './rewriting.ts';
+
+function mustHave({ columns }: QueryResult, types: readonly SqlType[], message: string): void {
+  const fits = types.every(({ oid }, i) => columns[i]?.type.oid === oid);
+  if (!fits || columns.length !== types.length) {
+    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+  }
+}
+
+/** Each word with the number of its documents and of its places. `letters`: only places with these weights count. */
+export function* wordCounts(source: string, letters = ''): QueryingWork<Datum[]> {
+  const result = yield source;
+  mustHave(result, [TSVECTOR], 'ts_stat query must return one tsvector column');
+  const weights = WEIGHT_LETTERS.split('').filter((letter) =>
+    letters.toUpperCase().includes(letter),
+  );
+  const isMeant = (place: number): boolean =>
+    weights.includes(WEIGHT_LETTERS.charAt(weightOf(place)));
+  const counts = new Map<string, { documents: number; entries: number }>();
+  for (const [text = null] of result.rows) {
+    for (const { word, places } of text === null ? [] : lexemesOf(parseVector(text))) {
+      const entries =
+        weights.length === 0 ? Math.max(places.length, 1) : places.filter(isMeant).length;
+      if (entries === 0) continue;
+      const count = counts.get(word) ?? { documents: 0, entries: 0 };
+      count.documents++;
+      count.entries += entries;
+      counts.set(word, count);
+    }
+  }
+  return Array.from(counts, ([word, count]) => listArray([word, count.documents, count.entries]));
+}
+
+/** One rule after the other. */
+export function* rewrittenByRules(given: Query, rules: string): QueryingWork<Query | undefined> {
+  const result = yield rules;
+  mustHave(result, [TSQUERY, TSQUERY], 'ts_rewrite query must return two tsquery columns');
+  let query: Query | undefined = given;
+  for (const [target = null, substitute = null] of result.rows) {
+    const sought = target === null ? undefined : parseQuery(target);
+    if (query === undefined || sought === undefined || substitute === null) continue;
+    query = rewritten(query, sought, parseQuery(substitute));
+  }
+  return query;
+}
+
+export function isGivenQuery(fn: {
+  readonly name: string;
+  readonly argTypes: readonly SqlType[];
+}): boolean {
+  return fn.name === 'ts_stat' || (fn.name === 'ts_rewrite' && fn.argTypes.length === 2);
+}
