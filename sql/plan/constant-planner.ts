@@ -28,7 +28,7 @@ import type {
   TableDescriptor,
 } from '../catalog/descriptors.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
-import type { SchemaExpressions } from '../schema/schema-change.ts';
+import type { SchemaExpressions } from '../schema/schema-ports.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Predicate } from '../exec/operator.ts';

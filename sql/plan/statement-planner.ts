@@ -8,7 +8,7 @@ import type { Key } from '../../src/base/span.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Work } from '../../src/base/work.ts';
-import type { SchemaExpressions } from '../schema/schema-change.ts';
+import type { SchemaExpressions } from '../schema/schema-ports.ts';
 import type { ExplainedHow } from './explained.ts';
 import type { Instruments } from './measured-node.ts';
 import type { StatementMemory } from '../exec/node-memory.ts';

@@ -26,7 +26,7 @@ import { dropDependents } from './dependents.ts';
 import { dropOneIndex } from './drop-index.ts';
 import { changeOwner, ownedByUser } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { shownName } from './schema-change.ts';
+import { shownName } from './schema-names.ts';
 import { readersAsDependents, viewsOf } from './view-changes.ts';
 import { findCollation } from './find-collation.ts';
 

@@ -14,7 +14,8 @@ import type { AlterStatistics, CreateStatistics } from '../parser/ast-upkeep.ts'
 import type { Expr, QualifiedName } from '../parser/ast.ts';
 import { ownerAfter } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { refuse, shownName } from './schema-change.ts';
+import { refuse } from './schema-change.ts';
+import { shownName } from './schema-names.ts';
 import { statisticsTarget } from './table-tuning.ts';
 
 const COLUMNS_MAX = 8;

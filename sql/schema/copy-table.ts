@@ -22,7 +22,7 @@ import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import { addOwnSequence, setDefault } from './column-defaults.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { shownName } from './schema-change.ts';
+import { shownName } from './schema-names.ts';
 import { asWritten, isExclusion } from '../catalog/exclusion.ts';
 import { copyStatistics } from './column-groups.ts';
 

@@ -29,8 +29,9 @@ import {
 import { readersOfExtension, removeExtension } from './extensions.ts';
 import { dropOneIndex } from './drop-index.ts';
 import { withoutObject } from './roles/owners.ts';
-import type { Found, SchemaEditor } from './schema-change.ts';
-import { shownName } from './schema-change.ts';
+import type { Found } from './schema-names.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { shownName } from './schema-names.ts';
 import { defaultOf, usersOf } from './sequence-uses.ts';
 import { dropOneView, readersAsDependents } from './view-changes.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';

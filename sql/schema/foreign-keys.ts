@@ -19,7 +19,7 @@ import type {
 } from '../catalog/descriptors.ts';
 import { referencedIndex } from '../catalog/descriptors.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { shownName } from './schema-change.ts';
+import { shownName } from './schema-names.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { persistenceOf } from '../catalog/table-kinds.ts';
 import { mustLetRefer } from './generated-columns.ts';

@@ -21,7 +21,7 @@ import { alterDomain, defineDomain } from './domains.ts';
 import { alterLabels, defineLabels } from './enum-types.ts';
 import { changeOwner, ownedByUser } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { shownName } from './schema-change.ts';
+import { shownName } from './schema-names.ts';
 import { dependentsOf, dropType, shownType } from './type-dependents.ts';
 import { defineRange, isMultirange } from './range-types.ts';
 

@@ -20,7 +20,7 @@ import type { Dependent } from './dependents.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import { mustRole } from './roles/role-names.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { shownName } from './schema-change.ts';
+import { shownName } from './schema-names.ts';
 
 type Conditions = Pick<PolicyDescriptor, 'using' | 'check'>;
 

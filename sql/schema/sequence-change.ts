@@ -11,7 +11,7 @@ import { ownedSequenceIds, owning } from '../catalog/descriptors.ts';
 import { changeOwner, ownedBy } from './roles/owners.ts';
 import { ownerOf } from '../catalog/roles/rights.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { shownName } from './schema-change.ts';
+import { shownName } from './schema-names.ts';
 import { relationOfText, renameInDefaults, usersOf } from './sequence-uses.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { NO_TYPES, resolveTypeName } from '../catalog/type-names.ts';

@@ -2,7 +2,9 @@
 import { notSupported } from '../../errors/sql-error.ts';
 import { enumOidOf } from '../../types/enumeration.ts';
 import { typeOid } from '../../types/sql-type.ts';
+import { routinesAmong } from '../called-routines.ts';
 import type { Descriptor } from '../descriptors.ts';
+import { typesHeldBy } from '../held-types.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from './temporary-ids.ts';
 
 export function mustKeepApart(descriptor: Descriptor): void {
@@ -16,9 +18,9 @@ export function mustKeepApart(descriptor: Descriptor): void {
       'Tables, views, sequences and routines can be temporary.',
     );
   }
-  for (const { type } of 'columns' in descriptor ? descriptor.columns : []) {
-    mustNotNeed(descriptor.id, enumOidOf(typeOid(type)));
-  }
+  const held = typesHeldBy(descriptor);
+  for (const type of held) mustNotNeed(descriptor.id, enumOidOf(typeOid(type)));
+  for (const { id } of routinesAmong(held)) mustNotNeed(descriptor.id, id);
 }
 
 export function mustNotNeed(id: number, neededId: number): void {

@@ -13,7 +13,7 @@ import type {
 import { asRelation, columnsByName, typeKeyName } from '../../catalog/descriptors.ts';
 import { findFunction } from '../function-lookup.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { shownName } from '../schema-change.ts';
+import { shownName } from '../schema-names.ts';
 import { systemRelationInPath } from '../../catalog/system/system-table.ts';
 import { NO_TYPES, resolveTypeName } from '../../catalog/type-names.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';

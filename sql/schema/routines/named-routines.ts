@@ -11,7 +11,7 @@ import type { RoutineWord } from '../../parser/ast-routine.ts';
 import { displayName } from '../../types/sql-type.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { shownName } from '../schema-change.ts';
+import { shownName } from '../schema-names.ts';
 import { routinesNamed } from './overloads.ts';
 import { areSameTypes } from './stored-routines.ts';
 

@@ -11,7 +11,7 @@ import { dropDependents } from '../dependents.ts';
 import { findFunction } from '../function-lookup.ts';
 import { changeOwner } from '../roles/owners.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { shownName } from '../schema-change.ts';
+import { shownName } from '../schema-names.ts';
 import { readersAsDependents } from '../view-changes.ts';
 import { findRoutine } from './named-routines.ts';
 import { withOptions } from './routine-options.ts';

@@ -16,7 +16,7 @@ import { descendantsOf, tableWithId } from '../family-links.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import { findRoutine } from '../routines/named-routines.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { shownName } from '../schema-change.ts';
+import { shownName } from '../schema-names.ts';
 import type { Triggered } from './stored-triggers.ts';
 import { otherTriggers, shownTrigger, writeTriggers } from './stored-triggers.ts';
 import { checkTrigger } from './trigger-rules.ts';

@@ -51,6 +51,7 @@ export function makeEditor(
     truncating: (tables, truncate) => truncating(ctx, block, tables, truncate),
     checkBody: (routine) => checkBody(ctx, routine, job.text),
     isChanging: (tableId) => ctx.runner?.isChanging(tableId) === true,
+    mustBeUnrestricted: (what) => ctx.settings.mustBeUnrestricted(what),
     currentSetting: (name) => ctx.settings.show(name),
     settingOf: (change) => settingOf(ctx, change),
     timestampOf: (text) => parseTimestamptz(text, evalContext),

@@ -1,0 +1,202 @@
+/** The names of a schema statement, as its transaction sees them: what they stand for, and which are free. */
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import { SqlError, undefinedTable } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { QualifiedName, TypeName } from '../parser/ast.ts';
+import type { NameEntry } from '../catalog/descriptor-codec.ts';
+import type {
+  CollationDescriptor,
+  RelationDescriptor,
+  TableDescriptor,
+  TypeDescriptor,
+} from '../catalog/descriptors.ts';
+import { asRelation, collationKeyName, typeKeyName } from '../catalog/descriptors.ts';
+import type { FindType } from '../catalog/catalog-names.ts';
+import { NO_TYPES, isBuiltInType } from '../catalog/type-names.ts';
+import { permissionDenied } from '../catalog/roles/denials.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { systemRelationInPath } from '../catalog/system/system-table.ts';
+import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
+import { mustStay } from '../catalog/temporary/kept-apart.ts';
+import { materializedOf } from '../catalog/table-kinds.ts';
+import { SchemaRights } from './schema-rights.ts';
+
+export interface Found {
+  readonly kind: NameEntry['kind'] | 'materialized view';
+  readonly schema: string;
+  /** Of an index, that of its table. */
+  readonly descriptor: RelationDescriptor;
+}
+
+export class SchemaNames extends SchemaRights {
+  /** Where an object of this name is created; 3F000 for a schema that does not exist, 42501 for one of others. */
+  *creationSchema(name: QualifiedName): Steps<string> {
+    const schema = yield* this.schemaFor(name);
+    yield* this.mustLetCreate(schema);
+    return schema;
+  }
+
+  /** The same, whatever the user may do there. */
+  *schemaFor(name: QualifiedName): Steps<string> {
+    const { catalog, searchPath, namedPath = searchPath } = this.ports;
+    if (name.schema !== undefined) {
+      if (name.schema === 'pg_catalog' || name.schema === 'information_schema') {
+        throw new SqlError(
+          SQLSTATE.INSUFFICIENT_PRIVILEGE,
+          `permission denied to create "${name.schema}.${name.name}"`,
+          { detail: 'System catalog modifications are currently disallowed.' },
+        );
+      }
+      return yield* this.mustSchema(name.schema);
+    }
+    for (const schema of namedPath) {
+      if (schema !== 'pg_catalog' && (yield* catalog.hasSchema(schema))) return schema;
+    }
+    throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, 'no schema has been selected to create in');
+  }
+
+  /** The same for what is there already. */
+  *schemaToMoveTo(name: string, from = ''): Steps<string> {
+    mustStay(from, name);
+    const schema = yield* this.mustSchema(name);
+    yield* this.mustLetCreate(schema);
+    return schema;
+  }
+
+  /** 3F000 for a schema that does not exist. */
+  *mustSchema(name: string): Steps<string> {
+    if (yield* this.ports.catalog.hasSchema(name)) return name;
+    throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${name}" does not exist`);
+  }
+
+  *isNameTaken(schema: string, name: string): Steps<boolean> {
+    return (yield* this.ports.catalog.nameInTxn(schema, name)) !== undefined;
+  }
+
+  /** A free name for an index or sequence, built on the names that the transaction sees. */
+  *freeName(schema: string, choose: (isTaken: (name: string) => boolean) => string): Steps<string> {
+    const taken = new Set<string>();
+    for (;;) {
+      const name = choose((candidate) => taken.has(candidate));
+      if (!(yield* this.isNameTaken(schema, name))) return name;
+      taken.add(name);
+    }
+  }
+
+  /** Gives an object its name. Who wants the same one waits, and then finds it taken. */
+  *takeName(schema: string, name: string, entry: NameEntry): Steps<void> {
+    const { catalog, txn, lock } = this.ports;
+    const isShared = schema !== TEMPORARY_SCHEMA;
+    if (isShared) yield* wait(txn.lock([catalog.keys.name(schema, name)], undefined, lock));
+    yield* catalog.writeName(schema, name, entry);
+  }
+
+  *mustBeFree(schema: string, name: string): Steps<void> {
+    if (!(yield* this.isNameTaken(schema, name))) return;
+    throw new SqlError(SQLSTATE.DUPLICATE_TABLE, `relation "${name}" already exists`);
+  }
+
+  /** The table of a name as the transaction sees it; undefined when there is no such relation. */
+  *findTable(name: QualifiedName): Steps<TableDescriptor | undefined> {
+    const found = yield* this.find(name);
+    if (found === undefined) return undefined;
+    if (found.kind === 'table' && found.descriptor.kind === 'table') return found.descriptor;
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${name.name}" is not a table`);
+  }
+
+  *mustTable(name: QualifiedName): Steps<TableDescriptor> {
+    const table = yield* this.findTable(name);
+    if (table === undefined) throw yield* this.missing(name);
+    return table;
+  }
+
+  /** A table or a materialized view. */
+  *mustHaveRows(name: QualifiedName): Steps<TableDescriptor> {
+    const found = yield* this.find(name);
+    const isMaterialized = found?.kind === 'materialized view';
+    return isMaterialized && found.descriptor.kind === 'table'
+      ? found.descriptor
+      : yield* this.mustTable(name);
+  }
+
+  /** Why there is no such relation: its schema may be missing already. */
+  *missing(name: QualifiedName, error = undefinedTable(shownName(name))): Steps<SqlError> {
+    const { schema } = name;
+    if (schema === undefined || (yield* this.ports.catalog.hasSchema(schema))) return error;
+    return new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
+  }
+
+  /** The type that CREATE TYPE or CREATE DOMAIN has made under a name. `key`: as the catalog has it. */
+  *findType(schema: string | undefined, key: string): Steps<TypeDescriptor | undefined> {
+    const { catalog, searchPath } = this.ports;
+    for (const each of schema === undefined ? searchPath : [schema]) {
+      const entry = yield* catalog.nameInTxn(each, key);
+      const found = entry === undefined ? undefined : yield* catalog.descriptorInTxn(entry.id);
+      if (found?.kind === 'type') return found;
+    }
+    return undefined;
+  }
+
+  /** What CREATE COLLATION has made under this name. */
+  *findCollation(schema: string | undefined, name: string): Steps<CollationDescriptor | undefined> {
+    const { catalog, searchPath } = this.ports;
+    for (const each of schema === undefined ? searchPath : [schema]) {
+      const entry = yield* catalog.nameInTxn(each, collationKeyName(name));
+      const found = entry === undefined ? undefined : yield* catalog.descriptorInTxn(entry.id);
+      if (found?.kind === 'collation') return found;
+    }
+    return undefined;
+  }
+
+  /** What `resolveTypeName` asks for a type that a statement names. */
+  *typesFor(type: TypeName): Steps<FindType> {
+    if (isBuiltInType(type)) return NO_TYPES;
+    const { schema, name, position } = type;
+    const own =
+      (yield* this.findType(schema, typeKeyName(name))) ??
+      systemRelationInPath(this.ports.searchPath, schema, name);
+    if (own !== undefined) return () => typeOfDescriptor(own);
+    const found = yield* this.find({ catalog: undefined, schema, name, position });
+    return found?.kind === 'index' ? NO_TYPES : () => typeOfDescriptor(found?.descriptor);
+  }
+
+  /** Tables have row types in Postgres: what is called like one cannot be a type, and the other way round. */
+  *mustHaveNoType(schema: string, name: string): Steps<void> {
+    const type = yield* this.findType(schema, typeKeyName(name));
+    if (type === undefined) return;
+    if (type.attributes !== undefined) {
+      throw new SqlError(SQLSTATE.DUPLICATE_TABLE, `relation "${name}" already exists`);
+    }
+    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `type "${name}" already exists`, {
+      hint: "A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type.",
+    });
+  }
+
+  *find(name: QualifiedName): Steps<Found | undefined> {
+    const { catalog, searchPath } = this.ports;
+    if (name.schema !== undefined && !(yield* this.rights()).canUse(name.schema)) {
+      if (yield* catalog.hasSchema(name.schema)) throw permissionDenied('schema', name.schema);
+    }
+    const schemas = name.schema === undefined ? searchPath : [name.schema];
+    for (const schema of schemas) {
+      const entry = yield* catalog.nameInTxn(schema, name.name);
+      if (entry === undefined) continue;
+      if (entry.kind === 'type' || entry.kind === 'collation' || entry.kind === 'search') continue;
+      const descriptor = asRelation(yield* catalog.descriptorInTxn(entry.id));
+      if (descriptor === undefined) continue;
+      const isMaterialized = entry.kind === 'table' && materializedOf(descriptor) !== undefined;
+      return { kind: isMaterialized ? 'materialized view' : entry.kind, schema, descriptor };
+    }
+    return undefined;
+  }
+
+  /** As messages name it: with its schema where the path does not lead to it. */
+  shown({ schema, name }: { readonly schema: string; readonly name: string }): string {
+    return this.ports.searchPath.includes(schema) ? name : `${schema}.${name}`;
+  }
+}
+
+export function shownName(name: QualifiedName): string {
+  return name.schema === undefined ? name.name : `${name.schema}.${name.name}`;
+}
