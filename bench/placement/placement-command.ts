@@ -87,10 +87,12 @@ async function keepBusy(target: Target, workload: HotKeys, plan: Plan): Promise<
   const window = { warmUpSeconds: 0, seconds: WINDOW_S, isLoading: false, isChecking: false };
   for (let second = WINDOW_S; second <= plan.seconds; second += WINDOW_S) {
     const options = { ...window, clients: plan.clients, repetition: second };
-    const { throughput, errors } = await measure(target, workload, options);
+    const { throughput, errors, nodes, operations } = await measure(target, workload, options);
     const failed = Object.entries(errors).map(([state, count]) => `, ${count} times ${state}`);
     const leaders = (await rangesOf(target)).map(([, , , leader]) => leader).join(' ');
-    say(`${second} s: ${Math.round(throughput)} /s${failed.join('')}; leaders ${leaders}`);
+    const costs = nodes.map(({ cpuSeconds = NaN }) => Math.round((cpuSeconds * 1e6) / operations));
+    const rate = `${Math.round(throughput)} /s${failed.join('')}`;
+    say(`${second} s: ${rate}; leaders ${leaders}; us of each node for one: ${costs.join(' ')}`);
   }
   await sayRanges(target);
 }

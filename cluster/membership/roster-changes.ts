@@ -40,7 +40,9 @@ export function withLeaving(roster: Roster, id: number, isReplaced: boolean): Ro
     throw new RosterError(
       'refused',
       `without node ${id} there would be ${left} node${left === 1 ? '' : 's'} for ${roster.copies} copies of every range`,
-      'Add a node first, or replace this one.',
+      left >= Math.min(...COPIES)
+        ? 'Add a node first, or keep fewer copies: ALTER CLUSTER SET (replicas = 3).'
+        : 'Add a node first, or replace this one.',
     );
   }
   return withChanged(roster, { ...node, isLeaving: true });

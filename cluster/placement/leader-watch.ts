@@ -28,6 +28,8 @@ export class LeaderWatch {
   last: RequestCounts | undefined;
   /** Periods in a row in which another would have been clearly nearer. */
   fartherCount = 0;
+  /** Commits that it has proposed. */
+  proposed = 0;
   #requests = new Map<NodeId, number>();
   #commits = 0;
   #shared = 0;
@@ -61,6 +63,7 @@ export class LeaderWatch {
 
   /** When it is proposed: only then are the rows of a program known. */
   noteCommit(writes: readonly Write[], reads: readonly Span[]): void {
+    this.proposed++;
     const isSmall = writes.length <= SAMPLED_ROWS_MAX && reads.length <= 10 * SAMPLED_ROWS_MAX;
     if (!isSmall || !this.#commitKeys.isDue()) return;
     const keys = writes.map(({ key }) => key);

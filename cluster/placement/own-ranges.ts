@@ -17,6 +17,7 @@ import type { Store } from '../store/store.ts';
 import { contentsOf } from './range-contents.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { isSame, unusedEnds } from './range-facts.ts';
+import type { Contents } from './split-choice.ts';
 import type { SplitLimits } from './split-watch.ts';
 import { SplitWatch } from './split-watch.ts';
 
@@ -39,6 +40,8 @@ interface Known {
   readonly splits: SplitWatch;
   periodSinceMs: number;
   size: { readonly bytes: number; readonly index: number; readonly atMs: number } | undefined;
+  /** The least that its rows have, as they were counted for a merge. */
+  counted: { readonly bytes: number; readonly proposed: number; readonly atMs: number } | undefined;
   facts: RangeFacts | undefined;
 }
 
@@ -74,6 +77,22 @@ export class OwnRanges {
     return this.#ports.settings.autoSplit ? this.#knownOf(group)?.splits.whyWhole : undefined;
   }
 
+  /**
+   * Before a merge: the bytes of its rows, up to a little over `bytesMax`. The store's estimate may be far less, where they
+   * are compressed; its facts say so from then on. Undefined: it is not led here.
+   */
+  async count(group: RaftGroup, bytesMax: number): Promise<number | undefined> {
+    const led = this.#watched(group);
+    if (led === undefined) return undefined;
+    const { known, leader } = led;
+    const { proposed } = leader.watch;
+    if (known.counted?.proposed === proposed) return known.counted.bytes;
+    const bytes = (await this.#contentsOf(led, bytesMax))?.bytes;
+    const atMs = this.#ports.env.clock.monotonicMs();
+    if (bytes !== undefined) known.counted = { bytes, proposed, atMs };
+    return bytes;
+  }
+
   /** Once a period. Splits go on behind it. */
   async look(): Promise<void> {
     const { env, store, settings } = this.#ports;
@@ -107,6 +126,7 @@ export class OwnRanges {
       splits: new SplitWatch(descriptor, this.#ports.settings),
       periodSinceMs: this.#ports.env.clock.monotonicMs(),
       size: undefined,
+      counted: undefined,
       facts: undefined,
     });
     return undefined;
@@ -136,8 +156,11 @@ export class OwnRanges {
     known.periodSinceMs = now;
     known.splits.noteTraffic(traffic, load, now);
     if (known.size === undefined) return;
+    const { proposed, atMs = now } = known.counted ?? {};
+    const isOld = now - atMs > this.#ports.settings.mergeAfterMs;
+    if (isOld && proposed !== leader.watch.proposed) known.counted = undefined;
     const facts = {
-      bytes: known.size.bytes,
+      bytes: Math.max(known.size.bytes, known.counted?.bytes ?? 0),
       load,
       heirs: this.#ports.heirsOf(group),
       ...unusedEnds(group),
@@ -168,12 +191,10 @@ export class OwnRanges {
       await this.#split(group, [halving], 'load');
       return;
     }
-    if (splits.wantsContents(facts.bytes)) {
-      const { mvcc } = group.replica.host;
-      const ports = { mvcc, scheduler: env.scheduler, isThere: () => this.#isStill(led) };
-      const contents = await contentsOf(ports, group.state.descriptor);
+    if (splits.wantsContents(known.size?.bytes ?? 0)) {
+      const contents = await this.#contentsOf(led, Infinity);
       if (contents === undefined || !this.#isStill(led)) return;
-      splits.noteContents(contents, facts.bytes, env.clock.monotonicMs());
+      splits.noteContents(contents, env.clock.monotonicMs());
     }
     const cuts = splits.cutsBySize(env.clock.monotonicMs());
     if (cuts.length === 0) return;
@@ -181,6 +202,13 @@ export class OwnRanges {
     const isSole = store.leadsEverything();
     const parts = await this.#split(group, cuts, 'size');
     if (isSole) for (const part of parts) await kv.transferLeader(rangeId(part), self, signal);
+  }
+
+  #contentsOf(led: Led, bytesMax: number): Promise<Contents | undefined> {
+    const { replica, state } = led.group;
+    const { scheduler } = this.#ports.env;
+    const ports = { mvcc: replica.host.mvcc, scheduler, isThere: () => this.#isStill(led) };
+    return contentsOf(ports, state.descriptor, bytesMax);
   }
 
   #hasRelief({ heirs = [], load }: RangeFacts): boolean {

@@ -30,7 +30,8 @@ import type { KnowledgePorts } from './node-knowledge.ts';
 import { NodeKnowledge } from './node-knowledge.ts';
 import type { Explained } from './overview.ts';
 import { Overview } from './overview.ts';
-import type { Step } from './planner/cluster-view.ts';
+import type { RangeView, Step } from './planner/cluster-view.ts';
+import { SMALL } from './planner/merges.ts';
 import { SpanSizes } from './span-sizes.ts';
 import type { SurveyAnswer, SurveyQuestion } from './survey.ts';
 import { Told } from './survey.ts';
@@ -73,6 +74,7 @@ export class Placement implements ClusterAdmin {
   readonly #told: Told;
   readonly #ask: NodeCall<SurveyQuestion, SurveyAnswer>;
   readonly #handOver: NodeCall<HandOver, boolean>;
+  readonly #count: NodeCall<RangeId, number | undefined>;
   #controller: Controller | undefined;
 
   constructor(ports: PlacementPorts) {
@@ -101,6 +103,10 @@ export class Placement implements ClusterAdmin {
     this.#handOver = nodeCall(ports, 'placement.lead', ({ range, to }: HandOver) => {
       const group = store.group(range);
       return group !== undefined && this.leaders.handTo(group, to);
+    });
+    this.#count = nodeCall(ports, 'placement.count', (range: RangeId) => {
+      const group = store.group(range);
+      return group && this.#led.count(group, settings.rangeBytes * SMALL);
     });
   }
 
@@ -183,6 +189,7 @@ export class Placement implements ClusterAdmin {
   async #carryOut(step: Step): Promise<string | undefined> {
     const { changes, kv } = this.#ports;
     const { leader, descriptor } = step.range;
+    if (!(await this.#areSmall(step.merging ?? []))) return 'they have not been found small';
     if (step.kind === 'move') return changes.move(leader, descriptor, step.voters);
     if (step.kind === 'lead') {
       const isBegun = await this.#handOver(leader, { range: descriptor.rangeId, to: step.to });
@@ -195,6 +202,14 @@ export class Placement implements ClusterAdmin {
       await this.#whyNot(unmark(kv, right.rangeId, this.#stopping.signal).then(() => undefined));
     }
     return whyNot;
+  }
+
+  async #areSmall(ranges: readonly RangeView[]): Promise<boolean> {
+    let bytes = 0;
+    for (const { leader, descriptor } of ranges) {
+      bytes += (await this.#count(leader, descriptor.rangeId)) ?? Infinity;
+    }
+    return bytes < this.#ports.settings.rangeBytes * SMALL;
   }
 
   /** What fails for reasons of the cluster is tried again later. */

@@ -1,6 +1,6 @@
 /**
  * Goes through the newest rows of a replica to see how large it is, and where its parts would end. What the store says of
- * a span's size is cheap, but has old versions in it, and knows no keys. This reads a little at a time, with pauses.
+ * a span's size is cheap, but has old versions in it, is compressed, and knows no keys. This reads a little at a time, with pauses.
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
@@ -23,15 +23,19 @@ const PAUSE_MS = 2;
 /** Beyond them every other one is let go. */
 const CUTS_MAX = 4096;
 
-/** Undefined: the replica has changed meanwhile. */
-export async function contentsOf(ports: ContentPorts, range: Span): Promise<Contents | undefined> {
+/** Ends soon behind `bytesMax`. Undefined: the replica has changed meanwhile. */
+export async function contentsOf(
+  ports: ContentPorts,
+  range: Span,
+  bytesMax = Infinity,
+): Promise<Contents | undefined> {
   let cuts: Contents['cuts'][number][] = [];
   let stepBytes = 1;
   let bytes = 0;
   let firstTable: number | undefined;
   let isShared = false;
   let start: Key | undefined = range.start;
-  while (start !== undefined) {
+  while (start !== undefined && bytes <= bytesMax) {
     if (!ports.isThere()) return undefined;
     const { rows, resume }: MvccScanResult = await ports.mvcc.scan(
       { start, end: range.end },

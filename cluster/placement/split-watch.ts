@@ -32,8 +32,9 @@ export class SplitWatch {
   readonly #limits: SplitLimits;
   #commits: { readonly sample: Sample; readonly atMs: number } | undefined;
   #halving: { readonly at: Key; periods: number } | undefined;
-  /** The rows are counted when the store's estimate has grown by `growthBytes` over the least that it was since. */
-  #leastBytes = 0;
+  /** The store's estimate rises with what is written, and falls as that is compressed: its rises are added up. */
+  #estimatedBytes = 0;
+  /** Until the rows are counted again. */
   #growthBytes: number;
   #large: { cuts: readonly Key[]; bytes: number; isShared: boolean; sinceMs: number } | undefined;
 
@@ -71,11 +72,12 @@ export class SplitWatch {
 
   /** Whether the rows are to be counted, now that the store says so much. */
   wantsContents(estimatedBytes: number): boolean {
-    this.#leastBytes = Math.min(this.#leastBytes, estimatedBytes);
-    return estimatedBytes - this.#leastBytes > this.#growthBytes;
+    this.#growthBytes -= Math.max(0, estimatedBytes - this.#estimatedBytes);
+    this.#estimatedBytes = estimatedBytes;
+    return this.#growthBytes < 0;
   }
 
-  noteContents(contents: Contents, estimatedBytes: number, nowMs: number): void {
+  noteContents(contents: Contents, nowMs: number): void {
     const { rangeBytes } = this.#limits;
     const { bytes, isShared } = contents;
     const cuts = evenCuts(contents, rangeBytes);
@@ -83,7 +85,6 @@ export class SplitWatch {
     this.#large = cuts.length === 0 ? undefined : { cuts, bytes, isShared, sinceMs };
     // To count costs as much as there is: not before a good part of that has been written.
     const roomBytes = (cuts.length === 0 ? rangeBytes : OVERSIZE * rangeBytes) - bytes;
-    this.#leastBytes = estimatedBytes;
     this.#growthBytes = Math.max(roomBytes, Math.max(bytes, rangeBytes) / 4);
   }
 

@@ -1,5 +1,5 @@
 /** Ranges are split, merged and moved without a command. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { NodeSettings } from '../../src/node/config.ts';
 import { SimClient } from '../../src/sim/client.ts';
@@ -46,6 +46,12 @@ it('a large table is cut into even parts, which are merged when it is small', as
   expect(ends).toHaveLength(4);
   for (const [i, end] of ends.entries()) expect(end).toBeCloseTo(75 * (i + 1), -1);
   expect(await query('SELECT count(*) FROM t')).toEqual([['300']]);
+  // They are not small for being compressed.
+  const spies = cluster.machines.map(({ node }) =>
+    vi.spyOn(must(node).store, 'sizeOf').mockResolvedValue(100),
+  );
+  expect(await shown(RANGES, [START], 30_000)).toHaveLength(4);
+  for (const spy of spies) spy.mockRestore();
   await query(`ALTER TABLE t SPLIT AT VALUES ${starts[1]}`);
   await query('DELETE FROM t WHERE id % 100 <> 0');
   for (let i = 0; i < 2; i++) {

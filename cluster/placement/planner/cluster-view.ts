@@ -46,6 +46,8 @@ interface StepOf {
   readonly range: RangeView;
   /** For people: what is done, and what for. */
   readonly why: string;
+  /** Of a merge, and of a step towards one: the two ranges, whose rows are counted first. */
+  readonly merging?: readonly RangeView[];
 }
 
 export interface Move extends StepOf {

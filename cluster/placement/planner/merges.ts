@@ -9,7 +9,7 @@ import { mayLead } from './leader-balance.ts';
 import { hasRoomToImprove } from './replica-balance.ts';
 
 /** Of the size at which a range is split. */
-const SMALL = 0.25;
+export const SMALL = 0.25;
 
 export function planMerges(plan: Plan): void {
   if (!plan.view.mayMerge) return;
@@ -20,7 +20,7 @@ export function planMerges(plan: Plan): void {
       continue;
     }
     const step = plan.isSound(left) && plan.isSound(right) ? stepOf(plan, left, right) : undefined;
-    if (step !== undefined) plan.add(step);
+    if (step !== undefined) plan.add({ ...step, merging: [left, right] });
     plan.reserve(left);
     plan.reserve(right);
     left = undefined;

@@ -139,7 +139,7 @@ function rangeRow(
     shownKey(ctx, range.start, table),
     shownKey(ctx, range.end, table),
     range.leader ?? null,
-    range.replicas.join(','),
+    range.replicas.toSorted((a, b) => a - b).join(','),
     range.sizeBytes === undefined ? null : BigInt(range.sizeBytes),
     BigInt(range.generation),
   ];

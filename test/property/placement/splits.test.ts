@@ -61,16 +61,22 @@ describe('a large range', () => {
 
   it('stays whole for its transactions, up to four times the size', () => {
     const watch = watched(1, (i) => [row(scattered(i)), row(1, 8)]);
-    watch.noteContents(contentsOf(3000), 3000, 0);
+    watch.noteContents(contentsOf(3000), 0);
     expect(watch.cutsBySize(20 * MINUTE)).toEqual([]);
     expect(watch.whyWhole).toContain('two-phase');
-    watch.noteContents(contentsOf(4001), 4001, 0);
+    watch.noteContents(contentsOf(4001), 0);
     expect(watch.cutsBySize(0)).toHaveLength(5);
+  });
+
+  it('is counted when enough has been written, though the store has compressed it', () => {
+    const watch = new SplitWatch(ALL, LIMITS);
+    const wanted = [600, 50, 400, 500].map((bytes) => watch.wantsContents(bytes));
+    expect(wanted).toEqual([false, false, false, true]);
   });
 
   it('is watched for a while if tables share it', () => {
     const watch = new SplitWatch(ALL, LIMITS);
-    watch.noteContents(contentsOf(1200, true), 1200, 0);
+    watch.noteContents(contentsOf(1200, true), 0);
     expect(watch.cutsBySize(MINUTE)).toEqual([]);
     expect(watch.cutsBySize(10 * MINUTE).map(numberOf)).toEqual([600]);
   });
