@@ -221,8 +221,9 @@ export class Membership {
   async #become(state: MemberState, founders = this.#record.founders): Promise<void> {
     await this.#save((record) => {
       const { life } = record;
-      const wasSeen = state === 'member' && isLater(this.#ownSeen, life);
-      const number = wasSeen ? this.#ownSeen.number + LIVES_AHEAD : life.number;
+      const isRebuilt = record.state === 'rebuilding' || isLater(this.#ownSeen, life);
+      const latest = Math.max(this.#ownSeen.number, life.number);
+      const number = state === 'member' && isRebuilt ? latest + LIVES_AHEAD : life.number;
       return { ...record, state, founders, life: { ...life, number } };
     });
     this.#ports.env.log.info({ state }, 'member: is in another state');

@@ -271,7 +271,8 @@ export class EmbeddedCluster {
   describe(): string {
     const lines = this.machines.flatMap(({ id, node }) =>
       [...(node?.store.groups() ?? [])].map(({ state, raft, replica, isBroken, isInstalling }) => {
-        const { rangeId, generation, replicas, outgoing, learners } = state.descriptor;
+        const { rangeId, generation } = state.descriptor;
+        const { voters, outgoing, learners } = raft.configuration;
         const flags = [
           isBroken ? 'broken' : '',
           state.merges.begun > 0 ? 'merging' : '',
@@ -282,14 +283,17 @@ export class EmbeddedCluster {
           replica.leaderState?.isSplitting === true ? 'splitting' : '',
         ];
         return (
-          `node ${id} range ${rangeId} gen ${generation} on ${[replicas, outgoing, learners].join('/')} ${raft.role} term ${raft.term} leader ` +
+          `node ${id} range ${rangeId} gen ${generation} on ${[voters, outgoing, learners].join('/')} ${raft.role} term ${raft.term} leader ` +
           `${raft.leader ?? '-'} log ${raft.firstIndex}..${raft.lastIndex} commit ` +
           `${raft.commitIndex} applied ${state.appliedIndex} prepared ${state.prepared.size} ` +
           flags.filter((flag) => flag !== '').join(', ')
         );
       }),
     );
-    return lines.join('\n');
+    const waits = this.alive().flatMap(({ id, node }) => {
+      return node?.waitsFor === undefined ? [] : `node ${id}: ${node.waitsFor}`;
+    });
+    return [...lines, ...waits].join('\n');
   }
 
   #syncTime({ syncDelayMs }: Machine, process: SimProcess): Promise<void> {

@@ -11,7 +11,7 @@ const isFrozen = (at: Reshaping, id: number): boolean =>
 
 it('is not noticed by a transaction that has read the one and locked in the other', async () => {
   const at = await Reshaping.start({ joining: 0 });
-  const client = await at.setting.connect(2);
+  const client = await at.connect(2);
   await at.setting.all(client, ['begin', SUM, 'update t set n = 2 where id = 1']);
   expect(await at.world.settle((await at.beginMerge()).done)).toBeUndefined();
   const said = await at.setting.all(client, [SUM, 'update t set n = 2 where id = 150', 'commit']);
@@ -31,7 +31,7 @@ it('is not noticed by a transaction that has read the one and locked in the othe
 
 it('waits for who has locks in the right one', async () => {
   const at = await Reshaping.start({ joining: 0 });
-  const client = await at.setting.connect(2);
+  const client = await at.connect(2);
   await at.setting.all(client, ['begin', 'update t set n = 2 where id = 150']);
   const { done } = await at.beginMerge();
   expect(await at.world.settle(done)).toBe('transactions are at work in the right one');
@@ -52,6 +52,7 @@ it('is given up by the next leader, and the right one serves again', async () =>
 
 it('comes by a snapshot to a replica that has lost the right one', async () => {
   const at = await Reshaping.start({ joining: 0 });
+  await at.world.settle(at.node(3).store.checkpoint());
   const { done } = await at.beginMerge();
   await at.until(() => at.replica(1, LEFT)?.replica.leaderState?.isSplitting === true);
   at.replica(3, RIGHT)!.isBroken = true;
@@ -64,7 +65,7 @@ it('comes by a snapshot to a replica that has lost the right one', async () => {
 /** A row of the right range is changed just when the merge leaves; what a node that was not sent that change has of it. */
 async function changedDuringMerge(rule?: Rule): Promise<string> {
   const at = await Reshaping.start({ joining: 0 });
-  const client = await at.setting.connect(1);
+  const client = await at.connect(1);
   await at.setting.all(client, ['update t set n = 1 where id = 150']);
   return withBroken(rule, async () => {
     const { done } = await at.beginMerge();

@@ -1,5 +1,6 @@
 /** Nodes join and leave, and replicas move between them, under transactions and faults. */
 import { describe, expect, it } from 'vitest';
+import { nodeId } from '../../src/base/ids.ts';
 import type { Rule } from '../../src/base/mutant.ts';
 import type { Probe } from '../../src/base/probe.ts';
 import { addMs } from '../../src/base/timestamp.ts';
@@ -12,7 +13,7 @@ const SUM = 'select count(*), sum(n) from t';
 describe('a range that moves', () => {
   it('leaves all its nodes under a transaction, which keeps its locks', async () => {
     const at = await Reshaping.start({ joining: 3 });
-    const [holder, rival] = [await at.setting.connect(4), await at.setting.connect(1)];
+    const [holder, rival] = [await at.connect(4), await at.connect(1)];
     await at.setting.all(holder, ['begin', 'select n from t where id = 150 for update']);
     const waiting = rival.run('update t set n = n * 10 where id = 150 returning n');
     for (const range of [RIGHT, LEFT, SYSTEM]) await at.move(range, [4, 5, 6]);
@@ -80,6 +81,20 @@ describe('a range that moves', () => {
       expect(await at.sql(id, SUM)).toBe('SELECT 1 200 200');
     }
     await at.checkReplicas();
+  });
+
+  it('is not rebuilt once more for a node that knew it before, and was down meanwhile', async () => {
+    const at = await Reshaping.start({ joining: 0 });
+    for (const id of [1, 2]) at.cluster.net.cut(nodeId(4), nodeId(id));
+    await at.cluster.join();
+    await at.world.run(500);
+    at.cluster.crash(3);
+    at.cluster.replaceDisk(4);
+    at.cluster.net.heal();
+    await at.boot(4);
+    await at.until(() => at.node(4).isReady);
+    await at.boot(3);
+    expect(await at.world.run(1000, () => at.node(4).waitsFor !== undefined)).toBe(false);
   });
 
   it('is refused where no majority would be left', async () => {

@@ -9,6 +9,7 @@ import type { QuorateNode } from '../../src/node/quorate-node.ts';
 import { ReplicaChecker } from '../../src/sim/checkers.ts';
 import type { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import type { SimWorld } from '../../src/sim/world.ts';
+import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
 /** The ranges: all but the table, its rows below 100, and the others. */
@@ -49,8 +50,12 @@ export class Reshaping {
     this.node(id).placement.stop();
   }
 
+  connect(id: number): Promise<Client> {
+    return this.world.settle(this.setting.connect(id));
+  }
+
   async sql(id: number, text: string): Promise<string> {
-    const client = await this.world.settle(this.setting.connect(id));
+    const client = await this.connect(id);
     return this.world.settle(client.run(text)).finally(() => client.session.close());
   }
 
