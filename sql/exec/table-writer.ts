@@ -183,9 +183,12 @@ export class TableWriter {
     if (this.table.family !== undefined) checkOwnRow(this.table, row, this.#ports.format);
   }
 
-  /** Inserts rows that have to be new: 23505 for the first that is not. `locks`: one row, whose keys are locked. */
-  *insert(rows: readonly Row[], locks: boolean): Steps<void> {
-    const { claims, owners, failure } = yield* this.#checkRows(rows);
+  /**
+   * Inserts rows that have to be new: 23505 for the first that is not. `locks`: one row, whose keys are locked. `areChecked`:
+   * by `checkRow`.
+   */
+  *insert(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
+    const { claims, owners, failure } = yield* this.#checkRows(rows, areChecked);
     const first = failure?.row === 0 ? undefined : rows[0];
     const { lock } = this.#ports;
     const claiming = { ...lock, isClaim: true };
@@ -207,13 +210,13 @@ export class TableWriter {
   }
 
   /** Up to the first row that fails its checks: what a row before it collides with comes first. */
-  *#checkRows(rows: readonly Row[]): Steps<CheckedRows> {
+  *#checkRows(rows: readonly Row[], areChecked: boolean): Steps<CheckedRows> {
     const claims: Claim[] = [];
     const owners: number[] = [];
     let at = 0;
     try {
       yield* evaluatingEach(rows, (row) => {
-        this.checkRow(row);
+        if (!areChecked) this.checkRow(row);
         this.#claims(row, claims);
         while (owners.length < claims.length) owners.push(at);
         at++;

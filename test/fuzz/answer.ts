@@ -38,12 +38,19 @@ export async function answerTo(client: WireClient, statement: Statement): Promis
   }
 }
 
+const FIRST_OWN_OID = 16_384;
+
+/** The OIDs of types that were made, such as the rows of a table, are each server's own. */
+function shownType(type: readonly number[] = []): string {
+  return type.map((part, i) => (i === 0 && part >= FIRST_OWN_OID ? 'own' : part)).join(':');
+}
+
 /** Plans are each server's own, and rows without an order are compared as a set. */
 function shown(text: string, results: readonly QueryResult[]): string {
   const isOrdered = /order by [^)]*$/.test(text);
   return results
     .map(({ columns, types, rows, copied, tag }) => {
-      const names = columns.map((name, i) => `${name} ${types[i]?.join(':') ?? ''}`);
+      const names = columns.map((name, i) => `${name} ${shownType(types[i])}`);
       const head = names.length === 0 ? [] : [names.join('|')];
       if (text.startsWith('explain')) return [...head, tag].join('\n');
       const lines = rows.map((row) => row.map((value) => value ?? 'NULL').join('|'));

@@ -66,7 +66,13 @@ const TEXT_KEY_MAX = 100;
 
 export function textKey(text: string): string {
   const isLong = text.length > TEXT_KEY_MAX;
-  return encodeKeyText(isLong ? Array.from(text).slice(0, TEXT_KEY_MAX).join('') : text);
+  return encodeKeyText(
+    isLong
+      ? Array.from(text.slice(0, 2 * TEXT_KEY_MAX))
+          .slice(0, TEXT_KEY_MAX)
+          .join('')
+      : text,
+  );
 }
 
 /** Has a `textKey` of a text that begins so. */

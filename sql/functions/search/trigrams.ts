@@ -3,6 +3,8 @@
  * trigram is three bytes in a number: its characters, or of a checksum where these are not all ASCII.
  */
 import { must } from '../../../src/base/assert.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { lowerCase } from '../../types/characters.ts';
 import { wordChecksum } from '../../types/search/tsquery-order.ts';
 import { SearchSteps } from './search-steps.ts';
@@ -10,7 +12,17 @@ import type { EvalContext } from '../eval-context.ts';
 
 const WORDS = /[\p{Alphabetic}\p{Nd}]+/gu;
 
+/** Of what is taken apart as a whole: a word, a pattern, a text in which a similar word is looked for. */
+const LENGTH_MAX = 1 << 20;
+
+function mustBeShort(text: string): void {
+  if (text.length <= LENGTH_MAX) return;
+  const message = `a word or text of more than ${LENGTH_MAX} characters is too long for trigrams`;
+  throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
+}
+
 function trigramsOfPadded(word: string): number[] {
+  mustBeShort(word);
   const points = Array.from(lowerCase(word), (char) => char.codePointAt(0) ?? 0);
   return points.slice(2).map((third, i) => {
     const [first = 0, second = 0] = [points[i], points[i + 1]];
@@ -21,6 +33,7 @@ function trigramsOfPadded(word: string): number[] {
 }
 
 function trigramsByWord(text: string): number[][] {
+  mustBeShort(text);
   return Array.from(text.matchAll(WORDS), ([word]) => trigramsOfPadded(`  ${word} `));
 }
 
@@ -34,6 +47,7 @@ export function trigramsOf(text: string): Set<number> {
 
 /** Those that every text has which matches a pattern of LIKE or ILIKE. */
 export function trigramsOfPattern(pattern: string): number[] {
+  mustBeShort(pattern);
   const parts = pattern.replace(/\\([^])|[%_]/gu, (_, escaped?: string) => escaped ?? '\0');
   return Array.from(parts.matchAll(WORDS)).flatMap(({ 0: word, index }) => {
     const before = parts[index - 1] === '\0' ? '' : '  ';

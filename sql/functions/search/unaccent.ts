@@ -2,6 +2,7 @@
  * Texts without accents, as PostgreSQL 15's extension unaccent makes them. Most characters become what Unicode decomposes them
  * into, without the marks; the others what the Latin-ASCII transliteration of Unicode's CLDR says (Unicode licence).
  */
+import { escaped } from '../../types/escaping.ts';
 
 /** Code points that are decomposed. */
 const DECOMPOSED = `
@@ -45,8 +46,6 @@ function* replacements(): Iterable<readonly [string, string]> {
 let known: ReadonlyMap<string, string> | undefined;
 
 export function withoutAccents(text: string): string {
-  return text.replace(
-    /\P{ASCII}/gu,
-    (char) => (known ??= new Map(replacements())).get(char) ?? char,
-  );
+  const plain = (char: string): string => (known ??= new Map(replacements())).get(char) ?? char;
+  return escaped(text, /\P{ASCII}/gu, plain, Infinity);
 }

@@ -56,7 +56,8 @@ export class HeldInserts {
   *write(): Steps<void> {
     const held = [...this.#held.values()];
     this.forget();
-    for (const { writer, rows } of held) yield* writer.insert(rows, false);
+    // NB: their checks have been asked as the user of then.
+    for (const { writer, rows } of held) yield* writer.insert(rows, false, true);
   }
 
   /** Their statement has failed. */

@@ -14,8 +14,12 @@ const NUMBERS = /[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan
 const POINTS = /^(P(,P)*|\(P(,P)*\))$/;
 const POINTS_OR_OPEN = /^(P(,P)*|\(P(,P)*\)|\[P(,P)*\])$/;
 
+const TEXT_LENGTH_MAX = 1 << 24;
+
 /** The numbers of a text whose outline, with `n` for each of them, is one of `form`. */
 function readNumbers(name: string, text: string, form: RegExp, count?: number): number[] {
+  if (text.length > TEXT_LENGTH_MAX)
+    throw new SqlError('54000', `text is too long for type ${name}`);
   const written = text.match(NUMBERS) ?? [];
   const marks = text.replace(/[^\s()[\]{}<>,]+/g, (word) =>
     word.match(NUMBERS)?.[0] === word ? 'n' : '?',
