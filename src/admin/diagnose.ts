@@ -33,28 +33,61 @@ export function diagnose(asked: readonly Asked[]): readonly string[] {
   ];
 }
 
-function spares(nodes: readonly NodeStatus[]): readonly string[] {
+/** The sets of nodes that vote for some range, each once. Who leads a range knows best. */
+function voterSets(nodes: readonly NodeStatus[]): readonly (readonly number[])[] {
   const [first] = nodes;
   if (first === undefined) return [];
-  const count = first.peers.length + 1;
-  const up = nodes.filter(({ isReady }) => isReady).length;
-  const needed = Math.floor(count / 2) + 1;
-  if (count === 1 || up > needed) return [];
-  const state = `${up} of ${count} nodes serve, and ${needed} are needed`;
-  return [`${state}: start the others before you stop, restart or upgrade one`];
+  const all = [first, ...first.peers].map(({ nodeId }) => nodeId);
+  const ranges = nodes.flatMap((node) => node.ranges);
+  const byRange = new Map<number, readonly number[]>();
+  for (const { rangeId, isLeader, voters = all } of ranges) {
+    if (isLeader || !byRange.has(rangeId))
+      byRange.set(
+        rangeId,
+        voters.toSorted((a, b) => a - b),
+      );
+  }
+  const sets = byRange.size === 0 ? [all] : [...byRange.values()];
+  // A node that is all there is has nothing to spare, and knows it.
+  return all.length === 1 ? [] : [...new Map(sets.map((set) => [set.join(), set])).values()];
+}
+
+function majorityOf(voters: readonly number[]): number {
+  return Math.floor(voters.length / 2) + 1;
+}
+
+/** Of the range that is worst off. */
+function spares(nodes: readonly NodeStatus[]): readonly string[] {
+  const serves = (id: number): boolean => nodes.some((node) => node.nodeId === id && node.isReady);
+  const counted = voterSets(nodes).map((voters) => {
+    return { voters, up: voters.filter(serves).length, needed: majorityOf(voters) };
+  });
+  const [worst] = counted.sort((a, b) => a.up - a.needed - (b.up - b.needed));
+  if (worst === undefined || worst.up > worst.needed) return [];
+  const { voters, up, needed } = worst;
+  const which = counted.length === 1 ? '' : `of those that hold some range (${voters.join(', ')}) `;
+  const state = `${which}${up} of ${voters.length} nodes serve, and ${needed} are needed`;
+  const remedy =
+    up < needed
+      ? 'start the others; if they are lost for good, see "quorate recover"'
+      : 'start the others before you stop, restart or upgrade one';
+  return [`${state}: ${remedy}`];
 }
 
 function hosts(nodes: readonly NodeStatus[]): readonly string[] {
   const [first] = nodes;
-  if (first === undefined || first.peers.length === 0) return [];
-  const all = [first.host, ...first.peers.map(({ host }) => host)];
-  const needed = Math.floor(all.length / 2) + 1;
-  return [...new Set(all)].flatMap((host) => {
-    const here = all.filter((each) => each === host).length;
+  if (first === undefined) return [];
+  const hostOf = new Map([first, ...first.peers].map(({ nodeId, host }) => [nodeId, host]));
+  const sets = voterSets(nodes);
+  return [...new Set(hostOf.values())].flatMap((host) => {
+    const countHere = (ids: readonly number[]): number =>
+      ids.filter((id) => hostOf.get(id) === host).length;
+    const voters = sets.find((set) => set.length - countHere(set) < majorityOf(set));
     // A cluster on the loopback interface is there to be tried.
-    if (all.length - here >= needed || isOwnMachine(host)) return [];
+    if (voters === undefined || isOwnMachine(host)) return [];
+    const which = sets.length === 1 ? 'nodes' : 'nodes that hold some range';
     return [
-      `${here} of ${all.length} nodes are on ${host}: the cluster stops with that host; spread them over three or more`,
+      `${countHere(voters)} of ${voters.length} ${which} are on ${host}: the cluster stops with that host; spread them over three or more`,
     ];
   });
 }

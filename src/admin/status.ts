@@ -5,6 +5,8 @@ export interface RangeStatus {
   /** Hexadecimal. */
   readonly start: string;
   readonly end: string;
+  /** Absent where a node of an older version speaks: then all nodes are. */
+  readonly voters?: readonly number[];
   readonly isLeader: boolean;
   readonly term: number;
   readonly appliedIndex: number;

@@ -85,6 +85,7 @@ function rangeStatus({ state, raft }: RaftGroup, why: string | undefined): Range
     generation: state.descriptor.generation,
     start: formatKey(state.descriptor.start),
     end: formatKey(state.descriptor.end),
+    voters: state.descriptor.replicas,
     isLeader: raft.isLeader,
     term: raft.term,
     appliedIndex: state.appliedIndex,

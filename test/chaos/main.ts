@@ -25,12 +25,13 @@ import type { Round } from './report.ts';
 import { lineOf, summary } from './report.ts';
 import { SmallDisk } from './small-disk.ts';
 
+const SCENARIOS = ['faults', 'members', 'growth'] as const;
 const DISK_BYTES = 1 << 30;
 const CALM_MS = 2500;
 const SETTLE_MS = 4000;
 
 interface Options {
-  readonly scenario: 'faults' | 'members';
+  readonly scenario: (typeof SCENARIOS)[number];
   readonly minutes: number;
   readonly seed: number;
   readonly nodes: number;
@@ -57,7 +58,7 @@ class Chaos {
     const { nodes, dir } = this.#options;
     fs.mkdirSync(dir, { recursive: true });
     const historyFile = path.join(dir, 'history.jsonl');
-    const isOfMembers = this.#options.scenario === 'members';
+    const isOfMembers = this.#options.scenario !== 'faults';
     const cluster = await ProcessCluster.start(
       isOfMembers
         ? { flags: MEMBER_FLAGS }
@@ -77,6 +78,10 @@ class Chaos {
         random: this.#random,
         say,
       };
+      if (this.#options.scenario === 'growth') {
+        await new MemberChanges(stage).compareThroughput();
+        return 0;
+      }
       const problems = isOfMembers
         ? [...(await new MemberChanges(stage).play())]
         : await this.#play(cluster, clients, pgbench);
@@ -264,8 +269,9 @@ function readOptions(): Options {
     const fault = FAULTS.find((each) => each === name.trim());
     return fault ?? usage(`there is no fault "${name}": name some of ${FAULTS.join(', ')}`);
   });
-  const { scenario } = values;
-  if (scenario !== 'faults' && scenario !== 'members') usage('--scenario takes faults or members');
+  const scenario =
+    SCENARIOS.find((each) => each === values.scenario) ??
+    usage(`--scenario takes one of ${SCENARIOS.join(', ')}`);
   return {
     scenario,
     faults,

@@ -2,6 +2,7 @@
  * `npm run chaos -- --scenario members`: under a bank and appends to lists, three nodes grow to five, lose two for good, get
  * two new ones and shrink to three, by the commands that an operator has, with kill -9 in between. After each step every range
  * has to be back at three copies, and at no time may nothing be committed for more than three seconds.
+ * `--scenario growth` measures what two more nodes are worth.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Random } from '../../src/env/env.ts';
@@ -15,7 +16,7 @@ import { seconds } from './report.ts';
 import { measureSingleRows, setUpSingleRows } from './single-rows.ts';
 
 /** Of `quorate start`. Longer than a node that is killed takes to come back. */
-export const MEMBER_FLAGS = ['--dead-after', '10'];
+export const MEMBER_FLAGS = ['--dead-after', '6'];
 
 const COPIES = 3;
 const GAP_MAX_MS = 3000;
@@ -63,7 +64,6 @@ export class MemberChanges {
     const wrong = Object.entries(books).filter(
       ([, found]: [string, unknown[]]) => found.length > 0,
     );
-    await this.#compareThroughput();
     return [
       ...this.#problems,
       ...new Set([...clients.surprises, ...this.#bank.violations]),
@@ -169,7 +169,7 @@ export class MemberChanges {
   }
 
   /** With no other clients at work. */
-  async #compareThroughput(): Promise<void> {
+  async compareThroughput(): Promise<void> {
     const { cluster, say } = this.#stage;
     await setUpSingleRows(cluster);
     const few = await measureSingleRows(cluster);

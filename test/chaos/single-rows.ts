@@ -7,8 +7,8 @@ const ROWS = 3000;
 const RANGES = 15;
 const CLIENTS = 30;
 /** Code gets hot, and replicas and leaders come to rest. */
-const WARM_UP_MS = 15_000;
-const MEASURE_MS = 10_000;
+const WARM_UP_MS = 12_000;
+const MEASURE_MS = 8000;
 const UPDATE = { name: 'update', text: 'UPDATE single SET n = n + 1 WHERE id = $1' };
 
 export async function setUpSingleRows(cluster: ProcessCluster): Promise<void> {

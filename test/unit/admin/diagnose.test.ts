@@ -10,7 +10,15 @@ function node(nodeId: number, changes: Partial<NodeStatus> = {}): NodeStatus {
     i + 1 === nodeId ? [] : { nodeId: i + 1, host, isUp: true, roundTripMs: 1, clockAheadMs: 0 },
   );
   const counters = { logSyncs: 1000, logSyncMs: 500, loopSamples: 1000, loopLateMs: 10 };
-  const status = { nodeId, host: HOSTS[nodeId - 1], peers, isReady: true, warnings: [], counters };
+  const status = {
+    nodeId,
+    host: HOSTS[nodeId - 1],
+    peers,
+    isReady: true,
+    warnings: [],
+    ranges: [],
+    counters,
+  };
   return { ...status, ...changes } as unknown as NodeStatus;
 }
 
@@ -66,4 +74,16 @@ it('names the host that the cluster cannot lose', () => {
     return { address: 'a:1', status: { ...status, host: 'a', peers } };
   });
   expect(diagnose(nodes)).toEqual([expect.stringContaining('3 of 3 nodes are on a')]);
+});
+
+it('counts the nodes that hold a range, not all', () => {
+  const ranges = [
+    [1, 2, 3],
+    [1, 4, 5],
+  ].map((voters, rangeId) => ({ rangeId, voters, isLeader: true }));
+  const peers = [2, 3, 4, 5].map((nodeId) => ({ nodeId, host: `h${nodeId}`, isUp: nodeId < 4 }));
+  const statuses = [node(1, { ranges, peers } as unknown as NodeStatus), node(2), node(3)];
+  expect(diagnose(statuses.map((status) => ({ address: '', status })))).toEqual([
+    expect.stringMatching(/some range \(1, 4, 5\) 1 of 3 nodes serve, .*quorate recover/),
+  ]);
 });
