@@ -3,7 +3,7 @@
  * There is no directory that could fall behind, and answers are hints but for what they say is committed.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
+import type { Key, Span } from '../../src/base/span.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { isNewer } from '../protocol/range-descriptor.ts';
 import type { LogPosition } from '../protocol/requests.ts';
@@ -18,7 +18,10 @@ export interface Sighting {
 }
 
 const METHOD = 'ranges.locate';
+const WITHIN_METHOD = 'ranges.within';
 const ANSWER_MAX_MS = 500;
+/** In the answer of one node. */
+const DESCRIPTORS_MAX = 1000;
 
 export class RangeLocator {
   readonly #transport: Transport;
@@ -28,6 +31,7 @@ export class RangeLocator {
     this.#transport = transport;
     this.#store = store;
     transport.register(METHOD, (keys) => this.#here(keys as Key[]));
+    transport.register(WITHIN_METHOD, (span) => this.#hereWithin(span as Span));
   }
 
   /** For each key the newest that anybody has, if anybody answers. Never rejects. */
@@ -44,6 +48,22 @@ export class RangeLocator {
       });
     }
     return newest;
+  }
+
+  /** The first ranges in the span that each node has, new or old. Never rejects. */
+  async within(span: Span): Promise<readonly RangeDescriptor[]> {
+    const transport = this.#transport;
+    const asked = transport
+      .peersUp()
+      .map((peer) => transport.call(peer, WITHIN_METHOD, span, { timeoutMs: ANSWER_MAX_MS }));
+    const told = (await Promise.allSettled(asked)).flatMap((answer) =>
+      answer.status === 'rejected' ? [] : (answer.value as RangeDescriptor[]),
+    );
+    return [...this.#hereWithin(span), ...told];
+  }
+
+  #hereWithin(span: Span): readonly RangeDescriptor[] {
+    return this.#store.descriptorsIn(span, DESCRIPTORS_MAX);
   }
 
   #here(keys: readonly Key[]): (Sighting | undefined)[] {

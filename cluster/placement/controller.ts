@@ -32,8 +32,9 @@ export interface ControllerPorts {
   readonly strikeOff: (node: NodeId) => Promise<void>;
 }
 
-/** While the nodes tell nothing new it plans so often, for what only time changes. */
+/** While the nodes tell nothing new it plans so often, for what only time changes; less often with many ranges. */
 const PLAN_AGAIN_MS = 6000;
+const PLAN_AGAIN_MS_PER_RANGE = 4;
 const NOTES_MAX = 200;
 
 export class Controller {
@@ -74,7 +75,7 @@ export class Controller {
     const planned = { ranges, nodes: [knowledge.usualCopies, states].join(), atMs: now };
     const last = this.#planned;
     const isSame = last?.ranges === ranges && last.nodes === planned.nodes && ended === 0;
-    if (isSame && now - last.atMs < PLAN_AGAIN_MS) return;
+    if (isSame && now - last.atMs < PLAN_AGAIN_MS + ranges.length * PLAN_AGAIN_MS_PER_RANGE) return;
     this.#planned = planned;
     const steps = nextSteps({
       nodes,

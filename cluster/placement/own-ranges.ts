@@ -82,6 +82,7 @@ export class OwnRanges {
    * are compressed; its facts say so from then on. Undefined: it is not led here.
    */
   async count(group: RaftGroup, bytesMax: number): Promise<number | undefined> {
+    if (this.#knownOf(group) === undefined) this.#watched(group);
     const led = this.#watched(group);
     if (led === undefined) return undefined;
     const { known, leader } = led;

@@ -495,6 +495,7 @@ export class QuorateNode {
         if (this.roster.current.version === 0) return undefined;
         return (await this.#locator.locate([key]))[0];
       },
+      within: async (span) => (this.roster.current.version === 0 ? [] : this.#locator.within(span)),
     });
     const recovery = new Recovery(env, router, clock);
     this.#recovery = recovery;

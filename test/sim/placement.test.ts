@@ -114,3 +114,10 @@ it('replicas follow the nodes that come, die and leave', async () => {
   expect(stuck.map((row) => row[WHY])).toEqual(Array(6).fill('no majority: nodes 4, 5 are down'));
   expect(cluster.fatal).toEqual([]);
 });
+
+it('a node without replicas finds any of many ranges', async () => {
+  const { cluster, query } = await start({});
+  const cuts = Array.from({ length: 140 }, (_, i) => `(${2 * i + 2})`);
+  await query(`ALTER TABLE t SPLIT AT VALUES ${cuts.join()}`);
+  expect(await query('SELECT id FROM t WHERE id = 270', await cluster.join())).toEqual([['270']]);
+});

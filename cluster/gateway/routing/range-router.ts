@@ -15,6 +15,7 @@ import type { NodeId, TxnId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
 import type { Env } from '../../../src/env/env.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -57,6 +58,8 @@ export interface RouterPorts {
   readonly isCutOff: () => boolean;
   /** The newest that any node has of the range at that key. Never rejects. */
   readonly locate: (key: Key) => Promise<Located | undefined>;
+  /** What the nodes have of the ranges in a span, or of the first of them. Never rejects. */
+  readonly within: (span: Span) => Promise<readonly RangeDescriptor[]>;
 }
 
 interface Located {
@@ -235,9 +238,17 @@ export class RangeRouter {
   }
 
   /** In the background: who tries again has the news. */
-  #locate({ start }: RangeDescriptor): void {
+  #locate({ start, end, generation }: RangeDescriptor): void {
     if (this.#locating.has(start)) return;
     this.#locating.add(start);
+    // A guess may stand for thousands of ranges, of which the one next to it knows none.
+    if (generation === 0 && (start !== KEY_MIN || end !== KEY_MAX)) {
+      void this.#ports.within({ start, end }).then((found) => {
+        this.#locating.delete(start);
+        this.learn(found);
+      });
+      return;
+    }
     void this.#ports.locate(start).then((found) => {
       this.#locating.delete(start);
       if (found === undefined) return;
@@ -277,6 +288,7 @@ export class RangeRouter {
 
   #noteSuccess(node: NodeId, descriptor: RangeDescriptor, attempted: Attempted): Attempted {
     if (attempted.kind !== 'reply' || !isAnswer(attempted.reply)) return attempted;
+    if (descriptor.generation === 0 && mayLackKeys(attempted.reply)) this.#locate(descriptor);
     if (attempted.reply.kind === 'moved') {
       this.learn(attempted.reply.descriptors);
       // A replica that has fallen behind, or none at all, knows less than we do: others are to be asked.
@@ -373,6 +385,12 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
     default:
       return { ...request, rangeId, generation };
   }
+}
+
+/** Whether the range that has answered may be another than that of the keys. */
+function mayLackKeys(reply: RangeReply): boolean {
+  if (reply.kind === 'refused') return reply.reason === 'moved';
+  return reply.kind === 'moved' || reply.kind === 'described';
 }
 
 const BEHIND: Attempted = { kind: 'reply', reply: { kind: 'notLeader', leader: undefined } };

@@ -7,6 +7,7 @@ import type { NodeId } from '../../../src/base/ids.ts';
 import type { Lead, RangeView } from './cluster-view.ts';
 import { isStaying } from './cluster-view.ts';
 import type { Plan } from './plan.ts';
+import { isFirst } from './plan.ts';
 import { isThere } from './spread.ts';
 
 /** Two nodes differ by the range's load and this share of the busier one's before it is handed over. */
@@ -15,7 +16,14 @@ const LOAD_MARGIN = 0.2;
 const COUNT_MARGIN = 0.05;
 
 export function planLeaderBalance(plan: Plan): void {
-  const { nodes, ranges, limits } = plan.view;
+  const burdens = plan.view.nodes.flatMap(({ id }) => (plan.isFit(id) ? [plan.burdenOf(id)] : []));
+  if (burdens.some(({ load }) => load >= plan.view.limits.busyRequests)) planByLoad(plan);
+  const counts = burdens.map(({ leaders }) => leaders);
+  if (surplusOf(Math.max(...counts), Math.min(...counts)) > 0) planByCount(plan);
+}
+
+function planByLoad(plan: Plan): void {
+  const { ranges, limits } = plan.view;
   // What a range brings that has just been split off is not known yet.
   const unknown = new Set(ranges.flatMap(({ facts, leader }) => (facts ? [] : [leader])));
   handOver(plan, 'which has less to do', (range, to) => {
@@ -24,13 +32,22 @@ export function planLeaderBalance(plan: Plan): void {
     const left = own - plan.burdenOf(to).load - load;
     return left > own * LOAD_MARGIN ? load * left : 0;
   });
+}
+
+function planByCount(plan: Plan): void {
+  const { nodes, ranges } = plan.view;
   const staying = nodes.filter(isStaying).length;
   if (ranges.every(({ descriptor }) => descriptor.replicas.length >= staying)) return;
   handOver(plan, 'which leads fewer', (range, to) => {
-    const own = plan.burdenOf(range.leader).leaders;
-    const left = own - plan.burdenOf(to).leaders - 1;
-    return plan.loadOf(range) === 0 && left > own * COUNT_MARGIN ? left : 0;
+    if (plan.loadOf(range) > 0 || isFirst(range)) return 0;
+    return surplusOf(plan.burdenOf(range.leader).leaders, plan.burdenOf(to).leaders);
   });
+}
+
+/** Of leaderships, beyond the one that is handed over; 0: too little. */
+function surplusOf(own: number, other: number): number {
+  const left = own - other - 1;
+  return left > own * COUNT_MARGIN ? left : 0;
 }
 
 /** Those that gain most, for as long as one gains anything. */

@@ -19,7 +19,7 @@ export function planMerges(plan: Plan): void {
       left = right;
       continue;
     }
-    const step = plan.isSound(left) && plan.isSound(right) ? stepOf(plan, left, right) : undefined;
+    const step = plan.isWell(left) && plan.isWell(right) ? stepOf(plan, left, right) : undefined;
     if (step !== undefined) plan.add({ ...step, merging: [left, right] });
     plan.reserve(left);
     plan.reserve(right);

@@ -3,6 +3,7 @@
  * bounds: one step for a range, and few moves at a time, so that clients keep their share of disks and network.
  */
 import type { NodeId, RangeId } from '../../../src/base/ids.ts';
+import { KEY_MIN } from '../../../src/base/span.ts';
 import { isSettled } from '../../protocol/range-descriptor.ts';
 import type { ClusterView, NodeView, RangeView, Step } from './cluster-view.ts';
 import { hasRoom, isStaying, rangesOf } from './cluster-view.ts';
@@ -30,6 +31,7 @@ export class Plan {
   readonly view: ClusterView;
   readonly steps: Step[] = [];
   readonly #nodes: ReadonlyMap<NodeId, NodeView>;
+  readonly #fit: ReadonlySet<NodeId>;
   readonly #burdens = new Map<NodeId, Burden>();
   readonly #taken = new Set<RangeId>();
   readonly #counts = { move: 0, lead: 0, merge: 0 };
@@ -37,11 +39,16 @@ export class Plan {
   constructor(view: ClusterView) {
     this.view = view;
     this.#nodes = new Map(view.nodes.map((node) => [node.id, node]));
+    const fit = view.nodes.filter(
+      (node) => isStaying(node) && node.health === 'up' && node.isSteady,
+    );
+    this.#fit = new Set(fit.map(({ id }) => id));
     const stepOf = new Map(view.underWay.map((step) => [step.range.descriptor.rangeId, step]));
     for (const now of view.ranges) {
       // As it was before its step, which may be half done.
       const range = stepOf.get(now.descriptor.rangeId)?.range ?? now;
-      for (const id of range.descriptor.replicas) this.burdenOf(id).weight += this.weightOf(range);
+      const weight = this.weightOf(range);
+      for (const id of range.descriptor.replicas) this.burdenOf(id).weight += weight;
       this.#lead(range, range.leader, 1);
     }
     for (const step of view.underWay) this.#count(step);
@@ -92,15 +99,17 @@ export class Plan {
 
   /** It may be improved: it has its copies, all well, and has been left alone for a while. */
   isSound(range: RangeView): boolean {
-    const { replicas } = range.descriptor;
-    const isRested = range.rest === 'none' && range.facts !== undefined;
-    return isRested && this.isFree(range) && replicas.every((id) => this.isFit(id));
+    return range.rest === 'none' && range.facts !== undefined && this.isWell(range);
+  }
+
+  /** The same, whenever it has changed last. */
+  isWell(range: RangeView): boolean {
+    return this.isFree(range) && range.descriptor.replicas.every((id) => this.#fit.has(id));
   }
 
   /** It may be given more than is needed for a repair. */
   isFit(id: NodeId): boolean {
-    const node = this.#nodes.get(id);
-    return isStaying(node) && node?.health === 'up' && node.isSteady;
+    return this.#fit.has(id);
   }
 
   /** Who could get a replica of the range, now or when it is their turn. */
@@ -161,6 +170,11 @@ export function bestOf<T>(items: readonly T[], scoresOf: (item: T) => number[]):
     }
   }
   return best?.item;
+}
+
+/** Its leader is the controller: another would begin anew. */
+export function isFirst({ descriptor }: RangeView): boolean {
+  return descriptor.start === KEY_MIN;
 }
 
 export function without(voters: readonly NodeId[], id: NodeId | undefined): NodeId[] {

@@ -7,7 +7,7 @@ import type { NodeId } from '../../../src/base/ids.ts';
 import type { Move, NodeView, RangeView } from './cluster-view.ts';
 import { hasRoom } from './cluster-view.ts';
 import type { Plan } from './plan.ts';
-import { bestOf, without } from './plan.ts';
+import { bestOf, isFirst, without } from './plan.ts';
 import { crowding } from './spread.ts';
 
 /** With so many moves of any kind under way none of these is begun. */
@@ -52,7 +52,8 @@ export function planReplicaBalance(plan: Plan): void {
     const heaviest = Math.max(...fit.map(weightOf));
     let move: Move | undefined;
     for (const to of fit.toSorted((a, b) => weightOf(a) - weightOf(b))) {
-      if (heaviest - weightOf(to) > 1 + MARGIN) move ??= reliefBy(plan, to);
+      const least = 1 + Math.max(MARGIN, heaviest * NODE_MARGIN);
+      if (heaviest - weightOf(to) > least) move ??= reliefBy(plan, to);
     }
     if (move === undefined) return;
     plan.add(move);
@@ -68,7 +69,7 @@ function reliefBy(plan: Plan, to: NodeView): Move | undefined {
     const weight = plan.weightOf(range);
     for (const from of replicas) {
       // Who is to lead a range that is in use is decided by its use.
-      if (from === range.leader && range.facts?.heirs !== undefined) continue;
+      if (from === range.leader && (range.facts?.heirs !== undefined || isFirst(range))) continue;
       const left = gapOf(plan, from, to) - weight;
       if (left <= Math.max(weight * MARGIN, plan.burdenOf(from).weight * NODE_MARGIN)) continue;
       const gain = weight * left;

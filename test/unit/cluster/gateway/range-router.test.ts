@@ -40,6 +40,7 @@ function make(
   } as unknown as RangeSender;
   const router = new RangeRouter(env, sender, MEMBERS, {
     isCutOff: () => isCutOff,
+    within: () => Promise.resolve([]),
     locate: () => Promise.resolve(undefined),
   });
   router.learn([descriptor(1, KEY_MIN, 'm', 2), descriptor(2, 'm', KEY_MAX, 2)]);
