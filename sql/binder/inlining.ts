@@ -141,7 +141,7 @@ function boundBody(
 const expressions = new WeakMap<RoutineDescriptor, Expr | undefined>();
 
 /** Undefined: its body is more than one. */
-export function expressionOf(routine: RoutineDescriptor): Expr | undefined {
+function expressionOf(routine: RoutineDescriptor): Expr | undefined {
   if (!expressions.has(routine)) {
     const only = routine.language === 'sql' ? onlyStatement(routine) : onlyReturned(routine);
     expressions.set(routine, only && onlyExpression(only.parsed.statement));

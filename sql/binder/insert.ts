@@ -38,6 +38,8 @@ import { generatedDetail } from '../catalog/generated.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
 import type { Placed } from './coerce.ts';
 import { expandedFields } from './rows.ts';
+import { typesOfIndex } from '../catalog/held-types.ts';
+import { withTypeSchemas } from './type-schemas.ts';
 
 /** `around`: where it stands in a WITH. */
 export function bindInsert(
@@ -377,11 +379,14 @@ function arbitersOf(
     throw ctx.error(SQLSTATE.UNDEFINED_OBJECT, message, target.position);
   }
   // All collations agree on what is equal.
-  const elements = target.columns.map(withCollateOutside);
+  const asKept = (expr: Expr): Expr => withTypeSchemas(expr, table.indexes.flatMap(typesOfIndex));
+  const elements = target.columns
+    .map(withCollateOutside)
+    .map((element) => ({ ...element, expr: element.expr && asKept(element.expr) }));
   const named = elements.map(nameOfElement);
   reads(({ name }) => named.includes(name));
   const wanted = new Set(elements.map((element) => conflictKey(ctx, table, element)));
-  const given = new Set(target.where === undefined ? [] : conditionsOf(target.where));
+  const given = new Set(target.where === undefined ? [] : conditionsOf(asKept(target.where)));
   return () => {
     const isWanted = ({ columns, where }: IndexDescriptor): boolean => {
       const needed = where === undefined ? [] : conditionsOf(parseExpression(where));

@@ -8,9 +8,8 @@ import type { Expr } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { Row } from '../types/datum.ts';
 import { displayName } from '../types/sql-type.ts';
-import { FOLD_CONTEXT } from './fold-context.ts';
 import type { BoundOverRow } from './row-expressions.ts';
-import { bindOverRow, compileRow, frameOf } from './row-expressions.ts';
+import { bindOverRow, storedValue } from './row-expressions.ts';
 
 /** As a value of the column's type. */
 export function bindGenerated(
@@ -42,14 +41,16 @@ export function generatorOf(table: TableDescriptor): ((row: Row) => Row) | undef
     const { generatedSql: sql } = column;
     if (sql === undefined) return [];
     return [
-      { ordinal, value: compileRow(bindGenerated(table, column, parseExpression(sql), sql)) },
+      {
+        ordinal,
+        value: storedValue(table, bindGenerated(table, column, parseExpression(sql), sql)),
+      },
     ];
   });
   if (generated.length === 0) return undefined;
-  const frame = frameOf(FOLD_CONTEXT);
   return (row) => {
     const completed = row.slice();
-    for (const { ordinal, value } of generated) completed[ordinal] = value(row, frame);
+    for (const { ordinal, value } of generated) completed[ordinal] = value(row);
     return completed;
   };
 }

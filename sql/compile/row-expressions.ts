@@ -31,6 +31,7 @@ import { typesHeldBy } from '../catalog/held-types.ts';
 import type { FindConfiguration } from '../catalog/search-objects.ts';
 import { findHeld } from '../catalog/search-objects.ts';
 import { routinesOf } from '../catalog/called-routines.ts';
+import { storedContext } from './stored-context.ts';
 
 function noQuery(): never {
   throw notSupported('a query is not supported here');
@@ -167,14 +168,18 @@ export function compileRow({ scalar, target }: Omit<BoundOverRow, 'ctx'>): Compi
 
 /** Of an index: the value of an expression. */
 export function valueOfRow(table: TableDescriptor, sql: string): (row: Row) => Datum {
-  const compiled = compileRow(bindValue(table, parseExpression(sql), sql, 'index expressions'));
-  const frame = frameOf(FOLD_CONTEXT);
+  return storedValue(table, bindValue(table, parseExpression(sql), sql, 'index expressions'));
+}
+
+/** What a table stores of its row. */
+export function storedValue(table: TableDescriptor, bound: BoundOverRow): (row: Row) => Datum {
+  const compiled = compileRow(bound);
+  const frame = frameOf(storedContext(table, bound.scalar));
   return (row) => compiled(row, frame);
 }
 
 /** Of an index: whether it has the row. */
 export function conditionOfRow(table: TableDescriptor, sql: string): (row: Row) => boolean {
-  const compiled = compileRow(bindRow(table, parseExpression(sql), sql, 'index predicates'));
-  const frame = frameOf(FOLD_CONTEXT);
-  return (row) => compiled(row, frame) === true;
+  const value = storedValue(table, bindRow(table, parseExpression(sql), sql, 'index predicates'));
+  return (row) => value(row) === true;
 }

@@ -60,7 +60,7 @@ export interface ExecPorts extends MemoryPorts {
   /** Lets the event loop turn; a promise when it should. */
   pause(): MaybePromise<void>;
   /** Undefined: only the number of rows says when to give way. */
-  readonly slice?: TimeSlice | undefined;
+  readonly slice?: Pick<TimeSlice, 'spentMs'> | undefined;
 }
 
 const PAUSE_ROWS = 5000;

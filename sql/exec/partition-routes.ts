@@ -17,6 +17,7 @@ import { encodeText } from '../types/text-format.ts';
 import { rowDetail } from './constraint-details.ts';
 import type { TableCodec } from './table-codec.ts';
 import { IndexCodec, codecOf } from './table-codec.ts';
+import { alsoHolding, typesOfIndex } from '../catalog/held-types.ts';
 
 const keyCodecs = new WeakMap<TableDescriptor, IndexCodec>();
 
@@ -77,7 +78,8 @@ export function noRowKey({ id }: TableDescriptor): Key {
 /** Whether a row of the table is one for a place in its parent. */
 export function testOfPlace(table: TableDescriptor, place: Place): (row: Row) => boolean {
   const { key, bound, beside = [] } = place;
-  const codec = new IndexCodec(table, indexOfKey(key));
+  const index = indexOfKey(key);
+  const codec = new IndexCodec(alsoHolding(table, typesOfIndex(index)), index);
   const map = new PartitionMap(table, key, [bound, ...beside]);
   return (row) => map.find(codec.values(row)) === 0;
 }

@@ -55,12 +55,14 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { TableCheck } from './change-writing.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
-import { withTypeRenamed, withTypeSchemas } from './renamed-types.ts';
+import { withTypeSchemas } from '../binder/type-schemas.ts';
+import { withTypeRenamed } from './renamed-types.ts';
 import { typesHeldBy } from '../catalog/held-types.ts';
 import { valueAsNow } from '../types/made-types.ts';
 import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
+import { mustRunStored } from './stored-rules.ts';
 
 export class ConstantPlanner {
   readonly #checks = new WeakMap<TableDescriptor, readonly TableCheck[]>();
@@ -131,7 +133,7 @@ export class ConstantPlanner {
         return printExpression(withTypeSchemas(expr, typesHeldBy(table)));
       },
       generatedSql: (expr, table, column) => {
-        if (!isAlwaysSame(bindGenerated(table, column, expr, text).scalar)) {
+        if (!isAlwaysSame(bindGenerated(table, column, expr, text).scalar, table)) {
           throw new SqlError(
             SQLSTATE.INVALID_OBJECT_DEFINITION,
             'generation expression is not immutable',
@@ -141,12 +143,12 @@ export class ConstantPlanner {
       },
       indexExpression: (expr, table) => {
         const { scalar } = bindValue(table, expr, text, 'index expressions');
-        mustBeImmutable(isAlwaysSame(scalar), 'expression');
+        mustBeImmutable(isAlwaysSame(scalar, table), 'expression');
         return { sql: textInIndex(withTypeSchemas(expr, typesHeldBy(table))), type: scalar.type };
       },
       indexCondition: (expr, table) => {
         mustBeImmutable(
-          isAlwaysSame(bindRow(table, expr, text, 'index predicates').scalar),
+          isAlwaysSame(bindRow(table, expr, text, 'index predicates').scalar, table),
           'predicate',
         );
         return textInIndex(withTypeSchemas(expr, typesHeldBy(table)));
@@ -199,14 +201,10 @@ export class ConstantPlanner {
 }
 
 /** Of what is computed without a session. */
-function isAlwaysSame(scalar: Scalar): boolean {
+function isAlwaysSame(scalar: Scalar, table: TableDescriptor): boolean {
   if (!isImmutable(scalar)) return false;
-  const [routine] = routinesCalledBy(scalar);
-  if (routine === undefined) return true;
-  throw notSupported(
-    `function ${routine.name} is not supported in an index or a generated column`,
-    'Its body has to be one expression without a query: SELECT ... in SQL, or RETURN ... in PL/pgSQL.',
-  );
+  mustRunStored(routinesCalledBy(scalar), table);
+  return true;
 }
 
 function policyCondition(

@@ -10,7 +10,8 @@ import { printExpression } from '../parser/print.ts';
 import type { Domain, DomainCheck, TypeMap } from '../types/made-types.ts';
 import { withTypeNow } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { withTypeRenamed, withTypeSchemas } from './renamed-types.ts';
+import { withTypeSchemas } from '../binder/type-schemas.ts';
+import { withTypeRenamed } from './renamed-types.ts';
 
 /** `types`: those that it names. As in PostgreSQL, errors do not say where. */
 export function domainCheckSql(expr: Expr, base: SqlType, types: readonly SqlType[] = []): string {

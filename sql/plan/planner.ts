@@ -68,11 +68,20 @@ import { materializedOf, mustBePopulated } from '../catalog/table-kinds.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isTableOfView } from '../catalog/triggered-views.ts';
 import { checksNewRows } from '../exec/referential-work.ts';
+import { runStoredRoutinesIn } from '../compile/stored-context.ts';
+import { StoredCalls } from './stored-calls.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
+  constructor() {
+    super();
+    runStoredRoutinesIn(
+      (table) => new StoredCalls(table, (request) => this.plan(request)).evalContext,
+    );
+  }
+
   *plan(request: PlanRequest): Work<Plan> {
     const { statement } = request;
     const parameters = new ParameterTypes(request.parameterTypes);

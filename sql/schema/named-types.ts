@@ -15,7 +15,8 @@ import { contextIn } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import { routinesNamed } from './routines/overloads.ts';
-import { expressionOf } from '../binder/inlining.ts';
+import { isTypeName } from '../binder/type-schemas.ts';
+import { isCall, nodesOf } from '../routines/body-nodes.ts';
 
 type Column = Pick<RecordField, 'name' | 'type'>;
 
@@ -52,7 +53,12 @@ export function* typesNamedThrough(
   const within: SqlType[] = [];
   // NB: it goes on to those that are added, each once.
   for (const routine of routines.values()) {
-    for (const { schema, name } of callsIn(bodyOf(routine))) {
+    const nodes = namedBy(routine);
+    for (const name of nodes.filter(isTypeName)) {
+      const type = (yield* editor.typesFor(name))(name.schema, name.name);
+      if (type !== undefined && ![...own, ...within].includes(type)) within.push(type);
+    }
+    for (const { schema, name } of nodes.filter(isCall)) {
       for (const called of yield* routinesNamed(editor, schema, name)) {
         if (routines.has(called.id)) continue;
         routines.set(called.id, called);
@@ -63,12 +69,12 @@ export function* typesNamedThrough(
   return [...own, ...within];
 }
 
-/** Undefined also where it is wrong: that is for who calls it to say. */
-function bodyOf(routine: RoutineDescriptor): Expr | undefined {
+/** Nothing where its body is wrong: that is for who calls it to say. */
+function namedBy(routine: RoutineDescriptor): readonly object[] {
   try {
-    return expressionOf(routine);
+    return nodesOf(routine);
   } catch (error) {
-    if (error instanceof SqlError) return undefined;
+    if (error instanceof SqlError) return [];
     throw error;
   }
 }

@@ -1,0 +1,49 @@
+/** Names of types and functions within an expression, written as the catalog keeps them. */
+import { routinesAmong } from '../catalog/called-routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { inputTypes } from '../catalog/routines.ts';
+import { isBuiltInType, typesOf } from '../catalog/type-names.ts';
+import type { Expr, FunctionCall, TypeName } from '../parser/ast.ts';
+import { isMadeRange, madeName } from '../types/made-types.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { isSystemFunctionName } from './routine-calls.ts';
+
+/** The expression as the catalog keeps it: types and functions of the catalog, which are within `types`, have their schemas. */
+export function withTypeSchemas(expr: Expr, types: readonly SqlType[]): Expr {
+  const find = typesOf(types);
+  const routines = routinesAmong(types);
+  const change = (node: unknown): unknown => {
+    if (Array.isArray(node)) return node.map(change);
+    if (typeof node !== 'object' || node === null) return node;
+    if (!isTypeName(node)) {
+      const parts = Object.entries(node).map(([key, part]): [string, unknown] => [
+        key,
+        change(part),
+      ]);
+      const range = types.find((type) => makesRange(node, type));
+      const made = range ? madeName(range) : routines.find((routine) => calls(node, routine));
+      return { ...Object.fromEntries(parts), ...(made && { schema: made.schema }) };
+    }
+    const found = isBuiltInType(node) ? undefined : find(node.schema, node.name);
+    return { ...node, schema: (found && madeName(found)?.schema) ?? node.schema };
+  };
+  return change(expr) as Expr;
+}
+
+/** Of a name that the system has too, by the number of its arguments. */
+function calls(node: object, routine: RoutineDescriptor): boolean {
+  const { kind, schema, name, args } = node as Partial<FunctionCall>;
+  if (kind !== 'function call' || schema !== undefined || name !== routine.name) return false;
+  return !isSystemFunctionName(name) || args?.length === inputTypes(routine).length;
+}
+
+/** Whether it is a call of the function that has the name of a range type. */
+export function makesRange(node: object, type: SqlType): node is FunctionCall {
+  const { kind, schema, name } = node as Partial<FunctionCall>;
+  const made = kind === 'function call' && isMadeRange(type) ? madeName(type) : undefined;
+  return made !== undefined && made.name === name && made.schema === (schema ?? made.schema);
+}
+
+export function isTypeName(node: object): node is TypeName {
+  return 'arrayDimensions' in node;
+}

@@ -1,0 +1,232 @@
+/**
+ * Runs the functions that a table's indexes, generated columns and partition key call: at once, without a session, and alike
+ * on all nodes. They may have variables, loops, handlers, and queries that read no table; names mean what the descriptor
+ * holds. Nobody else has a turn meanwhile, so their work is bounded, by a count that does not depend on the machine.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { Work } from '../../src/base/work.ts';
+import { atOnce } from '../../src/base/work.ts';
+import { BindContext } from '../binder/bind-context.ts';
+import { ParameterTypes } from '../binder/parameters.ts';
+import { bindQuery } from '../binder/query.ts';
+import type { Variables } from '../binder/variables.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { typesHeldBy } from '../catalog/held-types.ts';
+import type { RoutineCall } from '../catalog/routines.ts';
+import { findHeld } from '../catalog/search-objects.ts';
+import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { checkerOf, contextOf } from '../compile/row-expressions.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { evaluatingWhile } from '../exec/evaluation-wait.ts';
+import { MemoryBudget, datumBytes } from '../exec/memory-budget.ts';
+import type { Batch, Operator } from '../exec/operator.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import { parseStatements } from '../parser/parse.ts';
+import type { Held, HeldBytes, NestedRows, NestedStatement } from '../routines/host.ts';
+import type { RoutineHost, StatementText, Subtransaction } from '../routines/host.ts';
+import type { LanguageOptions } from '../routines/language-options.ts';
+import { activationOf } from '../routines/programs.ts';
+import { listArray } from '../types/array.ts';
+import type { Datum, Row } from '../types/datum.ts';
+import { DEFAULT_FORMAT } from '../types/format-context.ts';
+import type { Execution, Plan, PlanRequest } from './statement-planner.ts';
+
+/** Of one call from the table's expression. An instruction counts 1. */
+const WORK_MAX = 200_000;
+const QUERY_WORK = 50;
+/** Of each look at the clock by an operator, which takes one after some dozen rows. */
+const ROWS_WORK = 20;
+const DEPTH_MAX = 50;
+const MEMORY = { workMemBytes: 64 << 20 };
+/** Classes of errors that may come of being run here. Were one caught, the result would not be that of a session. */
+const NOT_CAUGHT = /^(0A|42|53|54|XX)/;
+
+const OPTIONS: LanguageOptions = {
+  conflict: 'error',
+  printsStrictParameters: false,
+  checksAsserts: true,
+  extraChecks: new Map(),
+};
+const NOTHING_TO_UNDO: Subtransaction = { release: () => undefined, rollback: () => undefined };
+
+function refuse(): never {
+  throw notSupported(
+    'a function in an index or a generated column cannot use tables or its session',
+    'It may compute with its arguments, also by queries; not with clocks, settings or names of objects.',
+  );
+}
+
+/** The default formats; whatever else is asked for is refused. */
+function contextWith(callRoutine: EvalContext['callRoutine']): EvalContext {
+  const context = { ...DEFAULT_FORMAT, callRoutine };
+  for (const name of Object.keys(FOLD_CONTEXT)) {
+    if (!(name in context)) Object.defineProperty(context, name, { get: refuse });
+  }
+  return context as EvalContext;
+}
+
+function done<T>(steps: Steps<T>): T {
+  const step = steps.next();
+  return step.done === true ? step.value : refuse();
+}
+
+export class StoredCalls implements RoutineHost {
+  readonly evalContext = contextWith((call, args) => this.#call(call, args));
+  readonly options = OPTIONS;
+  readonly epoch = 0;
+  readonly #catalog: CatalogNames;
+  readonly #plan: (request: PlanRequest) => Work<Plan>;
+  readonly #signal = new AbortController().signal;
+  #depth = 0;
+  #work = 0;
+
+  constructor(table: TableDescriptor, plan: (request: PlanRequest) => Work<Plan>) {
+    const { catalog } = contextOf('', typesHeldBy(table), [], findHeld(table));
+    this.#catalog = { ...catalog, relation: refuse };
+    this.#plan = plan;
+  }
+
+  #call(call: RoutineCall, args: readonly Datum[]): Datum {
+    if (this.#depth === 0) this.#work = 0;
+    if (this.#depth >= DEPTH_MAX) {
+      throw new SqlError(SQLSTATE.STATEMENT_TOO_COMPLEX, 'stack depth limit exceeded', {
+        hint: `Functions in an index or a generated column may call each other ${DEPTH_MAX} deep.`,
+      });
+    }
+    const activation = activationOf(this, call, args);
+    this.#depth++;
+    try {
+      done(activation.run());
+    } finally {
+      this.#depth--;
+    }
+    return call.routine.returnsSet ? listArray(activation.rows) : activation.result;
+  }
+
+  #count(work: number): void {
+    this.#work += work;
+    if (this.#work <= WORK_MAX) return;
+    const message = 'a function in an index or a generated column takes too many steps for one row';
+    throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
+  }
+
+  readonly #pace = {
+    isDue: (): boolean => {
+      this.#count(1);
+      return false;
+    },
+    giveWay: refuse,
+    spentMs: (): number => {
+      this.#count(ROWS_WORK);
+      return 0;
+    },
+  };
+
+  repeat(step: () => boolean): Steps<void> {
+    return evaluatingWhile(step, this.#pace);
+  }
+
+  once<T>(steps: () => Steps<T>): T {
+    return done(steps());
+  }
+
+  bind<T>(text: string, variables: Variables, use: (ctx: BindContext) => T): Steps<Held<T>> {
+    const parameters = new ParameterTypes(variables.types);
+    const names = { catalog: this.#catalog, parameters, variables, evalContext: FOLD_CONTEXT };
+    const ctx = new BindContext({ ...names, text, bindQuery, checkerOf, isInlining: false });
+    return wait({ value: use(ctx), basis: this });
+  }
+
+  plan({ text, parsed }: StatementText, variables: Variables): Steps<Held<Plan>> {
+    const { statement } = parsed;
+    if (statement.kind !== 'query') return refuse();
+    const names = { catalog: this.#catalog, parameterTypes: variables.types, variables };
+    const plan = atOnce(this.#plan({ ...names, text, statement, evalContext: FOLD_CONTEXT }));
+    return wait({ value: plan, basis: this });
+  }
+
+  holds({ basis }: Held<unknown>): boolean {
+    return basis === this;
+  }
+
+  *execute(statement: NestedStatement): Steps<NestedRows> {
+    this.#count(QUERY_WORK);
+    if (statement.parsed.statement.kind !== 'query') refuse();
+    const plan = yield* statement.plan(false);
+    const { rows } = (yield* plan.open(this.#execution(statement.parameters))) ?? refuse();
+    return new QueryRows(plan.columns, rows);
+  }
+
+  #execution(parameters: readonly Datum[]): Execution {
+    return {
+      signal: this.#signal,
+      workMemBytes: MEMORY.workMemBytes,
+      pause: () => undefined,
+      slice: this.#pace,
+      parameters,
+      evalContext: this.evalContext,
+      kv: { latestGet: refuse, latestScan: refuse, uniqueInt: refuse },
+      txn: undefined,
+      openSystemRows: refuse,
+      lock: { strength: 'update', wait: 'nowait', timeoutMs: 0 },
+      isInBlock: false,
+      isOneOfMany: false,
+      get related(): never {
+        return refuse();
+      },
+    };
+  }
+
+  subtransaction(): Subtransaction {
+    return NOTHING_TO_UNDO;
+  }
+
+  catchable(error: unknown): SqlError | undefined {
+    return error instanceof SqlError && !NOT_CAUGHT.test(error.sqlState) ? error : undefined;
+  }
+
+  notice(): void {
+    // There is nobody to be told.
+  }
+
+  heldBytes(): HeldBytes {
+    return new MemoryBudget('function', MEMORY);
+  }
+
+  readonly waitFor = done;
+  readonly parse = parseStatements;
+  readonly bytesOf = datumBytes;
+  readonly perform = refuse;
+  readonly endTransaction = refuse;
+  readonly cursorName = refuse;
+  readonly closeCursor = refuse;
+  readonly callStack = refuse;
+}
+
+class QueryRows implements NestedRows {
+  readonly columns: NestedRows['columns'];
+  readonly changed = undefined;
+  readonly #rows: Operator;
+  #batch: Batch | undefined = [];
+  #at = 0;
+
+  constructor(columns: NestedRows['columns'], rows: Operator) {
+    this.columns = columns;
+    this.#rows = rows;
+  }
+
+  *next(): Steps<Row | undefined> {
+    while (this.#batch !== undefined && this.#at >= this.#batch.length) {
+      this.#batch = yield* this.#rows.next();
+      this.#at = 0;
+    }
+    return this.#batch?.[this.#at++];
+  }
+
+  close(): void {
+    this.#rows.close();
+  }
+}

@@ -1,0 +1,60 @@
+/** Which functions an index, a generated column or a partition key may call, as far as their texts say it. */
+import { isSystemFunctionName } from '../binder/routine-calls.ts';
+import { routinesOf } from '../catalog/called-routines.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { typesHeldBy } from '../catalog/held-types.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { notSupported } from '../errors/sql-error.ts';
+import type { TableRef, WithClause } from '../parser/ast.ts';
+import { isCall, nodesOf } from '../routines/body-nodes.ts';
+import { typeByName } from '../types/sql-type.ts';
+
+/** Kinds of statements, and of types of variables. */
+const NEED_TABLES: ReadonlySet<unknown> = new Set([
+  'insert',
+  'update',
+  'delete',
+  'merge',
+  'column',
+  'row of',
+]);
+
+/** 0A000 for one of the routines, or of those that they call, that cannot do without a session. */
+export function mustRunStored(called: readonly RoutineDescriptor[], table: TableDescriptor): void {
+  const held = routinesOf(typesHeldBy(table));
+  const all = new Map(called.map((routine) => [routine.id, routine]));
+  // NB: it goes on to those that are added, each once.
+  for (const routine of all.values()) {
+    const refuse = (hint: string): never => {
+      const what = `function ${routine.name} is not supported in an index or a generated column`;
+      throw notSupported(what, hint);
+    };
+    const { word, settings, standardPath } = routine;
+    if (word !== 'function') refuse('It is no plain function.');
+    if (settings.some(([name]) => name !== 'search_path')) refuse('It changes settings.');
+    const nodes = nodesOf(routine);
+    if (namesTable(nodes)) refuse('It names a table.');
+    const hasOwnPath = settings.length > 0 || standardPath !== undefined;
+    for (const { schema, name } of nodes.filter(isCall)) {
+      if (schema === 'pg_catalog') continue;
+      const meant = held(schema, name);
+      const isOfSystem = isSystemFunctionName(name) || typeByName(name) !== undefined;
+      if (meant.length === 0 && !isOfSystem) refuse(`It calls ${name}, which is not known there.`);
+      if (meant.length > 0 && hasOwnPath && schema === undefined) {
+        refuse(`It has a search path of its own: write the schema of ${name}.`);
+      }
+      for (const each of meant) all.set(each.id, each);
+    }
+  }
+}
+
+function namesTable(nodes: readonly object[]): boolean {
+  const clauses = nodes.filter((node): node is WithClause => 'ctes' in node);
+  const queries = new Set(clauses.flatMap(({ ctes }) => ctes.map(({ name }) => name)));
+  return nodes.some((node) => {
+    if (!('kind' in node)) return false;
+    if (node.kind !== 'table ref') return NEED_TABLES.has(node.kind);
+    const { schema, name } = (node as TableRef).name;
+    return schema !== undefined || !queries.has(name);
+  });
+}

@@ -1,0 +1,25 @@
+/** What the body of a routine names, without binding it. */
+import { statementsOf } from '../binder/inlining.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { FunctionCall } from '../parser/ast.ts';
+import { bodyOf } from './compile-plpgsql.ts';
+
+/** All objects of its syntax trees, each once. Throws for what is wrong with its text. */
+export function nodesOf(routine: RoutineDescriptor): readonly object[] {
+  const hasText = routine.word === 'function' || routine.word === 'procedure';
+  if (!hasText) return [];
+  const nodes = new Set<object>([
+    routine.language === 'sql' ? statementsOf(routine) : bodyOf(routine),
+  ]);
+  // NB: it goes on to those that are added.
+  for (const node of nodes) {
+    for (const part of Object.values(node) as unknown[]) {
+      if (typeof part === 'object' && part !== null) nodes.add(part);
+    }
+  }
+  return [...nodes];
+}
+
+export function isCall(node: object): node is FunctionCall {
+  return 'kind' in node && node.kind === 'function call';
+}
