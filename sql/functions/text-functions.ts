@@ -146,7 +146,7 @@ function replace(value: string, what: string, by: string): string {
 export function quoteIdent(name: string): string {
   return /^[a-z_][a-z0-9_$]*$/.test(name) && !RESERVED.has(name)
     ? name
-    : `"${escaped(name, /"/g, doubled)}"`;
+    : `"${escaped(name, /"+/g, doubled)}"`;
 }
 
 /** The reserved words that an identifier must not be without quotes. */
@@ -167,7 +167,7 @@ const RESERVED: ReadonlySet<string> = new Set(
 );
 
 export function quoteLiteral(value: string): string {
-  const quoted = `'${escaped(value, /['\\]/g, doubled)}'`;
+  const quoted = `'${escaped(value, /'+|\\+/g, doubled)}'`;
   return value.includes('\\') ? ` E${quoted}`.trimStart() : quoted;
 }
 

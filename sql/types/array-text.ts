@@ -50,7 +50,7 @@ function quoted(element: Datum, write: WriteElement, delimiter: string): string 
   const text = write(element);
   return PLAIN.test(text) && !text.includes(delimiter)
     ? text
-    : `"${escaped(text, /["\\]/g, behindBackslash)}"`;
+    : `"${escaped(text, /"+|\\+/g, behindBackslash)}"`;
 }
 
 export function encodeVector(array: ArrayValue, write: WriteElement): string {

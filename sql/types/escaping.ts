@@ -8,11 +8,11 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 const PIECE_LENGTH = 1 << 16;
 const ADDED_MAX = 1 << 24;
 
-/** `special`: global, and matches one character. `addedMax`: by how many characters it may grow (54000). */
+/** `special`: global, and matches a character, or a run of the same one. `addedMax`: by how many characters it may grow (54000). */
 export function escaped(
   text: string,
   special: RegExp,
-  escape: (character: string) => string,
+  escape: (run: string) => string,
   addedMax = ADDED_MAX,
 ): string {
   if (text.length <= PIECE_LENGTH) return text.replace(special, escape);
@@ -30,10 +30,10 @@ export function escaped(
   return done;
 }
 
-export function doubled(character: string): string {
-  return character + character;
+export function doubled(run: string): string {
+  return run + run;
 }
 
-export function behindBackslash(character: string): string {
-  return `\\${character}`;
+export function behindBackslash(run: string): string {
+  return `\\${run.charAt(0)}`.repeat(run.length);
 }

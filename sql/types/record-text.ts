@@ -9,7 +9,7 @@ export function encodeRecord(fields: readonly (string | null)[]): string {
   const shown = fields.map((text) => {
     if (text === null) return '';
     return text === '' || /["\\(), \t-\r]/.test(text)
-      ? `"${escaped(text, /["\\]/g, doubled)}"`
+      ? `"${escaped(text, /"+|\\+/g, doubled)}"`
       : text;
   });
   return `(${shown.join()})`;

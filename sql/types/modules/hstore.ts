@@ -116,7 +116,7 @@ class Reader {
 const BLANKS = ' \t\n\r\f';
 
 function quoted(text: string | null): string {
-  return text === null ? 'NULL' : `"${escaped(text, /["\\]/g, behindBackslash)}"`;
+  return text === null ? 'NULL' : `"${escaped(text, /"+|\\+/g, behindBackslash)}"`;
 }
 
 function receive(input: BinaryInput): string {

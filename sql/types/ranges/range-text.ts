@@ -10,7 +10,7 @@ export function encodeRange(type: SqlType, datum: Datum, write: (bound: Datum) =
   const shown = ({ value }: Bound): string => {
     if (value === null) return '';
     const text = write(value);
-    return /^$|["\\()[\], \t-\r]/.test(text) ? `"${escaped(text, /["\\]/g, doubled)}"` : text;
+    return /^$|["\\()[\], \t-\r]/.test(text) ? `"${escaped(text, /"+|\\+/g, doubled)}"` : text;
   };
   const texts = spansOf(type, datum).map(({ lower, upper }) => {
     const [open, close] = [lower.isInclusive ? '[' : '(', upper.isInclusive ? ']' : ')'];
