@@ -75,8 +75,8 @@ export class ClusterKvClient implements KvClient {
     this.#services.schemaNews.listen(listener);
   }
 
-  askPeers(question: unknown): Promise<readonly unknown[]> {
-    return this.#services.questions.ask(question);
+  askPeers(question: unknown, only?: NodeId): Promise<readonly unknown[]> {
+    return this.#services.questions.ask(question, only);
   }
 
   onQuestion(answerer: (question: unknown) => unknown): void {

@@ -24,8 +24,9 @@ export class PeerQuestions {
   }
 
   /** The answers of those that give one in time. Never rejects. */
-  async ask(question: unknown): Promise<readonly unknown[]> {
-    const asked = this.#peers().map((peer) =>
+  async ask(question: unknown, only?: NodeId): Promise<readonly unknown[]> {
+    const peers = this.#peers().filter((peer) => peer === (only ?? peer));
+    const asked = peers.map((peer) =>
       this.#transport.call(peer, METHOD, question, { timeoutMs: ANSWER_MAX_MS }),
     );
     const answers = await Promise.allSettled(asked);

@@ -104,9 +104,8 @@ export class SequenceReserves {
     if (keeper === undefined) return stored;
     const question: ReserveQuestion = { kind: 'reserve', takeId, closes };
     const isHere = keeper === this.#kv.nodeId;
-    const answers = isHere ? [this.answer(question)] : await this.#kv.askPeers(question);
-    const said = answers.find((answer) => answer instanceof Uint8Array);
-    return said !== undefined ? decodeState(said) : { last, isCalled, takeId };
+    const [said] = isHere ? [this.answer(question)] : await this.#kv.askPeers(question, keeper);
+    return said instanceof Uint8Array ? decodeState(said) : { last, isCalled, takeId };
   }
 
   /** Undefined: it is not known here. */

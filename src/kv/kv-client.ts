@@ -358,8 +358,8 @@ export interface KvClient {
    */
   onSchemaChange(listener: SchemaListener): void;
 
-  /** What the other nodes answer to a question, as far as they do so soon. Both are plain values. */
-  askPeers(question: unknown): Promise<readonly unknown[]>;
+  /** What the other nodes, or one of them, answer to a question, as far as they do so soon. Both are plain values. */
+  askPeers(question: unknown, only?: NodeId): Promise<readonly unknown[]>;
   /** Who answers other nodes. */
   onQuestion(answerer: (question: unknown) => unknown): void;
 
