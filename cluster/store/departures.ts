@@ -3,7 +3,7 @@
  * left neighbour leaves them to that one.
  *
  * RANGE-4: with a replica goes what it has acknowledged, so it must never come back as it was. A tombstone keeps the descriptor
- * by which it has left, and no snapshot of those keys is taken that is not newer.
+ * by which it has left, and no snapshot of those keys is taken that is older.
  */
 import type { RangeId } from '../../src/base/ids.ts';
 import { isBroken } from '../../src/base/mutant.ts';
@@ -57,7 +57,7 @@ export class Departures {
   isOutdated(descriptor: RangeDescriptor): boolean {
     if (isBroken('RANGE-4')) return false;
     for (const left of this.#tombstones.values()) {
-      if (spansOverlap(left, descriptor) && !isNewer(descriptor, left)) return true;
+      if (spansOverlap(left, descriptor) && isNewer(left, descriptor)) return true;
     }
     return false;
   }

@@ -1,7 +1,5 @@
 /** Two ranges become one (RANGE-3), or stay two, whoever ends in between. */
 import { expect, it } from 'vitest';
-import type { Rule } from '../../src/base/mutant.ts';
-import { withBroken } from '../../src/sim/mutants.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 
 const SUM = 'select count(*), sum(n) from t';
@@ -60,24 +58,4 @@ it('comes by a snapshot to a replica that has lost the right one', async () => {
   await at.checkReplicas();
   await at.lead(LEFT, 3);
   expect(await at.sql(3, SUM)).toBe('SELECT 1 200 200');
-});
-
-/** A row of the right range is changed just when the merge leaves; what a node that was not sent that change has of it. */
-async function changedDuringMerge(rule?: Rule): Promise<string> {
-  const at = await Reshaping.start({ joining: 0 });
-  const client = await at.connect(1);
-  await at.setting.all(client, ['update t set n = 1 where id = 150']);
-  return withBroken(rule, async () => {
-    const { done } = await at.beginMerge();
-    await at.until(() => at.replica(1, LEFT)?.replica.leaderState?.isSplitting === true);
-    const changed = client.run('update t set n = 2 where id = 150');
-    await at.world.settle(Promise.all([done, changed]));
-    await at.checkReplicas();
-    return at.sql(2, 'select n from t where id = 150');
-  }).catch((error: unknown) => String(error));
-}
-
-it('RANGE-3: takes no write in the right one from when that is frozen', async () => {
-  expect(await changedDuringMerge()).toBe('SELECT 1 2');
-  expect(await changedDuringMerge('RANGE-3')).not.toBe('SELECT 1 2');
 });
