@@ -27,7 +27,7 @@ export interface IdCounter {
 export interface Survivor {
   readonly node: NodeId;
   readonly mvcc: Mvcc;
-  /** As they were before the replay. */
+  /** What the last checkpoint holds. */
   readonly local: LocalRanges;
   readonly replicas: readonly Replayed[];
 }
@@ -38,6 +38,9 @@ export async function rewrite(
   plan: RecoveryPlan,
   counters: readonly IdCounter[],
 ): Promise<void> {
+  // NB: the states are about to be changed, ids included.
+  const stored = local.states.map(({ rangeId }) => rangeId);
+  const staged = [...local.states, ...replicas.map(({ state }) => state)].flatMap(stagedNames);
   // What is not given to a range yet, by the replica that it was.
   const rests = new Map(replicas.map(({ state }) => [state.rangeId, state]));
   const states: RangeState[] = [];
@@ -59,7 +62,6 @@ export async function rewrite(
     states.push(state);
   }
   const kept = new Set(states.flatMap(stagedNames));
-  const staged = [...local.states, ...rests.values()].flatMap(stagedNames);
   for (const name of staged) if (!kept.has(name)) mvcc.unstage(name);
   for (const range of plan.ranges) {
     if (range.node !== node || range.source === undefined) await mvcc.clear(range, [], []);
@@ -69,7 +71,7 @@ export async function rewrite(
   }
   await mvcc.checkpoint(() => []);
   await mvcc.writeLocal([
-    ...local.states.map(({ rangeId }) => stateBlob(rangeId, null)),
+    ...stored.map((range) => stateBlob(range, null)),
     ...[...local.installing.keys()].map((range) => installingBlob(range, null)),
     ...[...local.tombstones].map(([range, by]) => ({ ...tombstoneBlob(range, by), value: null })),
   ]);

@@ -19,7 +19,8 @@ export function recoveryReport(
   const losses = [
     `${lossy.length} of them may lack writes that were acknowledged:`,
     ...lossy.flatMap((range) => linesOf(range, tables)),
-    'Transactions that wrote there may be left in part: indexes and foreign keys may disagree with their tables.',
+    'Transactions that wrote there may be left in part. Afterwards drop and create the indexes and foreign keys of',
+    'these tables, or dump and restore them: until then a query by an index may answer otherwise than the table.',
   ];
   return [
     `surviving: ${roster.nodes.map(({ id }) => `node ${id}`).join(', ')}`,
