@@ -81,7 +81,8 @@ export class LeaderKeeper {
     }
     this.#rules = this.#ports.rules();
     let moves = 0;
-    for (const group of store.groups()) {
+    const isAllDue = isPeriodOver || this.#rules.preferences.size > 0;
+    for (const group of isAllDue ? store.groups() : store.quiet.awake()) {
       const { leaderState: leader } = group.replica;
       if (leader?.isServing !== true || leader.isHandingOver) continue;
       const { watch } = leader;
@@ -130,7 +131,8 @@ export class LeaderKeeper {
   }
 
   #betterLeader(group: RaftGroup, now: number): Choice | undefined {
-    return betterLeader(this.#rangeAs(group, this.#able(group, now)));
+    const hasReason = this.#preferenceOf(group).length > 0 || this.#useOf(group) !== undefined;
+    return hasReason ? betterLeader(this.#rangeAs(group, this.#able(group, now))) : undefined;
   }
 
   #able(group: RaftGroup, now: number): readonly NodeId[] {

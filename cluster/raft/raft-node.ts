@@ -164,7 +164,9 @@ export class RaftNode {
 
   status(): RaftStatus {
     return {
-      ...this.#softState(),
+      role: this.#role,
+      term: this.#term,
+      leader: this.#leader,
       commitIndex: this.#log.commitIndex,
       appliedIndex: this.#applied,
       persistedIndex: this.#log.persistedIndex,

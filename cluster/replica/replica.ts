@@ -102,6 +102,8 @@ const CEILING_STEP_MS = 25;
 const CEILING_REFILL_MS = 1000;
 /** The threshold rises by so much at least: so many entries it costs. */
 const THRESHOLD_STEP_MS = 2000;
+/** The same where that wakes the range, and leaves versions above the threshold. */
+const QUIET_STEP_MS = 600_000;
 /** Versions that no transaction reads are kept for so long: reads of the latest versions may still be on their way. */
 const UNREAD_MARGIN_MS = 1000;
 const SNAPSHOT_READS_RECENT_MS = 2000;
@@ -412,9 +414,8 @@ export class Replica {
         ? TS_ZERO
         : minTimestamp(addMs(floor, -UNREAD_MARGIN_MS), leader.history.aged(now));
     const target = maxTimestamp(byAge, unread);
-    // One that is quiet is woken once, for all its versions.
-    if (target < maxTs && this.raft.isQuiet()) return;
-    const isDue = target >= addMs(threshold, THRESHOLD_STEP_MS);
+    const isPatient = target < maxTs && this.raft.isQuiet();
+    const isDue = target >= addMs(threshold, isPatient ? QUIET_STEP_MS : THRESHOLD_STEP_MS);
     if (!isDue || maxTs <= threshold || leader.isSplitting) return;
     // It gives out no timestamp, so that its own need not lie above those given out.
     this.propose(leader, { kind: 'collect', ts: threshold, threshold: target }, () => undefined);

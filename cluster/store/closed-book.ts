@@ -39,7 +39,7 @@ export class ClosedBook {
 
   /** False: one before it was missed, and nothing is taken of that node until it says everything again. */
   take(from: NodeId, { number, ts, isWhole, closed, open }: Announcement): boolean {
-    const page = this.#pages.get(from) ?? { next: undefined, ts, indexes: new Map() };
+    const page: Page = this.#pages.get(from) ?? { next: undefined, ts, indexes: new Map() };
     this.#pages.set(from, page);
     if (!isWhole && page.next !== number) {
       page.next = undefined;

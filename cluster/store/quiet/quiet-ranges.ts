@@ -24,6 +24,9 @@ export interface QuietPorts extends BeatPorts {
 
 /** Between two tries to have a range go quiet. */
 const RETRY_TICKS = 5;
+/** Where so many are awake, as after a start or the loss of a node, their heartbeats are a load: they go quiet sooner. */
+const CROWD = 500;
+const CROWDED_IDLE_TICKS = 2;
 /** Ranges that go quiet in one tick. */
 const OFFERS_MAX = 1000;
 
@@ -102,9 +105,11 @@ export class QuietRanges {
   }
 
   tick(): void {
+    const isCrowded = this.#awake.size > CROWD;
+    const idleTicks = Math.min(this.#ports.idleTicks, isCrowded ? CROWDED_IDLE_TICKS : Infinity);
     let offers = 0;
     for (const [group, idleness] of this.#awake) {
-      const overdue = countIdle(idleness, group) - this.#ports.idleTicks;
+      const overdue = countIdle(idleness, group) - idleTicks;
       const isDue = overdue >= 0 && overdue % RETRY_TICKS === 0 && offers < OFFERS_MAX;
       if (isDue && this.#leaders.offer(group)) offers++;
       else group.tick();
