@@ -525,7 +525,7 @@ export class Store {
     if (isPromise(covered)) covered.catch((error: unknown) => this.#ports.onFatal(error));
     if (now - this.#lastLeaderTickMs >= LEADER_TICK_MS) {
       this.#lastLeaderTickMs = now;
-      for (const group of this.quiet.tended()) {
+      for (const group of this.quiet.takeTended()) {
         group.replica.tick();
         // A learner is silent until it has its snapshot.
         for (const peer of group.silentPeers()) {

@@ -29,6 +29,8 @@ const CROWD = 500;
 const CROWDED_IDLE_TICKS = 2;
 /** Ranges that go quiet in one tick. */
 const OFFERS_MAX = 1000;
+/** Quiet ranges are looked after so many times more rarely than others. */
+const AGEING_EVERY = 5;
 
 interface Idleness {
   lastIndex: number;
@@ -43,6 +45,7 @@ export class QuietRanges {
   /** Quiet, led here, and with versions above their thresholds. */
   readonly #ageing = new Set<RaftGroup>();
   readonly #watchers: ((group: RaftGroup) => void)[] = [];
+  #tendedCount = 0;
 
   constructor(ports: QuietPorts) {
     this.#ports = ports;
@@ -71,9 +74,10 @@ export class QuietRanges {
     return this.#awake.keys();
   }
 
-  /** Those that a leader has to look after: the awake ones, and those whose thresholds have yet to rise. */
-  tended(): RaftGroup[] {
-    return [...this.#awake.keys(), ...this.#ageing];
+  /** Those that a leader is to look after this time: the awake ones, and now and then those whose thresholds have yet to rise. */
+  takeTended(): RaftGroup[] {
+    const isAgeingDue = ++this.#tendedCount % AGEING_EVERY === 0;
+    return [...this.#awake.keys(), ...(isAgeingDue ? this.#ageing : [])];
   }
 
   /** Is told of every range that comes, or wakes. */
