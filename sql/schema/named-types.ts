@@ -17,6 +17,7 @@ import { withNamesInTxn } from './names-in-txn.ts';
 import { routinesNamed } from './routines/overloads.ts';
 import { isTypeName } from '../binder/type-schemas.ts';
 import { isCall, nodesOf } from '../routines/body-nodes.ts';
+import { isBuiltInType } from '../catalog/type-names.ts';
 
 type Column = Pick<RecordField, 'name' | 'type'>;
 
@@ -55,11 +56,11 @@ export function* typesNamedThrough(
   for (const routine of routines.values()) {
     const nodes = namedBy(routine);
     for (const name of nodes.filter(isTypeName)) {
-      const type = (yield* editor.typesFor(name))(name.schema, name.name);
+      const type = yield* typeBeside(editor, routine, name);
       if (type !== undefined && ![...own, ...within].includes(type)) within.push(type);
     }
-    for (const { schema, name } of nodes.filter(isCall)) {
-      for (const called of yield* routinesNamed(editor, schema, name)) {
+    for (const call of nodes.filter(isCall)) {
+      for (const called of yield* routinesBeside(editor, routine, call)) {
         if (routines.has(called.id)) continue;
         routines.set(called.id, called);
         within.push(signatureType(called));
@@ -67,6 +68,30 @@ export function* typesNamedThrough(
     }
   }
   return [...own, ...within];
+}
+
+/** What the search path does not lead to is looked for in the routine's schema: a dump is restored without a path. */
+function* routinesBeside(
+  editor: SchemaEditor,
+  routine: RoutineDescriptor,
+  { schema, name }: FunctionCall,
+): Steps<readonly RoutineDescriptor[]> {
+  const found = yield* routinesNamed(editor, schema, name);
+  if (found.length > 0 || schema !== undefined || isSystemFunctionName(name)) return found;
+  return yield* routinesNamed(editor, routine.schema, name);
+}
+
+/** Likewise. */
+function* typeBeside(
+  editor: SchemaEditor,
+  routine: RoutineDescriptor,
+  written: TypeName,
+): Steps<SqlType | undefined> {
+  for (const schema of [written.schema, written.schema ?? routine.schema]) {
+    const type = (yield* editor.typesFor({ ...written, schema }))(schema, written.name);
+    if (type !== undefined || isBuiltInType(written)) return type;
+  }
+  return undefined;
 }
 
 /** Nothing where its body is wrong: that is for who calls it to say. */
