@@ -1,5 +1,5 @@
 /**
- * What a cluster is to be after the loss of a majority, from what its survivors have (ADR 0029). Pure, and the same wherever
+ * What a cluster is to be after the loss of a majority, from what its survivors have (ADR 0030). Pure, and the same wherever
  * it is worked out. Every key goes to the one replica that knows most of it; the ranges that come of that cover the key
  * space, and are newer than all that any survivor has heard of.
  */

@@ -11,8 +11,6 @@ import type { NodeId, RangeId } from '../base/ids.ts';
 import { nodeId, rangeId } from '../base/ids.ts';
 import { isBroken } from '../base/mutant.ts';
 import { KEY_MAX, KEY_MIN } from '../base/span.ts';
-import type { Timestamp } from '../base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../base/timestamp.ts';
 import type { Env } from '../env/env.ts';
 import type { NodeStatus } from '../admin/status.ts';
 import type { NodeInfo } from '../kv/kv-client.ts';
@@ -38,7 +36,7 @@ import type { RangeRequest } from '../../cluster/protocol/requests.ts';
 import type { RaftOptions } from '../../cluster/raft/raft-node.ts';
 import type { GroupLog } from '../../cluster/store/raft-group.ts';
 import { SnapshotTransfer } from '../../cluster/store/snapshot-transfer.ts';
-import { Store, TICK_MS, checkpointedIndexes } from '../../cluster/store/store.ts';
+import { Store, TICK_MS } from '../../cluster/store/store.ts';
 import { LockCensus } from '../../cluster/gateway/locks/lock-census.ts';
 import { DeadlockDetector } from '../../cluster/gateway/locks/deadlock.ts';
 import { ClusterKvClient } from '../../cluster/gateway/cluster-kv-client.ts';
@@ -67,21 +65,18 @@ import { Distances } from '../../cluster/transport/distances.ts';
 import { PeerEcho } from '../../cluster/transport/peer-echo.ts';
 import { MajorityWatch } from '../../cluster/transport/majority-watch.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
-import { CheckedEngine } from '../../storage/engine/checked-engine.ts';
-import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
-import { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
-import { segmentNumber } from '../../storage/raftlog/segment.ts';
+import type { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
+import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import type { NodeConfig } from './config.ts';
 import { listenAddressesOf } from './listen-addresses.ts';
-import type { MemberRecord } from './member-record.ts';
-import { openRecord } from './member-record.ts';
+import type { DurableState } from './durable-state.ts';
+import { openDurableState } from './durable-state.ts';
 import { Membership } from './membership.ts';
 import type { Admission, NodePorts } from './node-ports.ts';
 import { statusOf } from './node-status.ts';
 import { Rebuild } from './rebuild.ts';
 import { txnMemoryOf } from './memory-shares.ts';
 import { limitsOf, withDefaults } from './session-defaults.ts';
-import { RAFT_BATCH_MAX } from './config.ts';
 
 const FITNESS_WATCH_MS = 500;
 const READY_RETRY_MS = 50;
@@ -94,8 +89,6 @@ const ELECTION_TICKS = 10;
 const DRIFT_SHARE = 0.1;
 /** Far below what a client notices when the spare voter is needed after all, and some ten appends under load. */
 const SPARE_DELAY_MS = 10;
-/** Checkpoints begin at random within this last part of a full memory table. */
-const CHECKPOINT_JITTER = 0.4;
 /** With less of its disk free a node takes no new replica. */
 const ROOM_MIN_BYTES = 512 << 20;
 
@@ -149,39 +142,10 @@ export class QuorateNode {
 
   /** Reads what is durable, and connects nothing yet. Rejects with typed errors: corruption, a locked directory. */
   static async open(config: NodeConfig, ports: NodePorts): Promise<QuorateNode> {
-    const { env, disk } = ports;
-    const { settings } = config;
-    const engine = new CheckedEngine(ports.engine, { disk, onDamage: ports.onFatal });
-    await engine.open();
     const made: { node?: QuorateNode } = {};
-    const mvcc = await MvccStore.open(env.scheduler, engine, {
-      tableBytesMax: settings.memoryTableBytes,
-      headCacheBytes: settings.headCacheBytes,
-      pageBytes: settings.pageBytes,
-      spreadMs: settings.checkpointSpreadMs,
-      nextFill: () => 1 - CHECKPOINT_JITTER * env.random.next(),
-      onCheckpointNeeded: () => made.node?.store.onCheckpointNeeded(),
-    });
-    const checkpointed = await checkpointedIndexes(mvcc);
-    const record = await openRecord(disk, env.random, {
-      hasLog: (await disk.list()).some((name) => segmentNumber(name) !== undefined),
-      hasState: checkpointed.size > 0,
-      admittedBy: ports.admission?.founders,
-    });
-    const log = await RaftLogStore.open(
-      disk,
-      {
-        isGroupCommit: settings.groupCommit,
-        syncEntriesMax: settings.raftBatch < RAFT_BATCH_MAX ? settings.raftBatch : Infinity,
-        segmentBytes: settings.logSegmentBytes,
-      },
-      env,
-      checkpointed,
+    const durable = await openDurableState(config, ports, () =>
+      made.node?.store.onCheckpointNeeded(),
     );
-    // CLOCK-1: what versions and entries show was acknowledged, too.
-    const known = maxTimestamp(log.clockCeiling, mvcc.highestTs());
-    const floor = isBroken('CLOCK-1') ? TS_ZERO : known;
-    const durable = { mvcc, log: log.store, floor, recovered: log.ranges, record };
     const node = new QuorateNode(config, ports, durable);
     made.node = node;
     const bootstrap = config.roster === undefined ? bootstrapRange(config) : undefined;
@@ -189,17 +153,7 @@ export class QuorateNode {
     return node;
   }
 
-  private constructor(
-    config: NodeConfig,
-    ports: NodePorts,
-    durable: {
-      mvcc: MvccStore;
-      log: RaftLogStore;
-      floor: Timestamp;
-      recovered: Map<RangeId, GroupLog>;
-      record: MemberRecord;
-    },
-  ) {
+  private constructor(config: NodeConfig, ports: NodePorts, durable: DurableState) {
     const { env, network } = ports;
     this.#config = config;
     this.#ports = ports;

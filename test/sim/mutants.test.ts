@@ -9,6 +9,7 @@ import { describe, expect, it } from 'vitest';
 import type { Rule } from '../../src/base/mutant.ts';
 import type { Fault } from '../../src/sim/faults.ts';
 import { withBroken } from '../../src/sim/mutants.ts';
+import type { Reshape } from '../../src/sim/reshaper.ts';
 import { THINK_MIN_MS, simulate } from '../../src/sim/simulation.ts';
 import { WORKLOADS } from '../../src/sim/workloads/index.ts';
 import { TXN_SCRIPTS, txnInterpreter } from '../golden/txn/txn-interpreter.ts';
@@ -24,6 +25,7 @@ interface Attack {
   readonly workloads: readonly string[];
   /** Drawn from the seed when not given. */
   readonly faults?: readonly Fault[];
+  readonly reshapes?: readonly Reshape[];
   readonly seed: number;
 }
 
@@ -47,6 +49,7 @@ const ATTACKS: readonly Attack[] = [
   },
   { rule: 'RANGE-1', workloads: ['pairs'], faults: ['leader ahead'], seed: 8 },
   { rule: 'RANGE-2', workloads: ['bank'], faults: ['split', 'unheard commit'], seed: 10 },
+  { rule: 'RANGE-3', workloads: ['bank'], faults: ['split'], reshapes: ['merge'], seed: 2 },
   { rule: 'TXN-1', workloads: TWO, faults: ['clock jump', 'isolation', 'transfer'], seed: 3 },
   { rule: 'TXN-2', workloads: ALL, seed: 1 },
   { rule: 'TXN-3', workloads: ALL, seed: 4 },
@@ -105,10 +108,23 @@ async function retold(script: string, rule: Rule): Promise<string> {
 }
 
 /** The first seed that fails. */
-async function find({ rule, workloads, faults, seed }: Attack): Promise<number | undefined> {
+async function find({
+  rule,
+  workloads,
+  faults,
+  reshapes = [],
+  seed,
+}: Attack): Promise<number | undefined> {
   for (let at = seed; at < seed + SEEDS_MAX; at++) {
     const made = workloads.flatMap((name) => WORKLOADS[name]?.() ?? []);
-    const options = { seed: at, thinkMs: THINK_MIN_MS, minutes: MINUTES, workloads: made, faults };
+    const options = {
+      seed: at,
+      thinkMs: THINK_MIN_MS,
+      minutes: MINUTES,
+      workloads: made,
+      faults,
+      reshapes,
+    };
     const { failure } = await withBroken(rule, () => simulate(options));
     if (failure !== undefined) return at;
   }

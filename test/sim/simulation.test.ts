@@ -1,7 +1,9 @@
 /** The simulator on a fixed set of seeds: whatever they draw, everything holds; and a seed is a run. */
 import { describe, expect, it } from 'vitest';
+import type { Probe } from '../../src/base/probe.ts';
 import { PROBES } from '../../src/base/probe.ts';
 import type { Fault } from '../../src/sim/faults.ts';
+import { RESHAPES } from '../../src/sim/reshaper.ts';
 import type { SimulationReport } from '../../src/sim/simulation.ts';
 import { simulate } from '../../src/sim/simulation.ts';
 import { WORKLOADS } from '../../src/sim/workloads/index.ts';
@@ -9,6 +11,8 @@ import { WORKLOADS } from '../../src/sim/workloads/index.ts';
 const FROM = Number(process.env['SIM_SEED'] ?? 1);
 const COUNT = Number(process.env['SIM_COUNT'] ?? 6);
 const MINUTES = 0.25;
+/** Clients that think less cost a run several times as much, and meet the same faults. */
+const THINK_MS = 300;
 const BULK_SEEDS_MAX = 12;
 /** Checkpoints all the time, each followed by a collection of what was replaced some seconds ago. */
 const SHORT_LIVED = {
@@ -20,7 +24,7 @@ const SHORT_LIVED = {
 
 async function expectOk(seed: number, names?: readonly string[]): Promise<SimulationReport> {
   const workloads = names?.flatMap((name) => WORKLOADS[name]?.() ?? []);
-  const report = await simulate({ seed, minutes: MINUTES, workloads });
+  const report = await simulate({ seed, minutes: MINUTES, workloads, thinkMs: THINK_MS });
   const { failure, setting, story } = report;
   expect(failure, `seed ${seed}: ${setting}\n${story.join('\n')}`).toBeUndefined();
   return report;
@@ -41,6 +45,18 @@ describe('the simulator', () => {
       expect(failure, story.join('\n')).toBeUndefined();
     },
   );
+
+  it('finds nothing while nodes join and leave, and ranges move and merge', async () => {
+    const missed = new Set<Probe>(['move: done', 'merge: applied', 'replica: discarded']);
+    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+      const workloads = ['bank', 'lists'].flatMap((name) => WORKLOADS[name]?.() ?? []);
+      const options = { seed, minutes: MINUTES, thinkMs: 1500, workloads, reshapes: RESHAPES };
+      const { failure, story, reached } = await simulate(options);
+      expect(failure, story.join('\n')).toBeUndefined();
+      for (const probe of reached) missed.delete(probe);
+    }
+    expect([...missed]).toEqual([]);
+  });
 
   it.each(Object.keys(WORKLOADS))('runs %s', async (name) => {
     await expectOk(7001, [name]);

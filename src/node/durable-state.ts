@@ -1,0 +1,65 @@
+/** What a node finds on its disk at a start: its versions, its log, what it knows of itself, and where its clock goes on. */
+import type { RangeId } from '../base/ids.ts';
+import { isBroken } from '../base/mutant.ts';
+import type { Timestamp } from '../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../base/timestamp.ts';
+import type { GroupLog } from '../../cluster/store/raft-group.ts';
+import { checkpointedIndexes } from '../../cluster/store/store.ts';
+import { CheckedEngine } from '../../storage/engine/checked-engine.ts';
+import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
+import { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
+import { segmentNumber } from '../../storage/raftlog/segment.ts';
+import type { NodeConfig } from './config.ts';
+import { RAFT_BATCH_MAX } from './config.ts';
+import type { MemberRecord } from './member-record.ts';
+import { openRecord } from './member-record.ts';
+import type { NodePorts } from './node-ports.ts';
+
+export interface DurableState {
+  readonly mvcc: MvccStore;
+  readonly log: RaftLogStore;
+  readonly floor: Timestamp;
+  readonly recovered: Map<RangeId, GroupLog>;
+  readonly record: MemberRecord;
+}
+
+/** Checkpoints begin at random within this last part of a full memory table. */
+const CHECKPOINT_JITTER = 0.4;
+
+export async function openDurableState(
+  { settings }: NodeConfig,
+  ports: NodePorts,
+  onCheckpointNeeded: () => void,
+): Promise<DurableState> {
+  const { env, disk } = ports;
+  const engine = new CheckedEngine(ports.engine, { disk, onDamage: ports.onFatal });
+  await engine.open();
+  const mvcc = await MvccStore.open(env.scheduler, engine, {
+    tableBytesMax: settings.memoryTableBytes,
+    headCacheBytes: settings.headCacheBytes,
+    pageBytes: settings.pageBytes,
+    spreadMs: settings.checkpointSpreadMs,
+    nextFill: () => 1 - CHECKPOINT_JITTER * env.random.next(),
+    onCheckpointNeeded,
+  });
+  const checkpointed = await checkpointedIndexes(mvcc);
+  const record = await openRecord(disk, env.random, {
+    hasLog: (await disk.list()).some((name) => segmentNumber(name) !== undefined),
+    hasState: checkpointed.size > 0,
+    admittedBy: ports.admission?.founders,
+  });
+  const log = await RaftLogStore.open(
+    disk,
+    {
+      isGroupCommit: settings.groupCommit,
+      syncEntriesMax: settings.raftBatch < RAFT_BATCH_MAX ? settings.raftBatch : Infinity,
+      segmentBytes: settings.logSegmentBytes,
+    },
+    env,
+    checkpointed,
+  );
+  // CLOCK-1: what versions and entries show was acknowledged, too.
+  const known = maxTimestamp(log.clockCeiling, mvcc.highestTs());
+  const floor = isBroken('CLOCK-1') ? TS_ZERO : known;
+  return { mvcc, log: log.store, floor, recovered: log.ranges, record };
+}
