@@ -5,13 +5,29 @@
 import type { NodeId } from '../base/ids.ts';
 import { KvError } from '../kv/kv-errors.ts';
 import { RosterError } from '../kv/roster-error.ts';
+import type { NodeSettings } from '../node/config.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import type { RangeDescriptor } from '../../cluster/protocol/range-descriptor.ts';
 import type { EmbeddedCluster } from './cluster.ts';
 import type { SimWorld } from './world.ts';
 
-export const RESHAPES = ['join', 'move', 'merge', 'decommission', 'lost node'] as const;
+export const RESHAPES = [
+  'join',
+  'move',
+  'merge',
+  'decommission',
+  'lost node',
+  'placement',
+] as const;
 export type Reshape = (typeof RESHAPES)[number];
+
+/** Of `placement`: within seconds a few rows are a large range, a few requests a busy one, and a node that is away is dead. */
+export const RESTLESS_PLACEMENT: Partial<NodeSettings> = {
+  rangeBytes: 400,
+  busyRequests: 5,
+  mergeAfterMs: 2000,
+  deadAfterMs: 2000,
+};
 
 const MACHINES_MAX = 7;
 /** One may lose its disk at any time. */

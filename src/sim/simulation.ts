@@ -22,7 +22,7 @@ import { withProbes } from './probes.ts';
 import { RaftChecker } from './raft-checker.ts';
 import { Recorder } from './recorder.ts';
 import type { Reshape } from './reshaper.ts';
-import { RESHAPES } from './reshaper.ts';
+import { RESHAPES, RESTLESS_PLACEMENT } from './reshaper.ts';
 import type { SmallBulk } from './small-bulk.ts';
 import { drawSmallBulk, withBulkSizes } from './small-bulk.ts';
 import type { Workload, WorkloadContext } from './workload.ts';
@@ -132,7 +132,8 @@ class Simulation {
     this.#workloads = options.workloads ?? drawWorkloads(random, options.seed);
     this.#thinkMs = options.thinkMs ?? pick(random, [THINK_MIN_MS, 300, 1500]);
     this.#bulk = this.#workloads.some(({ isBulk }) => isBulk) ? drawSmallBulk(random) : undefined;
-    const settings = { ...drawn, ...this.#bulk?.settings, ...options.settings };
+    const placement = reshapes.includes('placement') ? RESTLESS_PLACEMENT : {};
+    const settings = { ...drawn, ...placement, ...this.#bulk?.settings, ...options.settings };
     this.#settings = settings;
     this.#also = settings.retentionMs === undefined ? [] : ['72000'];
     const hasScratch = this.#bulk !== undefined;
@@ -218,6 +219,8 @@ class Simulation {
     await this.#pass(CALM_MS);
     this.#isOver = true;
     await this.#world.settle(all, DRAIN_MS);
+    // Replicas are compared where they stay.
+    for (const { node } of this.#cluster.alive()) node?.placement.stop();
     await this.#drain();
     for (const workload of this.#workloads) await this.#world.settle(this.#audit(workload));
     await this.#checker.compareVersions(this.#world);

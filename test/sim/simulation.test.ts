@@ -8,7 +8,8 @@ import type { SimulationReport } from '../../src/sim/simulation.ts';
 import { simulate } from '../../src/sim/simulation.ts';
 import { WORKLOADS } from '../../src/sim/workloads/index.ts';
 
-const FROM = Number(process.env['SIM_SEED'] ?? 1);
+/** Half of these draw changes of members and replicas. */
+const FROM = Number(process.env['SIM_SEED'] ?? 4);
 const COUNT = Number(process.env['SIM_COUNT'] ?? 6);
 const MINUTES = 0.25;
 /** Clients that think less cost a run several times as much, and meet the same faults. */
@@ -41,7 +42,12 @@ describe('the simulator', () => {
   it.each(Array.from({ length: COUNT / 2 }, (_, i) => FROM + i))(
     'finds nothing with seed %i where old versions go after seconds',
     async (seed) => {
-      const { failure, story } = await simulate({ seed, minutes: MINUTES, settings: SHORT_LIVED });
+      const { failure, story } = await simulate({
+        seed,
+        minutes: MINUTES,
+        thinkMs: THINK_MS,
+        settings: SHORT_LIVED,
+      });
       expect(failure, story.join('\n')).toBeUndefined();
     },
   );
@@ -86,13 +92,18 @@ describe('regressions', () => {
     ['a deposed leader tried again at once, for ever', 113, 0.25, ['registers'], ['suspension']],
   ];
   it('a late frame of a dead process made a peer refuse all calls of the living one (seed 2097)', async () => {
-    const { failure } = await simulate({ seed: 2097, minutes: 0.4, settings: SHORT_LIVED });
+    const { failure } = await simulate({
+      seed: 2097,
+      minutes: 0.4,
+      settings: SHORT_LIVED,
+      reshapes: [],
+    });
     expect(failure).toBeUndefined();
   });
 
   it.each(cases)('%s (seed %i)', async (_, seed, minutes, names, faults) => {
     const workloads = names?.flatMap((name) => WORKLOADS[name]?.() ?? []);
-    const { failure } = await simulate({ seed, minutes, workloads, faults });
+    const { failure } = await simulate({ seed, minutes, workloads, faults, reshapes: [] });
     expect(failure).toBeUndefined();
   });
 });
