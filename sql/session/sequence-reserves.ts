@@ -24,7 +24,7 @@ const SWEEP_MS = 1000;
 /** Other sequences have no reserve. */
 const BUSY_MAX = 1024;
 
-export interface Reserve {
+interface Reserve {
   /** What the row has while it holds. */
   readonly stored: State;
   /** Of the descriptor. */
@@ -51,7 +51,7 @@ export interface ReserveQuestion {
 }
 
 /** Numbers that are about to be committed. */
-export interface Taking {
+interface Taking {
   readonly sequence: SequenceDescriptor;
   readonly before: State;
   readonly after: State;
