@@ -26,7 +26,7 @@ export function diagnose(asked: readonly Asked[]): readonly string[] {
   const silent = asked.filter(({ status }) => status === undefined);
   return [
     ...silent.map(({ address, problem = 'does not answer' }) => `${address} ${problem}`),
-    ...spares(nodes),
+    ...spares(nodes, silent.length > 0),
     ...hosts(nodes),
     ...nodes.flatMap((node) => ofNode(node).map((finding) => `node ${node.nodeId}: ${finding}`)),
     ...distances(nodes),
@@ -57,8 +57,13 @@ function majorityOf(voters: readonly number[]): number {
 }
 
 /** Of the range that is worst off. */
-function spares(nodes: readonly NodeStatus[]): readonly string[] {
-  const serves = (id: number): boolean => nodes.some((node) => node.nodeId === id && node.isReady);
+function spares(nodes: readonly NodeStatus[], isAnySilent: boolean): readonly string[] {
+  // Of one that was not asked it is known whether the others hear it.
+  const isHeard = (id: number): boolean =>
+    !isAnySilent &&
+    nodes.some(({ peers }) => peers.some((peer) => peer.nodeId === id && peer.isUp));
+  const serves = (id: number): boolean =>
+    nodes.find(({ nodeId }) => nodeId === id)?.isReady ?? isHeard(id);
   const counted = voterSets(nodes).map((voters) => {
     return { voters, up: voters.filter(serves).length, needed: majorityOf(voters) };
   });

@@ -4,7 +4,8 @@
  * and a few changes after it, ended by kill -9. `format-N.txt` is what that program answered. `objects` is the same of a
  * schema with what catalogs have learnt to hold within version 2: enum types, views, foreign keys and others;
  * `privileges` has roles, what they own and may do, and citext; `applications` has a second database with routines,
- * triggers, partitions, types of all kinds and GIN indexes.
+ * triggers, partitions, types of all kinds and GIN indexes. `members` is three nodes, whose replicas have moved to a fourth
+ * and back when that was decommissioned.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -80,8 +81,12 @@ async function rowsOf(client: WireClient, query: string): Promise<string> {
     .join('\n');
 }
 
+function archive(name: string): Buffer {
+  return zlib.brotliDecompressSync(fs.readFileSync(path.join(FIXTURES, `${name}.tar.br`)));
+}
+
 async function open(name: string): Promise<ProcessCluster> {
-  const input = zlib.brotliDecompressSync(fs.readFileSync(path.join(FIXTURES, `${name}.tar.br`)));
+  const input = archive(name);
   return ProcessCluster.start({
     nodes: 1,
     prepare: ({ dir }) => {
@@ -162,6 +167,22 @@ it('rows in blocks, of which some were changed and deleted', async () => {
   expect(
     await rowsOf(client, 'SELECT id, right(t, 7) FROM loaded WHERE id IN (7, 8, 9, 3000)'),
   ).toBe('7 | changed\n3000 | xxx3000');
+  client.close();
+});
+
+it('a cluster whose members have changed', async () => {
+  const input = archive('members');
+  cluster = await ProcessCluster.start({
+    prepare: ({ id, dir }) => {
+      execFileSync('tar', ['-x', '--strip-components=2', '-C', dir, `./node${id}`], { input });
+      return Promise.resolve({ prefix: [] });
+    },
+  });
+  const client = await cluster.connect(2);
+  const counts = "SELECT count(*), sum(id), count(*) FILTER (WHERE v LIKE '%!') FROM t";
+  expect(await rowsOf(client, counts)).toBe('90 | 4590 | 4');
+  expect(await rowsOf(client, "UPDATE t SET v = 'new' WHERE v = 'v75!' RETURNING id")).toBe('75');
+  await expect(client.query('ALTER NODE 4 RECOMMISSION')).rejects.toThrow('no member any more');
   client.close();
 });
 
