@@ -28,6 +28,7 @@ export interface DeparturePorts {
   readonly log: RaftLogStore;
   readonly group: (range: RangeId) => RaftGroup | undefined;
   readonly remove: (range: RangeId) => void;
+  readonly isRecorded: (group: RaftGroup) => boolean;
   /** Resolves when a checkpoint is durable that has begun after the call. */
   readonly checkpoint: () => Promise<void>;
 }
@@ -88,10 +89,12 @@ export class Departures {
 
   /** As `GroupPorts.takeOver`. The entry that has frozen the range is committed, and was in this node's log before the merge. */
   async takeOver(frozen: RangeState): Promise<boolean> {
-    const { env, mvcc } = this.#ports;
+    const { env, mvcc, isRecorded, checkpoint } = this.#ports;
     const { appliedIndex: index, appliedTerm: term, descriptor } = frozen;
     const right = this.#ports.group(frozen.rangeId);
     if (right === undefined) return false;
+    // No checkpoint holds a replica that is retired, and the next one may hold the split that has made it.
+    if (!isRecorded(right)) await checkpoint();
     right.learnCommitted({ index, term });
     while (right.state.appliedIndex < index || right.isApplying) {
       if (!right.hasData || right.needsSnapshot || right.raft.commitIndex < index) return false;
@@ -115,20 +118,19 @@ export class Departures {
     this.#unrecorded.set(range, into);
   }
 
-  /** For the checkpoint that holds the merges applied so far: what it writes, and what follows once it is durable. */
-  record(): { readonly writes: readonly LocalWrite[]; readonly onDurable: () => Promise<void> } {
-    const merged = [...this.#unrecorded];
-    const writes = merged.flatMap(([range, by]) => [
+  /** For the checkpoint that holds the merges applied so far: the ranges that are gone by them, and what it writes of these. */
+  toRecord(): { readonly ranges: readonly RangeId[]; readonly writes: LocalWrite[] } {
+    const writes = [...this.#unrecorded].flatMap(([range, by]) => [
       stateBlob(range, null),
       tombstoneBlob(range, by),
     ]);
-    const onDurable = async (): Promise<void> => {
-      for (const [range] of merged) {
-        this.#unrecorded.delete(range);
-        await this.#dropLog(range);
-      }
-    };
-    return { writes, onDurable };
+    return { ranges: [...this.#unrecorded.keys()], writes };
+  }
+
+  /** That checkpoint is durable. */
+  onRecorded(range: RangeId): Promise<void> {
+    this.#unrecorded.delete(range);
+    return this.#dropLog(range);
   }
 
   /** Behind what is still on its way there. */

@@ -264,8 +264,8 @@ export class SnapshotTransfer {
     const isBehind = group.needsSnapshot || state.appliedIndex > commitIndex;
     if (!isBehind && !group.isInstalling) return { index: commitIndex };
     if (group.isApplying || !group.mayInstall(state.appliedIndex)) return REFUSED;
-    if (store.hasUnrecorded()) {
-      store.onCheckpointNeeded();
+    if (store.checkpoints.hasUnrecorded) {
+      store.checkpoints.schedule();
       return REFUSED;
     }
     group.beginInstall();

@@ -1,6 +1,6 @@
 /**
- * All replicas of one node: the Ready loop that joins Raft, the shared log and the state machines, the tick, and the
- * checkpoints. Per turn of the event loop it does, for every range that has something to do:
+ * All replicas of one node: the Ready loop that joins Raft, the shared log and the state machines, and the tick.
+ * Per turn of the event loop it does, for every range that has something to do:
  *
  *   1. collect Ready; messages that need no sync leave now (the leader's appends in parallel with its own sync);
  *   2. one append for all ranges to the log: one durable write;
@@ -35,13 +35,13 @@ import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
 import type { RaftOptions } from '../raft/raft-node.ts';
 import { RaftGroup } from './raft-group.ts';
 import type { GroupLog, GroupPorts, Persisting } from './raft-group.ts';
+import { Checkpoints } from './checkpoints.ts';
 import { Departures } from './departures.ts';
 import { rangesIn, stateBlob } from './local-blobs.ts';
 import type { QuietPorts } from './quiet/quiet-ranges.ts';
 import { QuietRanges } from './quiet/quiet-ranges.ts';
 import { RangeFinder } from './range-finder.ts';
 import { leadsEverything } from './sole-leader.ts';
-import { VersionCollector } from './version-collector.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -74,8 +74,6 @@ export const TICK_MS = 100;
 const LEAVE_MAX_MS = 1000;
 /** How often leaders look after their ranges (ceilings, old records). */
 const LEADER_TICK_MS = 1000;
-/** How long the log alone holds a new range. */
-const RECORD_AFTER_MS = 10_000;
 /** A range that a split has not made within this is asked for. */
 const UNKNOWN_RANGE_MS = 2000;
 const UNKNOWN_RANGES_MAX = 10_000;
@@ -94,25 +92,21 @@ export interface StoreOptions extends RaftOptions {
 
 export class Store {
   readonly quiet: QuietRanges;
+  readonly departures: Departures;
+  readonly checkpoints: Checkpoints;
   readonly #ports: StorePorts;
   readonly #host: ReplicaHost;
   readonly #options: RaftOptions;
   readonly #groups = new Map<RangeId, RaftGroup>();
   readonly #finder = new RangeFinder<RaftGroup>();
-  /** Made by splits, and in no checkpoint yet. */
-  readonly #unrecorded = new Set<RaftGroup>();
   /** Each once. */
   #dirty: RaftGroup[] = [];
   /** Ranges that peers speak of and this node does not have: since when, or when it last asked. */
   readonly #unknown = new Map<RangeId, number>();
-  readonly #collector: VersionCollector;
-  readonly departures: Departures;
   #isScheduled = false;
   #isStopped = false;
-  #isCheckpointing = false;
   #discardCount = 0;
   #lastLeaderTickMs = 0;
-  #unrecordedSinceMs: number | undefined;
   /** Since no earlier process of this node has run. */
   #ticks = 0;
 
@@ -122,21 +116,23 @@ export class Store {
     options: StoreOptions,
   ) {
     this.#ports = ports;
-    this.#collector = new VersionCollector({
-      mvcc: ports.mvcc,
-      scheduler: ports.env.scheduler,
-      onFatal: ports.onFatal,
-    });
     this.departures = new Departures({
       env: ports.env,
       mvcc: ports.mvcc,
       log: ports.log,
       group: (range) => this.#groups.get(range),
       remove: (range) => this.#removeGroup(range),
-      checkpoint: async () => {
-        while (this.#isCheckpointing) await ports.env.scheduler.sleep(5);
-        await this.checkpoint();
-      },
+      isRecorded: (group) => !this.checkpoints.unrecorded.has(group),
+      checkpoint: () => this.checkpoints.takeNext(),
+    });
+    this.checkpoints = new Checkpoints({
+      env: ports.env,
+      mvcc: ports.mvcc,
+      departures: this.departures,
+      groups: () => this.#groups.values(),
+      groupAt: (key) => this.#finder.at(key),
+      isStopped: () => this.#isStopped,
+      onFatal: ports.onFatal,
     });
     this.quiet = new QuietRanges({
       env: ports.env,
@@ -159,8 +155,8 @@ export class Store {
   /* ---------- start and stop ---------- */
 
   /**
-   * Brings back the replicas of the last checkpoint; `bootstrap` is the first range, if this node may be founding a cluster. No earlier process
-   * of this node has promised anything since `aloneSinceMs`.
+   * Brings back the replicas of the last checkpoint; `bootstrap` is the first range, if this node may be founding a cluster.
+   * No earlier process of this node has promised anything since `aloneSinceMs`.
    */
   async open(bootstrap: RangeDescriptor | undefined, aloneSinceMs: number): Promise<void> {
     const { mvcc, env } = this.#ports;
@@ -197,18 +193,13 @@ export class Store {
     this.#ports.mvcc.hurry();
     for (const group of this.#groups.values()) group.replica.onFollower();
     await this.#ports.log.whenIdle();
-    this.#collector.stop();
-    while (this.#isCheckpointing || this.#collector.isRunning || this.#discardCount > 0) {
+    this.checkpoints.stopCollecting();
+    while (!this.checkpoints.isIdle || this.#discardCount > 0) {
       await this.#ports.env.scheduler.sleep(5);
     }
   }
 
   /* ---------- what others ask ---------- */
-
-  /** Old versions deleted since the start. */
-  get versionsCollected(): number {
-    return this.#collector.deletedTotal;
-  }
 
   /** CLOCK-5. */
   leadsEverything(): boolean {
@@ -377,19 +368,11 @@ export class Store {
     return group;
   }
 
-  /**
-   * Some split or merge is in no checkpoint. To persist anything of it or of its other half now, as an
-   * installed snapshot does, would part what the replay of that split makes as one: a checkpoint has to come first.
-   */
-  hasUnrecorded(): boolean {
-    return this.#unrecorded.size > 0 || this.departures.hasUnrecorded;
-  }
-
   /** The replica goes, soon: the range is `by` now, and has it no more. False: not at this moment. */
   discard(group: RaftGroup, by: RangeDescriptor): boolean {
     if (group.isApplying || group.isInstalling || this.#isStopped) return false;
-    if (this.hasUnrecorded()) {
-      this.onCheckpointNeeded();
+    if (this.checkpoints.hasUnrecorded) {
+      this.checkpoints.schedule();
       return false;
     }
     this.#discardCount++;
@@ -409,7 +392,7 @@ export class Store {
     const start = { state, log, ticks: this.#ticks };
     const group = new RaftGroup(this.#groupPorts(), this.#host, start, this.#options);
     if (isRecorded) group.recordedIndex = state.appliedIndex;
-    else this.#unrecorded.add(group);
+    else this.checkpoints.unrecorded.add(group);
     this.#groups.set(id, group);
     this.#finder.add(group);
     this.quiet.add(group);
@@ -424,7 +407,7 @@ export class Store {
     if (group === undefined) return;
     this.quiet.delete(group);
     this.#finder.delete(group);
-    this.#unrecorded.delete(group);
+    this.checkpoints.unrecorded.delete(group);
     this.#groups.delete(range);
   }
 
@@ -532,68 +515,8 @@ export class Store {
           if (!group.raft.configuration.learners.includes(peer)) group.replica.releaseLocksOf(peer);
         }
       }
-      this.#recordNewRanges(now);
+      this.checkpoints.look(now);
     }
-  }
-
-  /* ---------- checkpoints ---------- */
-
-  /**
-   * Called in the middle of `apply`, or of a message: only schedules. A checkpoint begins in a turn of its own, between
-   * entries.
-   */
-  onCheckpointNeeded(): void {
-    this.#ports.env.scheduler.defer(() => void this.checkpoint());
-  }
-
-  /** A start replays every split since the last checkpoint: a thousand new ranges cost it a second. */
-  #recordNewRanges(now: number): void {
-    if (!this.hasUnrecorded()) this.#unrecordedSinceMs = undefined;
-    else if ((this.#unrecordedSinceMs ??= now) <= now - RECORD_AFTER_MS) this.onCheckpointNeeded();
-  }
-
-  /** Writes the memory table and the states of the ranges that have changed, then lets go of log entries that are no longer needed. */
-  async checkpoint(): Promise<void> {
-    if (this.#isCheckpointing || this.#isStopped) return;
-    this.#isCheckpointing = true;
-    const applied = new Map<RaftGroup, number>();
-    const thresholds = new Map<RaftGroup, Timestamp>();
-    const merges: ReturnType<Departures['record']>[] = [];
-    try {
-      await this.#ports.mvcc.checkpoint(
-        () => {
-          merges.push(this.departures.record());
-          const writes = merges.flatMap((each) => each.writes);
-          for (const group of this.#groups.values()) {
-            // While a snapshot is being installed, its mark stands for the range; without data there is nothing to hold.
-            if (!group.hasData) continue;
-            applied.set(group, group.state.appliedIndex);
-            thresholds.set(group, group.state.threshold);
-            if (group.recordedIndex === group.state.appliedIndex) continue;
-            writes.push(stateBlob(group.rangeId, group.state.encode()));
-          }
-          return writes;
-        },
-        (key) => this.#thresholdOf(key),
-      );
-      for (const [group, index] of applied) {
-        group.recordedIndex = index;
-        this.#unrecorded.delete(group);
-        group.compactTo(index);
-      }
-      this.#collector.want(thresholds);
-      for (const { onDurable } of merges) await onDurable();
-    } catch (error) {
-      this.#ports.onFatal(error);
-    } finally {
-      this.#isCheckpointing = false;
-    }
-  }
-
-  /** Not of a range that is being replaced by a snapshot, or has to be. */
-  #thresholdOf(key: Key): Timestamp {
-    const group = this.#finder.at(key);
-    return group?.hasData === true ? group.state.threshold : TS_ZERO;
   }
 }
 
@@ -606,10 +529,4 @@ function withSharedTails(options: StoreOptions, ranges: { readonly size: number 
       return Math.min(tailBytesMax, tailsBytesMax / ranges.size);
     },
   };
-}
-
-/** By range: up to which entry the last checkpoint holds everything. */
-export async function checkpointedIndexes(mvcc: StorePorts['mvcc']): Promise<Map<RangeId, number>> {
-  const { states } = rangesIn(await mvcc.readLocal());
-  return new Map(states.map(({ rangeId, appliedIndex }) => [rangeId, appliedIndex]));
 }

@@ -4,7 +4,7 @@ import { isBroken } from '../base/mutant.ts';
 import type { Timestamp } from '../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../base/timestamp.ts';
 import type { GroupLog } from '../../cluster/store/raft-group.ts';
-import { checkpointedIndexes } from '../../cluster/store/store.ts';
+import { checkpointedIndexes } from '../../cluster/store/checkpoints.ts';
 import { CheckedEngine } from '../../storage/engine/checked-engine.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';

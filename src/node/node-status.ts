@@ -108,7 +108,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     logEntries: log.entries,
     logBatches: log.batches,
     clockRounds: node.clock.roundsTotal,
-    versionsCollected: node.store.versionsCollected,
+    versionsCollected: node.store.checkpoints.versionsCollected,
     memoryTableBytes: node.mvcc.memoryBytes(),
     raftInflightNow: inflightOf(node.store),
     rangesAwakeNow: node.store.quiet.awakeCount,

@@ -144,7 +144,7 @@ export class QuorateNode {
   static async open(config: NodeConfig, ports: NodePorts): Promise<QuorateNode> {
     const made: { node?: QuorateNode } = {};
     const durable = await openDurableState(config, ports, () =>
-      made.node?.store.onCheckpointNeeded(),
+      made.node?.store.checkpoints.schedule(),
     );
     const node = new QuorateNode(config, ports, durable);
     made.node = node;

@@ -24,7 +24,7 @@ it.each([
     // Both that stay, whoever leads, checkpoint while the third is away.
     if (id % 20 !== 0) continue;
     for (const { node } of cluster.alive()) {
-      if (node !== undefined) await world.settle(node.store.checkpoint());
+      if (node !== undefined) await world.settle(node.store.checkpoints.take());
     }
   }
   await cluster.boot(3);

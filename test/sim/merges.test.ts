@@ -50,7 +50,7 @@ it('is given up by the next leader, and the right one serves again', async () =>
 
 it('comes by a snapshot to a replica that has lost the right one', async () => {
   const at = await Reshaping.start({ joining: 0 });
-  await at.world.settle(at.node(3).store.checkpoint());
+  await at.world.settle(at.node(3).store.checkpoints.take());
   const { done } = await at.beginMerge();
   await at.until(() => at.replica(1, LEFT)?.replica.leaderState?.isSplitting === true);
   at.replica(3, RIGHT)!.isBroken = true;

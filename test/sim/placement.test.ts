@@ -56,7 +56,7 @@ it('a large table is cut into even parts, which are merged when it is small', as
   await query('DELETE FROM t WHERE id % 100 <> 0');
   for (let i = 0; i < 2; i++) {
     await shown(RANGES, [], 10_000);
-    for (const { node } of cluster.machines) void node?.store.checkpoint();
+    for (const { node } of cluster.machines) void node?.store.checkpoints.take();
   }
   expect(await shown(RANGES, [START], 40_000)).toEqual(['<min>', starts[1]]);
   expect(await query('SELECT id FROM t')).toEqual([['100'], ['200'], ['300']]);

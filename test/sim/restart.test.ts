@@ -104,7 +104,8 @@ describe('all ranges have leaders soon after all nodes have started', () => {
     await restart.cluster.start();
     await restart.splitInOrder(upTo(5));
     const unrecorded = (): number =>
-      restart.cluster.machines.filter(({ node }) => must(node).store.hasUnrecorded()).length;
+      restart.cluster.machines.filter(({ node }) => must(node).store.checkpoints.hasUnrecorded)
+        .length;
     expect(unrecorded()).toBe(3);
     await restart.world.run(12_000);
     expect(unrecorded()).toBe(0);

@@ -22,7 +22,7 @@ it.each(['killed when it has the snapshot', 'paused within it until the commit i
     await world.run(5000);
     for (let id = 0; id < OLD_ROWS; id++) {
       await setting.all(client, [`INSERT INTO t VALUES (${-id}, ${PADDING})`]);
-      await world.settle(must(cluster.at(leader).node).store.checkpoint());
+      await world.settle(must(cluster.at(leader).node).store.checkpoints.take());
     }
     await setting.all(client, [
       'BEGIN',

@@ -1,0 +1,133 @@
+/**
+ * The checkpoints of a node: its memory table and the states of the ranges that have changed, made durable together. Behind
+ * each, log entries and old versions that nobody needs any more are let go.
+ */
+import type { RangeId } from '../../src/base/ids.ts';
+import type { Key } from '../../src/base/span.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { TS_ZERO } from '../../src/base/timestamp.ts';
+import type { Env } from '../../src/env/env.ts';
+import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
+import type { Departures } from './departures.ts';
+import { rangesIn, stateBlob } from './local-blobs.ts';
+import type { RaftGroup } from './raft-group.ts';
+import { VersionCollector } from './version-collector.ts';
+
+export interface CheckpointPorts {
+  readonly env: Env;
+  readonly mvcc: Mvcc;
+  readonly departures: Departures;
+  readonly groups: () => Iterable<RaftGroup>;
+  readonly groupAt: (key: Key) => RaftGroup | undefined;
+  readonly isStopped: () => boolean;
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** How long the log alone holds a new range. */
+const RECORD_AFTER_MS = 10_000;
+const IDLE_LOOK_MS = 5;
+
+export class Checkpoints {
+  /** Made by splits, and in no checkpoint yet. */
+  readonly unrecorded = new Set<RaftGroup>();
+  readonly #ports: CheckpointPorts;
+  readonly #collector: VersionCollector;
+  #isRunning = false;
+  #unrecordedSinceMs: number | undefined;
+
+  constructor(ports: CheckpointPorts) {
+    const { mvcc, env, onFatal } = ports;
+    this.#ports = ports;
+    this.#collector = new VersionCollector({ mvcc, scheduler: env.scheduler, onFatal });
+  }
+
+  /** Old versions deleted since the start. */
+  get versionsCollected(): number {
+    return this.#collector.deletedTotal;
+  }
+
+  /** Nothing is being written. */
+  get isIdle(): boolean {
+    return !this.#isRunning && !this.#collector.isRunning;
+  }
+
+  /**
+   * Some split or merge is in no checkpoint. To persist anything of its ranges now, as an installed snapshot does, would
+   * part what the replay of that entry makes as one: a checkpoint has to come first.
+   */
+  get hasUnrecorded(): boolean {
+    return this.unrecorded.size > 0 || this.#ports.departures.hasUnrecorded;
+  }
+
+  stopCollecting(): void {
+    this.#collector.stop();
+  }
+
+  /** May be called in the middle of `apply`, or of a message. It begins in a turn of its own, between entries. */
+  schedule(): void {
+    this.#ports.env.scheduler.defer(() => void this.take());
+  }
+
+  /** Now and then. A start replays every split since the last checkpoint: a thousand new ranges cost it a second. */
+  look(now: number): void {
+    if (!this.hasUnrecorded) this.#unrecordedSinceMs = undefined;
+    else if ((this.#unrecordedSinceMs ??= now) <= now - RECORD_AFTER_MS) this.schedule();
+  }
+
+  /** One that begins after this call. */
+  async takeNext(): Promise<void> {
+    while (this.#isRunning) await this.#ports.env.scheduler.sleep(IDLE_LOOK_MS);
+    await this.take();
+  }
+
+  /** Unless one is running. */
+  async take(): Promise<void> {
+    const { mvcc, departures, groups, isStopped, onFatal } = this.#ports;
+    if (this.#isRunning || isStopped()) return;
+    this.#isRunning = true;
+    const applied = new Map<RaftGroup, number>();
+    const thresholds = new Map<RaftGroup, Timestamp>();
+    let merged: readonly RangeId[] = [];
+    try {
+      await mvcc.checkpoint(
+        () => {
+          const { ranges, writes } = departures.toRecord();
+          merged = ranges;
+          for (const group of groups()) {
+            // While a snapshot is being installed, its mark stands for the range; without data there is nothing to hold.
+            if (!group.hasData) continue;
+            applied.set(group, group.state.appliedIndex);
+            thresholds.set(group, group.state.threshold);
+            if (group.recordedIndex === group.state.appliedIndex) continue;
+            writes.push(stateBlob(group.rangeId, group.state.encode()));
+          }
+          return writes;
+        },
+        (key) => this.#thresholdOf(key),
+      );
+      for (const [group, index] of applied) {
+        group.recordedIndex = index;
+        this.unrecorded.delete(group);
+        group.compactTo(index);
+      }
+      this.#collector.want(thresholds);
+      for (const range of merged) await departures.onRecorded(range);
+    } catch (error) {
+      onFatal(error);
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  /** Not of a range that is being replaced by a snapshot, or has to be. */
+  #thresholdOf(key: Key): Timestamp {
+    const group = this.#ports.groupAt(key);
+    return group?.hasData === true ? group.state.threshold : TS_ZERO;
+  }
+}
+
+/** By range: up to which entry the last checkpoint holds everything. */
+export async function checkpointedIndexes(mvcc: Mvcc): Promise<Map<RangeId, number>> {
+  const { states } = rangesIn(await mvcc.readLocal());
+  return new Map(states.map(({ rangeId, appliedIndex }) => [rangeId, appliedIndex]));
+}
