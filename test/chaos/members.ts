@@ -91,8 +91,9 @@ export class MemberChanges {
     for (const node of added) clients.startAt(node);
     for (const { id } of added) this.#bank.startAt(id);
     await cluster.whenReady();
-    await this.#killOne();
+    // Not before: nothing is moved for the balance while a node that has just come back holds it.
     await this.#whenUsed(added.map(({ id }) => id));
+    await this.#killOne();
   }
 
   async #lose(id: number): Promise<void> {

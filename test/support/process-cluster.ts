@@ -265,9 +265,11 @@ export class ProcessCluster {
 
   #identityOf(id: number): readonly string[] {
     const places = this.nodes.map((node) => `${node.host}:${this.#peerPorts.get(node.id) ?? 0}`);
-    const join = ['--join', places.join(',')];
-    if (id > this.#founderCount) return [...join, '--peer-port', String(this.#peerPorts.get(id))];
-    if (this.#isJoined) return join;
+    if (id > this.#founderCount) {
+      const others = places.filter((_, i) => this.nodes[i]?.id !== id);
+      return ['--join', others.join(','), '--peer-port', String(this.#peerPorts.get(id))];
+    }
+    if (this.#isJoined) return ['--join', places.join(',')];
     const { host } = this.node(id);
     const cluster = ['--init-nodes', this.#membersFor(id), '--cluster-id', path.basename(this.dir)];
     return ['--id', String(id), '--host', host, ...cluster];
