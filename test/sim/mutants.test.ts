@@ -40,7 +40,6 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'LEASE-2', workloads: ['crowd'], faults: ['unheard hand-over'], seed: 8 },
   { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], seed: 9 },
   { rule: 'LEASE-4', workloads: ['fresh'], faults: ['absence'], seed: 9 },
-  { rule: 'LEASE-5', workloads: ['crowd'], faults: ['isolation'], seed: 42 },
   {
     rule: 'NODE-1',
     workloads: ['registers', 'bank'],

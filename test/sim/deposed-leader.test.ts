@@ -1,0 +1,45 @@
+/** A leader that is cut off may go on leading for a moment after the others have replaced it. What does it answer then? */
+import { expect, it } from 'vitest';
+import { nodeId } from '../../src/base/ids.ts';
+import type { Rule } from '../../src/base/mutant.ts';
+import { withBroken } from '../../src/sim/mutants.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
+
+const READ = 'select n from t where id = 1';
+/** A leader looks for its quorum once in so many ticks: the cut comes at each of them. */
+const TICKS = 10;
+
+/** Of the times that it was cut off: in how many it has answered with what had been overwritten. */
+async function staleReads(rule?: Rule): Promise<number> {
+  let count = 0;
+  for (let tick = 0; tick < TICKS; tick++) {
+    const setting = await Setting.start(1);
+    const { world, cluster, leader } = setting;
+    const connect = (id: number) => world.settle(setting.connect(id));
+    const here = await connect(leader);
+    await setting.all(here, [
+      'create table t (id int primary key, n int)',
+      'insert into t values (1, 1)',
+      READ,
+    ]);
+    const others = new Map<number, Client>();
+    for (const id of setting.others) others.set(id, await connect(id));
+    await world.run(tick * 100);
+    cluster.net.isolate(nodeId(leader));
+    const successor = () =>
+      [...others].find(([id]) => cluster.at(id).node?.store.leadsEverything());
+    await world.run(5000, () => successor() !== undefined);
+    expect(await setting.all(successor()![1], ['update t set n = 2 where id = 1'])).toEqual([
+      'UPDATE 1',
+    ]);
+    const [answer] = await withBroken(rule, () => setting.all(here, [READ]));
+    if (answer === 'SELECT 1 1') count++;
+  }
+  return count;
+}
+
+it('answers no latest read once its lease is over (LEASE-5)', async () => {
+  expect(await staleReads()).toBe(0);
+  expect(await staleReads('LEASE-5')).toBeGreaterThan(0);
+});
