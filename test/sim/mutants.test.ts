@@ -26,13 +26,16 @@ interface Attack {
   /** Drawn from the seed when not given. */
   readonly faults?: readonly Fault[];
   readonly reshapes?: readonly Reshape[];
+  /** Where clients that think longer, and cost less, find it as well. */
+  readonly thinkMs?: number;
   readonly seed: number;
 }
 
+const SLOW = 400;
 const ALL = ['bank', 'lists', 'registers'];
 const TWO = ['lists', 'registers'];
 const ATTACKS: readonly Attack[] = [
-  { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], seed: 1 },
+  { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 5 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
   { rule: 'CLOCK-5', workloads: ['crowd'], faults: ['absence'], seed: 13 },
   { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 14 },
@@ -44,28 +47,48 @@ const ATTACKS: readonly Attack[] = [
     rule: 'NODE-1',
     workloads: ['registers', 'bank'],
     faults: ['lost disk', 'older disk'],
+    thinkMs: SLOW,
     seed: 1,
   },
   { rule: 'RANGE-1', workloads: ['pairs'], faults: ['leader ahead'], seed: 8 },
-  { rule: 'RANGE-2', workloads: ['bank'], faults: ['split', 'unheard commit'], seed: 10 },
-  { rule: 'RANGE-3', workloads: ['bank'], faults: ['split'], reshapes: ['merge'], seed: 2 },
-  { rule: 'TXN-1', workloads: TWO, faults: ['clock jump', 'isolation', 'transfer'], seed: 3 },
-  { rule: 'TXN-2', workloads: ALL, seed: 1 },
-  { rule: 'TXN-3', workloads: ALL, seed: 4 },
+  { rule: 'RANGE-2', workloads: ['bank'], faults: ['split', 'unheard commit'], seed: 11 },
+  {
+    rule: 'RANGE-3',
+    workloads: ['bank'],
+    faults: ['split'],
+    reshapes: ['merge'],
+    thinkMs: SLOW,
+    seed: 5,
+  },
+  {
+    rule: 'TXN-1',
+    workloads: TWO,
+    faults: ['clock jump', 'isolation', 'transfer'],
+    thinkMs: SLOW,
+    seed: 9,
+  },
+  { rule: 'TXN-2', workloads: ALL, thinkMs: SLOW, seed: 1 },
+  { rule: 'TXN-3', workloads: ALL, thinkMs: SLOW, seed: 5 },
   { rule: 'TXN-4', workloads: ALL, seed: 1 },
-  { rule: 'TXN-5', workloads: ['reversals'], faults: ['late news', 'shuffle'], seed: 2 },
-  { rule: 'TXN-6', workloads: ['queues', 'bank'], faults: ['transfer', 'crash'], seed: 10 },
-  { rule: 'TXN-7', workloads: ALL, seed: 2 },
+  { rule: 'TXN-5', workloads: ['reversals'], faults: ['late news', 'shuffle'], seed: 4 },
+  {
+    rule: 'TXN-6',
+    workloads: ['queues', 'bank'],
+    faults: ['transfer', 'crash'],
+    thinkMs: SLOW,
+    seed: 11,
+  },
+  { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, seed: 2 },
   { rule: 'TXN-8', workloads: ALL, seed: 4 },
-  { rule: 'TXN-9', workloads: ['fresh'], faults: ['unheard commit', 'slow disk'], seed: 4 },
-  { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 9 },
+  { rule: 'TXN-9', workloads: ['fresh'], faults: ['unheard commit', 'slow disk'], seed: 10 },
+  { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 24 },
   {
     rule: 'TXN-11',
     workloads: ['bank', 'registers'],
     faults: ['coordinator crash', 'lost frames'],
     seed: 9,
   },
-  { rule: 'TXN-12', workloads: ['batches'], faults: ['stuck link', 'shuffle'], seed: 21 },
+  { rule: 'TXN-12', workloads: ['batches'], faults: ['stuck link', 'shuffle'], seed: 22 },
   { rule: 'TXN-13', workloads: ['registers'], faults: ['shuffle'], seed: 1 },
   { rule: 'TXN-15', workloads: ['streams'], faults: [], seed: 1 },
   { rule: 'TXN-16', workloads: ALL, seed: 1 },
@@ -112,13 +135,14 @@ async function find({
   workloads,
   faults,
   reshapes = [],
+  thinkMs = THINK_MIN_MS,
   seed,
 }: Attack): Promise<number | undefined> {
   for (let at = seed; at < seed + SEEDS_MAX; at++) {
     const made = workloads.flatMap((name) => WORKLOADS[name]?.() ?? []);
     const options = {
       seed: at,
-      thinkMs: THINK_MIN_MS,
+      thinkMs,
       minutes: MINUTES,
       workloads: made,
       faults,
