@@ -131,9 +131,9 @@ describe('node.json', () => {
   });
 
   it('of a newer node is refused, and that node named', () => {
-    const newer = JSON.stringify({ ...CONFIG, format: 2 });
+    const newer = JSON.stringify({ ...CONFIG, format: 3 });
     expect(() => decodeConfig(newer, 'node.json')).toThrow(
-      'node.json was written by a newer version (format 2; this one knows 1): start that one',
+      'node.json was written by a newer version (format 3; this one knows 2): start that one',
     );
   });
 });
