@@ -1,7 +1,7 @@
 /**
  * Tests run in two groups, one after the other. Those in virtual time come out the same however busy the machine is: they
- * take all cores, and a worker loads the product once for all its files. Those with real processes, sockets and timers get a
- * fresh worker each, and leave a core free.
+ * take all cores, and a worker loads the product once for all its files. Other tests of units have a fresh worker each, beside
+ * them. Those with real processes come last, and leave a core free.
  */
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
@@ -12,6 +12,8 @@ const VIRTUAL = [
   'test/{sim,golden,compliance,property}/**/*.test.ts',
   'test/unit/{base,check,cluster,kv,sim,sql,storage}/**/*.test.ts',
 ];
+
+const UNITS = ['test/unit/**/*.test.ts'];
 
 // NB: not by `extends`, with which `--maxWorkers` would not reach a project.
 const SHARED = {
@@ -49,9 +51,19 @@ export default defineConfig({
       {
         test: {
           ...SHARED,
+          name: 'units',
+          include: UNITS,
+          exclude: [...configDefaults.exclude, ...VIRTUAL],
+          sequence: { groupOrder: 1 },
+          benchmark: { include: [] },
+        },
+      },
+      {
+        test: {
+          ...SHARED,
           name: 'real',
           include: ['test/**/*.test.ts'],
-          exclude: [...configDefaults.exclude, ...VIRTUAL],
+          exclude: [...configDefaults.exclude, ...VIRTUAL, ...UNITS],
           maxWorkers: Math.max(1, availableParallelism() - 1),
           sequence: { groupOrder: 2 },
           benchmark: { include: ['bench/micro/**/*.bench.ts'] },

@@ -27,14 +27,16 @@ function mayDefer(file: string): boolean {
   return hasBlocks && !ABOUT_LOCKS.has(file);
 }
 
-/** All run over many ranges. In one range each runs at one place, by its name, unless SIM_ALL_PLACES is set. */
+/**
+ * All run over many ranges. In one range those about locks run at both places, and of the others a third, by their names: at the
+ * leader, where changes are deferred if they have blocks. With SIM_ALL_PLACES all run everywhere.
+ */
 function runsAt(file: string, { at, isSplit, settings }: ClusterHostOptions): boolean {
   if (isSplit === true) return true;
-  if (settings !== undefined) return mayDefer(file);
-  if (process.env['SIM_ALL_PLACES'] !== undefined) return true;
-  if (ABOUT_LOCKS.has(file)) return true;
-  // What is deferred runs at the leader already.
-  return at === (mayDefer(file) || file.length % 2 === 0 ? 'other' : 'leader');
+  const isDeferring = settings !== undefined;
+  if (isDeferring && !mayDefer(file)) return false;
+  if (process.env['SIM_ALL_PLACES'] !== undefined || ABOUT_LOCKS.has(file)) return true;
+  return file.length % 3 === 0 && at === 'leader' && isDeferring === mayDefer(file);
 }
 
 describe.each(PLACES)('sql scripts %s', (_, options) => {

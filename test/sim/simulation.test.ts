@@ -95,6 +95,7 @@ describe('regressions', () => {
     const { failure } = await simulate({
       seed: 2097,
       minutes: 0.4,
+      thinkMs: THINK_MS,
       settings: SHORT_LIVED,
       reshapes: [],
     });
@@ -103,7 +104,14 @@ describe('regressions', () => {
 
   it.each(cases)('%s (seed %i)', async (_, seed, minutes, names, faults) => {
     const workloads = names?.flatMap((name) => WORKLOADS[name]?.() ?? []);
-    const { failure } = await simulate({ seed, minutes, workloads, faults, reshapes: [] });
+    const { failure } = await simulate({
+      seed,
+      minutes,
+      workloads,
+      faults,
+      thinkMs: THINK_MS,
+      reshapes: [],
+    });
     expect(failure).toBeUndefined();
   });
 });

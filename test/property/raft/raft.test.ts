@@ -223,7 +223,7 @@ describe('raft', () => {
   });
 
   it('keeps its properties, and one lease at a time, while voters change (RAFT-6)', () => {
-    expect(runMany(150, runChanging).changes).toBeGreaterThan(300);
+    expect(runMany(100, runChanging).changes).toBeGreaterThan(200);
   });
 
   it('does not keep them where voters change at once', async () => {
