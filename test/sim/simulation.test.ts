@@ -14,6 +14,8 @@ const COUNT = Number(process.env['SIM_COUNT'] ?? 6);
 const MINUTES = 0.25;
 /** Clients that think less cost a run several times as much, and meet the same faults. */
 const THINK_MS = 300;
+/** Where workloads are drawn: several at once, some with dozens of clients. */
+const DRAWN_THINK_MS = 1500;
 const BULK_SEEDS_MAX = 12;
 /** Checkpoints all the time, each followed by a collection of what was replaced some seconds ago. */
 const SHORT_LIVED = {
@@ -25,7 +27,8 @@ const SHORT_LIVED = {
 
 async function expectOk(seed: number, names?: readonly string[]): Promise<SimulationReport> {
   const workloads = names?.flatMap((name) => WORKLOADS[name]?.() ?? []);
-  const report = await simulate({ seed, minutes: MINUTES, workloads, thinkMs: THINK_MS });
+  const thinkMs = names === undefined ? DRAWN_THINK_MS : THINK_MS;
+  const report = await simulate({ seed, minutes: MINUTES, workloads, thinkMs });
   const { failure, setting, story } = report;
   expect(failure, `seed ${seed}: ${setting}\n${story.join('\n')}`).toBeUndefined();
   return report;
@@ -45,7 +48,7 @@ describe('the simulator', () => {
       const { failure, story } = await simulate({
         seed,
         minutes: MINUTES,
-        thinkMs: THINK_MS,
+        thinkMs: DRAWN_THINK_MS,
         settings: SHORT_LIVED,
       });
       expect(failure, story.join('\n')).toBeUndefined();
