@@ -323,6 +323,9 @@ export class FaultInjector {
     if (machines.some(({ disk }) => disk.failWrites)) return;
     let copy: DiskCopy | undefined;
     if (kind === 'older disk') {
+      // That a copy is old is known only by who has met the member since (ADR 0018).
+      const isPaused = machines.some(({ process }) => process?.isPaused === true);
+      if (isPaused || !this.#cluster.net.isCalm) return;
       await this.#cluster.stop(victim.id);
       copy = this.#cluster.copyDisk(victim.id);
       await this.#boot(victim);
