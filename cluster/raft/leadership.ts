@@ -285,8 +285,7 @@ export class Leadership {
   #sendOlder(progress: Progress, { logFirst, logReads }: Sending): void {
     if (!progress.isActive) {
       // One who cannot be reached needs nothing now; an answer will start it again.
-      if (progress.state === 'replicate') progress.become('probe');
-      progress.isPaused = true;
+      progress.onUnreachable();
       return;
     }
     // The entry before the first tells its term; before entry 1 there is none.
@@ -370,8 +369,7 @@ export class Leadership {
   reportUnreachable(peer: NodeId): void {
     const progress = this.progressOf(peer);
     if (progress === undefined || progress.state === 'snapshot') return;
-    progress.become('probe');
-    progress.isPaused = true;
+    progress.onUnreachable();
     // A spare voter may be needed now.
     this.wantsAppends = true;
   }

@@ -104,6 +104,12 @@ export class Progress {
     return true;
   }
 
+  /** A probe stays where it is: `match` may not be known yet, and to begin there would take a snapshot. */
+  onUnreachable(): void {
+    if (this.state === 'replicate') this.become('probe');
+    this.isPaused = true;
+  }
+
   become(state: ProgressState): void {
     this.state = state;
     this.isPaused = false;

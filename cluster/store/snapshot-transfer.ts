@@ -274,7 +274,8 @@ export class SnapshotTransfer {
     }
     if (!this.#admits(state.descriptor)) return REFUSED;
     const group = store.group(state.rangeId) ?? store.addEmpty(state.descriptor);
-    // What is committed here matches the sender's log: behind that it can go on by itself.
+    // A replica whose log has the snapshot's last entry goes on by itself, and keeps its data: the transfer could break off.
+    group.learnCommitted({ index: state.appliedIndex, term: state.appliedTerm });
     const { commitIndex } = group.raft;
     const isBehind = group.needsSnapshot || state.appliedIndex > commitIndex;
     if (!isBehind && !group.isInstalling) return { index: commitIndex };

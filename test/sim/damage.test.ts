@@ -157,6 +157,19 @@ it('is found while a snapshot is sent, and another sends it', async () => {
   expect(found(at)).toEqual([1, 1, 0]);
 });
 
+it('costs no sound replica its data, whose log has all that its snapshot would bring', async () => {
+  const at = await start();
+  await damage(at, 1, LEFT, 5);
+  at.cluster.crash(2);
+  expect(await at.sql(1, 'update t set n = 2 where id = 99')).toBe('UPDATE 1');
+  const [sender, receiver] = [must(at.replica(1, LEFT)), must(at.replica(3, LEFT))];
+  expect(receiver.raft.commitIndex).toBeLessThan(sender.state.appliedIndex);
+  sender.sendSnapshotTo(nodeId(3));
+  await at.world.run(100);
+  expect(receiver.replica.installs).toBe(0);
+  expect(await at.sql(3, SUM)).toBe('SELECT 1 110 111');
+});
+
 it('drops damaged blocks of rows that came in bulk, and all that is left of them', async () => {
   const at = await start();
   await at.sql(1, "insert into t select g, 1, repeat('x', 3000) from generate_series(201, 1200) g");

@@ -306,6 +306,16 @@ describe('durability', () => {
 });
 
 describe('the log', () => {
+  it('is offered to a peer that a new leader could not reach, and no snapshot', () => {
+    const node = makeLeader({ applied: { index: 500, term: 1 } });
+    settle(node);
+    node.reportUnreachable(B);
+    node.step({ kind: 'heartbeatReply', from: B, to: ME, term: 2, sentAt: 0 });
+    const { messages, snapshotsFor } = node.ready();
+    expect(snapshotsFor).toEqual([]);
+    expect(messages).toMatchObject([{ kind: 'append', to: B, prevIndex: 500 }]);
+  });
+
   it('commits only what is known to match (RAFT-4)', () => {
     const node = makeNode({ entries: entriesOf([1, 1, 1]) });
     node.step(append({ term: 2, prevIndex: 1, prevTerm: 1, commit: 3 }));
