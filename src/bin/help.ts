@@ -77,6 +77,7 @@ export const SECTIONS: Readonly<Record<string, string>> = {
   sim      whole clusters in one process, under virtual time and faults drawn from a seed
              --seed N (1) or --seeds A..B  --nodes N  --minutes M (0.5)  --workload NAME,...|FILE.js  --trace
              --faults NAME,...|none: in place of those drawn  --break RULE: one of docs/protocol.md, on purpose
+             --reshapes NAME,...|none: how members and ranges change  --think MS: clients pause this long at most
              --page FILE.html: the run, step by step, for a browser; of --seeds the one that fails
              --scenario NAME: a story that the real code plays, as text or with --page  --scenarios: lists them
              --json: prints what a page would hold, and nothing else`,

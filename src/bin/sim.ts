@@ -17,6 +17,8 @@ import { withBroken } from '../sim/mutants.ts';
 import { playScenario } from '../sim/replay/play-scenario.ts';
 import { recordRun } from '../sim/replay/record-run.ts';
 import { replayText } from '../sim/replay/replay-text.ts';
+import type { Reshape } from '../sim/reshaper.ts';
+import { RESHAPES } from '../sim/reshaper.ts';
 import type { SimulationOptions, SimulationReport } from '../sim/simulation.ts';
 import { simulate } from '../sim/simulation.ts';
 import type { Workload } from '../sim/workload.ts';
@@ -38,6 +40,8 @@ const RUN_FLAGS = {
   minutes: { type: 'string' },
   workload: { type: 'string' },
   faults: { type: 'string' },
+  reshapes: { type: 'string' },
+  think: { type: 'string' },
   break: { type: 'string' },
   trace: { type: 'boolean' },
 } as const;
@@ -48,6 +52,8 @@ const FLAGS = {
   page: { type: 'string' },
   json: { type: 'boolean' },
 } as const;
+
+const THINK_MAX_MS = 10_000;
 
 type Values = ReturnType<typeof parseArgs<{ options: typeof FLAGS }>>['values'];
 
@@ -86,7 +92,10 @@ async function runSeeds(values: Values, args: readonly string[]): Promise<number
   const [from, to] = seedsOf(values.seed, values.seeds);
   const nodes = values.nodes === undefined ? undefined : numberOf('nodes', values.nodes, 3, 7);
   const minutes = numberOf('minutes', values.minutes ?? '0.5', 0.01, 100_000);
+  const thinkMs =
+    values.think === undefined ? undefined : numberOf('think', values.think, 1, THINK_MAX_MS);
   const faults = faultsOf(values.faults);
+  const reshapes = reshapesOf(values.reshapes);
   const rule = values.break === undefined ? undefined : oneOf('rule to break', values.break, RULES);
   const makeWorkloads = await workloadsOf(values.workload);
   const write = replayWriter(values);
@@ -97,7 +106,8 @@ async function runSeeds(values: Values, args: readonly string[]): Promise<number
   const totals = new Totals();
   for (let seed = from; seed <= to; seed++) {
     const options = (): SimulationOptions => {
-      return { seed, nodes, minutes, faults, workloads: makeWorkloads?.(), onStory };
+      const workloads = makeWorkloads?.();
+      return { seed, nodes, minutes, thinkMs, faults, reshapes, workloads, onStory };
     };
     const report = await withBroken(rule, () => simulate(options()));
     const hasFailed = report.failure !== undefined;
@@ -131,6 +141,11 @@ function faultsOf(text: string | undefined): Fault[] | undefined {
   if (text === 'none') return [];
   const known = [...FAULTS, 'flipped value'] as const;
   return text?.split(',').map((name) => oneOf('fault', name.trim(), known));
+}
+
+function reshapesOf(text: string | undefined): Reshape[] | undefined {
+  if (text === 'none') return [];
+  return text?.split(',').map((name) => oneOf('reshape', name.trim(), RESHAPES));
 }
 
 function oneOf<Name extends string>(what: string, text: string, names: readonly Name[]): Name {

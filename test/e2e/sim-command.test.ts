@@ -54,7 +54,15 @@ describe('quorate sim', () => {
     expect(found.output).toContain(`again: quorate sim --seed 3 --workload ${bad}`);
   });
 
+  it('changes members and ranges in the ways that are named', async () => {
+    const mix = ['--faults', 'none', '--reshapes', 'join', '--workload', 'bank', '--think', '900'];
+    const { output } = await sim(...mix, '--minutes', '0.1', '--trace');
+    expect(output).toContain('node 4 joins');
+    expect(output).not.toContain('is to move');
+  });
+
   it('says what is wrong with its arguments', async () => {
+    expect((await sim('--reshapes', 'grow')).output).toContain('no reshape "grow"; there are join');
     expect(await sim('--seed', 'x')).toMatchObject({ code: 1 });
     const missing = await sim('--workload', path.join(directory, 'none.mjs'));
     expect(missing.code).toBe(1);
