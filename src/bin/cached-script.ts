@@ -72,6 +72,7 @@ export function runScript(file: string, modules: Modules = {}): RanScript {
 /** What a script exports. In a sandbox, as Jest has one, it runs there: its errors and dates have to be the sandbox's. */
 export function exportsOfScript(file: string): unknown {
   if (vm.runInThisContext('Object') === Object) return runScript(file).exports;
+  // oxlint-disable-next-line no-eval -- only so is it the sandbox's
   const body = globalThis.eval(
     `${fs.readFileSync(file, 'latin1')}//# sourceURL=${pathToFileURL(file).href}`,
   ) as Body;
