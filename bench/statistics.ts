@@ -15,3 +15,16 @@ export function spreadOf(values: readonly number[]): Spread {
   const median = sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? 0) + upper) / 2;
   return { count: sorted.length, median, min: sorted[0] ?? 0, max: sorted.at(-1) ?? 0 };
 }
+
+export interface Estimate {
+  readonly mean: number;
+  /** Two standard errors: of some dozen values, the true mean is within that in 19 of 20 cases. */
+  readonly margin: number;
+}
+
+export function estimateOf(values: readonly number[]): Estimate {
+  const count = values.length;
+  const mean = values.reduce((sum, value) => sum + value, 0) / count;
+  const squares = values.reduce((sum, value) => sum + (value - mean) ** 2, 0);
+  return { mean, margin: count < 2 ? Infinity : 2 * Math.sqrt(squares / (count - 1) / count) };
+}

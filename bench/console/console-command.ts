@@ -1,57 +1,58 @@
 /**
  * `quorate bench console`: what a viewer costs the node that it asks, in a cluster that is no demo. First the processor time
- * of the node at rest, without and with a viewer: the difference is the share that a node loses which has no time
- * to spare. Then throughput under load, in windows that take turns. Exit code 1 when that share is 3 % or more.
+ * of the node at rest, then throughput under load. Each view has its window between two without a viewer, and is held
+ * against their mean: what drifts meanwhile does so for both. Exit code 1 when a view costs 3 % or more for certain.
  */
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askStatus } from '../../src/admin/ask-node.ts';
 import { QuorateError } from '../../src/base/errors.ts';
-import { CLUSTER_DEFAULTS, startCluster } from '../driver/cluster.ts';
+import { CLUSTER_DEFAULTS, PORT_FLAGS, portsOf, startCluster } from '../driver/cluster.ts';
 import { measure, withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import { HotKeys, TABLE } from '../placement/hot-keys.ts';
-import { spreadOf } from '../statistics.ts';
+import type { Estimate } from '../statistics.ts';
+import { estimateOf } from '../statistics.ts';
 import { parseWholeFlags } from '../whole-flags.ts';
-import { whileViewing } from './viewer.ts';
+import type { View } from './viewer.ts';
+import { VIEWS, Viewer } from './viewer.ts';
 
-const FLAGS = {
-  ranges: 1,
-  clients: 24,
-  seconds: 5,
-  repetitions: 5,
-  'sql-port': CLUSTER_DEFAULTS.sqlPort,
-  'http-port': CLUSTER_DEFAULTS.httpPort,
-  'peer-port': CLUSTER_DEFAULTS.peerPort,
-};
+const FLAGS = { ranges: 1, clients: 24, seconds: 3, repetitions: 30, ...PORT_FLAGS };
 type Plan = Readonly<typeof FLAGS>;
 
 const ROWS = 20_000;
 const SHARE_MAX = 0.03;
 /** Until new ranges are quiet and their leaders spread. */
 const SETTLE_MS = 8000;
+/** Processor time at rest differs little. */
+const ROUNDS_AT_REST = 4;
 
 export async function runConsoleCommand(args: readonly string[]): Promise<number> {
   const plan = parseWholeFlags(FLAGS, args);
-  const httpPort = plan['http-port'];
+  const { httpPort } = portsOf(plan);
   const cluster = await startCluster({
     nodes: CLUSTER_DEFAULTS.nodes,
-    sqlPort: plan['sql-port'],
-    httpPort,
-    peerPort: plan['peer-port'],
+    ...portsOf(plan),
     isDemo: false,
-    flags: ['--auto-split', 'off'],
+    flags: ['--auto-split', 'off', '--console-sql', 'trust'],
   });
   try {
     const workload = new HotKeys(ROWS);
     await load(cluster.target, workload, plan.ranges);
-    await whileViewing(httpPort, () => sleep(SETTLE_MS));
-    const shares = await inTurns(plan, () => busyShare(httpPort, plan.seconds * 1000));
-    const [alone, viewed] = [spreadOf(shares.without).median, spreadOf(shares.with).median];
-    say(`at rest the node is busy ${percent(alone)} of the time, with a viewer ${percent(viewed)}`);
-    say(`a viewer takes ${percent(viewed - alone)} of its time`);
-    await compareUnderLoad(cluster.target, workload, plan);
-    return viewed - alone < SHARE_MAX ? 0 : 1;
+    const viewer = await Viewer.open(httpPort);
+    for (const view of VIEWS) await viewer.whileViewing(view, () => sleep(SETTLE_MS / 2));
+    const atRest = await inTurns(viewer, ROUNDS_AT_REST, {
+      run: () => busyShare(httpPort, plan.seconds * 1000),
+      costOf: (viewed, alone) => viewed - alone,
+    });
+    sayCosts(atRest, "of the node's time at rest");
+    const run = (): Promise<number> => throughput(cluster.target, workload, plan);
+    for (const view of VIEWS) await viewer.whileViewing(view, run);
+    const costOf = (viewed: number, alone: number): number => 1 - viewed / alone;
+    const underLoad = await inTurns(viewer, plan.repetitions, { run, costOf });
+    sayCosts(underLoad, 'of the throughput under load');
+    const costs = [...atRest.values(), ...underLoad.values()];
+    return costs.every(({ mean, margin }) => mean - margin < SHARE_MAX) ? 0 : 1;
   } finally {
     await cluster.stop();
   }
@@ -80,35 +81,42 @@ async function busyShare(httpPort: number, forMs: number): Promise<number> {
   return (after.busyMs - before.busyMs) / (after.atMs - before.atMs);
 }
 
-/** Without, with, with, without: what drifts meanwhile does so for both. */
-async function inTurns(
-  plan: Plan,
-  run: () => Promise<number>,
-): Promise<Readonly<Record<'without' | 'with', number[]>>> {
-  const found = { without: [] as number[], with: [] as number[] };
-  for (let i = 0; i < 2 * plan.repetitions; i++) {
-    if (i % 4 === 0 || i % 4 === 3) found.without.push(await run());
-    else found.with.push(await whileViewing(plan['http-port'], run));
-  }
-  return found;
-}
-
-async function compareUnderLoad(target: Target, workload: HotKeys, plan: Plan): Promise<void> {
+async function throughput(target: Target, workload: HotKeys, plan: Plan): Promise<number> {
   const { clients, seconds } = plan;
   const options = { clients, seconds, warmUpSeconds: 0, isLoading: false, isChecking: false };
-  const run = async (): Promise<number> => (await measure(target, workload, options)).throughput;
-  await run();
-  const rates = await inTurns(plan, run);
-  for (const [kind, all] of Object.entries(rates)) {
-    const { median, min, max } = spreadOf(all.map(Math.round));
-    say(`under load, ${kind} a viewer: ${median} operations a second (${min} to ${max})`);
+  return (await measure(target, workload, options)).throughput;
+}
+
+interface Trial {
+  /** One window. */
+  readonly run: () => Promise<number>;
+  readonly costOf: (viewed: number, alone: number) => number;
+}
+
+async function inTurns(
+  viewer: Viewer,
+  rounds: number,
+  { run, costOf }: Trial,
+): Promise<ReadonlyMap<View, Estimate>> {
+  const costs: Record<View, number[]> = { live: [], operate: [] };
+  let before = await run();
+  for (let round = 0; round < rounds; round++) {
+    const live = await viewer.whileViewing('live', run);
+    const operate = await viewer.whileViewing('operate', run);
+    const after = await run();
+    costs.live.push(costOf(live, (before + after) / 2));
+    costs.operate.push(costOf(operate, (before + after) / 2));
+    before = after;
+  }
+  return new Map(VIEWS.map((view) => [view, estimateOf(costs[view])]));
+}
+
+function sayCosts(costs: ReadonlyMap<View, Estimate>, ofWhat: string): void {
+  for (const [view, { mean, margin }] of costs) {
+    process.stdout.write(`${view}: ${percent(mean)} (± ${percent(margin)}) ${ofWhat}\n`);
   }
 }
 
 function percent(share: number): string {
   return `${(share * 100).toFixed(1)} %`;
-}
-
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
 }

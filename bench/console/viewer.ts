@@ -1,22 +1,58 @@
-/** Asks a node what the console's page asks, and as often: for the picture and for the figures at once. */
+/** Asks a node what a view of the console's page asks, as often, and over connections that stay, as a browser's do. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askNode } from '../../src/admin/ask-node.ts';
 import { QuorateError } from '../../src/base/errors.ts';
+import type { InSession, SessionAnswer } from '../../src/console/api.ts';
 
-const EVERY_MS = { '/console/api/picture': 500, '/console/api/figures': 1000 };
+export const VIEWS = ['live', 'operate'] as const;
+export type View = (typeof VIEWS)[number];
 
-export async function whileViewing<T>(httpPort: number, work: () => Promise<T>): Promise<T> {
-  let isOver = false;
-  const view = async ([path, everyMs]: readonly [string, number]): Promise<void> => {
-    while (!isOver) {
-      const [{ isOk, text }] = await Promise.all([
-        askNode({ host: '127.0.0.1', httpPort }, path),
-        sleep(everyMs),
-      ]);
-      if (!isOk) throw new QuorateError('bench', `${path}: ${text}`);
-    }
-  };
-  const done = work().finally(() => (isOver = true));
-  const [result] = await Promise.all([done, ...Object.entries(EVERY_MS).map(view)]);
-  return result;
+interface Poll {
+  readonly route: string;
+  readonly everyMs: number;
+  readonly body?: InSession;
+}
+
+export class Viewer {
+  readonly #httpPort: number;
+  readonly #polls: Readonly<Record<View, readonly Poll[]>>;
+
+  static async open(httpPort: number): Promise<Viewer> {
+    const answer = JSON.parse(await ask(httpPort, 'session', {})) as SessionAnswer;
+    if ('error' in answer) throw new QuorateError('bench', answer.error.message);
+    return new Viewer(httpPort, { session: answer.session });
+  }
+
+  private constructor(httpPort: number, session: InSession) {
+    this.#httpPort = httpPort;
+    this.#polls = {
+      live: [{ route: 'picture', everyMs: 500 }],
+      operate: [
+        { route: 'figures', everyMs: 1000 },
+        { route: 'session/activity', everyMs: 2000, body: session },
+      ],
+    };
+  }
+
+  async whileViewing<T>(view: View, work: () => Promise<T>): Promise<T> {
+    const done = work();
+    let isOver = false;
+    const over = Promise.allSettled([done]).then(() => (isOver = true));
+    const poll = async ({ route, everyMs, body }: Poll): Promise<void> => {
+      while (!isOver) {
+        const pause = Promise.race([sleep(everyMs), over]);
+        await Promise.all([ask(this.#httpPort, route, body), pause]);
+      }
+    };
+    const [result] = await Promise.all([done, ...this.#polls[view].map(poll)]);
+    return result;
+  }
+}
+
+async function ask(httpPort: number, route: string, body: object | undefined): Promise<string> {
+  const headers = { 'content-type': 'application/json' };
+  const request = body === undefined ? {} : { method: 'POST', headers, body: JSON.stringify(body) };
+  const response = await fetch(`http://127.0.0.1:${httpPort}/console/api/${route}`, request);
+  const text = await response.text();
+  if (!response.ok) throw new QuorateError('bench', `${route}: ${text}`);
+  return text;
 }

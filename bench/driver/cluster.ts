@@ -44,6 +44,19 @@ export const CLUSTER_DEFAULTS: ClusterOptions = {
   peerPort: 17532,
 };
 
+/** For `parseWholeFlags`. */
+export const PORT_FLAGS = {
+  'sql-port': CLUSTER_DEFAULTS.sqlPort,
+  'http-port': CLUSTER_DEFAULTS.httpPort,
+  'peer-port': CLUSTER_DEFAULTS.peerPort,
+};
+
+export function portsOf(
+  flags: typeof PORT_FLAGS,
+): Pick<ClusterOptions, 'sqlPort' | 'httpPort' | 'peerPort'> {
+  return { sqlPort: flags['sql-port'], httpPort: flags['http-port'], peerPort: flags['peer-port'] };
+}
+
 export class QuorateTarget implements Target {
   readonly name: string;
   readonly nodes: readonly ClusterNode[];

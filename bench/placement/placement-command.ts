@@ -5,7 +5,7 @@
  */
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CLUSTER_DEFAULTS, startCluster } from '../driver/cluster.ts';
+import { CLUSTER_DEFAULTS, PORT_FLAGS, portsOf, startCluster } from '../driver/cluster.ts';
 import { measure, withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import { parseWholeFlags } from '../whole-flags.ts';
@@ -17,9 +17,7 @@ const FLAGS = {
   clients: 48,
   seconds: 60,
   nodes: CLUSTER_DEFAULTS.nodes,
-  'sql-port': CLUSTER_DEFAULTS.sqlPort,
-  'http-port': CLUSTER_DEFAULTS.httpPort,
-  'peer-port': CLUSTER_DEFAULTS.peerPort,
+  ...PORT_FLAGS,
 };
 type Plan = Readonly<typeof FLAGS>;
 
@@ -30,13 +28,7 @@ const SETTLE_MS = 2000;
 
 export async function runPlacementCommand(args: readonly string[]): Promise<number> {
   const plan = parseWholeFlags(FLAGS, args);
-  const cluster = await startCluster({
-    nodes: plan.nodes,
-    sqlPort: plan['sql-port'],
-    httpPort: plan['http-port'],
-    peerPort: plan['peer-port'],
-    flags: [],
-  });
+  const cluster = await startCluster({ nodes: plan.nodes, ...portsOf(plan), flags: [] });
   try {
     const { target } = cluster;
     const workload = new HotKeys(plan.rows);
