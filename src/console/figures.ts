@@ -22,6 +22,9 @@ export interface Readings {
 
 /** A slow disk does few syncs in a while. */
 const SAMPLES_MIN = 5;
+const SILENT = 'does not answer: start it, or look at the network to it';
+const HEARD_ONLY =
+  'is heard by others, but gives no figures: upgrade it if it is of an older version, or look at its load and its links';
 
 export function readingOf(status: NodeStatus): Reading {
   const samples = metricsOf(status).matchAll(/^(\w+) (\S+)$/gm);
@@ -37,21 +40,26 @@ export function readingOf(status: NodeStatus): Reading {
 }
 
 export function figuresOf({ atMs, members, readings, before }: Readings): Figures {
-  const asked = members.map((id) => {
-    const [now, then] = [readings, before].map((all) =>
-      all.find(({ status }) => status.nodeId === id),
-    );
-    const address = `node ${id}`;
-    if (now !== undefined) return { address, status: lately(now.status, then?.status) };
-    return { address, problem: 'does not answer: start it, or look at the network to it' };
-  });
+  const isHeard = (id: number): boolean =>
+    readings.some(({ status }) => status.peers.some(({ nodeId, isUp }) => nodeId === id && isUp));
+  const unread = members.filter((id) => !readings.some(({ status }) => status.nodeId === id));
+  const asked = [
+    ...readings.map(({ status }) => {
+      const then = before.find((each) => each.status.nodeId === status.nodeId);
+      return { address: `node ${status.nodeId}`, status: lately(status, then?.status) };
+    }),
+    ...unread
+      .filter((id) => !isHeard(id))
+      .map((id) => ({ address: `node ${id}`, problem: SILENT })),
+  ];
+  const ofHeard = unread.filter(isHeard).map((id) => `node ${id} ${HEARD_ONLY}`);
   const ofNodes = readings.flatMap(({ status }) =>
     shortages(status).map((text) => `node ${status.nodeId}: ${text}`),
   );
   return {
     atMs,
     nodes: readings.map(({ status, metrics }) => ({ id: status.nodeId, metrics })),
-    warnings: [...new Set([...diagnose(asked, SAMPLES_MIN), ...ofNodes])],
+    warnings: [...new Set([...diagnose(asked, SAMPLES_MIN), ...ofHeard, ...ofNodes])],
   };
 }
 

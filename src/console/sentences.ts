@@ -114,7 +114,7 @@ function ofLinks(sides: readonly (readonly number[])[], seen: Seen): readonly Se
 
 /* ---------- nodes ---------- */
 
-function ofNode(node: NodePicture, { seenFrom }: Seen): readonly Sentence[] {
+function ofNode(node: NodePicture, { seenFrom, nodes }: Seen): readonly Sentence[] {
   const { id, state, isReady, waitsFor, clockOffsetMs, diskDelayMs } = node;
   const texts: string[] = [];
   if (state === 'down') texts.push('is down: its disk keeps all that it has acknowledged');
@@ -123,7 +123,12 @@ function ofNode(node: NodePicture, { seenFrom }: Seen): readonly Sentence[] {
   }
   if (state === 'unknown') {
     const whom = seenFrom === undefined ? '' : ` node ${seenFrom}`;
-    texts.push(`does not answer${whom}: it may be down, starting, busy or cut off`);
+    const isHeard = nodes.some((each) => each.id === seenFrom && each.hears.includes(id));
+    texts.push(
+      isHeard
+        ? `is connected, but does not answer${whom}: it is busy, or of a version without a console`
+        : `does not answer${whom}: it may be down, starting, busy or cut off`,
+    );
   }
   if (state === 'up' && !isReady) {
     texts.push(`takes no clients yet: ${waitsFor ?? 'it waits until its ranges have leaders'}`);

@@ -1,9 +1,9 @@
 /** The console in a real browser, against one real demo: what a person does on the page, and what the page shows then. */
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { wantsChromium } from '../support/chromium.ts';
-import type { ConsolePage } from '../support/demo-console.ts';
-import { DemoConsole } from '../support/demo-console.ts';
-import { until } from '../support/process-cluster.ts';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { SCENARIOS } from '../../src/console/replay.ts';
+import { launchChromium, wantsChromium } from '../support/chromium.ts';
+import { ConsolePage, DemoConsole } from '../support/demo-console.ts';
+import { ProcessCluster, until } from '../support/process-cluster.ts';
 
 const MARKUP = '<img src=//elsewhere.invalid/x onerror=alert(1)>';
 
@@ -103,6 +103,17 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     expect(await tab.page.locator('main img').count()).toBe(0);
   });
 
+  it('replays a scenario, step by step', async () => {
+    await tab.go('Replays');
+    await tab.press(SCENARIOS['split-vote']);
+    const slider = tab.page.getByRole('slider');
+    expect(await slider.inputValue()).toBe('0');
+    await slider.press('End');
+    expect(Number(await slider.inputValue())).toBeGreaterThan(0);
+    await tab.page.locator('.replays tr.leader').waitFor();
+    await tab.go('Live');
+  });
+
   it('the tour shows a yellow entry that is thrown away, and leaves neither fault nor table', async () => {
     const story = await tab.tour('Thrown away', async (rests) => {
       if (rests === 1) await tab.panel('Logs').locator('.log .entry.differs').first().waitFor();
@@ -145,4 +156,26 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     await demo.stopDemo();
     await tab.page.getByRole('alert').getByText('does not answer').waitFor();
   });
+});
+
+it.runIf(wantsChromium())('outside of a demo asks for a password, and has no faults', async () => {
+  const [cluster, browser] = await Promise.all([ProcessCluster.start(), launchChromium()]);
+  onTestFinished(() => cluster.stop());
+  onTestFinished(() => browser.close());
+  await (await cluster.connect(1)).query("CREATE ROLE ann LOGIN PASSWORD 'x'");
+  const origin = `http://127.0.0.1:${cluster.first.httpPort}`;
+  const tab = new ConsolePage(await browser.newPage(), origin);
+  const { page } = tab;
+  await page.goto(origin);
+  const input = page.getByRole('textbox', { name: 'SQL' });
+  await input.fill('SELECT current_user');
+  await input.press('Enter');
+  await page.getByLabel('user').fill('ann');
+  await page.getByLabel('password').fill('x');
+  await tab.press('Start new sessions');
+  await input.press('ArrowUp');
+  await input.press('Enter');
+  expect(await tab.panel('SQL').getByRole('cell').innerText()).toBe('ann');
+  expect(await tab.panel('Faults').getByRole('button').count()).toBe(0);
+  expect(tab.mishaps).toEqual([]);
 });

@@ -250,6 +250,7 @@ describe('of a cluster that is no demo', () => {
     expect(await at.post('fault', { kind: 'kill', node: 2 })).toMatch(
       /^403 faults are for "quorate demo" only/,
     );
+    expect(await at.post('replay', { seed: 1 })).toMatch(/^403 seeds are simulated by/);
     expect(await at.post('session', { node: 2 })).toMatch(/^400 this is node 1/);
   });
 

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
+import { NodeWatch } from '../../src/console/node-part.ts';
 import type { NodeSettings } from '../../src/node/config.ts';
 import type { QuorateNode } from '../../src/node/quorate-node.ts';
 import { withBroken } from '../../src/sim/mutants.ts';
@@ -93,6 +94,15 @@ describe('quiet ranges', () => {
     expect(idle.awakeCount).toBe(3);
     expect(await idle.run(other, past.replace('count(*)', 'sum(n)'))).toEqual(['SELECT 1 1']);
     await idle.untilQuiet();
+  });
+
+  it('are not woken by who looks at them in the console', async () => {
+    const idle = await Idle.start(2);
+    const look = idle.rowsAt(1).map(({ rangeId }) => rangeId);
+    const parts = [1, 2, 3].map((id) => new NodeWatch(idle.node(id)).part(look));
+    await idle.at.world.run(50);
+    expect(parts.flatMap(({ replicas }) => replicas)).toHaveLength(3 * ROWS);
+    expect(idle.awakeCount).toBe(0);
   });
 
   it('stay awake while a row is locked', async () => {

@@ -98,7 +98,7 @@ export class ConsolePage {
     return within.getByRole('button', { name }).click();
   }
 
-  go(view: 'Live' | 'Operate'): Promise<void> {
+  go(view: 'Live' | 'Operate' | 'Replays'): Promise<void> {
     return this.page.getByRole('link', { name: view }).click();
   }
 

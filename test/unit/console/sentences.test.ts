@@ -89,6 +89,9 @@ describe('the sentences', () => {
 
   it('do not call a node alone that hears others which have not said how they are', () => {
     expect(told([part(3)], { seenFrom: 3 }).join()).not.toMatch(/alone|leader/);
+    expect(told([part(1), part(2)], { seenFrom: 1 })).toEqual([
+      'Node 3 is connected, but does not answer node 1: it is busy, or of a version without a console.',
+    ]);
   });
 
   it('of one link', () => {

@@ -43,6 +43,7 @@ export function PromptView({ about, nodes, login, onLogin }: Props) {
       asked,
     ]);
     const answer = await sessions.query(node, sql).catch(reasonOf);
+    if (answer instanceof LoginRefusal) setIsLoggingIn(true);
     setExchanges((all) => all.map((each) => (each === asked ? { ...asked, answer } : each)));
   };
   const views = useMemo(

@@ -17,5 +17,10 @@ export function stateOfLink(picture: Picture, link: Link): LinkState {
   const [a, b] = link;
   const hears = (id: number, other: number): boolean =>
     picture.nodes.some((node) => node.id === id && node.hears.includes(other));
-  return hears(a, b) && hears(b, a) ? 'open' : 'silent';
+  const isUnknown = (id: number): boolean =>
+    picture.nodes.some((node) => node.id === id && node.state === 'unknown');
+  // Of one that says nothing, the other's word is taken.
+  const isOpenFrom = (id: number, other: number): boolean =>
+    hears(id, other) && (hears(other, id) || isUnknown(other));
+  return isOpenFrom(a, b) || isOpenFrom(b, a) ? 'open' : 'silent';
 }

@@ -100,7 +100,7 @@ export function RangeList({ picture, chosen, onChoose }: Props) {
               aria-setsize={ranges.length}
               onClick={(event) => choose(range.id, event.shiftKey)}
             >
-              <RangeCells range={range} />
+              <RangeCells range={range} nodes={picture.nodes} />
             </div>
           ))}
         </div>
@@ -113,7 +113,9 @@ export function RangeList({ picture, chosen, onChoose }: Props) {
   );
 }
 
-function RangeCells({ range }: { range: RangeBrief }) {
+function RangeCells({ range, nodes }: { range: RangeBrief; nodes: Picture['nodes'] }) {
+  const isAnySilent = (): boolean =>
+    nodes.some(({ id, state }) => state === 'unknown' && range.voters.includes(id));
   const open = range.lastIndex - range.commitIndex;
   return (
     <>
@@ -124,7 +126,7 @@ function RangeCells({ range }: { range: RangeBrief }) {
       <span title={`${range.name}, on nodes ${range.voters.join(', ')}`}>{range.name}</span>
       <span class={range.leader === undefined ? 'bad' : ''}>
         <i class="unseen">leader </i>
-        {range.leader ?? 'none'}
+        {range.leader ?? (isAnySilent() ? '?' : 'none')}
       </span>
       <span>
         <i class="unseen">term </i>

@@ -7,6 +7,8 @@ import { usePoll } from '../net/use-poll.ts';
 import { Alarm } from '../parts/alarm.tsx';
 import { formatBytes, formatMs, formatNumber } from '../parts/format.ts';
 import { ActivitySession } from './activity-session.ts';
+import type { Contended } from './contention.ts';
+import { withLook } from './contention.ts';
 import { List } from './list-view.tsx';
 
 const EVERY_MS = 2000;
@@ -15,10 +17,18 @@ export function ActivityView({ login, isShown }: { login: Login; isShown: boolea
   const session = useMemo(() => new ActivitySession(login), [login]);
   const [activity, setActivity] = useState<Activity>();
   const [outcome, setOutcome] = useState('');
-  useEffect(() => () => session.close(), [session]);
+  const [contended, setContended] = useState<readonly Contended[]>([]);
+  useEffect(() => {
+    // Another user may see other keys.
+    setContended([]);
+    return () => session.close();
+  }, [session]);
   const failure = usePoll(
     () => session.use((id) => post('/console/api/session/activity', id)),
-    setActivity,
+    (now) => {
+      setActivity(now);
+      setContended((before) => withLook(before, now.contention));
+    },
     isShown ? EVERY_MS : undefined,
     session,
   );
@@ -39,7 +49,7 @@ export function ActivityView({ login, isShown }: { login: Login; isShown: boolea
       {activity && (
         <div class="lists">
           <Running running={activity.running} outcome={outcome} onCancel={cancel} />
-          <Others activity={activity} />
+          <Others activity={activity} contended={contended} />
         </div>
       )}
     </>
@@ -83,18 +93,19 @@ function Running({ running, outcome, onCancel }: RunningProps) {
   );
 }
 
-function Others({ activity }: { activity: Activity }) {
+function Others({ activity, contended }: { activity: Activity; contended: readonly Contended[] }) {
   return (
     <>
       <List
         title="Contention"
-        none="Nobody waits for a lock."
-        items={activity.contention}
+        none="Nobody has been seen waiting for a lock."
+        items={contended}
         fields={[
           { name: 'table', show: ({ table }) => table },
           { name: 'row', show: ({ row }) => <code>{row}</code> },
           { name: 'held by', show: ({ holders }) => holders.join(', ') },
           { name: 'waiting', show: ({ waiters }) => waiters.join(', ') },
+          { name: 'waits seen', amount: ({ seen }) => seen, format: formatNumber },
         ]}
       />
       <List
