@@ -9,6 +9,9 @@ import { withConfigFile } from './config-file.ts';
 import { helpText } from './help.ts';
 import { packageVersion } from './package.ts';
 
+/** What a shell says of a program that SIGPIPE has ended. */
+const READER_GONE = 141;
+
 type Command = (args: readonly string[]) => Promise<number>;
 
 /** Loaded when they are asked for: a supervisor needs none of what a node does. */
@@ -33,6 +36,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
 
 async function main(): Promise<number> {
   const [name, ...args] = process.argv.slice(2);
+  outliveReaders(name);
   if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
     process.stdout.write(helpText(args[0]));
     return name === undefined ? 1 : 0;
@@ -57,6 +61,16 @@ async function main(): Promise<number> {
     if (!(error instanceof QuorateError) && !isArgumentError(error)) throw error;
     process.stderr.write(`quorate: ${(error as Error).message}\n`);
     return 1;
+  }
+}
+
+/** As in `quorate … | head`: nothing is left half done for that. Only the simulator has nothing to do but to print. */
+function outliveReaders(name: string | undefined): void {
+  for (const stream of [process.stdout, process.stderr]) {
+    stream.on('error', (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EPIPE') throw error;
+      if (name === 'sim') process.exit(READER_GONE);
+    });
   }
 }
 

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Command } from '../support/command.ts';
 
 const COMMAND = path.resolve('dist/src/bin/quorate.js');
 const DOCS = path.resolve('docs/testing.md');
@@ -59,6 +60,15 @@ describe('quorate sim', () => {
     const { output } = await sim(...mix, '--minutes', '0.1', '--trace');
     expect(output).toContain('node 4 joins');
     expect(output).not.toContain('is to move');
+  });
+
+  it.each([
+    [['sim', '--seeds', '1..100000', '--minutes', '0.01', '--workload', 'bank'], 141],
+    [['bench', 'list'], 0],
+  ])('ends without a stack trace when nobody reads %j', async (args, code) => {
+    const command = new Command(args);
+    command.child.stdout?.destroy();
+    expect([await command.exit, command.output]).toEqual([code, '']);
   });
 
   it('says what is wrong with its arguments', async () => {
