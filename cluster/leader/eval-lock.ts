@@ -398,7 +398,10 @@ interface Found {
 
 function locked(job: LockJob, found: Found): RangeReply {
   const { rows, newestTs, hlc, isRevalidated } = found;
-  const isGather = job.request.isOpening && isGatherWith(job);
+  const { replica, leader, request } = job;
+  for (const id of request.fenceLocks)
+    leader.locks.noteAsked(request.txnId, replica.fences.keyOf(id));
+  const isGather = request.isOpening && isGatherWith(job);
   return {
     kind: 'locked',
     grant: grantOf(job),

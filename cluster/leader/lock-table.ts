@@ -51,6 +51,8 @@ interface LockEpoch {
   /** Grants say the first. */
   names: readonly EpochName[];
   readonly keys: Set<Key>;
+  /** Fences that it has asked for, and has not only a share in by its rows. */
+  askedFences?: Set<Key>;
 }
 
 interface Lock {
@@ -250,13 +252,26 @@ export class LockTable {
     this.#dropPlace(txnId, keys);
     const epoch = this.#txns.get(txnId);
     if (epoch === undefined) return;
-    for (const key of keys) this.#end(key, txnId, epoch);
-    // With its last row of a table goes its share in the fence.
+    for (const key of keys) {
+      if (!this.#claimed.has(key)) this.#end(key, txnId, epoch);
+      else {
+        epoch.askedFences?.delete(key);
+        this.weaken(txnId, key, 'share');
+      }
+    }
+    // With its last row of a table goes the share in the fence that it has not asked for.
     for (const [fence, span] of [...this.#claimed]) {
-      if (this.#locks.get(fence)?.holders.get(txnId) !== 'share') continue;
+      const isShare = this.#locks.get(fence)?.holders.get(txnId) === 'share';
+      if (!isShare || epoch.askedFences?.has(fence) === true) continue;
       const hasRow = [...epoch.keys].some((key) => key !== fence && spanContains(span, key));
       if (!hasRow) this.#end(fence, txnId, epoch);
     }
+  }
+
+  /** The transaction has asked for this fence, and holds it: that does not end with its rows. */
+  noteAsked(txnId: TxnId, fence: Key): void {
+    const epoch = this.#txns.get(txnId);
+    if (epoch?.keys.has(fence) === true) (epoch.askedFences ??= new Set()).add(fence);
   }
 
   #end(key: Key, txnId: TxnId, epoch: LockEpoch): void {
@@ -405,6 +420,8 @@ export class LockTable {
       for (const [key, strength] of keys) {
         epoch.keys.add(key);
         lockOf(key).holders.set(txnId, strength);
+        // Why it is held is not handed over: a share is rather kept too long.
+        if (this.#claimed.has(key)) this.noteAsked(txnId, key);
       }
     }
     for (const { key, txnId, strength } of places) {

@@ -60,6 +60,27 @@ describe('lock table', () => {
     expect(locks.holdsKey(key('u1'), a)).toBe(true);
   });
 
+  it('keeps a share that was asked for when the last row goes, and that of a row when the fence goes', () => {
+    const locks = new LockTable(1, 1);
+    const [fence, row] = [key('fence'), key('t1')];
+    locks.claimTable(fence, { start: key('t'), end: key('u') });
+    locks.tryAcquire(fence, a, 'share');
+    locks.noteAsked(a, fence);
+    locks.tryAcquire(row, a, 'update');
+    locks.unlock(a, [row]);
+    expect(locks.holdsKey(fence, a)).toBe(true);
+
+    locks.tryAcquire(row, a, 'update');
+    locks.tryAcquire(fence, a, 'update');
+    locks.unlock(a, [fence]);
+    expect([locks.isFree(fence, b, 'share'), locks.isFree(fence, b, 'update')]).toEqual([
+      true,
+      false,
+    ]);
+    locks.unlock(a, [row]);
+    expect(locks.lockCount).toBe(0);
+  });
+
   it('serves waiters first come, first served', () => {
     const locks = new LockTable(1, 1);
     const granted: string[] = [];
