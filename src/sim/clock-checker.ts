@@ -1,9 +1,15 @@
 /**
  * CLOCK-4: nothing happens at a time that most clocks have never been near. No entry that is applied anywhere carries a
  * timestamp further ahead than the median of the acceptors' wall clocks, each taken where it was furthest ahead so far,
- * plus what a wall clock is believed beyond it, plus what ceilings and restarts add.
+ * plus what a wall clock is believed beyond it, plus what ceilings and restarts add, until the wall clocks have caught up.
  */
-import { TICKS_PER_MS, addMs, timestampOfUnixMs } from '../base/timestamp.ts';
+import {
+  TICKS_PER_MS,
+  TS_ZERO,
+  addMs,
+  maxTimestamp,
+  timestampOfUnixMs,
+} from '../base/timestamp.ts';
 import { acceptorsOf } from '../../cluster/clock/acceptors.ts';
 import type { EmbeddedCluster } from './cluster.ts';
 import { Violation } from './workload.ts';
@@ -11,6 +17,8 @@ import type { SimWorld } from './world.ts';
 
 /** A ceiling lies so far ahead of a leader's clock, and the next leader begins there. */
 const CEILING_MS = 2100;
+/** Where timestamps are ahead already, a ceiling lies so far beyond them: each new leader may add that. */
+const REFILL_MS = 1050;
 /** A node that starts again begins at its durable ceiling. */
 const RESTART_MS = 4100;
 
@@ -21,6 +29,9 @@ export class ClockChecker {
   /** By acceptor: how far its wall clock was ahead of the simulation's clock at most. */
   readonly #ahead: number[];
   #furthest = Number.NEGATIVE_INFINITY;
+  /** By range: the highest of which an entry has been applied. */
+  readonly #terms = new Map<number, number>();
+  #limit = TS_ZERO;
 
   constructor(world: SimWorld, cluster: EmbeddedCluster, maxAheadMs: number) {
     this.#world = world;
@@ -44,7 +55,9 @@ export class ClockChecker {
       this.#furthest = Math.max(this.#furthest, ...this.#ahead, ...aheads);
     }
     const added = this.#maxAheadMs + CEILING_MS + boots * RESTART_MS;
-    const limit = addMs(timestampOfUnixMs(nowMs + Math.max(median, this.#furthest)), added);
+    const byClocks = addMs(timestampOfUnixMs(nowMs + Math.max(median, this.#furthest)), added);
+    const limit = addMs(maxTimestamp(this.#limit, byClocks), this.#countNewLeaders() * REFILL_MS);
+    this.#limit = limit;
     for (const { id, node } of this.#cluster.alive()) {
       for (const { rangeId, state } of node?.store.groups() ?? []) {
         if (state.maxTs <= limit) continue;
@@ -54,5 +67,17 @@ export class ClockChecker {
         );
       }
     }
+  }
+
+  #countNewLeaders(): number {
+    let count = 0;
+    for (const { node } of this.#cluster.alive()) {
+      for (const { rangeId, state } of node?.store.groups() ?? []) {
+        if (state.appliedTerm <= (this.#terms.get(rangeId) ?? 0)) continue;
+        this.#terms.set(rangeId, state.appliedTerm);
+        count++;
+      }
+    }
+    return count;
   }
 }
