@@ -6,6 +6,7 @@ import { TS_ZERO, maxTimestamp } from '../base/timestamp.ts';
 import type { GroupLog } from '../../cluster/store/raft-group.ts';
 import { checkpointedIndexes } from '../../cluster/store/checkpoints.ts';
 import { CheckedEngine } from '../../storage/engine/checked-engine.ts';
+import { isOfRows } from '../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import { segmentNumber } from '../../storage/raftlog/segment.ts';
@@ -36,7 +37,8 @@ export async function openDurableState(
   const engine = new CheckedEngine(ports.engine, {
     disk,
     onDamage: ports.onFatal,
-    takesOn: (key) => settings.selfRepair && opened.mvcc?.takesOn(key) === true,
+    // Rows that the start comes upon are left to whoever reads them next, when there are replicas.
+    takesOn: (key) => settings.selfRepair && (opened.mvcc?.takesOn(key) ?? isOfRows(key)),
   });
   await engine.open();
   const mvcc = await MvccStore.open(env.scheduler, engine, {

@@ -157,6 +157,11 @@ export function keyOfVersion(engineKey: string): Key | undefined {
   return engineKey.startsWith(HISTORY) ? decodeHistoryKey(engineKey).key : undefined;
 }
 
+/** It is a version of a row, or a block of them. */
+export function isOfRows(engineKey: string): boolean {
+  return keyOfVersion(engineKey) !== undefined || decodeBlockKey(engineKey) !== undefined;
+}
+
 export function encodeHead(version: VersionInfo): Buffer {
   const data = version.value;
   const out = Buffer.allocUnsafe(HEAD_PREFIX_BYTES + (data?.length ?? 0));

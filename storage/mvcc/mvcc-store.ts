@@ -151,12 +151,12 @@ export class MvccStore implements Mvcc {
     const highest = engine.getSync(HIGHEST_TS_KEY);
     const { start, end } = headSpan({ start: KEY_MIN, end: KEY_MAX });
     const cursor = engine.iterate(start, end, { limit: 1 });
-    const first = await cursor.nextBatch(1);
+    const first = await cursor.nextBatch(1).catch(unlessDamaged);
     await cursor.close();
     return new MvccStore(scheduler, engine, {
       options,
       highestTs: highest === undefined ? TS_ZERO : decodeTimestamp(highest),
-      isEngineEmpty: first.length === 0,
+      isEngineEmpty: first?.length === 0,
       lists: await GarbageLists.open(engine),
     });
   }

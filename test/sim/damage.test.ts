@@ -121,6 +121,17 @@ it('is found by a checkpoint, which goes on', async () => {
   expect(found(at)).toEqual([0, 1, 0]);
 });
 
+it('is not taken for the whole node where it is the first row, at which a start looks', async () => {
+  const at = await start();
+  await damage(at, 2, SYSTEM, 0);
+  at.cluster.crash(2);
+  await at.boot(2);
+  const { replica, state } = must(at.replica(2, SYSTEM));
+  await expect(replica.host.mvcc.versions(state.descriptor).next()).rejects.toThrow('damaged');
+  await expectWhole(at);
+  expect(found(at)).toEqual([0, 1, 0]);
+});
+
 it('is found by the collector of old versions', async () => {
   const at = await start();
   await at.sql(1, 'delete from t where id = 99');
