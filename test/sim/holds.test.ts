@@ -1,5 +1,5 @@
 /** Names that sessions hold, while leaders change, nodes die and are cut off: nobody has one that another believes to have. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { KvHold } from '../../src/kv/kv-hold.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
@@ -105,6 +105,50 @@ describe('a name that a session holds', () => {
     const waiting = noted(setting, holder(setting, others[1]).hold.acquire('update', WAIT));
     await world.run(DEAD_MS);
     expect(must(alone.lostMs)).toBeLessThan(must(waiting.atMs));
+  });
+
+  it('is not taken from it by the late release of one that was given up', async () => {
+    const setting = await Setting.start(3);
+    const { world, cluster, leader, others } = setting;
+    const [old, next] = [holder(setting, others[0]), holder(setting, others[1])];
+    await world.settle(old.hold.acquire('update', NOW));
+    cluster.net.isolate(cluster.at(others[0]).id);
+    await world.settle(next.hold.acquire('update', WAIT));
+    cluster.net.heal();
+    await world.run(3000);
+    await world.settle(old.hold.release());
+    cluster.crash(leader);
+    await world.run(5000);
+    const tried = holder(setting, others[0]).hold.acquire('update', NOW);
+    await expect(world.settle(tried)).rejects.toMatchObject({ code: 'lock_not_available' });
+  });
+
+  it('is not taken from it by another that has found the one before it gone', async () => {
+    const setting = await Setting.start(3);
+    const { world, cluster, leader, others } = setting;
+    const [first, next] = [holder(setting, others[0]), holder(setting, others[0])];
+    await world.settle(first.hold.acquire('update', NOW));
+    cluster.crash(leader);
+    await world.run(5000);
+    // It meets the record of the first, and its question whether that is still there is late.
+    const { transport } = must(cluster.at(others[1]).node);
+    const call = transport.call.bind(transport);
+    let goOn: (() => void) | undefined;
+    vi.spyOn(transport, 'call').mockImplementation(async (to, method, ...rest) => {
+      if (method === 'hold.there' && goOn === undefined) {
+        await new Promise<void>((resolve) => (goOn = resolve));
+      }
+      return call(to, method, ...rest);
+    });
+    noted(setting, holder(setting, others[1]).hold.acquire('update', NOW));
+    await world.run(1000, () => goOn !== undefined);
+    await world.settle(first.hold.release());
+    await world.settle(next.hold.acquire('update', NOW));
+    must(goOn)();
+    await world.run(1000);
+    expect(await world.settle(must(cluster.kv(others[0])).listHolds())).toMatchObject([
+      { processId: others[0] },
+    ]);
   });
 
   it('is kept for as long as a majority can be reached, if not the leader', async () => {

@@ -80,7 +80,7 @@ export class ClusterHold implements KvHold {
       await this.#giveUpPlace();
       const areGone = await Promise.all(rivals.map(({ txnId }) => this.#watch.isGone(txnId)));
       const gone = rivals.filter((_, i) => areGone[i] === true);
-      if (gone.length > 0) await this.#records.remove(gone.map(({ key }) => key));
+      if (gone.length > 0) await this.#records.remove(gone);
       if (gone.length === rivals.length) continue;
       if (how.wait === 'nowait') throw notAvailable();
       if (clock.monotonicMs() >= endMs) throw timedOut();

@@ -21,8 +21,7 @@ import type { TxnServices } from '../txn-services.ts';
 const TXN_BYTES = 1 << 16;
 const TRIES_MAX = 20;
 
-/** A record in the way. */
-export interface Rival {
+export interface HoldRecord {
   readonly key: Key;
   readonly txnId: TxnId;
 }
@@ -51,7 +50,7 @@ export class HoldRecords {
   }
 
   /** Writes the record, unless others exclude it: they are returned. */
-  claim(claim: Claim): Promise<readonly Rival[]> {
+  claim(claim: Claim): Promise<readonly HoldRecord[]> {
     return this.#change(async (txn) => {
       const rivals = await this.#rivals(txn, claim);
       if (rivals.length === 0) {
@@ -62,14 +61,19 @@ export class HoldRecords {
     });
   }
 
-  remove(keys: readonly Key[]): Promise<void> {
+  /** NB: each only if it is still that holder's: the key of an exclusive one is that of the next, too. */
+  remove(records: readonly HoldRecord[]): Promise<void> {
     return this.#change(async (txn) => {
-      for (const key of keys) await txn.delete(key, undefined);
+      for (const { key, txnId } of records) {
+        const value = await txn.get(key, undefined);
+        const isSame = value !== undefined && recordOf({ key, value }).txnId === txnId;
+        if (isSame) await txn.delete(key, undefined);
+      }
     });
   }
 
   removeOwn(claim: Omit<Claim, 'processId'>): Promise<void> {
-    return this.remove([recordKey(claim)]);
+    return this.remove([{ key: recordKey(claim), txnId: claim.txnId }]);
   }
 
   /** All that is held in the cluster. */
@@ -85,14 +89,14 @@ export class HoldRecords {
   }
 
   /** Shared locks read the exclusive one's key only, so that they do not get in each other's way. */
-  async #rivals(txn: KvTxn, { name, txnId, strength }: Claim): Promise<readonly Rival[]> {
+  async #rivals(txn: KvTxn, { name, txnId, strength }: Claim): Promise<readonly HoldRecord[]> {
     const exclusive = recordKey({ name, txnId, strength: 'update' });
     if (strength === 'update') {
       const rows = await rowsOf(txn, prefixSpan(holdKey(name)));
-      return rows.map(rivalOf).filter((rival) => rival.txnId !== txnId);
+      return rows.map(recordOf).filter((rival) => rival.txnId !== txnId);
     }
     const value = await txn.get(exclusive, undefined);
-    const rival = value === undefined ? undefined : rivalOf({ key: exclusive, value });
+    const rival = value === undefined ? undefined : recordOf({ key: exclusive, value });
     return rival === undefined || rival.txnId === txnId ? [] : [rival];
   }
 
@@ -115,7 +119,7 @@ export class HoldRecords {
   }
 }
 
-function rivalOf({ key, value }: KvRow): Rival {
+function recordOf({ key, value }: KvRow): HoldRecord {
   return { key, txnId: Buffer.from(value).toString('latin1', 0, ATTEMPT_ID_LENGTH) as TxnId };
 }
 
