@@ -65,6 +65,7 @@ export class NotificationQueue {
   /** Reads come one after the other. */
   #last: Promise<unknown> = Promise.resolve();
   #isLooking = false;
+  #isLookDue = false;
   #isTidying = false;
   /** The slowest node, when it was last looked at. */
   #slowest = '';
@@ -152,7 +153,10 @@ export class NotificationQueue {
   }
 
   #lookLater(): void {
+    if (this.#isLookDue) return;
+    this.#isLookDue = true;
     this.#env.scheduler.after(LOOK_MS, () => {
+      this.#isLookDue = false;
       if (this.#listeners.size === 0) return;
       this.#wake();
       this.#lookLater();
@@ -162,20 +166,34 @@ export class NotificationQueue {
   async #takePlace(): Promise<void> {
     this.#presence = this.#hold(this.#kv.nodeId);
     const { signal } = new AbortController();
-    await this.#presence.acquire('update', { wait: 'block', timeoutMs: 0, signal });
-    this.#place = await this.#change(async (txn) => {
-      const { head } = extentOf(await txn.get(STATE, undefined));
-      await txn.put(placeKey(this.#kv.nodeId), textOf(String(head)), undefined);
-      return head;
-    });
-    this.#saidPlace = this.#place;
+    try {
+      await this.#presence.acquire('update', { wait: 'block', timeoutMs: 0, signal });
+      this.#place = await this.#change(async (txn) => {
+        const { head } = extentOf(await txn.get(STATE, undefined));
+        await txn.put(placeKey(this.#kv.nodeId), textOf(String(head)), undefined);
+        return head;
+      });
+      this.#saidPlace = this.#place;
+    } catch (error) {
+      await this.#endPresence();
+      throw error;
+    }
   }
 
   async #leavePlace(): Promise<void> {
     this.#place = undefined;
-    await this.#change(async (txn) => txn.delete(placeKey(this.#kv.nodeId), undefined));
-    await this.#presence?.release();
+    try {
+      await this.#change(async (txn) => txn.delete(placeKey(this.#kv.nodeId), undefined));
+    } finally {
+      await this.#endPresence();
+    }
+  }
+
+  /** Else the next place would wait for it for ever. A place that is left without it goes as that of a dead node. */
+  async #endPresence(): Promise<void> {
+    const presence = this.#presence;
     this.#presence = undefined;
+    await presence?.release();
   }
 
   async #read(): Promise<void> {
@@ -208,8 +226,7 @@ export class NotificationQueue {
     const missed = [...this.#listeners];
     this.#listeners.clear();
     this.#place = undefined;
-    void this.#presence?.release();
-    this.#presence = undefined;
+    void this.#endPresence();
     for (const listener of missed) listener.onMissed();
   }
 
@@ -222,11 +239,15 @@ export class NotificationQueue {
   async #comeBack(): Promise<void> {
     const before = this.#presence;
     if (before === undefined) return;
-    this.#presence = this.#hold(this.#kv.nodeId);
+    const presence = this.#hold(this.#kv.nodeId);
+    this.#presence = presence;
     await before.release();
+    // The last listener may have left meanwhile.
+    if (this.#presence !== presence) return;
     const { signal } = new AbortController();
-    const again = { wait: 'block', timeoutMs: 0, signal } as const;
-    await this.#presence.acquire('update', again).catch(() => this.#onMissed());
+    await presence.acquire('update', { wait: 'block', timeoutMs: 0, signal }).catch(() => {
+      if (this.#presence === presence) this.#onMissed();
+    });
     this.#wake();
   }
 

@@ -1,5 +1,5 @@
 /** Notifications over the nodes of a cluster, while leaders die: all of them come, once, in the order of their commits. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { CollectingSink } from '../../src/sim/collecting-sink.ts';
 import { Setting } from './setting.ts';
@@ -80,6 +80,36 @@ describe('notifications', () => {
     cluster.net.heal();
     await world.run(10_000);
     expect([session.notifications().length, ended]).toEqual([0, ['57P01']]);
+  });
+
+  it('can be listened to again at a node whose last listener has left while it was cut off', async () => {
+    const setting = await Setting.start(5);
+    const { world, cluster, others } = setting;
+    const client = await world.settle(setting.connect(others[0]));
+    await world.settle(client.run('LISTEN a'));
+    cluster.net.isolate(cluster.at(others[0]).id);
+    client.session.close();
+    await world.run(3500);
+    cluster.net.heal();
+    await world.run(3000);
+    const next = await world.settle(setting.connect(others[0]));
+    await setting.all(next, ['LISTEN a', "NOTIFY a, 'again'"]);
+    await world.run(100);
+    expect(heard(next)).toEqual(['a again']);
+  });
+
+  it('are not looked for more often for the listeners that have come and gone', async () => {
+    const setting = await Setting.start(5);
+    const { world, cluster } = setting;
+    for (let count = 0; count < 20; count++) {
+      const client = await world.settle(setting.connect(1));
+      await world.settle(client.run('LISTEN a'));
+      if (count > 0) client.session.close();
+      await world.run(70);
+    }
+    const begin = vi.spyOn(must(cluster.kv(1)), 'begin');
+    await world.run(4000);
+    expect(begin.mock.calls.length).toBeLessThan(10);
   });
 
   it('leave nothing behind, also where a node that listened has died', async () => {
