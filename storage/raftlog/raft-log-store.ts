@@ -349,7 +349,7 @@ export class RaftLogStore {
   async #flush(taken: readonly Queued[]): Promise<boolean> {
     // What was queued before is durable: one that says nothing has only waited for that. Batches have no gaps.
     if (!taken.some((each) => this.#saysSomething(each))) return false;
-    this.#writer.beginBatch(this.#syncBatch++);
+    this.#writer.beginBatch(this.#syncBatch);
     this.#segment = await this.#segments.current(this.#writer.position);
     this.#writer.beginSegment(this.#segment.number);
     for (const each of taken) {
@@ -357,6 +357,12 @@ export class RaftLogStore {
       await this.#writeCeiling(each.batch.clockCeiling);
       for (const append of each.batch.ranges) await this.#writeAppend(append);
     }
+    // What was to be written again may have gone meanwhile.
+    if (this.#writer.count === 0) {
+      this.#writer.dropBatch();
+      return false;
+    }
+    this.#syncBatch++;
     await this.#writeDurably();
     this.#stats.batches++;
     this.#segments.prepareNext();

@@ -79,6 +79,11 @@ export class RecordWriter {
     this.#syncBatch = syncBatch;
   }
 
+  /** Of one without records: the next takes its place. */
+  dropBatch(): void {
+    this.count = this.#previousCount;
+  }
+
   beginSegment(segment: number): void {
     this.#out.reset();
     this.#segment = segment;

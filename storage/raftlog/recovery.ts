@@ -169,7 +169,10 @@ function beginAt({ syncBatch, place, previousCount }: LogPosition, found: Found)
 /** Is it the place behind the last record taken? */
 function follows({ syncBatch, place, previousCount }: LogPosition, found: Found): boolean {
   if (syncBatch === found.syncBatch) return place === found.lastCount;
-  return syncBatch === found.syncBatch + 1 && place === 0 && previousCount === found.lastCount;
+  if (place !== 0) return false;
+  // Earlier versions have now and then numbered a batch without records.
+  if (syncBatch === found.syncBatch + 2) return previousCount === 0;
+  return syncBatch === found.syncBatch + 1 && previousCount === found.lastCount;
 }
 
 /**

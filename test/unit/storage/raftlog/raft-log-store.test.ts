@@ -1,5 +1,5 @@
 /** The store's contract with its callers: when appends resolve, what they cost, and how the log ends. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { rangeId } from '../../../../src/base/ids.ts';
 import type { RangeId } from '../../../../src/base/ids.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
@@ -9,6 +9,12 @@ import type {
   OpenedLog,
 } from '../../../../storage/raftlog/raft-log-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';
+import { RecordWriter, readRecord } from '../../../../storage/raftlog/record.ts';
+import {
+  SEGMENT_HEADER_BYTES,
+  encodeSegmentHeader,
+} from '../../../../storage/raftlog/segment-header.ts';
+import { SegmentPool, segmentName, segmentNumber } from '../../../../storage/raftlog/segment.ts';
 import { ChecksumIndex } from '../../../../storage/codec/checksum-index.ts';
 import { crc32 } from '../../../../storage/codec/checksum.ts';
 import { SimDisk } from '../../../../src/sim/disk.ts';
@@ -48,6 +54,19 @@ function watch(named: Readonly<Record<string, Promise<unknown>>>): string[] {
     );
   }
   return done;
+}
+
+/** Of all records, in their order. */
+async function batchNumbers(disk: SimDisk): Promise<number[]> {
+  const numbers: number[] = [];
+  for (const segment of (await disk.list()).flatMap((name) => segmentNumber(name) ?? [])) {
+    const bytes = (await disk.readAll(segmentName(segment)))!;
+    let read = readRecord(bytes, SEGMENT_HEADER_BYTES, segment);
+    for (; typeof read !== 'string'; read = readRecord(bytes, read.end, segment)) {
+      numbers.push(read.record.syncBatch);
+    }
+  }
+  return numbers;
 }
 
 describe('an append', () => {
@@ -319,6 +338,57 @@ describe('a range that is removed', () => {
     expect(store.segmentCount()).toBe(1);
     const { ranges } = await open(disk);
     expect(ranges.get(A)?.entries).toHaveLength(1);
+  });
+});
+
+describe('a batch that comes out empty', () => {
+  it('because the range whose vote it was to write again has gone leaves no gap', async () => {
+    const disk = new SimDisk();
+    const { store } = await open(disk);
+    const vote = {
+      rangeId: B,
+      truncateFrom: undefined,
+      entries: [],
+      hardState: { term: 1, vote: 2 },
+    };
+    await store.append({ ranges: [vote] });
+    let index = 0;
+    while (store.segmentCount() <= 3) {
+      store.compact(A, ++index);
+      await store.append({ ranges: [entry(index, A, 200)] });
+    }
+    // The oldest segment is about to be cleaned: this is asked in the middle of that batch.
+    const current = vi.spyOn(SegmentPool.prototype, 'current');
+    current.mockImplementationOnce(function (this: SegmentPool, start) {
+      store.removeRange(B);
+      return this.current(start);
+    });
+    await settle();
+    expect(current).toHaveBeenCalled();
+    await store.append({ ranges: [entry(++index)] });
+    await store.close();
+    expect((await open(disk)).ranges.get(A)?.entries.at(-1)?.index).toBe(index);
+    expect(await batchNumbers(disk)).toSatisfy((numbers: number[]) =>
+      numbers.every((number, i) => number - (numbers[i - 1] ?? number) <= 1),
+    );
+  });
+
+  it('may have left one in the log of an older version, unlike a batch that is missing', async () => {
+    const logWith = async (second: 'empty' | 'missing'): Promise<SimDisk> => {
+      const writer = new RecordWriter();
+      const parts = [encodeSegmentHeader(1, { syncBatch: 1, place: 0, previousCount: 0 })];
+      for (const batch of [1, 2, 3, 4]) {
+        writer.beginBatch(batch);
+        writer.beginSegment(1);
+        if (batch !== 2 || second === 'missing') writer.ceiling(batch as Timestamp);
+        if (batch !== 2) parts.push(Buffer.from(writer.take()));
+      }
+      const disk = new SimDisk();
+      await disk.replace(segmentName(1), Buffer.concat(parts, 2048));
+      return disk;
+    };
+    expect((await open(await logWith('empty'))).clockCeiling).toBe(4);
+    await expect(open(await logWith('missing'))).rejects.toMatchObject({ code: 'log_corrupt' });
   });
 });
 
