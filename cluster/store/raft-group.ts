@@ -512,12 +512,17 @@ export class RaftGroup {
   }
 
   /**
-   * A peer that has no data asks. While there is no leader anyone may give what it has applied, which is committed: the
-   * peer's vote may be what a leader needs, and a peer that has never heard of the range does not vote.
+   * While there is no leader anyone may give what it has applied, which is committed: the peer's vote may be what a leader
+   * needs, and a peer that has never heard of the range does not vote.
    */
-  sendSnapshotTo(peer: NodeId): void {
+  get maySendSnapshot(): boolean {
     const { isLeader, leader } = this.#raft;
-    if (!this.hasData || !(isLeader || leader === undefined)) return;
+    return this.hasData && (isLeader || leader === undefined);
+  }
+
+  /** A peer that has no data asks. */
+  sendSnapshotTo(peer: NodeId): void {
+    if (!this.maySendSnapshot) return;
     if (holdersOf(this.state.descriptor).includes(peer)) this.#startSnapshot(peer);
   }
 

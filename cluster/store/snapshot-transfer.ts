@@ -1,9 +1,9 @@
 /**
  * Whole ranges from a leader to a peer that its log no longer reaches: the range's state, the staged parts of large
- * transactions, its versions in chunks. One transfer at a time to a peer, and one at a time is received; a chunk leaves
- * when the one before is durable at the receiver, so nothing piles up. A node sends `BYTES_PER_MS` at most, and a
- * transfer whose connection broke goes on with the chunk at which it was. One whose receiver has restarted begins again:
- * how far it had come is written nowhere.
+ * transactions, its versions in chunks. One transfer at a time goes to a peer (snapshot-queues.ts), and one at a time is
+ * received; a chunk leaves when the one before is durable at the receiver, so nothing piles up. A node sends `BYTES_PER_MS`
+ * at most, and a transfer whose connection broke goes on with the chunk at which it was. One whose receiver has restarted
+ * begins again: how far it had come is written nowhere.
  *
  * RANGE-2: while a split is in memory only, no snapshot is taken. A snapshot whose span overlaps another replica of the
  * receiving node is refused until that one has applied its split. The receiver marks the range, synced, before it
@@ -27,6 +27,7 @@ import type { Transport } from '../transport/transport.ts';
 import { TransportError } from '../transport/transport.ts';
 import { installingBlob, stateBlob } from './local-blobs.ts';
 import type { RaftGroup } from './raft-group.ts';
+import { SnapshotQueues } from './snapshot-queues.ts';
 import type { Store } from './store.ts';
 
 export interface SnapshotPorts {
@@ -45,6 +46,8 @@ const PAUSE_MIN_MS = 20;
 /** For so long a chunk is sent again and again. */
 const RESUME_MS = 25_000;
 const RESUME_PAUSE_MS = 250;
+/** After a transfer that has failed, or was refused while others wait. */
+const AGAIN_MS = 500;
 /** A piece that is not acknowledged within this is taken for lost. */
 const CALL_TIMEOUT_MS = 5000;
 /** A receiver that has heard nothing for this long takes another transfer. */
@@ -94,8 +97,7 @@ export class SnapshotTransfer {
   readonly #mvcc: Mvcc;
   readonly #store: () => Store;
   readonly #ports: SnapshotPorts;
-  /** Peers that something is being sent to. */
-  readonly #sending = new Set<NodeId>();
+  readonly #queues = new SnapshotQueues();
   /** When all that was sent may have been. */
   #paidMs = 0;
   #receiving: Receiving | undefined;
@@ -137,25 +139,26 @@ export class SnapshotTransfer {
 
   /** Some range is on its way there. */
   isSendingTo(peer: NodeId): boolean {
-    return this.#sending.has(peer);
+    return !this.#queues.isEmpty(peer);
   }
 
   /** The index that is installed at the peer, or undefined when it did not come to that. */
   async send(group: RaftGroup, to: NodeId): Promise<number | undefined> {
-    if (this.#sending.has(to)) {
-      await this.#env.scheduler.sleep(500);
-      return undefined;
-    }
-    this.#sending.add(to);
+    const hasToWait = this.isSendingTo(to);
+    const index = await this.#queues.add(to, group.rangeId, () => this.#sendInTurn(group, to));
+    if (index === undefined && hasToWait) await this.#env.scheduler.sleep(AGAIN_MS);
+    return index;
+  }
+
+  async #sendInTurn(group: RaftGroup, to: NodeId): Promise<number | undefined> {
+    if (!group.maySendSnapshot) return undefined;
     try {
       return await this.#sendRange(group, to);
     } catch (error) {
       const range = group.rangeId;
       this.#env.log.warn({ range, to, error: String(error) }, 'snapshot: sending failed');
-      await this.#env.scheduler.sleep(500);
+      await this.#env.scheduler.sleep(AGAIN_MS);
       return undefined;
-    } finally {
-      this.#sending.delete(to);
     }
   }
 
@@ -177,11 +180,11 @@ export class SnapshotTransfer {
       return undefined;
     };
     try {
-      this.#env.log.info({ range, to }, 'snapshot: sending');
       const transfer = this.#env.random.int(1, 2 ** 31);
       const address = { rangeId: range, transfer };
       const begun = await call('snapshot.begin', { ...address, state });
       if (begun !== CONTINUE) return begun === 0 ? undefined : begun;
+      this.#env.log.info({ range, to }, 'snapshot: sending');
       // First, for they go when their transaction ends: then the state is one that cannot be sent any more.
       for (const name of staged) {
         const chunk = this.#mvcc.staged(name);

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { SimClient } from '../../src/sim/client.ts';
 import { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import { SimWorld } from '../../src/sim/world.ts';
+import { Reshaping } from './reshaping.ts';
 
 it.each([
   ['the log', 1 << 18, 50],
@@ -42,4 +43,16 @@ it.each([
   // A snapshot moves the beginning of the log in memory; the log does not.
   const byLog = groupOf(3)?.raft.firstIndex === (appliedIndex ?? 0) + 1;
   expect(byLog ? 'the log' : 'a snapshot').toBe(how);
+});
+
+it('is sent many small ranges one right after the other', async () => {
+  const at = await Reshaping.start({ joining: 0 });
+  const starts = Array.from({ length: 60 }, (_, i) => `(${i + 1})`);
+  await at.sql(1, `alter table t split at values ${starts.join()}`);
+  await at.checkReplicas();
+  const groups = [...at.node(3).store.groups()];
+  await at.world.settle(at.node(3).store.checkpoints.takeNext());
+  for (const group of groups) group.giveUpData();
+  expect(await at.world.run(15_000, () => groups.every(({ hasData }) => hasData))).toBe(true);
+  await at.checkReplicas();
 });
