@@ -38,11 +38,12 @@ export function watchProcess(dataDir: string): () => ProcessUsage {
   const gc = watchGc();
   const delays = monitorEventLoopDelay({ resolution: SAMPLE_MS });
   delays.enable();
+  let loopLateMs = 0;
   return () => {
     const { user, system } = process.cpuUsage();
     const { count, mean, max } = delays;
-    // What is recorded is the time between two samples.
-    const loopLateMs = count === 0 ? 0 : Math.max(0, (mean / 1e6 - SAMPLE_MS) * count);
+    // What is recorded is the time between two samples. That may be too short, too, and a counter must not fall.
+    if (count > 0) loopLateMs = Math.max(loopLateMs, (mean / 1e6 - SAMPLE_MS) * count);
     const loopLateMsMax = count === 0 ? 0 : Math.max(0, max / 1e6 - SAMPLE_MS);
     const counters = {
       cpuUserMs: user / 1000,
