@@ -145,15 +145,14 @@ function applyResolve(
   }
   // After a split both halves have the record; each takes the writes of its own span.
   mvcc.apply(writesWithin(record.writes, state.descriptor), commitTs, attemptId);
-  state.maxTs = maxTimestamp(state.maxTs, commitTs);
-  if (record.stagedParts === 0) {
+  // NB: the state changes in the last step only, for a checkpoint or a snapshot may be taken in between.
+  const finish = (): Applied => {
+    state.maxTs = maxTimestamp(state.maxTs, commitTs);
     state.decide(attemptId, outcome);
     return NOTHING;
-  }
-  return applyStaged(state, mvcc, record, commitTs).then(() => {
-    state.decide(attemptId, outcome);
-    return NOTHING;
-  });
+  };
+  if (record.stagedParts === 0) return finish();
+  return applyStaged(state, mvcc, record, commitTs).then(finish);
 }
 
 function writesWithin(writes: readonly Write[], span: Span): readonly Write[] {
