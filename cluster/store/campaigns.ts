@@ -8,9 +8,7 @@ const CAMPAIGNS_MAX = 40;
 
 /** Those that have waited longest. Timeouts are drawn, so the nodes of a range seldom choose it at the same time. */
 export function nextCampaigners(groups: Iterable<RaftGroup>): Set<RaftGroup> {
-  const due = [...groups].filter(
-    ({ needsSnapshot, raft }) => !needsSnapshot && raft.overdueTicks >= 0,
-  );
+  const due = [...groups].filter(({ data, raft }) => !data.needsSnapshot && raft.overdueTicks >= 0);
   due.sort((a, b) => b.raft.overdueTicks - a.raft.overdueTicks);
   return new Set(due.slice(0, CAMPAIGNS_MAX));
 }

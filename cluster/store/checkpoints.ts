@@ -95,9 +95,10 @@ export class Checkpoints {
           merged = ranges;
           for (const group of groups()) {
             // While a snapshot is being installed, its mark stands for the range; without data there is nothing to hold.
-            if (!group.hasData && !group.isDamaged) continue;
+            if (!group.hasData && !group.data.isDamaged) continue;
             // RANGE-5: the state of a damaged one is right, and goes with those of the ranges split off it.
-            if (group.isBroken) writes.push(installingBlob(group.rangeId, group.state.descriptor));
+            if (group.data.isBroken)
+              writes.push(installingBlob(group.rangeId, group.state.descriptor));
             applied.set(group, group.state.appliedIndex);
             thresholds.set(group, group.state.threshold);
             if (group.recordedIndex === group.state.appliedIndex) continue;

@@ -72,7 +72,7 @@ export class DamagedReplicas {
       { range: group.rangeId },
       'range: its replica is damaged, and is made anew from the others',
     );
-    group.isDamaged = true;
+    group.data.isDamaged = true;
     env.scheduler.defer(() => void this.#giveUp(group));
     return true;
   }
@@ -88,7 +88,7 @@ export class DamagedReplicas {
       }
     }
     // A snapshot may have begun meanwhile, or it has left.
-    if (!group.isDamaged) return;
+    if (!group.data.isDamaged) return;
     group.giveUpData();
     await checkpoint();
   }

@@ -111,7 +111,8 @@ export class Departures {
     if (right === undefined) return false;
     right.learnCommitted({ index, term });
     while (right.state.appliedIndex < index || right.isApplying) {
-      if (!right.hasData || right.needsSnapshot || right.raft.commitIndex < index) return false;
+      if (!right.hasData || right.data.needsSnapshot || right.raft.commitIndex < index)
+        return false;
       await env.scheduler.sleep(APPLIED_LOOK_MS);
     }
     // No checkpoint holds a replica that is retired, and the next one may hold a split or merge that it had a part in. Nor

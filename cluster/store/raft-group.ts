@@ -41,6 +41,8 @@ import type { RaftHandle, ReplicaHost } from '../replica/replica.ts';
 import { Replica } from '../replica/replica.ts';
 import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
 import { readClosed } from '../replica/closed-read.ts';
+import { ApplyQueue } from './apply-queue.ts';
+import { DataCondition } from './data-condition.ts';
 
 export interface GroupPorts {
   readonly env: Env;
@@ -82,21 +84,14 @@ interface Quiet {
   readonly renew?: () => void;
 }
 
-/** Committed entries that wait to be applied beyond which Raft is not asked for more. */
-const APPLY_QUEUE_MAX = 10_000;
-/** A replica without data asks for a snapshot this often. */
-const BROKEN_ASK_TICKS = 10;
 /** Entries behind a checkpoint that are kept for peers that lag. */
 const RETAINED_ENTRIES_MAX = 50_000;
 const READ_ENTRIES_MAX = 4096;
-/** An installation that has heard nothing for this long is given up. */
-const INSTALL_QUIET_TICKS = 50;
-/** Of a new replica, which nobody misses meanwhile: its sender may go on where it was. */
-const FIRST_INSTALL_QUIET_TICKS = 300;
 
 export class RaftGroup {
   readonly state: RangeState;
   readonly replica: Replica;
+  readonly data = new DataCondition();
   readonly #ports: GroupPorts;
   readonly #options: RaftOptions;
   readonly #host: ReplicaHost;
@@ -105,17 +100,8 @@ export class RaftGroup {
   #leaderTerm = 0;
   /** Appends handed to the log and not yet durable. */
   #persistingCount = 0;
-  /** Committed entries; those before `#applyAt` are applied: to shift a long array moves all of it. */
-  readonly #toApply: Entry[] = [];
-  #applyAt = 0;
+  readonly #toApply = new ApplyQueue();
   #isApplying = false;
-  #isInstalling = false;
-  /** A restart found the mark of an unfinished installation: the log is good, the data is not. */
-  isBroken = false;
-  /** RANGE-5: some version does not verify; all others are there, until a snapshot begins. */
-  isDamaged = false;
-  /** It has come to a merge without the data of the other range: it applies nothing more, and waits for a snapshot. */
-  #isStalled = false;
   /** It has left this node, or is leaving. */
   #isRetired = false;
   /** The store is about to ask it what there is to do. */
@@ -124,10 +110,6 @@ export class RaftGroup {
   recordedIndex: number | undefined;
   /** Undefined: it is awake. */
   quiet: Quiet | undefined;
-  #brokenTicks = 0;
-  /** While installing: ticks since a piece of the snapshot came. */
-  #quietTicks = 0;
-  #onAbandoned: (() => void) | undefined;
   /** Peers that are being sent a snapshot. */
   readonly #receivers = new Set<NodeId>();
 
@@ -172,18 +154,9 @@ export class RaftGroup {
     return this.#raft;
   }
 
-  get isInstalling(): boolean {
-    return this.#isInstalling;
-  }
-
   /** Its versions and its state belong together: no snapshot is on its way into it, none broke off, no damage is known. */
   get hasData(): boolean {
-    return !this.#isInstalling && !this.isBroken && !this.isDamaged;
-  }
-
-  /** Only a snapshot brings it further. */
-  get needsSnapshot(): boolean {
-    return this.isBroken || this.#isStalled;
+    return this.data.isWhole;
   }
 
   /**
@@ -192,7 +165,7 @@ export class RaftGroup {
    */
   get isBlank(): boolean {
     const { appliedIndex, descriptor } = this.state;
-    return this.isBroken && appliedIndex === 0 && descriptor.edition > 0;
+    return this.data.isBroken && appliedIndex === 0 && descriptor.edition > 0;
   }
 
   get isRetired(): boolean {
@@ -219,7 +192,7 @@ export class RaftGroup {
   }
 
   step(from: NodeId, bytes: Uint8Array): void {
-    if (this.#isInstalling) return;
+    if (this.data.isInstalling) return;
     let message: Message;
     try {
       message = decodeMessage(bytes);
@@ -228,7 +201,7 @@ export class RaftGroup {
       return;
     }
     if (message.from !== from || message.to !== this.#ports.self) return;
-    if (this.needsSnapshot && makesLeader(message)) return;
+    if (this.data.needsSnapshot && makesLeader(message)) return;
     if (isCandidacy(message) && !this.#ports.takesPart()) return;
     // The replies to its last heartbeats come when a range is quiet.
     if (message.kind !== 'heartbeatReply' || message.abstains === true) this.wake();
@@ -239,13 +212,12 @@ export class RaftGroup {
   /** `mayCampaign` false: other ranges of this node come first. */
   tick(mayCampaign: boolean): void {
     if (this.#isRetired) return;
-    const quietMax = this.isBlank ? FIRST_INSTALL_QUIET_TICKS : INSTALL_QUIET_TICKS;
-    if (this.#isInstalling && ++this.#quietTicks >= quietMax) this.#abandonInstall();
-    if (this.#isInstalling) return;
+    if (this.data.isInstalling) this.data.tickInstall(this.isBlank);
+    if (this.data.isInstalling) return;
     this.#setNow();
     // Without data it votes and takes entries, but must not lead.
-    this.#raft.tick(mayCampaign && !this.needsSnapshot && this.#ports.takesPart());
-    if (this.needsSnapshot) this.#askForSnapshot();
+    this.#raft.tick(mayCampaign && !this.data.needsSnapshot && this.#ports.takesPart());
+    if (this.data.needsSnapshot) this.#askForSnapshot();
   }
 
   /** The leader; without one the other voters in turn, for this log may be so far ahead that none of them is elected. */
@@ -253,10 +225,8 @@ export class RaftGroup {
     const { self, requestSnapshot } = this.#ports;
     const { leader, isOrphaned, configuration } = this.#raft;
     const others = configuration.voters.filter((voter) => voter !== self);
-    const turn = Math.floor(this.#brokenTicks / BROKEN_ASK_TICKS);
-    const asked = isOrphaned ? others[turn % others.length] : leader;
-    if (asked === undefined) return;
-    if (this.#brokenTicks++ % BROKEN_ASK_TICKS === 0) requestSnapshot(this.rangeId, asked);
+    const asked = isOrphaned ? others[this.data.askTurn % others.length] : leader;
+    if (asked !== undefined && this.data.tickAsking()) requestSnapshot(this.rangeId, asked);
   }
 
   /** As leader: followers not heard for an election timeout. */
@@ -299,21 +269,21 @@ export class RaftGroup {
 
   /** Somebody who knows has said that the entry is committed. */
   learnCommitted({ index, term }: LogPosition): void {
-    if (this.#isInstalling || index <= this.#raft.commitIndex) return;
+    if (this.data.isInstalling || index <= this.#raft.commitIndex) return;
     this.#raft.learnCommitted(index, term);
     this.#ports.schedule(this);
   }
 
   hasWork(): boolean {
-    return !this.#isInstalling && !this.#isApplyQueueFull() && this.#raft.hasReady();
+    return !this.data.isInstalling && !this.#toApply.isFull && this.#raft.hasReady();
   }
 
   /* ---------- Ready ---------- */
 
   /** Takes the next Ready: sends what may leave now, and returns what has to be made durable first. */
   takeReady(): Persisting | undefined {
-    if (this.#isInstalling || !this.#raft.hasReady()) return undefined;
-    if (this.#isApplyQueueFull()) return undefined;
+    if (this.data.isInstalling || !this.#raft.hasReady()) return undefined;
+    if (this.#toApply.isFull) return undefined;
     if (this.#wasLeader) this.wake();
     this.#setNow();
     const ready = this.#raft.ready();
@@ -322,7 +292,7 @@ export class RaftGroup {
     for (const peer of ready.snapshotsFor) this.#startSnapshot(peer);
     for (const read of ready.logReads) this.#readLog(read);
     // Without data nothing is applied: the node that is made behind the snapshot hands these out again.
-    if (!this.needsSnapshot) this.#toApply.push(...ready.committed);
+    if (!this.data.needsSnapshot) this.#toApply.add(ready.committed);
     const { entries, hardState, truncateFrom, afterPersist } = ready;
     const hasWrites = entries.length > 0 || hardState !== undefined || truncateFrom !== undefined;
     if (!hasWrites && this.#persistingCount === 0) {
@@ -343,7 +313,7 @@ export class RaftGroup {
   /** What `takeReady` returned is durable, and everything before it. */
   onPersisted({ ready, raft }: Persisting): void {
     this.#persistingCount--;
-    if (this.#isInstalling || raft !== this.#raft) return;
+    if (this.data.isInstalling || raft !== this.#raft) return;
     this.#setNow();
     const last = ready.entries.at(-1);
     if (last !== undefined) this.#raft.persisted(last);
@@ -352,29 +322,13 @@ export class RaftGroup {
 
   /** Applies what is committed, as far as it can be done now. */
   applyCommitted(): void {
-    while (!this.#isApplying && !this.#isInstalling && !this.needsSnapshot) {
-      const entry = this.#toApply[this.#applyAt];
-      if (entry === undefined) {
-        this.#clearApplyQueue();
-        return;
-      }
-      this.#applyAt++;
-      // A queue that never runs empty lets go of what it has applied now and then.
-      if (this.#applyAt > APPLY_QUEUE_MAX)
-        this.#applyAt -= this.#toApply.splice(0, this.#applyAt).length;
+    while (!this.#isApplying && !this.data.isInstalling && !this.data.needsSnapshot) {
+      const entry = this.#toApply.take();
+      if (entry === undefined) return;
       const merged = stateMergedBy(entry.data);
       if (merged === undefined) this.#applyOne(entry);
       else this.#applyMerge(entry, RangeState.decode(merged));
     }
-  }
-
-  #isApplyQueueFull(): boolean {
-    return this.#toApply.length - this.#applyAt > APPLY_QUEUE_MAX;
-  }
-
-  #clearApplyQueue(): void {
-    this.#toApply.length = 0;
-    this.#applyAt = 0;
   }
 
   #applyOne(entry: Entry): void {
@@ -413,8 +367,8 @@ export class RaftGroup {
         this.#ports.onMerged(right, this);
       } else {
         reached('merge: a replica had not the other range');
-        this.#isStalled = true;
-        this.#clearApplyQueue();
+        this.data.isStalled = true;
+        this.#toApply.clear();
         this.#raft.stepDown();
       }
       this.#ports.schedule(this);
@@ -432,7 +386,7 @@ export class RaftGroup {
 
   /** A checkpoint holds everything up to `index`: the log may go, but for peers that are close behind. */
   compactTo(index: number): void {
-    if (this.#isInstalling) return;
+    if (this.data.isInstalling) return;
     // Live peers that are not too far behind are served from the log for certain, others as long as it reaches back.
     const keep = Math.max(Math.min(index, this.#raft.lowestMatch()), index - RETAINED_ENTRIES_MAX);
     this.#ports.log.compact(this.rangeId, keep + 1);
@@ -537,11 +491,10 @@ export class RaftGroup {
 
   /** RANGE-5: of a damaged one. It applies nothing more, does not lead, and asks for a snapshot. */
   giveUpData(): void {
-    if (this.isBroken) return;
+    if (this.data.isBroken) return;
     this.wake();
-    this.isBroken = true;
-    this.#brokenTicks = 0;
-    this.#clearApplyQueue();
+    this.data.markBroken();
+    this.#toApply.clear();
     this.replica.installs++;
     this.#raft.stepDown();
     this.#followRole();
@@ -552,11 +505,8 @@ export class RaftGroup {
   beginInstall(onAbandoned?: () => void): void {
     assert(!this.#isApplying, 'installing while an entry is applied');
     this.wake();
-    this.#isInstalling = true;
-    this.isDamaged = false;
-    this.#onAbandoned = onAbandoned;
-    this.#quietTicks = 0;
-    this.#clearApplyQueue();
+    this.data.beginInstall(onAbandoned);
+    this.#toApply.clear();
     this.#wasLeader = false;
     this.replica.installs++;
     this.replica.onFollower();
@@ -567,18 +517,6 @@ export class RaftGroup {
     this.#raft.stepDown();
     this.beginInstall();
     this.#isRetired = true;
-  }
-
-  /** A piece of the snapshot has come. */
-  noteInstallProgress(): void {
-    this.#quietTicks = 0;
-  }
-
-  /** The sender is gone. The data is neither the old nor the new: as after a restart that finds the mark. */
-  #abandonInstall(): void {
-    this.#isInstalling = false;
-    this.isBroken = true;
-    this.#onAbandoned?.();
   }
 
   /**
@@ -592,10 +530,7 @@ export class RaftGroup {
     const entries = continues ? this.#raft.entriesAfter(appliedIndex) : [];
     this.state.replaceBy(snapshot);
     this.#raft = this.#makeRaft({ hardState, entries }, continues);
-    this.#isInstalling = false;
-    this.isBroken = false;
-    this.#isStalled = false;
-    this.#onAbandoned = undefined;
+    this.data.endInstall();
     this.replica.fences.clear();
     if (!continues) this.#forgetLog();
     this.#ports.log.compact(this.rangeId, appliedIndex + 1);

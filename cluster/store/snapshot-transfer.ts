@@ -270,7 +270,7 @@ export class SnapshotTransfer {
         await this.#receiving.installation;
         return { index: CONTINUE };
       }
-      const isLive = this.#receiving.group.isInstalling && this.#receiving.from !== from;
+      const isLive = this.#receiving.group.data.isInstalling && this.#receiving.from !== from;
       if (isLive && now - this.#receiving.heardMs < STALE_MS) return REFUSED;
       // The sender, or another one after a pause, starts over: the mark stays, and so does the group's stop.
       this.#giveUp(this.#receiving);
@@ -280,8 +280,8 @@ export class SnapshotTransfer {
     // A replica whose log has the snapshot's last entry goes on by itself, and keeps its data: the transfer could break off.
     group.learnCommitted({ index: state.appliedIndex, term: state.appliedTerm });
     const { commitIndex } = group.raft;
-    const isBehind = group.needsSnapshot || state.appliedIndex > commitIndex;
-    if (!isBehind && !group.isInstalling) return { index: commitIndex };
+    const isBehind = group.data.needsSnapshot || state.appliedIndex > commitIndex;
+    if (!isBehind && !group.data.isInstalling) return { index: commitIndex };
     if (group.isApplying || !group.mayInstall(state.appliedIndex)) return REFUSED;
     if (store.checkpoints.hasUnrecorded) {
       store.checkpoints.schedule();
@@ -330,7 +330,7 @@ export class SnapshotTransfer {
     const versions = decodeVersions(body.versions);
     const newest = versions.reduce((ts, version) => (version.ts > ts ? version.ts : ts), 0);
     this.#store().forwardClock(newest);
-    receiving.group.noteInstallProgress();
+    receiving.group.data.noteInstallProgress();
     const installation = await receiving.installation;
     await installation.write(versions);
     receiving.heardMs = this.#env.clock.monotonicMs();
@@ -341,7 +341,7 @@ export class SnapshotTransfer {
     const receiving = this.#receivingOf(from, body);
     if (receiving === undefined) return REFUSED;
     const chunk = Buffer.from(body.chunk);
-    receiving.group.noteInstallProgress();
+    receiving.group.data.noteInstallProgress();
     const installation = await receiving.installation;
     await installation.stage(body.name as Key, chunk);
     receiving.heardMs = this.#env.clock.monotonicMs();
@@ -371,7 +371,7 @@ export class SnapshotTransfer {
     const receiving = this.#receiving;
     if (receiving?.from !== from || receiving.transfer !== body.transfer) return undefined;
     // It may have been given up meanwhile.
-    return receiving.group.isInstalling && !receiving.group.isRetired ? receiving : undefined;
+    return receiving.group.data.isInstalling && !receiving.group.isRetired ? receiving : undefined;
   }
 }
 

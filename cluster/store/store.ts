@@ -186,8 +186,10 @@ export class Store {
       await mvcc.writeLocal([stateBlob(first.rangeId, first.encode())]);
       this.#addGroup(first, true);
     }
-    for (const state of states)
-      this.#addGroup(state, true).isBroken = installing.has(state.rangeId);
+    for (const state of states) {
+      const group = this.#addGroup(state, true);
+      if (installing.has(state.rangeId)) group.data.markBroken();
+    }
     // A first snapshot that broke off has left rows, which are replaced or discarded.
     for (const [range, descriptor] of installing) {
       if (descriptor !== undefined && !held.has(range)) this.addEmpty(descriptor);
@@ -398,13 +400,13 @@ export class Store {
   /** A range that this node hears of by a snapshot first: without data until one has been installed. */
   addEmpty(descriptor: RangeDescriptor): RaftGroup {
     const group = this.#addGroup(new RangeState(descriptor), true);
-    group.isBroken = true;
+    group.data.markBroken();
     return group;
   }
 
   /** The replica goes, soon: the range is `by` now, and has it no more. False: not at this moment. */
   discard(group: RaftGroup, by: RangeDescriptor): boolean {
-    if (group.isApplying || group.isInstalling || this.#isStopped) return false;
+    if (group.isApplying || group.data.isInstalling || this.#isStopped) return false;
     if (this.checkpoints.hasUnrecorded) {
       this.checkpoints.schedule();
       return false;

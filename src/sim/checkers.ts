@@ -54,7 +54,7 @@ export class ReplicaChecker {
     const even = new Map<string, [Machine, RaftGroup][]>();
     for (const [machine, group] of this.#groups()) {
       const { rangeId, state } = group;
-      if (group.isBroken || group.isInstalling || group.isApplying) continue;
+      if (group.data.isBroken || group.data.isInstalling || group.isApplying) continue;
       const key = `${rangeId}/${state.appliedIndex}`;
       const replicas = even.get(key);
       if (replicas === undefined) even.set(key, [[machine, group]]);
@@ -111,7 +111,7 @@ export class ReplicaChecker {
     for (const { id, node } of this.#cluster.alive()) {
       for (const [range, { replicas }] of ranges) {
         const group = node?.store.group(range);
-        const isThere = group?.hasData === true && !group.needsSnapshot;
+        const isThere = group?.hasData === true && !group.data.needsSnapshot;
         if (replicas.includes(id) && !isThere) left.push(`node ${id}: no data of range ${range}`);
       }
       for (const { rangeId } of node?.store.groups() ?? []) {

@@ -273,14 +273,14 @@ export class EmbeddedCluster {
   /** What each replica thinks: for the story of a failure. */
   describe(): string {
     const lines = this.machines.flatMap(({ id, node }) =>
-      [...(node?.store.groups() ?? [])].map(({ state, raft, replica, isBroken, isInstalling }) => {
+      [...(node?.store.groups() ?? [])].map(({ state, raft, replica, data }) => {
         const { rangeId, generation } = state.descriptor;
         const { voters, outgoing, learners } = raft.configuration;
         const flags = [
-          isBroken ? 'broken' : '',
+          data.isBroken ? 'broken' : '',
           state.merges.begun > 0 ? 'merging' : '',
           state.merges.frozenBy > 0 ? 'frozen' : '',
-          isInstalling ? 'installing' : '',
+          data.isInstalling ? 'installing' : '',
           replica.leaderState?.isServing === true ? 'serving' : '',
           replica.leaderState?.isHandingOver === true ? 'handing over' : '',
           replica.leaderState?.isSplitting === true ? 'splitting' : '',

@@ -50,7 +50,7 @@ export class RaftChecker {
         const { rangeId, raft } = group;
         const logs = this.#logsOf(rangeId);
         if (raft.isLeader) checkLeader(rangeId, logs, id, raft);
-        if (!group.isInstalling) look(rangeId, logs, id, raft);
+        if (!group.data.isInstalling) look(rangeId, logs, id, raft);
       }
     }
   }

@@ -47,7 +47,7 @@ async function damageAlone(at: Reshaping, id: number, range: number): Promise<vo
   at.cutOff([id]);
   const { replica, state } = must(at.replica(id, range));
   await expect(replica.host.mvcc.versions(state.descriptor).next()).rejects.toThrow('damaged');
-  await at.until(() => at.replica(id, range)?.isBroken === true);
+  await at.until(() => at.replica(id, range)?.data.isBroken === true);
 }
 
 function found(at: Reshaping): (number | undefined)[] {
@@ -312,13 +312,13 @@ it.each(['restarts', 'gives it up'])(
       );
     at.cluster.net.heal();
     for (const id of [1, 2]) at.cluster.net.clog(nodeId(id), nodeId(3), 50);
-    await at.until(() => at.replica(3, LEFT)?.isInstalling === true);
+    await at.until(() => at.replica(3, LEFT)?.data.isInstalling === true);
     while ((await rowsOfRight()) === 0) await at.world.run(10);
     at.cutOff([3]);
     if (how === 'restarts') {
       at.cluster.crash(3);
       await at.boot(3);
-    } else await at.until(() => at.replica(3, LEFT)?.isInstalling === false);
+    } else await at.until(() => at.replica(3, LEFT)?.data.isInstalling === false);
     await at.world.run(100);
     expect([at.replica(3, LEFT)?.hasData, await rowsOfRight()]).toEqual([false, 0]);
     at.cluster.net.heal();

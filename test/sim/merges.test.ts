@@ -54,7 +54,7 @@ it('comes by a snapshot to a replica that has lost the right one', async () => {
   await at.world.settle(at.node(3).store.checkpoints.take());
   const { done } = await at.beginMerge();
   await at.until(() => at.replica(1, LEFT)?.replica.leaderState?.isSplitting === true);
-  at.replica(3, RIGHT)!.isBroken = true;
+  at.replica(3, RIGHT)!.data.markBroken();
   expect(await at.world.settle(done)).toBeUndefined();
   await at.checkReplicas();
   await at.lead(LEFT, 3);

@@ -48,7 +48,7 @@ describe('a range that moves', () => {
   it('goes on with a snapshot whose link was cut, and begins again one whose receiver was killed', async () => {
     const at = await Reshaping.start({ rows: 3000 });
     const reached = new Set<Probe>();
-    const isUnderWay = (id: number) => () => at.replica(id, RIGHT)?.isInstalling === true;
+    const isUnderWay = (id: number) => () => at.replica(id, RIGHT)?.data.isInstalling === true;
     await withProbes(reached, async () => {
       const { done } = await at.beginMove(RIGHT, [1, 2, 4]);
       await at.until(isUnderWay(4));

@@ -34,9 +34,9 @@ it.each(['killed when it has the snapshot', 'paused within it until the commit i
     const [, other] = setting.others;
     cluster.crash(other);
     await cluster.boot(away);
-    expect(await world.run(5000, () => groupOf(away).isInstalling)).toBe(true);
+    expect(await world.run(5000, () => groupOf(away).data.isInstalling)).toBe(true);
     if (how.startsWith('killed')) {
-      await world.run(5000, () => !groupOf(away).isInstalling);
+      await world.run(5000, () => !groupOf(away).data.isInstalling);
       expect(groupOf(away).state.stagedBytes).toBeGreaterThan(0);
       cluster.crash(away);
       await cluster.boot(away);

@@ -37,7 +37,7 @@ beforeEach(() => {
   nodes = [{ ...fresh(), isLeader: true }, fresh(), fresh()];
   const alive = (): object[] =>
     nodes.map((log, i) => {
-      const group = { rangeId: 7, raft: raftOf(log), isInstalling: false };
+      const group = { rangeId: 7, raft: raftOf(log), data: { isInstalling: false } };
       return { id: i + 1, node: { store: { groups: () => [group] } } };
     });
   checker = new RaftChecker({ alive } as unknown as EmbeddedCluster);

@@ -141,7 +141,7 @@ describe('a replica without data', () => {
 
   it('votes once it has not heard from its leader, and does not lead', async () => {
     const { group, sent } = await restart(new SimDisk(), span(90, 100, 5));
-    group.isBroken = true;
+    group.data.markBroken();
     ask(group, { kind: 'heartbeat', commit: 0, sentAt: 0 });
     const vote = { kind: 'prevote', term: 10, lastIndex: 120, lastTerm: 9 } as const;
     ask(group, vote);
@@ -162,13 +162,13 @@ describe('a replica without data', () => {
         { generation: 0, index: 90 },
       );
     expect(read()).toMatchObject({ kind: 'values' });
-    group.isBroken = true;
+    group.data.markBroken();
     expect(read()).toBeUndefined();
   });
 
   it('takes no snapshot that is older than what it had applied, for it has acknowledged more', async () => {
     const { group } = await restart(new SimDisk(), [...span(90, 100, 5), ...span(101, 105, 7)]);
-    group.isBroken = true;
+    group.data.markBroken();
     expect([80, 99, 100, 103, 120].map((index) => group.mayInstall(index))).toEqual([
       false,
       false,
