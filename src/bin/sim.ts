@@ -12,7 +12,7 @@ import { PROBES } from '../base/probe.ts';
 import type { Replay } from '../console/replay.ts';
 import { SCENARIOS, SEED_MAX, isScenario } from '../console/replay.ts';
 import type { Fault } from '../sim/faults.ts';
-import { FAULTS } from '../sim/faults.ts';
+import { FAULTS, LASTING_FAULTS } from '../sim/faults.ts';
 import { withBroken } from '../sim/mutants.ts';
 import { playScenario } from '../sim/replay/play-scenario.ts';
 import { recordRun } from '../sim/replay/record-run.ts';
@@ -139,7 +139,7 @@ async function replayOf(
 
 function faultsOf(text: string | undefined): Fault[] | undefined {
   if (text === 'none') return [];
-  const known = [...FAULTS, 'flipped value'] as const;
+  const known = [...FAULTS, ...LASTING_FAULTS];
   return text?.split(',').map((name) => oneOf('fault', name.trim(), known));
 }
 

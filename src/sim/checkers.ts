@@ -85,9 +85,9 @@ export class ReplicaChecker {
     }
   }
 
-  /** What has not come to an end: replicas without data, undecided transactions, locks that nobody holds any more. */
+  /** What has not come to an end: replicas behind or without data, undecided transactions, locks that nobody holds any more. */
   leftovers(): string[] {
-    const left = this.#missingReplicas();
+    const left = [...this.#missingReplicas(), ...this.#laggards()];
     for (const [{ id }, { rangeId, state, replica }] of this.#groups()) {
       if (state.prepared.size > 0)
         left.push(`node ${id}, range ${rangeId}: ${state.prepared.size} undecided`);
@@ -95,6 +95,17 @@ export class ReplicaChecker {
       if (locks > 0) left.push(`node ${id}, range ${rangeId}: ${locks} row locks`);
     }
     return left;
+  }
+
+  #laggards(): string[] {
+    const newest = new Map<RangeId, number>();
+    for (const [, { rangeId, state }] of this.#groups()) {
+      newest.set(rangeId, Math.max(newest.get(rangeId) ?? 0, state.appliedIndex));
+    }
+    return [...this.#groups()].flatMap(([{ id }, { rangeId, state }]) => {
+      const lag = (newest.get(rangeId) ?? 0) - state.appliedIndex;
+      return lag > 0 ? `node ${id}, range ${rangeId}: ${lag} entries behind` : [];
+    });
   }
 
   /** Every node that is up has the data of every range that it is to have, and of no other; no change is left half done. */
@@ -152,7 +163,7 @@ export class ReplicaChecker {
     const found = new Map<string, Seen>();
     for (const [machine, group] of [...this.#groups()]) {
       if (machine.isDamaged && !group.hasData) continue;
-      const mine = await hashOf(world, group).catch((error: unknown) => {
+      const mine = await steadyHashOf(world, group).catch((error: unknown) => {
         // It has met the damage of its disk, which nothing had read before, and is out, or this replica is.
         if (machine.isLost || (machine.isDamaged && error instanceof DamagedEntry))
           return undefined;
@@ -170,6 +181,15 @@ export class ReplicaChecker {
         );
       }
     }
+  }
+}
+
+/** Reading takes time, and is done again if an entry was applied meanwhile. */
+async function steadyHashOf(world: SimWorld, group: RaftGroup): Promise<string> {
+  for (;;) {
+    const { appliedIndex } = group.state;
+    const hash = await hashOf(world, group);
+    if (group.state.appliedIndex === appliedIndex) return hash;
   }
 }
 

@@ -21,6 +21,7 @@ import type { StatementWatcher } from './client.ts';
 import { CrashEngine } from './crash-engine.ts';
 import { SimDisk } from './disk.ts';
 import { MemoryScratch } from './memory-scratch.ts';
+import { TimedEngine } from './timed-engine.ts';
 import type { SimWorld } from './world.ts';
 import { SimClock, SimProcess, SimSwitch } from './world.ts';
 
@@ -45,6 +46,8 @@ export interface Machine {
   readonly clock: SimClock;
   /** How long a sync takes; drawn anew for each. */
   syncDelayMs: (() => number) | undefined;
+  /** The same for each read of its engine, and for each half of a write. */
+  engineDelayMs: (() => number) | undefined;
   /** What it is told at its next start, over what all are told. */
   settings: Partial<NodeSettings>;
   /** Its disk has been made to fail: the process is to end by itself, which is a crash and no bug. */
@@ -117,6 +120,7 @@ export class EmbeddedCluster {
         rate: 1 + around(options.rateErrorMax ?? 0),
       }),
       syncDelayMs: undefined,
+      engineDelayMs: undefined,
       settings: {},
       isDoomed: false,
       isDamaged: false,
@@ -227,7 +231,7 @@ export class EmbeddedCluster {
         listen: () => Promise.resolve({ port: 1, close: () => Promise.resolve() }),
       },
       disk: machine.disk,
-      engine: machine.engine,
+      engine: new TimedEngine(machine.engine, () => this.#delay(machine.engineDelayMs, process)),
       ...scratch,
       usage: () => NO_USAGE,
       makeSessions: (kv) => {
@@ -300,9 +304,13 @@ export class EmbeddedCluster {
   }
 
   #syncTime({ syncDelayMs }: Machine, process: SimProcess): Promise<void> {
-    if (syncDelayMs === undefined) return Promise.resolve();
+    return this.#delay(syncDelayMs, process) ?? Promise.resolve();
+  }
+
+  #delay(drawMs: (() => number) | undefined, process: SimProcess): Promise<void> | undefined {
+    if (drawMs === undefined) return undefined;
     return new Promise((resolve) => {
-      this.world.after(syncDelayMs(), () => process.run(resolve));
+      this.world.after(drawMs(), () => process.run(resolve));
     });
   }
 

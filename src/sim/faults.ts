@@ -48,8 +48,9 @@ export const FAULTS = [
   'lost disk',
   'older disk',
 ] as const;
-/** The last is drawn, and draws, apart from the others (value-flips.ts). */
-export type Fault = (typeof FAULTS)[number] | 'flipped value';
+/** These go on beside the others, and are drawn apart from them. */
+export const LASTING_FAULTS = ['flipped value', 'slow engine'] as const;
+export type Fault = (typeof FAULTS)[number] | (typeof LASTING_FAULTS)[number];
 
 /** Each may cost a range a copy: with `flipped value` that would be two. */
 export const LOSSES: readonly (Fault | Reshape)[] = [
@@ -68,11 +69,13 @@ const AHEAD_WITHIN_MS = 500;
 /** About how long it takes to move the lead of a few ranges, and to elect a leader in place of one that is gone. */
 const TRANSFER_MS = 300;
 const ELECTION_MS = 2500;
+const SLOW_ENGINE_MAX_MS = 300;
 
 export class FaultInjector {
   readonly #world: SimWorld;
   readonly #cluster: EmbeddedCluster;
   readonly #kinds: readonly Fault[];
+  readonly #hasSlowEngines: boolean;
   readonly #split: () => void;
   readonly #reshaper: Reshaper;
   readonly flips: ValueFlips | undefined;
@@ -98,7 +101,8 @@ export class FaultInjector {
   ) {
     this.#world = world;
     this.#cluster = cluster;
-    this.#kinds = options.kinds.filter((kind) => kind !== 'flipped value');
+    this.#kinds = options.kinds.filter((kind) => FAULTS.some((each) => each === kind));
+    this.#hasSlowEngines = options.kinds.includes('slow engine');
     // Two damaged ranges must not become one.
     const mayMerge = options.reshapes.some((kind) => kind === 'merge' || kind === 'placement');
     const flipping = { random: options.ownRandom, atOnce: mayMerge ? 1 : 2 };
@@ -115,6 +119,7 @@ export class FaultInjector {
     await this.heal();
     await this.#reshaper.next();
     if (this.flips !== undefined) await this.flips.next();
+    if (this.#hasSlowEngines) this.#slowEngine();
     if (this.#kinds.length === 0) return;
     const { random } = this.#world;
     for (let count = random.int(1, 2); count > 0; count--) {
@@ -136,6 +141,7 @@ export class FaultInjector {
       machine.process?.resume();
       machine.clock.wake();
       machine.syncDelayMs = () => this.#world.random.next();
+      if (this.#hasSlowEngines) machine.engineDelayMs = machine.syncDelayMs;
       // Its log may have failed, with nobody yet who has noticed.
       if (machine.isDoomed && machine.node !== undefined) this.#cluster.crash(machine.id);
       machine.disk.failSyncs = false;
@@ -293,6 +299,17 @@ export class FaultInjector {
       default:
         return;
     }
+  }
+
+  /** All take a little time throughout the run. */
+  #slowEngine(): void {
+    const { random } = this.#world;
+    const running = this.#cluster.alive();
+    const victim = running[random.int(0, running.length - 1)];
+    if (victim === undefined) return;
+    const maxMs = Math.round(SLOW_ENGINE_MAX_MS ** random.next());
+    this.#note('slow engine', `the engine of node ${victim.id} takes up to ${maxMs} ms a step`);
+    victim.engineDelayMs = () => random.next() * maxMs;
   }
 
   /** A node that has noticed damage is lost for good: one at most, and none that another is rebuilt from. */

@@ -1,0 +1,67 @@
+/**
+ * An engine whose work takes virtual time, as that of LevelDB's threads does: other events come between a call and its
+ * effect, and between the effect and the answer.
+ */
+import type {
+  BatchOptions,
+  Engine,
+  EngineCursor,
+  EngineSnapshot,
+  EngineWrite,
+  IterateOptions,
+} from '../../storage/engine/engine.ts';
+
+/** Undefined: no time passes. */
+export type Delay = () => Promise<void> | undefined;
+
+export class TimedEngine implements Engine {
+  readonly #engine: Engine;
+  readonly #delay: Delay;
+
+  constructor(engine: Engine, delay: Delay) {
+    this.#engine = engine;
+    this.#delay = delay;
+  }
+
+  open(): Promise<void> {
+    return this.#engine.open();
+  }
+
+  close(): Promise<void> {
+    return this.#engine.close();
+  }
+
+  getSync(key: string): Buffer | undefined {
+    return this.#engine.getSync(key);
+  }
+
+  getMany(keys: readonly string[]): Promise<readonly (Buffer | undefined)[]> {
+    return this.#late(this.#engine.getMany(keys));
+  }
+
+  batch(writes: readonly EngineWrite[], options: BatchOptions): Promise<void> {
+    const write = (): Promise<void> => this.#late(this.#engine.batch(writes, options));
+    return this.#delay()?.then(write) ?? write();
+  }
+
+  snapshot(): EngineSnapshot {
+    return this.#engine.snapshot();
+  }
+
+  iterate(start: string, end: string, options?: IterateOptions): EngineCursor {
+    const cursor = this.#engine.iterate(start, end, options);
+    return {
+      nextBatch: (count) => this.#late(cursor.nextBatch(count)),
+      close: () => this.#late(cursor.close()),
+    };
+  }
+
+  approximateSize(start: string, end: string): Promise<number> {
+    return this.#late(this.#engine.approximateSize(start, end));
+  }
+
+  #late<T>(answer: Promise<T>): Promise<T> {
+    const delay = this.#delay();
+    return delay === undefined ? answer : answer.finally(() => delay);
+  }
+}
