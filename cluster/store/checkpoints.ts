@@ -33,6 +33,9 @@ export class Checkpoints {
   readonly #ports: CheckpointPorts;
   readonly #collector: VersionCollector;
   #isRunning = false;
+  /** One was asked for since the last has frozen its table. */
+  #isWanted = false;
+  #endedCount = 0;
   #unrecordedSinceMs: number | undefined;
 
   constructor(ports: CheckpointPorts) {
@@ -63,8 +66,12 @@ export class Checkpoints {
     this.#collector.stop();
   }
 
-  /** May be called in the middle of `apply`, or of a message. It begins in a turn of its own, between entries. */
+  /**
+   * May be called in the middle of `apply`, or of a message. It begins in a turn of its own, between entries, and behind one
+   * that is running: a table that has grown says so only once.
+   */
   schedule(): void {
+    this.#isWanted = true;
     this.#ports.env.scheduler.defer(() => void this.take());
   }
 
@@ -76,8 +83,11 @@ export class Checkpoints {
 
   /** One that begins after this call. */
   async takeNext(): Promise<void> {
-    while (this.#isRunning) await this.#ports.env.scheduler.sleep(IDLE_LOOK_MS);
-    await this.take();
+    const count = this.#endedCount + (this.#isRunning ? 2 : 1);
+    while (this.#isRunning && this.#endedCount < count) {
+      await this.#ports.env.scheduler.sleep(IDLE_LOOK_MS);
+    }
+    if (this.#endedCount < count) await this.take();
   }
 
   /** Unless one is running. */
@@ -91,6 +101,7 @@ export class Checkpoints {
     try {
       await mvcc.checkpoint(
         () => {
+          this.#isWanted = false;
           const { ranges, writes } = departures.toRecord();
           merged = ranges;
           for (const group of groups()) {
@@ -115,10 +126,12 @@ export class Checkpoints {
       }
       this.#collector.want(thresholds);
       for (const range of merged) await departures.onRecorded(range);
+      if (this.#isWanted) this.schedule();
     } catch (error) {
       onFatal(error);
     } finally {
       this.#isRunning = false;
+      this.#endedCount++;
     }
   }
 
