@@ -423,6 +423,7 @@ export class MvccStore implements Mvcc {
           this.#installedTs = maxTimestamp(this.#installedTs, ts);
           this.#highestTs = maxTimestamp(this.#highestTs, ts);
         },
+        dropPages: () => this.#pages.removeSpan(span),
         localBatch: (local) => this.#localBatch(local, this.#highestTs),
       },
       span,

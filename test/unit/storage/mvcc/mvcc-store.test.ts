@@ -285,6 +285,15 @@ describe('snapshots (RANGE-2)', () => {
     expect([await local(MARK), await local(APPLIED)]).toEqual([undefined, '50']);
   });
 
+  it('keep no page that a late reader has made of half a snapshot', async () => {
+    const records = await source();
+    const installation = await store.install(span, mark);
+    await store.scanPacked(span, 100 as Timestamp, 1000);
+    await installation.write(records);
+    await installation.finish(done);
+    expect(await get('m1', 100)).toBe('new');
+  });
+
   it('leave the mark at whatever batch the power goes', async () => {
     const records = await source();
     for (let after = 0; ; after++) {
