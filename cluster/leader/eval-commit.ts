@@ -34,7 +34,7 @@ import { isWait, waitUntil } from './commit-job.ts';
 import { findObstacle } from './commit-obstacles.ts';
 import { isObstacle, leaveQueue, runPrograms, waitForTurn } from './commit-programs.ts';
 import { isGrantGood } from './eval-lock.ts';
-import { areUnchanged, isStill } from './eval-read.ts';
+import { areStillUnchanged, areUnchanged } from './eval-read.ts';
 import type { LeaderState } from './leader-state.ts';
 import { WAIT_MAX_MS, moved, refused } from './replies.ts';
 
@@ -224,11 +224,8 @@ function holdsWhatWasRead({ replica, commit, snapshot }: CommitJob): MaybePromis
 }
 
 /** It held when the disk was asked, and does if nothing has come since. */
-function stillHolds({ replica, commit: { reads, fences }, snapshot }: CommitJob): boolean {
-  if (snapshot === undefined) return true;
-  const { mvcc } = replica.host;
-  const isSame = replica.fences.rowsIn(reads).every((span) => isStill(mvcc, span, snapshot));
-  return isSame && replica.fences.keepReads(fences, snapshot);
+function stillHolds({ replica, commit, snapshot }: CommitJob): boolean {
+  return snapshot === undefined || areStillUnchanged(replica, commit, snapshot);
 }
 
 /* ---------- the clock ---------- */

@@ -35,7 +35,7 @@ import type {
 } from '../protocol/requests.ts';
 import { reached } from '../../src/base/probe.ts';
 import { tableSpan } from '../../src/kv/keyspace.ts';
-import { areUnchanged, isStill, raiseCeiling } from './eval-read.ts';
+import { areStillUnchanged, areUnchanged, hasAllSince, raiseCeiling } from './eval-read.ts';
 import { moved, notLeader, whenApplied } from './replies.ts';
 import { LOCKS_PER_TXN_MAX } from './lock-table.ts';
 import type { LeaderState } from './leader-state.ts';
@@ -151,6 +151,8 @@ interface LockJob {
   /** Newly taken by this request. */
   readonly taken: Key[];
   readonly hasWaited: boolean;
+  /** What the disk has said of earlier reads, and how often memory had been frozen when it was asked. */
+  readonly disk?: { readonly isSame: boolean; readonly freezes: number };
 }
 
 function takeNow(job: LockJob, key: Key): boolean {
@@ -322,34 +324,33 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
       return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
     }
     if (request.revalidate.length > 0) {
-      const { revalidate: reads, readTs } = request;
-      const fences = replica.fences.tablesOf(reads);
+      const fences = replica.fences.tablesOf(request.revalidate);
       for (const fence of replica.fences.spansOf(fences)) {
         const changing = leader.pending.writerOfSpan(fence, TS_MAX);
         if (changing !== undefined) {
           return replica.waitForHolder(changing).then(() => readAgain(job));
         }
       }
-      const same = areUnchanged(replica, { reads, fences }, readTs);
-      if (isPromise(same)) return same.then(() => readAgainWith(job, same));
+      const freezes = mvcc.freezeCount();
+      const same = holdsWhatWasRead(job, fences);
+      if (isPromise(same)) {
+        return same.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
+      }
       return locked(job, { rows, newestTs, hlc: now, isRevalidated: same });
     }
   }
   return locked(job, { rows, newestTs, hlc: now, isRevalidated: true });
 }
 
-/** The disk was asked about old spans: the answer counts if nothing has changed in memory in this step either. */
-async function readAgainWith(job: LockJob, unchanged: Promise<boolean>): Promise<RangeReply> {
-  const isSame = await unchanged;
-  const { replica, request } = job;
-  const { mvcc } = replica.host;
-  const again = await readAgain({ ...job, request: { ...request, revalidate: [] } });
-  if (again.kind !== 'locked') return again;
-  const { revalidate: reads, readTs } = request;
-  const isKept =
-    replica.fences.rowsIn(reads).every((span) => isStill(mvcc, span, readTs)) &&
-    replica.fences.keepReads(replica.fences.tablesOf(reads), readTs);
-  return { ...again, isRevalidated: isSame && isKept };
+/** The disk is asked once: whatever is written later is in flight, which has been waited for, or in memory. */
+function holdsWhatWasRead(
+  { replica, request: { revalidate: reads, readTs }, disk }: LockJob,
+  fences: readonly number[],
+): MaybePromise<boolean> {
+  if (readTs < replica.state.threshold) return false;
+  if (disk === undefined) return areUnchanged(replica, { reads, fences }, readTs);
+  if (!disk.isSame || !hasAllSince(replica.host.mvcc, disk.freezes)) return false;
+  return areStillUnchanged(replica, { reads, fences }, readTs);
 }
 
 function readAgain(job: LockJob): MaybePromise<RangeReply> {

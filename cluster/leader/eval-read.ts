@@ -35,7 +35,7 @@ import type { LeaderState } from './leader-state.ts';
 import type { Holder } from './pending-writes.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ReadAt } from '../replica/state-read.ts';
-import { keysAt, rowsAt } from '../replica/state-read.ts';
+import { ifStillReadable, keysAt, rowsAt } from '../replica/state-read.ts';
 
 /** NB: once it has its snapshot it is a snapshot read like any other, and keeps it however long it waits. */
 export function openAndRead(
@@ -129,10 +129,11 @@ export function revalidate(
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
   const same = areUnchanged(replica, { reads: request.spans, fences }, fromTs);
-  return thenMaybe(same, (isSame) => {
+  const reply = thenMaybe(same, (isSame) => {
     const holds = isSame && arePresent(replica.host.mvcc, request.spans, toTs);
     return thenMaybe(holds, (isUnchanged): RangeReply => ({ kind: 'revalidated', isUnchanged }));
   });
+  return ifStillReadable(replica, fromTs, reply);
 }
 
 /** The rows whose presence was read are there at `ts` too; that they are there now has been seen. */
@@ -145,10 +146,16 @@ function arePresent(mvcc: Mvcc, spans: readonly Span[], ts: Timestamp): MaybePro
   return Promise.all(values).then((rows) => rows.every((row) => row !== undefined));
 }
 
+/** Rows, and the tables whose schemas they were read by. */
+interface ReadSet {
+  readonly reads: readonly Span[];
+  readonly fences: readonly number[];
+}
+
 /** Neither the rows read at `fromTs` have changed, nor the tables' schemas so that others would be read now. */
 export function areUnchanged(
   replica: Replica,
-  { reads, fences }: { readonly reads: readonly Span[]; readonly fences: readonly number[] },
+  { reads, fences }: ReadSet,
   fromTs: Timestamp,
 ): MaybePromise<boolean> {
   if (!replica.fences.keepReads(fences, fromTs)) return false;
@@ -191,13 +198,26 @@ async function isUnchangedSlow(
   for (const span of spans.slice(1)) {
     if (!isPresence(span) && (await mvcc.hasNewer(span, fromTs))) return false;
   }
-  // What was applied meanwhile leaves memory with the second freeze, and the disk was asked before it came there.
-  if (mvcc.freezeCount() > freezes + 1) return false;
-  return spans.every((span) => isStill(mvcc, span, fromTs));
+  return hasAllSince(mvcc, freezes) && spans.every((span) => isStill(mvcc, span, fromTs));
+}
+
+/** Whether memory has all that was applied since it had been frozen so often: that leaves with the second freeze. */
+export function hasAllSince(mvcc: Mvcc, freezes: number): boolean {
+  return mvcc.freezeCount() <= freezes + 1;
+}
+
+/** The disk has said that the reads hold, and they do if nothing has come since. */
+export function areStillUnchanged(
+  { host: { mvcc }, fences: cache }: Replica,
+  { reads, fences }: ReadSet,
+  fromTs: Timestamp,
+): boolean {
+  const isSame = cache.rowsIn(reads).every((span) => isStill(mvcc, span, fromTs));
+  return isSame && cache.keepReads(fences, fromTs);
 }
 
 /** After the disk was asked about it: what was applied meanwhile is in memory. */
-export function isStill(mvcc: Mvcc, span: Span, fromTs: Timestamp): boolean {
+function isStill(mvcc: Mvcc, span: Span, fromTs: Timestamp): boolean {
   return isPresence(span) ? isThere(mvcc, span) : !mvcc.newerInMemory(span, fromTs);
 }
 

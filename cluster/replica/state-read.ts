@@ -8,6 +8,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MIN, keyAfter, spanContains } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
+import { moved } from '../leader/replies.ts';
 import type {
   GetRequest,
   LogPosition,
@@ -70,19 +71,22 @@ export function rowsAt(
 }
 
 /**
- * While the disk was read the threshold may have risen above the read, and versions that it had to see may be gone; or
- * a snapshot may have begun to take the place of everything.
+ * While the disk was read the threshold may have risen above the read, and versions that it had to see may be gone; a
+ * snapshot may have begun to take the place of everything; or (RANGE-2) a split has put a fence among the rows, and given
+ * some to a range that may have left this node.
  */
-function ifStillReadable(
+export function ifStillReadable(
   replica: Replica,
   ts: Timestamp,
   reply: MaybePromise<RangeReply>,
 ): MaybePromise<RangeReply> {
   if (!isPromise(reply)) return reply;
   const { installs } = replica;
+  const { generation } = replica.state.descriptor;
   return reply.then((found) => {
     if (replica.installs !== installs)
       return { kind: 'unavailable', reason: 'its data was replaced' };
+    if (replica.state.descriptor.generation !== generation) return moved(replica);
     return ts < replica.state.threshold ? { kind: 'tooOld' } : found;
   });
 }

@@ -18,6 +18,7 @@ import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Env, Logger } from '../../src/env/env.ts';
+import { TimedEngine } from '../../src/sim/timed-engine.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';
@@ -41,6 +42,8 @@ export class ReplicaBench {
   nowMs = 1000;
   term = 0;
   hasLease = true;
+  /** What is asked of the engine now is answered after this. */
+  diskDelay: Promise<void> | undefined;
   /** What this node has heard of the snapshots of all. */
   snapshotFloor: Timestamp | undefined;
   readonly recovered: string[] = [];
@@ -56,7 +59,7 @@ export class ReplicaBench {
   static async open(start: Key = KEY_MIN): Promise<ReplicaBench> {
     const made: { bench?: ReplicaBench } = {};
     const env = makeEnv(() => made.bench);
-    const engine = new MemEngine();
+    const engine = new TimedEngine(new MemEngine(), () => made.bench?.diskDelay);
     await engine.open();
     const mvcc = await MvccStore.open(env.scheduler, engine);
     made.bench = new ReplicaBench(env, mvcc, start);

@@ -1,0 +1,149 @@
+/** What happens to a range while a request waits for its disk. */
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { RangeReply, Unrouted } from '../../../../cluster/protocol/requests.ts';
+import type { TxnId } from '../../../../src/base/ids.ts';
+import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
+import type { Key } from '../../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
+import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { ReplicaBench } from '../../../support/replica-bench.ts';
+
+const row = (name: string): Key => key(`\x10\x01\x05${name}`);
+const [LOCKED, LOW, MIDDLE, HIGH] = [row('a'), row('l'), row('m'), row('n')];
+const READ = { start: LOW, end: row('z') };
+
+let bench: ReplicaBench;
+let attempts = 0;
+/** A snapshot that has the first of two versions of `LOW` and `HIGH`, and one that has the second. */
+let [older, newer] = [0 as Timestamp, 0 as Timestamp];
+
+/** `onePhase` false: it stays undecided. */
+async function write(keys: readonly Key[], onePhase = true): Promise<void> {
+  void bench.ask({
+    kind: 'prepare',
+    attemptId: makeAttemptId(bench.hlc.read(), nodeId(1), ++attempts),
+    txnId: 'writer' as TxnId,
+    onePhase,
+    readTs: bench.hlc.read(),
+    reads: [],
+    fences: [],
+    planned: [],
+    writes: keys.map((each) => ({ key: each, value: Buffer.from(`${attempts}`) })),
+    fenceWrites: [],
+    deferred: [],
+    lockedKeys: [],
+    grants: [],
+    stagedParts: 0,
+    anchor: LOW,
+    participants: undefined,
+    span: { start: KEY_MIN, end: KEY_MAX },
+    isFirstSend: true,
+  });
+  await bench.settle();
+  await bench.commit();
+}
+
+async function commitPrepared(): Promise<void> {
+  for (const { attemptId, ts } of bench.replica.state.prepared.values()) {
+    void bench.ask({ kind: 'resolve', attemptId, commitTs: ts, span: READ, anchor: LOW });
+  }
+  await bench.commit();
+}
+
+async function flush(): Promise<void> {
+  for (let count = 0; count < 2; count++) await bench.mvcc.checkpoint(() => []);
+}
+
+/** The answer to a request that waits for the disk until all that has happened. */
+async function askWhile(request: Unrouted, happen: () => Promise<void>): Promise<RangeReply> {
+  let answer = (): void => undefined;
+  bench.diskDelay = new Promise((resolve) => (answer = resolve));
+  let isAnswered = false;
+  const reply = bench.ask(request).finally(() => (isAnswered = true));
+  await bench.settle();
+  bench.diskDelay = undefined;
+  await happen();
+  expect(isAnswered).toBe(false);
+  answer();
+  await bench.settle();
+  return reply;
+}
+
+beforeEach(async () => {
+  bench = await ReplicaBench.open();
+  await bench.lead();
+  await write([LOW, HIGH]);
+  older = bench.hlc.read();
+  await write([LOW, HIGH]);
+  newer = bench.hlc.read();
+  await write([LOCKED]);
+  await flush();
+  // The ceiling is raised.
+  void bench.ask({ kind: 'get', keys: [LOW], ts: newer, fences: [] });
+  await bench.commit();
+});
+
+describe('a read', () => {
+  const scan = { kind: 'scan', span: READ, reverse: false, fences: [] } as const;
+  const limits = { limitRows: 9, limitBytes: 999 };
+  const reads: Record<string, () => Unrouted> = {
+    get: () => ({ kind: 'get', keys: [LOW, HIGH], ts: older, fences: [] }),
+    scan: () => ({ ...scan, ...limits, ts: older }),
+    'packed scan': () => ({ ...scan, ...limits, ts: older, isPacked: true }),
+    revalidation: () => ({ kind: 'revalidate', spans: [READ], fromTs: newer, toTs: newer }),
+  };
+
+  it.each(Object.entries(reads))('is not answered from a half that has left: %s', async (_, of) => {
+    const reply = await askWhile(of(), async () => {
+      void bench.ask({ kind: 'split', at: MIDDLE, rightId: 2 });
+      await bench.settle();
+      await bench.commit();
+      await bench.mvcc.clear({ start: MIDDLE, end: KEY_MAX }, [], []);
+    });
+    expect(reply).toMatchObject({ kind: 'moved' });
+  });
+});
+
+describe('TXN-13: a lock that moves the snapshot', () => {
+  const lock = (): Unrouted => ({
+    kind: 'lock',
+    txnId: 'reader' as TxnId,
+    keys: [LOCKED],
+    strength: 'update',
+    wait: 'block',
+    limitRows: 0,
+    timeoutMs: 0,
+    readTs: newer,
+    isOpening: false,
+    revalidate: [READ],
+    fences: [],
+    fenceLocks: [],
+    alsoRead: [],
+  });
+
+  it('finds what was read unchanged, though a checkpoint is taken', async () => {
+    const reply = await askWhile(lock(), () => bench.mvcc.checkpoint(() => []));
+    expect(reply).toMatchObject({ kind: 'locked', isRevalidated: true });
+  });
+
+  it('waits for a write to what was read that was prepared meanwhile', async () => {
+    const reply = askWhile(lock(), () => write([MIDDLE], false));
+    for (let turn = 0; turn < 5; turn++) await bench.settle();
+    await commitPrepared();
+    expect(await reply).toMatchObject({ kind: 'locked', isRevalidated: false });
+  });
+
+  it('misses no write that came and left memory while it waited for another', async () => {
+    const reply = askWhile(lock(), () => write([LOCKED], false));
+    for (let turn = 0; turn < 5; turn++) await bench.settle();
+    await write([MIDDLE]);
+    await flush();
+    await commitPrepared();
+    expect(await reply).toMatchObject({ kind: 'locked', isRevalidated: false });
+  });
+
+  it('does not vouch for reads below the threshold, whose deletions may be gone', async () => {
+    bench.replica.state.threshold = bench.hlc.read();
+    expect(await bench.ask(lock())).toMatchObject({ kind: 'locked', isRevalidated: false });
+  });
+});
