@@ -201,7 +201,8 @@ export class RaftGroup {
       return;
     }
     if (message.from !== from || message.to !== this.#ports.self) return;
-    if (this.data.needsSnapshot && makesLeader(message)) return;
+    // It may have begun to campaign before it knew better.
+    if (makesLeader(message) && !this.#mayLead()) return;
     if (isCandidacy(message) && !this.#ports.takesPart()) return;
     // The replies to its last heartbeats come when a range is quiet.
     if (message.kind !== 'heartbeatReply' || message.abstains === true) this.wake();
@@ -215,9 +216,13 @@ export class RaftGroup {
     if (this.data.isInstalling) this.data.tickInstall(this.isBlank);
     if (this.data.isInstalling) return;
     this.#setNow();
-    // Without data it votes and takes entries, but must not lead.
-    this.#raft.tick(mayCampaign && !this.data.needsSnapshot && this.#ports.takesPart());
+    this.#raft.tick(mayCampaign && this.#mayLead());
     if (this.data.needsSnapshot) this.#askForSnapshot();
+  }
+
+  /** Without data it votes and takes entries, but must not lead. Nor must a member that may have lost some (NODE-1). */
+  #mayLead(): boolean {
+    return !this.data.needsSnapshot && this.#ports.takesPart();
   }
 
   /** The leader; without one the other voters in turn, for this log may be so far ahead that none of them is elected. */

@@ -7,7 +7,8 @@
  * grows, so that it does not matter who comes when, or ends in between.
  *
  * Members remember in which life, a numbered start, they have seen each other. One that is told of a later life than its
- * own has an older directory: it is rebuilt, too. So nobody's Raft messages are taken before it has said what it knows.
+ * own has an older directory: it is rebuilt, too. So nobody's messages of Raft and of the clock are taken before it has said
+ * what it knows.
  */
 import type { NodeId } from '../base/ids.ts';
 import { isBroken } from '../base/mutant.ts';
@@ -111,7 +112,7 @@ export class Membership {
     return this.#others().filter((peer) => this.#heard.get(peer)?.knowsRosters !== true);
   }
 
-  /** Whether Raft messages of that member are taken. */
+  /** Whether that member's messages of Raft and of the clock are taken. */
   accepts(peer: NodeId): boolean {
     return this.#heard.has(peer) && !this.#strangers.has(peer);
   }

@@ -332,14 +332,19 @@ export class QuorateNode {
       this.#self,
       this.roster.current.acceptors,
     );
+    // As with Raft's messages: the peer may know that this member runs on an old copy.
     transport.register(
       'clock.round',
-      (body, { from }) => clock.onRound(from, body as RoundRequest),
+      (body, { from }) => {
+        if (this.#membership.accepts(from)) clock.onRound(from, body as RoundRequest);
+      },
       ROUND_CODEC,
     );
     transport.register(
       'clock.answer',
-      (body, { from }) => clock.onAnswer(from, body as RoundAnswer),
+      (body, { from }) => {
+        if (this.#membership.accepts(from)) clock.onAnswer(from, body as RoundAnswer);
+      },
       ROUND_CODEC,
     );
     return clock;

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
+import { TS_ZERO } from '../../src/base/timestamp.ts';
 import { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import { SimWorld } from '../../src/sim/world.ts';
 import { Setting } from './setting.ts';
@@ -72,6 +73,23 @@ it('has no say either with a copy of its disk that is older than others have see
   await cluster.stop(3);
   await cluster.boot(3);
   expect(await untilReady(setting, 3)).toBe(true);
+});
+
+it('vouches for no time with a member that has not said yet in which life it has seen it', async () => {
+  const { world, cluster } = await Setting.start(6);
+  for (const id of [1, 3]) cluster.crash(id);
+  const { transport } = must(cluster.at(2).node);
+  const cast = transport.cast.bind(transport);
+  transport.cast = (to, method, body) => {
+    if (method !== 'member.state') cast(to, method, body);
+  };
+  await cluster.boot(3);
+  const gather = (id: number): Promise<unknown> =>
+    world.settle(must(cluster.at(id).node).clock.tryPublish(TS_ZERO));
+  for (const id of [2, 3]) await expect(gather(id)).rejects.toMatchObject({ code: 'unavailable' });
+  transport.cast = cast;
+  await world.run(1000);
+  for (const id of [2, 3]) expect(await gather(id)).toBeGreaterThan(0);
 });
 
 it('is rebuilt beside a leader that goes on, and counts again only then', async () => {

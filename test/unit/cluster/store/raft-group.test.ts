@@ -29,6 +29,7 @@ function openLog(disk: SimDisk): Promise<OpenedLog> {
 async function restart(
   disk: SimDisk,
   entries: readonly (readonly [number, number])[],
+  takesPart = (): boolean => true,
 ): Promise<{
   readonly group: RaftGroup;
   readonly log: RaftLogStore;
@@ -75,7 +76,7 @@ async function restart(
       onSplit: () => undefined,
       takeOver: () => Promise.resolve(false),
       onMerged: () => undefined,
-      takesPart: () => true,
+      takesPart,
     },
     host,
     { state, log: ranges.get(state.rangeId), ticks: 0 },
@@ -130,15 +131,30 @@ it('campaigns after the forty that have waited longer', async () => {
   expect(waiting).toEqual([0, 1]);
 });
 
-describe('a replica without data', () => {
-  const ask = (group: RaftGroup, message: Partial<Message>): void => {
-    const whole = { from: B, to: A, term: 9, ...message } as Message;
-    group.step(B, encodeMessage(whole));
-    for (let ready = group.takeReady(); ready !== undefined; ready = group.takeReady()) {
-      group.onPersisted(ready);
-    }
-  };
+function ask(group: RaftGroup, message: Partial<Message>): void {
+  const whole = { from: B, to: A, term: 9, ...message } as Message;
+  group.step(B, encodeMessage(whole));
+  for (let ready = group.takeReady(); ready !== undefined; ready = group.takeReady()) {
+    group.onPersisted(ready);
+  }
+}
 
+it.each([
+  [0, false],
+  [1, false],
+  [2, true],
+])('NODE-1: a candidate that takes part for %i of two rounds leads: %s', async (rounds, leads) => {
+  let round = 0;
+  const { group } = await restart(new SimDisk(), span(90, 100, 5), () => round <= rounds);
+  while (group.raft.role === 'follower') group.tick(true);
+  for (const kind of ['prevoteReply', 'voteReply'] as const) {
+    round++;
+    ask(group, { kind, isGranted: true });
+  }
+  expect(group.raft.isLeader).toBe(leads);
+});
+
+describe('a replica without data', () => {
   it('votes once it has not heard from its leader, and does not lead', async () => {
     const { group, sent } = await restart(new SimDisk(), span(90, 100, 5));
     group.data.markBroken();
