@@ -22,7 +22,7 @@ import { CrashEngine } from './crash-engine.ts';
 import { SimDisk } from './disk.ts';
 import { MemoryScratch } from './memory-scratch.ts';
 import { TimedEngine } from './timed-engine.ts';
-import type { SimWorld } from './world.ts';
+import type { Delay, SimWorld } from './world.ts';
 import { SimClock, SimProcess, SimSwitch } from './world.ts';
 
 /** A simulated node shares the process with all others. */
@@ -46,8 +46,8 @@ export interface Machine {
   readonly clock: SimClock;
   /** How long a sync takes; drawn anew for each. */
   syncDelayMs: (() => number) | undefined;
-  /** The same for each read of its engine, and for each half of a write. */
-  engineDelayMs: (() => number) | undefined;
+  /** The same for each read, each change of its directory, and each half of a write to its engine. */
+  storageDelayMs: (() => number) | undefined;
   /** What it is told at its next start, over what all are told. */
   settings: Partial<NodeSettings>;
   /** Its disk has been made to fail: the process is to end by itself, which is a crash and no bug. */
@@ -120,7 +120,7 @@ export class EmbeddedCluster {
         rate: 1 + around(options.rateErrorMax ?? 0),
       }),
       syncDelayMs: undefined,
-      engineDelayMs: undefined,
+      storageDelayMs: undefined,
       settings: {},
       isDoomed: false,
       isDamaged: false,
@@ -203,6 +203,9 @@ export class EmbeddedCluster {
     machine.isDoomed = false;
     this.boots++;
     machine.disk.beforeSync = () => this.#syncTime(machine, process);
+    const storageTime: Delay = () => this.#delay(machine.storageDelayMs, process);
+    machine.disk.afterRead = storageTime;
+    machine.disk.beforeChange = storageTime;
     const members = this.machines.slice(0, this.#options.size).map((each) => {
       return { id: each.id, host: this.#hostOf(each.id), peerPort: 1 };
     });
@@ -222,7 +225,8 @@ export class EmbeddedCluster {
         ...machine.settings,
       },
     };
-    const scratch = this.#options.hasScratch === true ? { scratch: new MemoryScratch() } : {};
+    const scratch =
+      this.#options.hasScratch === true ? { scratch: new MemoryScratch(storageTime) } : {};
     const opening = QuorateNode.open(config, {
       env: process.env,
       network: guarded(this.net.network(machine.id), process),
@@ -231,7 +235,7 @@ export class EmbeddedCluster {
         listen: () => Promise.resolve({ port: 1, close: () => Promise.resolve() }),
       },
       disk: machine.disk,
-      engine: new TimedEngine(machine.engine, () => this.#delay(machine.engineDelayMs, process)),
+      engine: new TimedEngine(machine.engine, storageTime),
       ...scratch,
       usage: () => NO_USAGE,
       makeSessions: (kv) => {

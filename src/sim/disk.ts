@@ -6,6 +6,7 @@
 import type { Disk, DiskFile } from '../env/disk.ts';
 import { DiskError } from '../env/disk.ts';
 import type { Random } from '../env/env.ts';
+import type { Delay } from './world.ts';
 
 interface Write {
   readonly offset: number;
@@ -29,9 +30,9 @@ export class SimDisk implements Disk {
   /** Lets a test hold syncs back: each waits for this promise. */
   beforeSync: () => Promise<void> = () => Promise.resolve();
   /** Between what a read finds and its end. */
-  afterRead: () => Promise<void> = () => Promise.resolve();
+  afterRead: Delay = () => undefined;
   /** The same for what changes the directory; undefined: at once, and in the order of the calls. */
-  beforeChange: (() => Promise<void>) | undefined;
+  beforeChange: Delay = () => undefined;
 
   /** Another disk with what is durable on this one. */
   copy(): SimDisk {
@@ -85,7 +86,8 @@ export class SimDisk implements Disk {
 
   async #change(act: () => void): Promise<void> {
     const epoch = this.#epoch;
-    if (this.beforeChange !== undefined) await this.beforeChange();
+    const delay = this.beforeChange();
+    if (delay !== undefined) await delay;
     // The process that asked has crashed: it never gets an answer.
     if (epoch !== this.#epoch) return new Promise(() => undefined);
     act();

@@ -49,7 +49,7 @@ export const FAULTS = [
   'older disk',
 ] as const;
 /** These go on beside the others, and are drawn apart from them. */
-export const LASTING_FAULTS = ['flipped value', 'slow engine'] as const;
+export const LASTING_FAULTS = ['flipped value', 'slow storage'] as const;
 export type Fault = (typeof FAULTS)[number] | (typeof LASTING_FAULTS)[number];
 
 /** Each may cost a range a copy: with `flipped value` that would be two. */
@@ -69,13 +69,13 @@ const AHEAD_WITHIN_MS = 500;
 /** About how long it takes to move the lead of a few ranges, and to elect a leader in place of one that is gone. */
 const TRANSFER_MS = 300;
 const ELECTION_MS = 2500;
-const SLOW_ENGINE_MAX_MS = 300;
+const SLOW_STORAGE_MAX_MS = 300;
 
 export class FaultInjector {
   readonly #world: SimWorld;
   readonly #cluster: EmbeddedCluster;
   readonly #kinds: readonly Fault[];
-  readonly #hasSlowEngines: boolean;
+  readonly #isStorageSlow: boolean;
   readonly #split: () => void;
   readonly #reshaper: Reshaper;
   readonly flips: ValueFlips | undefined;
@@ -102,7 +102,7 @@ export class FaultInjector {
     this.#world = world;
     this.#cluster = cluster;
     this.#kinds = options.kinds.filter((kind) => FAULTS.some((each) => each === kind));
-    this.#hasSlowEngines = options.kinds.includes('slow engine');
+    this.#isStorageSlow = options.kinds.includes('slow storage');
     // Two damaged ranges must not become one.
     const mayMerge = options.reshapes.some((kind) => kind === 'merge' || kind === 'placement');
     const flipping = { random: options.ownRandom, atOnce: mayMerge ? 1 : 2 };
@@ -119,7 +119,7 @@ export class FaultInjector {
     await this.heal();
     await this.#reshaper.next();
     if (this.flips !== undefined) await this.flips.next();
-    if (this.#hasSlowEngines) this.#slowEngine();
+    if (this.#isStorageSlow) this.#slowStorage();
     if (this.#kinds.length === 0) return;
     const { random } = this.#world;
     for (let count = random.int(1, 2); count > 0; count--) {
@@ -141,7 +141,7 @@ export class FaultInjector {
       machine.process?.resume();
       machine.clock.wake();
       machine.syncDelayMs = () => this.#world.random.next();
-      if (this.#hasSlowEngines) machine.engineDelayMs = machine.syncDelayMs;
+      if (this.#isStorageSlow) machine.storageDelayMs = machine.syncDelayMs;
       // Its log may have failed, with nobody yet who has noticed.
       if (machine.isDoomed && machine.node !== undefined) this.#cluster.crash(machine.id);
       machine.disk.failSyncs = false;
@@ -302,14 +302,17 @@ export class FaultInjector {
   }
 
   /** All take a little time throughout the run. */
-  #slowEngine(): void {
+  #slowStorage(): void {
     const { random } = this.#world;
     const running = this.#cluster.alive();
     const victim = running[random.int(0, running.length - 1)];
     if (victim === undefined) return;
-    const maxMs = Math.round(SLOW_ENGINE_MAX_MS ** random.next());
-    this.#note('slow engine', `the engine of node ${victim.id} takes up to ${maxMs} ms a step`);
-    victim.engineDelayMs = () => random.next() * maxMs;
+    const maxMs = Math.round(SLOW_STORAGE_MAX_MS ** random.next());
+    this.#note('slow storage', `the storage of node ${victim.id} takes up to ${maxMs} ms a step`);
+    victim.storageDelayMs = () => random.next() * maxMs;
+    // Who is answered from memory would not notice.
+    const { node, process } = victim;
+    process?.run(() => node?.store.checkpoints.schedule());
   }
 
   /** A node that has noticed damage is lost for good: one at most, and none that another is rebuilt from. */

@@ -1,10 +1,16 @@
 /** Scratch files in memory. */
 import { ByteWriter } from '../base/bytes.ts';
 import type { ScratchFile, ScratchFiles } from '../base/scratch.ts';
+import type { Delay } from './world.ts';
 
 export class MemoryScratch implements ScratchFiles {
   openCount = 0;
   bytes = 0;
+  readonly #beforeRead: Delay;
+
+  constructor(beforeRead: Delay = () => undefined) {
+    this.#beforeRead = beforeRead;
+  }
 
   open(): ScratchFile {
     this.openCount++;
@@ -15,7 +21,10 @@ export class MemoryScratch implements ScratchFiles {
         this.bytes += bytes.length;
         content.raw(bytes);
       },
-      read: (offset, length) => Promise.resolve(content.view().subarray(offset, offset + length)),
+      read: (offset, length) => {
+        const found = content.view().subarray(offset, offset + length);
+        return this.#beforeRead()?.then(() => found) ?? Promise.resolve(found);
+      },
       readSync: (offset, length) =>
         new Uint8Array(content.view().subarray(offset, offset + length)),
       close: () => {

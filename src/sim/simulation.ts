@@ -102,8 +102,8 @@ const DEFERRING_SHARE = 0.5;
 const RESHAPING_SHARE = 0.4;
 /** Of all runs whose faults are drawn: stored values change, and nothing else is lost. */
 const FLIPPING_SHARE = 0.15;
-/** Of all runs whose faults are drawn: what an engine does takes time. */
-const SLOW_ENGINE_SHARE = 0.5;
+/** Of all runs whose faults are drawn: what engines and files do takes time. */
+const SLOW_STORAGE_SHARE = 0.5;
 /** By the seed, in turn: ranges go quiet as ever, or between two requests. */
 const QUIET_AFTER_MS = [DEFAULT_SETTINGS.quietAfterMs, 500, 100];
 /** Clients that think no longer than this keep a cluster busy. */
@@ -445,7 +445,7 @@ function drawTrouble(
 ): { readonly kinds: readonly Fault[]; readonly reshapes: readonly Reshape[] } {
   if (faults !== undefined) return { kinds: faults, reshapes: given ?? [] };
   const kinds: Fault[] = FAULTS.filter(() => random.next() < 0.3);
-  if (seededRandom(seed + 3).next() < SLOW_ENGINE_SHARE) kinds.push('slow engine');
+  if (seededRandom(seed + 3).next() < SLOW_STORAGE_SHARE) kinds.push('slow storage');
   const reshapes = given ?? drawReshapes(seed);
   if (ownRandom.next() >= FLIPPING_SHARE) return { kinds, reshapes };
   const keepsCopies = (kind: Fault | Reshape): boolean => !LOSSES.includes(kind);

@@ -10,9 +10,7 @@ import type {
   EngineWrite,
   IterateOptions,
 } from '../../storage/engine/engine.ts';
-
-/** Undefined: no time passes. */
-export type Delay = () => Promise<void> | undefined;
+import type { Delay } from './world.ts';
 
 export class TimedEngine implements Engine {
   readonly #engine: Engine;

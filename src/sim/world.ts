@@ -33,6 +33,9 @@ export function seededRandom(seed: number): Random {
   return { next, int, bytes: (n) => Uint8Array.from({ length: n }, () => int(0, 255)) };
 }
 
+/** Lets some time pass; undefined: none. */
+export type Delay = () => Promise<void> | undefined;
+
 interface Event {
   readonly at: number;
   readonly number: number;

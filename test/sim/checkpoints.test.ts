@@ -29,7 +29,7 @@ it('takes one for a table that has filled while the last let go of a merged rang
 
 it('serves who waits for the next, though others follow each other without a pause', async () => {
   const at = await Reshaping.start(SMALL_TABLES);
-  at.cluster.at(3).engineDelayMs = () => 3;
+  at.cluster.at(3).storageDelayMs = () => 3;
   const { checkpoints } = at.node(3).store;
   let isTaken = false;
   const takeForEver = async (): Promise<void> => {

@@ -268,7 +268,7 @@ describe('segments', () => {
       store.compact(RANGE, 38);
       for (let i = random.int(0, 20); i > 0; i--) await new Promise((r) => setImmediate(r));
       disk.crash(random, 0.5);
-      disk.beforeChange = undefined;
+      disk.beforeChange = () => undefined;
       const found = indexes(await open(disk));
       expect(found.at(-1), `seed ${seed}`).toBe(40);
       expect(found, `seed ${seed}`).toEqual(upTo(40).slice(-found.length));
