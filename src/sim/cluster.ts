@@ -318,13 +318,18 @@ export class EmbeddedCluster {
     });
   }
 
+  /** Runs until that work of a node has ended, or its process has. */
+  async settleAt({ process }: Machine, work: Promise<unknown>): Promise<void> {
+    await this.world.settle(Promise.race([work, process?.whenKilled]));
+  }
+
   /** As an operator stops it: clients are sent away, what is under way ends, nothing that was written is lost. */
   async stop(id: number): Promise<void> {
     const machine = this.at(id);
     machine.sessions = undefined;
     machine.process?.leave();
     try {
-      if (machine.node !== undefined) await this.world.settle(machine.node.stop());
+      if (machine.node !== undefined) await this.settleAt(machine, machine.node.stop());
     } catch (error) {
       if (!machine.isDoomed) throw error;
       // Its disk has failed while it stopped.

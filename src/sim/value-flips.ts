@@ -55,8 +55,8 @@ export class ValueFlips {
     for (const machine of this.#cluster.alive()) {
       for (const key of await damagedKeys(machine)) {
         const stream = machine.node?.store.groupAt(key)?.replica.host.mvcc.versions(pointSpan(key));
-        if (stream !== undefined)
-          await this.#cluster.world.settle(readToTheEnd(stream).catch(unlessDamaged));
+        if (stream === undefined) continue;
+        await this.#cluster.settleAt(machine, readToTheEnd(stream).catch(unlessDamaged));
       }
     }
   }

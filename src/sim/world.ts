@@ -196,6 +196,8 @@ export class SimProcess {
   readonly env: Env;
   readonly #world: SimWorld;
   isAlive = true;
+  #onKilled: (() => void) | undefined;
+  readonly whenKilled = new Promise<void>((resolve) => (this.#onKilled = resolve));
   #held: Task[] | undefined;
   /** What is to be done for those it serves when it is about to stop. */
   readonly onLeave = new Set<() => void>();
@@ -245,6 +247,7 @@ export class SimProcess {
 
   kill(): void {
     this.isAlive = false;
+    this.#onKilled?.();
     this.#held = undefined;
   }
 
