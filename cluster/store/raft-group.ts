@@ -110,8 +110,8 @@ export class RaftGroup {
   recordedIndex: number | undefined;
   /** Undefined: it is awake. */
   quiet: Quiet | undefined;
-  /** Peers that are being sent a snapshot. */
-  readonly #receivers = new Set<NodeId>();
+  /** Peers that are being sent a snapshot, and an entry that it has at least. */
+  readonly #receivers = new Map<NodeId, number>();
 
   constructor(
     ports: GroupPorts,
@@ -393,7 +393,10 @@ export class RaftGroup {
   compactTo(index: number): void {
     if (this.data.isInstalling) return;
     // Live peers that are not too far behind are served from the log for certain, others as long as it reaches back.
-    const keep = Math.max(Math.min(index, this.#raft.lowestMatch()), index - RETAINED_ENTRIES_MAX);
+    let needed = Math.min(index, this.#raft.lowestMatch());
+    // One that installs a snapshot is silent. The entry at which that ends tells the term.
+    for (const last of this.#receivers.values()) needed = Math.min(needed, last - 1);
+    const keep = Math.max(needed, index - RETAINED_ENTRIES_MAX);
     this.#ports.log.compact(this.rangeId, keep + 1);
     this.#raft.compact(keep, this.#ports.log.firstIndex(this.rangeId) ?? keep + 1);
   }
@@ -462,7 +465,7 @@ export class RaftGroup {
 
   #startSnapshot(peer: NodeId): void {
     const isFirst = !this.#receivers.has(peer);
-    this.#receivers.add(peer);
+    if (isFirst) this.#receivers.set(peer, this.state.appliedIndex);
     void this.#ports.sendSnapshot(this, peer).then((index) => {
       if (isFirst) this.#receivers.delete(peer);
       this.#raft.reportSnapshot(peer, index);

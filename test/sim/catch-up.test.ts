@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { SimClient } from '../../src/sim/client.ts';
 import { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import { SimWorld } from '../../src/sim/world.ts';
-import { Reshaping } from './reshaping.ts';
+import { RIGHT, Reshaping } from './reshaping.ts';
 
 it.each([
   ['the log', 1 << 18, 50],
@@ -55,4 +55,21 @@ it('is sent many small ranges one right after the other', async () => {
   for (const group of groups) group.giveUpData();
   expect(await at.world.run(15_000, () => groups.every(({ hasData }) => hasData))).toBe(true);
   await at.checkReplicas();
+});
+
+it('goes on by the log behind a snapshot, however many checkpoints were taken while that was sent', async () => {
+  const settings = { logSegmentBytes: 1 << 14, raftTailBytes: 2000, checkpointSpreadMs: 0 };
+  const at = await Reshaping.start({ joining: 1, settings });
+  await at.lead(RIGHT, 1);
+  at.cluster.at(4).storageDelayMs = () => 500;
+  const { done } = await at.beginMove(RIGHT, [1, 2, 4]);
+  await at.until(() => at.replica(4, RIGHT)?.data.isInstalling === true);
+  while (at.replica(4, RIGHT)?.data.isInstalling === true) {
+    await at.sql(1, 'update t set n = n + 1 where id between 100 and 120');
+    await at.world.settle(at.node(1).store.checkpoints.takeNext());
+    await at.world.run(50);
+  }
+  at.cluster.at(4).storageDelayMs = undefined;
+  expect(await at.world.settle(done)).toBeUndefined();
+  expect(at.replica(4, RIGHT)?.replica.installs).toBe(1);
 });
