@@ -22,8 +22,8 @@ export class DataCondition {
   #isInstalling = false;
   /** Since it has needed a snapshot, and had somebody to ask. */
   #askTicks = 0;
-  /** While installing: since a piece of the snapshot came. */
-  #quietTicks = 0;
+  /** While installing: since a piece of the snapshot came. Undefined: all have come. */
+  #quietTicks: number | undefined;
   #onAbandoned: (() => void) | undefined;
 
   /** Its data was given up, has never come, or is neither the old nor that of a snapshot that broke off. */
@@ -71,10 +71,15 @@ export class DataCondition {
     this.#quietTicks = 0;
   }
 
+  /** The last has come: from here on it needs no sender. */
+  noteInstallComplete(): void {
+    this.#quietTicks = undefined;
+  }
+
   /** Gives up an installation whose sender is gone: then it is as after a restart that finds the mark. */
   tickInstall(isFirst: boolean): void {
     const quietMax = isFirst ? FIRST_INSTALL_QUIET_TICKS : INSTALL_QUIET_TICKS;
-    if (++this.#quietTicks < quietMax) return;
+    if (this.#quietTicks === undefined || ++this.#quietTicks < quietMax) return;
     this.#isInstalling = false;
     this.#isBroken = true;
     this.#onAbandoned?.();

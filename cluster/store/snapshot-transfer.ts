@@ -101,6 +101,8 @@ export class SnapshotTransfer {
   /** When all that was sent may have been. */
   #paidMs = 0;
   #receiving: Receiving | undefined;
+  /** The last step of one is being written: what another deleted would be missing in a replica that counts as whole. */
+  #isFinishing = false;
 
   constructor(ports: SnapshotPorts) {
     this.#ports = ports;
@@ -262,6 +264,7 @@ export class SnapshotTransfer {
   }
 
   async #onBegin(from: NodeId, body: BeginBody): Promise<SnapshotAnswer> {
+    if (this.#isFinishing) return REFUSED;
     const store = this.#store();
     const state = RangeState.decode(body.state);
     const now = this.#env.clock.monotonicMs();
@@ -352,8 +355,10 @@ export class SnapshotTransfer {
     const receiving = this.#receivingOf(from, body);
     if (receiving === undefined) return REFUSED;
     const { group, state, bytes } = receiving;
-    const installation = await receiving.installation;
     this.#receiving = undefined;
+    this.#isFinishing = true;
+    group.data.noteInstallComplete();
+    const installation = await receiving.installation;
     const { rangeId: id } = state;
     const local = [stateBlob(id, bytes), installingBlob(id, null)];
     reached('snapshot: installed');
@@ -362,6 +367,7 @@ export class SnapshotTransfer {
       const kept = new Set(stagedNames(state));
       for (const name of stagedNames(group.state)) if (!kept.has(name)) this.#mvcc.unstage(name);
       group.endInstall(state);
+      this.#isFinishing = false;
     });
     this.#env.log.info({ range: id, index: state.appliedIndex }, 'snapshot: received');
     return { index: state.appliedIndex };
