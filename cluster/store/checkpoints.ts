@@ -105,10 +105,11 @@ export class Checkpoints {
           const { ranges, writes } = departures.toRecord();
           merged = ranges;
           for (const group of groups()) {
-            // While a snapshot is being installed, its mark stands for the range; without data there is nothing to hold.
-            if (!group.hasData && !group.data.isDamaged) continue;
-            // RANGE-5: the state of a damaged one is right, and goes with those of the ranges split off it.
-            if (group.data.isBroken)
+            if (departures.isCleared(group)) continue;
+            // The state of one without data is right, and has to go with the end of its staged parts, for its mark may come
+            // later; that of a damaged one (RANGE-5) with the states of the ranges split off it.
+            const { isBroken, isDamaged } = group.data;
+            if (isBroken && isDamaged)
               writes.push(installingBlob(group.rangeId, group.state.descriptor));
             applied.set(group, group.state.appliedIndex);
             thresholds.set(group, group.state.threshold);

@@ -43,6 +43,7 @@ export class Departures {
   readonly #tombstones = new Map<RangeId, RangeDescriptor>();
   /** Merged away, and still in the last checkpoint or in the log. */
   readonly #unrecorded = new Map<RangeId, RangeDescriptor>();
+  readonly #cleared = new WeakSet<RaftGroup>();
 
   constructor(ports: DeparturePorts) {
     this.#ports = ports;
@@ -50,6 +51,11 @@ export class Departures {
 
   get hasUnrecorded(): boolean {
     return this.#unrecorded.size > 0;
+  }
+
+  /** It is being discarded, and its rows are gone: its state must not be written again. */
+  isCleared(group: RaftGroup): boolean {
+    return this.#cleared.has(group);
   }
 
   /** At the start. */
@@ -81,6 +87,7 @@ export class Departures {
     this.#tombstones.set(range, by);
     const marks = [tombstoneBlob(range, by), installingBlob(range, state.descriptor)];
     await mvcc.clear(state.descriptor, marks, []);
+    this.#cleared.add(group);
     const staged = stagedNames(state);
     for (const name of staged) mvcc.unstage(name);
     if (staged.length > 0) await checkpoint();
@@ -115,8 +122,7 @@ export class Departures {
         return false;
       await env.scheduler.sleep(APPLIED_LOOK_MS);
     }
-    // No checkpoint holds a replica that is retired, and the next one may hold a split or merge that it had a part in. Nor
-    // could a split of its own be applied again after a restart: that reads the fence.
+    // A split of its own could not be applied again after a restart: that reads the fence.
     if (!isAllRecorded()) await checkpoint();
     if (!right.hasData) return false;
     right.retire();

@@ -108,7 +108,7 @@ export interface Mvcc {
   /**
    * Begins to replace the contents of a span by a snapshot: first `mark` (synced), then everything in the span goes.
    * While the mark is there after a restart the replica counts as empty. From before this call until `onDone` of
-   * `finish` has run, nothing is applied or read there, and `collectLocal` says nothing of that range.
+   * `finish` has run, nothing is applied or read there, and `collectLocal` leaves the mark alone.
    */
   install(span: Span, mark: readonly LocalWrite[]): Promise<Installation>;
   /** Deletes everything in a span: first `before` (synced), then the versions, last `after` (synced). As `install`. */

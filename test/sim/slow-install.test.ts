@@ -1,0 +1,83 @@
+/** What happens to a replica while its disk is busy with a snapshot. */
+import { expect, it } from 'vitest';
+import { checkpointedIndexes } from '../../cluster/store/checkpoints.ts';
+import { must } from '../../src/base/assert.ts';
+import { nodeId } from '../../src/base/ids.ts';
+import { RIGHT, Reshaping } from './reshaping.ts';
+
+/** Node 3 has got all of a snapshot of `RIGHT`, and each step of its disk takes so long from now on. */
+async function untilLastStep(delayMs: number): Promise<Reshaping> {
+  const at = await Reshaping.start({ joining: 0 });
+  await at.lead(RIGHT, 1);
+  await at.world.settle(at.node(3).store.checkpoints.takeNext());
+  const group = must(at.replica(3, RIGHT));
+  const { mvcc } = group.replica.host;
+  const install = mvcc.install.bind(mvcc);
+  let isLast = false;
+  mvcc.install = async (span, mark) => {
+    mvcc.install = install;
+    const installation = await install(span, mark);
+    const finish = installation.finish.bind(installation);
+    installation.finish = (local, onDone) => {
+      isLast = true;
+      at.cluster.at(3).storageDelayMs = () => delayMs;
+      return finish(local, onDone);
+    };
+    return installation;
+  };
+  group.giveUpData();
+  await at.until(() => isLast);
+  return at;
+}
+
+async function expectWhole(at: Reshaping): Promise<void> {
+  at.cluster.at(3).storageDelayMs = undefined;
+  await at.checkReplicas();
+  await at.lead(RIGHT, 3);
+  expect(await at.sql(3, 'select count(*) from t')).toBe('SELECT 1 200');
+}
+
+it('takes no other snapshot while the last step of one is written', async () => {
+  const at = await untilLastStep(200);
+  const body = { rangeId: RIGHT, transfer: 7, state: must(at.replica(2, RIGHT)).state.encode() };
+  const options = { timeoutMs: 5000 };
+  await at.world.settle(at.node(2).transport.call(nodeId(3), 'snapshot.begin', body, options));
+  await expectWhole(at);
+});
+
+it('does not give up a snapshot whose last step takes long', async () => {
+  const at = await untilLastStep(4000);
+  const { data, replica } = must(at.replica(3, RIGHT));
+  const { installs } = replica;
+  await at.until(() => !data.isInstalling);
+  expect([data.isWhole, replica.installs]).toEqual([true, installs]);
+  await expectWhole(at);
+});
+
+it('has its state in a checkpoint that comes before the mark, which lets go of its staged parts', async () => {
+  const at = await Reshaping.start({ joining: 0 });
+  const { checkpoints } = at.node(3).store;
+  await at.world.settle(checkpoints.takeNext());
+  await at.sql(1, 'update t set n = 2');
+  await at.checkReplicas();
+  const group = must(at.replica(3, RIGHT));
+  group.beginInstall();
+  await at.world.settle(checkpoints.takeNext());
+  const recorded = await at.world.settle(checkpointedIndexes(group.replica.host.mvcc));
+  expect(recorded.get(group.rangeId)).toBe(group.state.appliedIndex);
+});
+
+it('is in no checkpoint once it has been discarded', async () => {
+  const at = await Reshaping.start({ joining: 1 });
+  const { checkpoints } = at.node(3).store;
+  await at.checkReplicas();
+  const { rangeId, replica } = must(at.replica(3, RIGHT));
+  await at.world.settle(checkpoints.takeNext());
+  await at.move(RIGHT, [1, 2, 3, 4]);
+  const { mvcc } = replica.host;
+  const writeLocal = mvcc.writeLocal.bind(mvcc);
+  mvcc.writeLocal = (writes) => writeLocal(writes).then(() => checkpoints.takeNext());
+  await at.move(RIGHT, [1, 2, 4]);
+  await at.until(() => at.replica(3, RIGHT) === undefined);
+  expect((await at.world.settle(checkpointedIndexes(mvcc))).has(rangeId)).toBe(false);
+});
