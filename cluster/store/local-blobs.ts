@@ -15,7 +15,7 @@ const TOMBSTONE = 'tombstone';
 
 export interface LocalRanges {
   readonly states: readonly RangeState[];
-  /** With the descriptor of the snapshot, unless the mark is an older program's. */
+  /** With a descriptor that covers all rows it may have here, unless the mark is an older program's. */
   readonly installing: ReadonlyMap<RangeId, RangeDescriptor | undefined>;
   readonly tombstones: ReadonlyMap<RangeId, RangeDescriptor>;
 }

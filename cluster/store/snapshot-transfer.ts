@@ -293,12 +293,9 @@ export class SnapshotTransfer {
     store.saveLog(group);
     group.beginInstall(() => this.#giveUp(receiving));
     // What the range has lost by a split goes, too: this node may never have the other half.
-    const { start, end } = state.descriptor;
-    const { end: endBefore } = group.state.descriptor;
-    const span = { start, end: end > endBefore ? end : endBefore };
-    const installation = this.#mvcc.install(span, [
-      installingBlob(state.rangeId, state.descriptor),
-    ]);
+    const before = group.state.descriptor;
+    const widest = state.descriptor.end >= before.end ? state.descriptor : before;
+    const installation = this.#mvcc.install(widest, [installingBlob(state.rangeId, widest)]);
     const bytes = Buffer.from(body.state);
     const { transfer } = body;
     const receiving: Receiving = {

@@ -1,8 +1,12 @@
 /** What happens to a replica while its disk is busy with a snapshot. */
 import { expect, it } from 'vitest';
+import { RangeState } from '../../cluster/replica/range-state.ts';
 import { checkpointedIndexes } from '../../cluster/store/checkpoints.ts';
 import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
+import { nodeId, rangeId } from '../../src/base/ids.ts';
+import { TS_MAX } from '../../src/base/timestamp.ts';
+import { historySpan } from '../../storage/mvcc/mvcc-key.ts';
+import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
 import { RIGHT, Reshaping } from './reshaping.ts';
 
 /** Node 3 has got all of a snapshot of `RIGHT`, and each step of its disk takes so long from now on. */
@@ -71,7 +75,7 @@ it('is in no checkpoint once it has been discarded', async () => {
   const at = await Reshaping.start({ joining: 1 });
   const { checkpoints } = at.node(3).store;
   await at.checkReplicas();
-  const { rangeId, replica } = must(at.replica(3, RIGHT));
+  const { replica } = must(at.replica(3, RIGHT));
   await at.world.settle(checkpoints.takeNext());
   await at.move(RIGHT, [1, 2, 3, 4]);
   const { mvcc } = replica.host;
@@ -79,5 +83,39 @@ it('is in no checkpoint once it has been discarded', async () => {
   mvcc.writeLocal = (writes) => writeLocal(writes).then(() => checkpoints.takeNext());
   await at.move(RIGHT, [1, 2, 4]);
   await at.until(() => at.replica(3, RIGHT) === undefined);
-  expect((await at.world.settle(checkpointedIndexes(mvcc))).has(rangeId)).toBe(false);
+  expect((await at.world.settle(checkpointedIndexes(mvcc))).has(rangeId(RIGHT))).toBe(false);
+});
+
+it('keeps no rows of a wider snapshot that broke off, though it is killed before the next has deleted them', async () => {
+  const at = await Reshaping.start({ joining: 1, rows: 3000 });
+  at.cluster.at(4).storageDelayMs = () => 20;
+  await at.lead(RIGHT, 1);
+  const { state, replica } = must(at.replica(1, RIGHT));
+  const scan = async (): Promise<MvccScanResult> =>
+    replica.host.mvcc.scan(state.descriptor, TS_MAX, { limitRows: 10 });
+  const { key } = must((await at.world.settle(scan())).rows.at(-1));
+  const { done } = await at.beginMove(RIGHT, [1, 2, 4]);
+  await at.until(() => at.replica(4, RIGHT)?.replica.host.mvcc.newest(key) !== undefined);
+
+  const { engine } = at.cluster.at(4);
+  const iterate = engine.iterate.bind(engine);
+  let isDeleting = false;
+  engine.iterate = (start, end, options) => {
+    isDeleting ||= start === historySpan(state.descriptor).start;
+    return iterate(start, end, options);
+  };
+  const narrower = RangeState.decode(state.encode());
+  narrower.descriptor = { ...state.descriptor, end: key };
+  const body = { rangeId: RIGHT, transfer: 7, state: narrower.encode() };
+  void at
+    .node(1)
+    .transport.call(nodeId(4), 'snapshot.begin', body, { timeoutMs: 5000 })
+    .catch(() => undefined);
+  await at.until(() => isDeleting);
+  at.cluster.crash(4);
+  expect(await at.world.settle(done)).toBe('node 4 has not caught up');
+  await at.boot(4);
+  const { mvcc } = must(at.replica(4, RIGHT)).replica.host;
+  await at.checkReplicas();
+  expect(mvcc.newest(key)).toBeUndefined();
 });
