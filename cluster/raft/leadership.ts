@@ -295,8 +295,8 @@ export class Leadership {
       return;
     }
     progress.isReading = true;
-    const { appendBytesMax: bytesMax } = this.#options;
-    const to = this.#log.persistedIndex + 1;
+    const { appendBytesMax: bytesMax, appendEntriesMax } = this.#options;
+    const to = Math.min(this.#log.persistedIndex + 1, progress.next + appendEntriesMax);
     logReads.push({ peer: progress.peer, term: this.term, from, to, bytesMax });
   }
 

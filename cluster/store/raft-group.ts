@@ -86,7 +86,6 @@ interface Quiet {
 
 /** Entries behind a checkpoint that are kept for peers that lag. */
 const RETAINED_ENTRIES_MAX = 50_000;
-const READ_ENTRIES_MAX = 4096;
 
 export class RaftGroup {
   readonly state: RangeState;
@@ -448,9 +447,7 @@ export class RaftGroup {
   /** A peer needs entries that are in the log only. */
   #readLog(read: LogRead): void {
     const raft = this.#raft;
-    const { from, bytesMax } = read;
-    const to = Math.min(read.to, from + READ_ENTRIES_MAX);
-    this.#ports.log.read(this.rangeId, { from, to, bytesMax }).then(
+    this.#ports.log.read(this.rangeId, read).then(
       (entries) => {
         if (raft !== this.#raft) return;
         this.#setNow();

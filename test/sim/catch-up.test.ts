@@ -1,5 +1,6 @@
 /** A node that was away is brought up by the log as long as that reaches back, checkpoints or not, and else by a snapshot. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { must } from '../../src/base/assert.ts';
 import { SimClient } from '../../src/sim/client.ts';
 import { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import { SimWorld } from '../../src/sim/world.ts';
@@ -72,4 +73,17 @@ it('goes on by the log behind a snapshot, however many checkpoints were taken wh
   at.cluster.at(4).storageDelayMs = undefined;
   expect(await at.world.settle(done)).toBeUndefined();
   expect(at.replica(4, RIGHT)?.replica.installs).toBe(1);
+});
+
+it('is read no more of the log than one append takes', async () => {
+  const at = await Reshaping.start({ joining: 0, settings: { raftBatch: 3, raftTailBytes: 100 } });
+  await at.lead(RIGHT, 1);
+  at.cluster.crash(3);
+  for (let id = 100; id < 130; id++) await at.sql(1, `update t set n = 2 where id = ${id}`);
+  const { raft } = must(at.replica(1, RIGHT));
+  const entriesRead = vi.spyOn(raft, 'entriesRead');
+  await at.boot(3);
+  await at.checkReplicas();
+  // With the one before them, which tells the term.
+  expect(Math.max(...entriesRead.mock.calls.map(([, entries]) => entries.length))).toBe(4);
 });
