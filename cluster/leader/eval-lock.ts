@@ -318,26 +318,25 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const now = hlc.read();
   // Nobody writes to the table from here on: what a schema change reads of it is to be the last that was written.
   if (request.fenceLocks.length > 0) newestTs = now;
-  if (newestTs > request.readTs || request.isOpening) {
-    if (!replica.admitSnapshot(leader, now)) {
-      const raised = raiseCeiling(replica, leader, now);
-      return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
+  const isMoving = newestTs > request.readTs || request.isOpening;
+  // RANGE-1: these are the rows of that snapshot only if no other leader has written at or below it.
+  const snapshot = isMoving ? now : request.readTs;
+  if (!replica.admitSnapshot(leader, snapshot)) {
+    const raised = raiseCeiling(replica, leader, snapshot);
+    return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
+  }
+  if (isMoving && request.revalidate.length > 0) {
+    const fences = replica.fences.tablesOf(request.revalidate);
+    for (const fence of replica.fences.spansOf(fences)) {
+      const changing = leader.pending.writerOfSpan(fence, TS_MAX);
+      if (changing !== undefined) return replica.waitForHolder(changing).then(() => readAgain(job));
     }
-    if (request.revalidate.length > 0) {
-      const fences = replica.fences.tablesOf(request.revalidate);
-      for (const fence of replica.fences.spansOf(fences)) {
-        const changing = leader.pending.writerOfSpan(fence, TS_MAX);
-        if (changing !== undefined) {
-          return replica.waitForHolder(changing).then(() => readAgain(job));
-        }
-      }
-      const freezes = mvcc.freezeCount();
-      const same = holdsWhatWasRead(job, fences);
-      if (isPromise(same)) {
-        return same.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
-      }
-      return locked(job, { rows, newestTs, hlc: now, isRevalidated: same });
+    const freezes = mvcc.freezeCount();
+    const same = holdsWhatWasRead(job, fences);
+    if (isPromise(same)) {
+      return same.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
     }
+    return locked(job, { rows, newestTs, hlc: now, isRevalidated: same });
   }
   return locked(job, { rows, newestTs, hlc: now, isRevalidated: true });
 }

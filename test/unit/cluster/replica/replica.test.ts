@@ -252,7 +252,11 @@ describe('replica', () => {
         alsoRead: [],
       });
     const readTs = bench.hlc.read();
-    const first = await lock('one', readTs);
+    const asked = lock('one', readTs);
+    // RANGE-1: a leader that has been deposed would give a row that has been overwritten below the snapshot.
+    expect(await settled(asked)).toBeUndefined();
+    await bench.commit();
+    const first = await asked;
     expect(first).toMatchObject({ kind: 'locked', newestTs: 0 });
     const second = lock('two', readTs);
     expect(await settled(second)).toBeUndefined();
@@ -273,7 +277,7 @@ describe('replica', () => {
 
   it('TXN-6: without leases, an entry says that the locks still hold', async () => {
     const txnId = 'one' as TxnId;
-    const locked = await bench.ask({
+    const asked = bench.ask({
       kind: 'lock',
       txnId,
       keys: [a],
@@ -288,6 +292,8 @@ describe('replica', () => {
       fenceLocks: [],
       alsoRead: [],
     });
+    await bench.commit();
+    const locked = await asked;
     const grant = must(locked.kind === 'locked' ? locked.grant : undefined);
     expect(await bench.ask({ kind: 'checkGrant', txnId, grant })).toEqual({ kind: 'done' });
     bench.hasLease = false;
