@@ -324,19 +324,19 @@ export class Leadership {
   /* ---------- answers ---------- */
 
   /** True when a peer's log has grown: more may be decided. */
-  onAppendReply(message: AppendReply, messages: Message[]): boolean {
+  onAppendReply(message: AppendReply, { now, messages }: Outlet): boolean {
     const progress = this.progressOf(message.from);
     if (progress === undefined || !this.#noteHeard(progress, message)) return false;
     if (!message.isOk) {
       const agree = this.#log.lastAtOrBelowTerm(message.hintIndex, message.hintTerm);
-      if (progress.onRefused(message.index, agree)) this.wantsAppends = true;
+      if (progress.onRefused(message.index, agree, message.sentAt)) this.wantsAppends = true;
       return false;
     }
     assert(
       message.index <= this.#log.lastIndex,
       'RAFT-3: a peer acknowledges what it was not sent',
     );
-    const isNews = progress.onAccepted(message.index);
+    const isNews = progress.onAccepted(message.index, now);
     if (progress.next <= this.#log.lastIndex) this.wantsAppends = true;
     if (this.#transferee === message.from) this.#maybeSendTimeoutNow(messages);
     return isNews;

@@ -16,6 +16,8 @@ export class Progress {
   readonly peer: NodeId;
   /** The highest index known to be in the peer's durable log as it is in the leader's. */
   match = 0;
+  /** When the leader has learned of that. */
+  matchedAt = Number.NEGATIVE_INFINITY;
   /** The first index of the next append. */
   next: number;
   state: ProgressState = 'probe';
@@ -82,11 +84,14 @@ export class Progress {
   }
 
   /** True when `index` is news. */
-  onAccepted(index: number): boolean {
+  onAccepted(index: number, now: number): boolean {
     while (this.inflight.length > 0 && (this.inflight[0] ?? 0) <= index) this.inflight.shift();
     this.isPaused = false;
     const isNews = index > this.match;
-    if (isNews) this.match = index;
+    if (isNews) {
+      this.match = index;
+      this.matchedAt = now;
+    }
     if (this.next <= index) this.next = index + 1;
     if (this.state === 'probe' || (this.state === 'snapshot' && isNews)) this.become('replicate');
     assert(this.match < this.next, 'RAFT-3: match < next');
@@ -94,9 +99,11 @@ export class Progress {
   }
 
   /** The append after `prevIndex` was refused; false when that is old news. */
-  onRefused(prevIndex: number, agreeMax: number): boolean {
+  onRefused(prevIndex: number, agreeMax: number, sentAt: number): boolean {
     if (this.state === 'snapshot') return false;
-    if (this.state === 'replicate' ? prevIndex <= this.match : prevIndex !== this.next - 1) {
+    // It has lost what it had acknowledged: the last batch of its log was damaged, and taken for a torn one.
+    if (prevIndex <= this.match && sentAt > this.matchedAt) this.match = 0;
+    else if (this.state === 'replicate' ? prevIndex <= this.match : prevIndex !== this.next - 1) {
       return false;
     }
     this.become('probe');

@@ -29,7 +29,7 @@ import { Configurations, mayFollow } from './configurations.ts';
 import { ElectionClock } from './election-clock.ts';
 import type { Outlet } from './leadership.ts';
 import { Leadership } from './leadership.ts';
-import type { Append, Entry, Message, VoteReply, VoteRequest } from './messages.ts';
+import type { Append, Heartbeat, Entry, Message, VoteReply, VoteRequest } from './messages.ts';
 import type { Configuration } from './quorum.ts';
 import { isVoter } from './quorum.ts';
 import { RaftLog } from './raft-log.ts';
@@ -237,15 +237,11 @@ export class RaftNode {
       case 'append':
         this.#onAppend(message);
         return;
-      case 'heartbeat': {
-        const { from: to, sentAt, term } = message;
-        this.#hearFromLeader(to);
-        this.#advanceCommit(Math.min(message.commit, this.#log.lastIndex));
-        this.#send({ kind: 'heartbeatReply', from: this.#self, to, term, sentAt });
+      case 'heartbeat':
+        this.#onHeartbeat(message);
         return;
-      }
       case 'appendReply':
-        if (this.#leadership?.onAppendReply(message, this.#messages) === true) this.#maybeCommit();
+        if (this.#leadership?.onAppendReply(message, this.#outlet()) === true) this.#maybeCommit();
         return;
       case 'heartbeatReply':
         this.#leadership?.onHeartbeatReply(message, this.#outlet());
@@ -539,6 +535,15 @@ export class RaftNode {
     if (configuration === undefined) return;
     this.#configurations.add(index, configuration, this.#log.commitIndex);
     this.#leadership?.reconfigure(configuration);
+  }
+
+  #onHeartbeat({ from: to, sentAt, term, commit }: Heartbeat): void {
+    const { lastIndex } = this.#log;
+    this.#hearFromLeader(to);
+    this.#send({ kind: 'heartbeatReply', from: this.#self, to, term, sentAt });
+    if (commit <= lastIndex) this.#advanceCommit(commit);
+    // It has lost entries that it had acknowledged.
+    else this.#refuseAppend(to, { prevIndex: commit, hintIndex: lastIndex, sentAt });
   }
 
   #onAppend(message: Append): void {

@@ -4,7 +4,7 @@ import { must } from '../../src/base/assert.ts';
 import { SimClient } from '../../src/sim/client.ts';
 import { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import { SimWorld } from '../../src/sim/world.ts';
-import { RIGHT, Reshaping } from './reshaping.ts';
+import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
 
 it.each([
   ['the log', 1 << 18, 50],
@@ -74,6 +74,26 @@ it('goes on by the log behind a snapshot, however many checkpoints were taken wh
   expect(await at.world.settle(done)).toBeUndefined();
   expect(at.replica(4, RIGHT)?.replica.installs).toBe(1);
 });
+
+it.each([0, 1])(
+  'gets again what it had acknowledged and has lost, with %i entries behind it',
+  async (count) => {
+    const at = await Reshaping.start({ joining: 0, settings: { quietAfterMs: 3_600_000 } });
+    for (const range of [SYSTEM, LEFT, RIGHT]) await at.lead(range, 1);
+    await at.checkReplicas();
+    const disk = at.cluster.at(3).disk.copy();
+    await at.sql(1, 'update t set n = 2 where id = 150');
+    await at.checkReplicas();
+    for (const { replica } of at.node(1).store.groups()) replica.tick = () => undefined;
+    at.cluster.crash(3);
+    // As if the last batches of its log had been cut.
+    at.cluster.at(3).disk = disk;
+    if (count > 0) await at.sql(1, 'update t set n = 3 where id = 150');
+    await at.boot(3);
+    await at.checkReplicas();
+    expect(at.replica(3, RIGHT)?.raft.lastIndex).toBe(at.replica(1, RIGHT)?.raft.lastIndex);
+  },
+);
 
 it('is read no more of the log than one append takes', async () => {
   const at = await Reshaping.start({ joining: 0, settings: { raftBatch: 3, raftTailBytes: 100 } });
