@@ -1,5 +1,6 @@
 /** Scans of a table in many ranges, whose leaders are spread over three nodes. */
 import { describe, expect, it } from 'vitest';
+import { CALM_LINKS } from '../../src/sim/world.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
@@ -29,6 +30,8 @@ async function msOf(at: Setting, client: Client, text: string): Promise<number> 
 describe('a scan of many ranges', () => {
   it('does not wait for one leader after the other', async () => {
     const { at, client } = await start(1);
+    // Every message takes the same time.
+    at.cluster.net.faults = { ...CALM_LINKS, delayMinMs: CALM_LINKS.delayMaxMs };
     const one = await msOf(at, client, 'SELECT count(*) FROM t WHERE k BETWEEN 11 AND 12');
     const all = await msOf(at, client, 'SELECT count(*) FROM t');
     expect(all).toBeLessThan((RANGES / 3) * one);

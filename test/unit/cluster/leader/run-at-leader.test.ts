@@ -25,6 +25,9 @@ let counter = 0;
 beforeEach(async () => {
   bench = await ReplicaBench.open();
   await bench.lead();
+  // A read raises the ceiling, which locks would wait for.
+  void bench.ask({ kind: 'get', keys: [a], ts: bench.hlc.read(), fences: [] });
+  await bench.commit();
 });
 
 function newTxn(): AttemptId {
