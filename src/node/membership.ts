@@ -14,6 +14,7 @@ import type { NodeId } from '../base/ids.ts';
 import { isBroken } from '../base/mutant.ts';
 import type { Disk } from '../env/disk.ts';
 import type { Env } from '../env/env.ts';
+import { KvError } from '../kv/kv-errors.ts';
 import type { RosterKeeper } from '../../cluster/membership/roster-keeper.ts';
 import { isFounding } from '../../cluster/membership/roster.ts';
 import type { Transport } from '../../cluster/transport/transport.ts';
@@ -27,7 +28,7 @@ export interface MembershipPorts {
   readonly transport: Transport;
   readonly rebuild: Rebuild;
   readonly roster: RosterKeeper;
-  /** Brings the clock to what a majority of the others have vouched for. */
+  /** Brings the clock to what a majority of the others have vouched for; throws `unavailable` after a while. */
   readonly gather: () => Promise<unknown>;
   /** The operator has said that this member is to go on with what it has. */
   readonly isLossAccepted: () => boolean;
@@ -123,7 +124,10 @@ export class Membership {
   }
 
   start(): void {
-    this.#run().catch((error: unknown) => this.#ports.onFatal(error));
+    // Apart: a step of a rebuild may wait for peers that are not listened to until they have been asked.
+    Promise.all([this.#keepAsking(), this.#keepAdvancing()]).catch((error: unknown) =>
+      this.#ports.onFatal(error),
+    );
   }
 
   stop(): void {
@@ -163,12 +167,24 @@ export class Membership {
     );
   }
 
-  async #run(): Promise<void> {
+  async #keepAsking(): Promise<void> {
     while (!this.#isStopped) {
       this.#say();
       for (const peer of this.#others()) {
-        if (!this.takesPart || !this.#heard.has(peer)) this.#tell(peer, true);
+        if (!this.takesPart || !this.#hasSeenThisLife(peer)) this.#tell(peer, true);
       }
+      await this.#ports.env.scheduler.sleep(TICK_MS);
+    }
+  }
+
+  /** A life counts from when the member takes part: one that is founded or rebuilt has to show itself again. */
+  #hasSeenThisLife(peer: NodeId): boolean {
+    const seen = this.#heard.get(peer)?.seen;
+    return seen !== undefined && seen.number >= this.#record.life.number;
+  }
+
+  async #keepAdvancing(): Promise<void> {
+    while (!this.#isStopped) {
       await this.#ports.env.scheduler.sleep(TICK_MS);
       if (!this.takesPart) await this.#advance();
     }
@@ -182,9 +198,19 @@ export class Membership {
       this.#ports.env.log.warn({}, 'member: goes on with what it has, as the operator has said');
       await this.#become('member', this.#member()?.founders);
     } else if (this.#isOneOfTwo()) await this.#become('member', this.#member()?.founders);
-    else if (await this.#ports.rebuild.advance()) {
-      await this.#ports.gather();
+    else if ((await this.#ports.rebuild.advance()) && (await this.#gather())) {
       await this.#become('member', this.#member()?.founders);
+    }
+  }
+
+  /** False: too few answer for now. */
+  async #gather(): Promise<boolean> {
+    try {
+      await this.#ports.gather();
+      return true;
+    } catch (error) {
+      if (error instanceof KvError && error.code === 'unavailable') return false;
+      throw error;
     }
   }
 
@@ -254,13 +280,16 @@ export class Membership {
     this.#heard.set(from, heard);
     const { state, life, seen, founders } = heard;
     if (state === 'blank' || state === 'founder') this.#unfounded.add(from);
-    if (seen !== undefined && isLater(seen, this.#ownSeen)) this.#ownSeen = seen;
     // One that is rebuilt has forgotten, or has learned from the others, who founded the cluster.
     const isFounded = state === 'member' || Object.keys(founders).length > 0;
     if (this.takesPart && isFounded && areApart(founders, this.#record.founders)) {
       this.#strangers.add(from);
-    } else this.#strangers.delete(from);
-    if (state === 'member') this.#noteLife(from, life);
+    } else {
+      this.#strangers.delete(from);
+      // The lives of another founding say nothing of this one's.
+      if (seen !== undefined && isLater(seen, this.#ownSeen)) this.#ownSeen = seen;
+      if (state === 'member') this.#noteLife(from, life);
+    }
     this.#noteLocality(from, heard.locality);
     if (this.takesPart && isLater(this.#ownSeen, this.#record.life) && !isBroken('NODE-1')) {
       // At once: what follows may be a candidate's request.

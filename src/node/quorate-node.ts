@@ -11,6 +11,7 @@ import type { NodeId, RangeId } from '../base/ids.ts';
 import { nodeId, rangeId } from '../base/ids.ts';
 import { isBroken } from '../base/mutant.ts';
 import { KEY_MAX, KEY_MIN } from '../base/span.ts';
+import { TS_ZERO } from '../base/timestamp.ts';
 import type { Env } from '../env/env.ts';
 import type { StreamSocket } from '../env/sockets.ts';
 import type { NodeStatus } from '../admin/status.ts';
@@ -170,7 +171,7 @@ export class QuorateNode {
           store: () => this.store,
           locator: () => this.#locator,
         }),
-        gather: () => this.clock.gather(),
+        gather: () => this.clock.tryPublish(TS_ZERO),
         isLossAccepted: ports.isLossAccepted,
         onOlder: () => this.store.stepDown(),
         onFatal: ports.onFatal,

@@ -50,6 +50,8 @@ export interface Machine {
   storageDelayMs: (() => number) | undefined;
   /** What it is told at its next start, over what all are told. */
   settings: Partial<NodeSettings>;
+  /** The operator has said that it is to go on with what it has. */
+  isLossAccepted: boolean;
   /** Its disk has been made to fail: the process is to end by itself, which is a crash and no bug. */
   isDoomed: boolean;
   /** What it has stored has been changed behind its back: it is to notice that, and to end. */
@@ -122,6 +124,7 @@ export class EmbeddedCluster {
       syncDelayMs: undefined,
       storageDelayMs: undefined,
       settings: {},
+      isLossAccepted: false,
       isDoomed: false,
       isDamaged: false,
       isLost: false,
@@ -246,7 +249,7 @@ export class EmbeddedCluster {
         return machine.sessions;
       },
       aloneSinceMs: machine.aloneSinceMs,
-      isLossAccepted: () => false,
+      isLossAccepted: () => machine.isLossAccepted,
       admission,
       saveRoster: async (roster) => {
         await this.#syncTime(machine, process);

@@ -75,6 +75,28 @@ it('has no say either with a copy of its disk that is older than others have see
   expect(await untilReady(setting, 3)).toBe(true);
 });
 
+it('has no say with a copy of its disk from before it was rebuilt', async () => {
+  const setting = await Setting.start(6);
+  const { world, cluster } = setting;
+  await cluster.stop(3);
+  const copy = cluster.copyDisk(3);
+  cluster.replaceDisk(3);
+  await cluster.boot(3);
+  expect(await untilReady(setting, 3)).toBe(true);
+  await world.run(1000);
+  cluster.crash(2);
+  await world.run(5000);
+  const client = await world.settle(setting.connect(1));
+  await setting.all(client, ['create table t (id int primary key)', 'insert into t values (1)']);
+  for (const id of [1, 3]) await cluster.stop(id);
+  cluster.replaceDisk(3, copy);
+  for (const id of [2, 3]) await cluster.boot(id);
+  expect(await world.run(10_000, () => cluster.at(2).node?.isReady === true)).toBe(false);
+  await cluster.boot(1);
+  expect(await untilReady(setting, 1, 2, 3)).toBe(true);
+  expect(await countAt(setting, 3)).toBe('SELECT 1 1');
+});
+
 it('vouches for no time with a member that has not said yet in which life it has seen it', async () => {
   const { world, cluster } = await Setting.start(6);
   for (const id of [1, 3]) cluster.crash(id);
@@ -90,6 +112,35 @@ it('vouches for no time with a member that has not said yet in which life it has
   transport.cast = cast;
   await world.run(1000);
   for (const id of [2, 3]) expect(await gather(id)).toBeGreaterThan(0);
+});
+
+/** A member on an empty disk that has got all ranges, and needs the clock of a follower whose news does not reach it. */
+async function rebuiltUnheard(): Promise<{ setting: Setting; lost: number; mend: () => void }> {
+  const setting = await Setting.start(6);
+  const { world, cluster } = setting;
+  const [lost, other] = setting.others;
+  const { transport } = must(cluster.at(other).node);
+  const cast = transport.cast.bind(transport);
+  transport.cast = (to, method, body) => {
+    if (method !== 'member.state') cast(to, method, body);
+  };
+  cluster.replaceDisk(lost);
+  await cluster.boot(lost);
+  expect(await world.run(2000, () => cluster.at(lost).node?.isReady === true)).toBe(false);
+  return { setting, lost, mend: () => (transport.cast = cast) };
+}
+
+it('goes on asking for the news of the others while it waits for their clocks', async () => {
+  const { setting, lost, mend } = await rebuiltUnheard();
+  mend();
+  const isReady = (): boolean => setting.cluster.at(lost).node?.isReady === true;
+  expect(await setting.world.run(1000, isReady)).toBe(true);
+});
+
+it('can be told to go on with what it has while it waits for the clocks of the others', async () => {
+  const { setting, lost } = await rebuiltUnheard();
+  setting.cluster.at(lost).isLossAccepted = true;
+  expect(await untilReady(setting, lost)).toBe(true);
 });
 
 it('is rebuilt beside a leader that goes on, and counts again only then', async () => {
