@@ -85,9 +85,12 @@ export class ReplicaChecker {
     }
   }
 
-  /** What has not come to an end: replicas behind or without data, undecided transactions, locks that nobody holds any more. */
+  /**
+   * What has not come to an end: rebuilds, replicas behind or without data, undecided transactions, locks that nobody
+   * holds any more.
+   */
   leftovers(): string[] {
-    const left = [...this.#missingReplicas(), ...this.#laggards()];
+    const left = [...this.#outsiders(), ...this.#missingReplicas(), ...this.#laggards()];
     for (const [{ id }, { rangeId, state, replica }] of this.#groups()) {
       if (state.prepared.size > 0)
         left.push(`node ${id}, range ${rangeId}: ${state.prepared.size} undecided`);
@@ -95,6 +98,15 @@ export class ReplicaChecker {
       if (locks > 0) left.push(`node ${id}, range ${rangeId}: ${locks} row locks`);
     }
     return left;
+  }
+
+  /** Members that take no part. */
+  #outsiders(): string[] {
+    return this.#cluster
+      .alive()
+      .flatMap(({ id, node }) =>
+        node?.waitsFor === undefined ? [] : `node ${id}: ${node.waitsFor}`,
+      );
   }
 
   #laggards(): string[] {

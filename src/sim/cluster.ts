@@ -21,9 +21,10 @@ import type { StatementWatcher } from './client.ts';
 import { CrashEngine } from './crash-engine.ts';
 import { SimDisk } from './disk.ts';
 import { MemoryScratch } from './memory-scratch.ts';
+import { SimSwitch } from './switch.ts';
 import { TimedEngine } from './timed-engine.ts';
 import type { Delay, SimWorld } from './world.ts';
-import { SimClock, SimProcess, SimSwitch } from './world.ts';
+import { SimClock, SimProcess } from './world.ts';
 
 /** A simulated node shares the process with all others. */
 const NO_USAGE = {

@@ -10,9 +10,10 @@ import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import type { DiskCopy, EmbeddedCluster, Machine } from './cluster.ts';
 import type { Reshape } from './reshaper.ts';
 import { Reshaper } from './reshaper.ts';
+import type { LinkFaults } from './switch.ts';
+import { CALM_LINKS } from './switch.ts';
 import { ValueFlips } from './value-flips.ts';
-import type { LinkFaults, SimWorld } from './world.ts';
-import { CALM_LINKS } from './world.ts';
+import type { SimWorld } from './world.ts';
 
 export const FAULTS = [
   'crash',
@@ -49,7 +50,7 @@ export const FAULTS = [
   'older disk',
 ] as const;
 /** These go on beside the others, and are drawn apart from them. */
-export const LASTING_FAULTS = ['flipped value', 'slow storage'] as const;
+export const LASTING_FAULTS = ['flipped value', 'slow storage', 'reset connections'] as const;
 export type Fault = (typeof FAULTS)[number] | (typeof LASTING_FAULTS)[number];
 
 /** Each may cost a range a copy: with `flipped value` that would be two. */
@@ -70,12 +71,17 @@ const AHEAD_WITHIN_MS = 500;
 const TRANSFER_MS = 300;
 const ELECTION_MS = 2500;
 const SLOW_STORAGE_MAX_MS = 300;
+const CONNECT_MAX_MS = 300;
+/** In one round, and within how long from its beginning. */
+const RESETS_MAX = 6;
+const RESETS_WITHIN_MS = 2000;
 
 export class FaultInjector {
   readonly #world: SimWorld;
   readonly #cluster: EmbeddedCluster;
   readonly #kinds: readonly Fault[];
   readonly #isStorageSlow: boolean;
+  readonly #areConnectionsReset: boolean;
   readonly #split: () => void;
   readonly #reshaper: Reshaper;
   readonly flips: ValueFlips | undefined;
@@ -103,6 +109,10 @@ export class FaultInjector {
     this.#cluster = cluster;
     this.#kinds = options.kinds.filter((kind) => FAULTS.some((each) => each === kind));
     this.#isStorageSlow = options.kinds.includes('slow storage');
+    this.#areConnectionsReset = options.kinds.includes('reset connections');
+    if (this.#areConnectionsReset) {
+      cluster.net.connectMs = () => world.random.next() ** 2 * CONNECT_MAX_MS;
+    }
     // Two damaged ranges must not become one.
     const mayMerge = options.reshapes.some((kind) => kind === 'merge' || kind === 'placement');
     const flipping = { random: options.ownRandom, atOnce: mayMerge ? 1 : 2 };
@@ -120,7 +130,11 @@ export class FaultInjector {
     await this.#reshaper.next();
     if (this.flips !== undefined) await this.flips.next();
     if (this.#isStorageSlow) this.#slowStorage();
-    if (this.#kinds.length === 0) return;
+    if (this.#kinds.length > 0) await this.#beginSome();
+    if (this.#areConnectionsReset) this.#resetConnections();
+  }
+
+  async #beginSome(): Promise<void> {
     const { random } = this.#world;
     for (let count = random.int(1, 2); count > 0; count--) {
       const kind = this.#kinds[random.int(0, this.#kinds.length - 1)];
@@ -313,6 +327,23 @@ export class FaultInjector {
     // Who is answered from memory would not notice.
     const { node, process } = victim;
     process?.run(() => node?.store.checkpoints.schedule());
+  }
+
+  #resetConnections(): void {
+    const { random } = this.#world;
+    const round = this.#round;
+    const reset = (): void => {
+      const running = this.#cluster.alive();
+      if (this.#round !== round || running.length < 2) return;
+      const [from] = running.splice(random.int(0, running.length - 1), 1);
+      const to = running[random.int(0, running.length - 1)];
+      if (from === undefined || to === undefined) return;
+      this.#note('reset connections', `the connection from node ${from.id} to ${to.id} is reset`);
+      this.#cluster.net.reset(from.id, to.id);
+    };
+    for (let count = random.int(0, RESETS_MAX); count > 0; count--) {
+      this.#world.after(random.next() * RESETS_WITHIN_MS, reset);
+    }
   }
 
   /** A node that has noticed damage is lost for good: one at most, and none that another is rebuilt from. */

@@ -104,6 +104,8 @@ const RESHAPING_SHARE = 0.4;
 const FLIPPING_SHARE = 0.15;
 /** Of all runs whose faults are drawn: what engines and files do takes time. */
 const SLOW_STORAGE_SHARE = 0.5;
+/** Of all runs whose faults are drawn: connections take time to be made, and end now and then. */
+const RESETTING_SHARE = 0.3;
 /** By the seed, in turn: ranges go quiet as ever, or between two requests. */
 const QUIET_AFTER_MS = [DEFAULT_SETTINGS.quietAfterMs, 500, 100];
 /** Clients that think no longer than this keep a cluster busy. */
@@ -445,7 +447,9 @@ function drawTrouble(
 ): { readonly kinds: readonly Fault[]; readonly reshapes: readonly Reshape[] } {
   if (faults !== undefined) return { kinds: faults, reshapes: given ?? [] };
   const kinds: Fault[] = FAULTS.filter(() => random.next() < 0.3);
-  if (seededRandom(seed + 3).next() < SLOW_STORAGE_SHARE) kinds.push('slow storage');
+  const lasting = seededRandom(seed + 3);
+  if (lasting.next() < SLOW_STORAGE_SHARE) kinds.push('slow storage');
+  if (lasting.next() < RESETTING_SHARE) kinds.push('reset connections');
   const reshapes = given ?? drawReshapes(seed);
   if (ownRandom.next() >= FLIPPING_SHARE) return { kinds, reshapes };
   const keepsCopies = (kind: Fault | Reshape): boolean => !LOSSES.includes(kind);

@@ -1,22 +1,13 @@
 /**
- * The ports of a simulated machine room: one virtual clock of events, one source of randomness, a network of links that
- * can be cut. Everything happens in the order of (time, number), and promises are drained between events, so a run is
- * a function of its seed.
+ * The ports of a simulated machine room: one virtual clock of events, one source of randomness, and the processes
+ * that see them. Everything happens in the order of (time, number), and promises are drained between events, so a run
+ * is a function of its seed.
  */
 import { setImmediate as nextTurn } from 'node:timers';
 import { must } from '../base/assert.ts';
 import { Counters } from '../base/counters.ts';
-import type { NodeId } from '../base/ids.ts';
 import { EPOCH_UNIX_MS } from '../base/timestamp.ts';
-import type {
-  Clock,
-  Env,
-  Logger,
-  Network,
-  NetworkHandlers,
-  Random,
-  Scheduler,
-} from '../env/env.ts';
+import type { Clock, Env, Logger, Random, Scheduler } from '../env/env.ts';
 
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0 || 1;
@@ -268,114 +259,5 @@ export class SimProcess {
     const held = this.#held ?? [];
     this.#held = undefined;
     for (const task of held) this.#world.after(0, () => this.#run(task));
-  }
-}
-
-export interface LinkFaults {
-  /** Of a frame, in [0, 1]. */
-  lossRate: number;
-  duplicateRate: number;
-  delayMinMs: number;
-  delayMaxMs: number;
-}
-
-export const CALM_LINKS: Readonly<LinkFaults> = {
-  lossRate: 0,
-  duplicateRate: 0,
-  delayMinMs: 0.1,
-  delayMaxMs: 1,
-};
-
-/** Who hears whom. Frames of a link may overtake each other when the delays differ. */
-export class SimSwitch {
-  readonly #world: SimWorld;
-  readonly #ports = new Map<NodeId, { handlers: NetworkHandlers; incarnation: number }>();
-  readonly #cut = new Set<string>();
-  /** Links on which everything takes this much longer. */
-  readonly #clogged = new Map<string, number>();
-  #incarnation = 0;
-  faults: Readonly<LinkFaults> = CALM_LINKS;
-
-  constructor(world: SimWorld) {
-    this.#world = world;
-  }
-
-  /** Cuts the direction `from` → `to`. */
-  cut(from: NodeId, to: NodeId): void {
-    this.#cut.add(`${from}>${to}`);
-  }
-
-  isCut(from: NodeId, to: NodeId): boolean {
-    return this.#cut.has(`${from}>${to}`);
-  }
-
-  isolate(node: NodeId): void {
-    for (const other of this.#ports.keys()) {
-      this.cut(node, other);
-      this.cut(other, node);
-    }
-  }
-
-  clog(from: NodeId, to: NodeId, delayMs: number): void {
-    this.#clogged.set(`${from}>${to}`, delayMs);
-  }
-
-  /** Nothing is cut or clogged. */
-  get isCalm(): boolean {
-    return this.#cut.size === 0 && this.#clogged.size === 0;
-  }
-
-  heal(): void {
-    this.#cut.clear();
-    this.#clogged.clear();
-  }
-
-  network(self: NodeId): Network {
-    const incarnation = ++this.#incarnation;
-    return {
-      start: (handlers) => {
-        this.#ports.set(self, { handlers, incarnation });
-        for (const [peer, port] of this.#ports) {
-          if (peer === self) continue;
-          this.#world.after(1, () => {
-            handlers.onPeerUp(peer);
-            port.handlers.onPeerUp(self);
-          });
-        }
-        return Promise.resolve();
-      },
-      send: (to, frame) => this.#send(self, incarnation, to, frame),
-      stop: () => {
-        this.disconnect(self);
-        return Promise.resolve();
-      },
-    };
-  }
-
-  /** A process ended: its peers notice. */
-  disconnect(self: NodeId): void {
-    this.#ports.delete(self);
-    for (const { handlers } of this.#ports.values()) {
-      this.#world.after(1, () => handlers.onPeerDown(self));
-    }
-  }
-
-  #send(from: NodeId, incarnation: number, to: NodeId, frame: Uint8Array): void {
-    const { random } = this.#world;
-    const { lossRate, duplicateRate, delayMinMs, delayMaxMs } = this.faults;
-    if (this.#ports.get(from)?.incarnation !== incarnation) return;
-    const copies = random.next() < lossRate ? 0 : random.next() < duplicateRate ? 2 : 1;
-    const target = this.#ports.get(to)?.incarnation;
-    for (let i = 0; i < copies; i++) {
-      const clog = this.#clogged.get(`${from}>${to}`) ?? 0;
-      const delay = clog + delayMinMs + random.next() * (delayMaxMs - delayMinMs);
-      this.#world.after(delay, () => {
-        const port = this.#ports.get(to);
-        if (port === undefined || port.incarnation !== target) return;
-        if (this.isCut(from, to)) return;
-        this.#world.note(frame.length);
-        port.handlers.onFrame(from, Buffer.from(frame));
-      });
-    }
   }
 }

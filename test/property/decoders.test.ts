@@ -17,7 +17,8 @@ import {
   encodeRefusal,
   helloProblem,
 } from '../../src/env/node/peer-hello.ts';
-import { SimClock, SimProcess, SimSwitch, SimWorld } from '../../src/sim/world.ts';
+import { SimSwitch } from '../../src/sim/switch.ts';
+import { SimClock, SimProcess, SimWorld } from '../../src/sim/world.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
 import { CUTS, mutationsOf, piecesOf } from '../support/mutations.ts';
 

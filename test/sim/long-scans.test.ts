@@ -1,6 +1,6 @@
 /** Scans of a table in many ranges, whose leaders are spread over three nodes. */
 import { describe, expect, it } from 'vitest';
-import { CALM_LINKS } from '../../src/sim/world.ts';
+import { CALM_LINKS } from '../../src/sim/switch.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -7,7 +7,8 @@ import type { Picture, ReplicaPicture } from '../../console/picture.ts';
 import type { Board, ReplayStep } from '../../console/replay.ts';
 import { SimClient } from '../client.ts';
 import { EmbeddedCluster } from '../cluster.ts';
-import { CALM_LINKS, SimWorld } from '../world.ts';
+import { CALM_LINKS } from '../switch.ts';
+import { SimWorld } from '../world.ts';
 import { Camera } from './camera.ts';
 import { Transcript, answerWords } from './transcript.ts';
 

@@ -7,7 +7,8 @@ import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { Network, NetworkHandlers } from '../../../src/env/env.ts';
 import type { Handler } from '../../../cluster/transport/transport.ts';
 import { Transport, TransportError } from '../../../cluster/transport/transport.ts';
-import { SimClock, SimProcess, SimSwitch, SimWorld } from '../../../src/sim/world.ts';
+import { SimSwitch } from '../../../src/sim/switch.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../src/sim/world.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);
@@ -169,6 +170,25 @@ describe('calls', () => {
       maybeDelivered: true,
     });
     expect(a.transport.isUp(B)).toBe(false);
+  });
+
+  it('fail when one connection is reset, while the other passes frames, until it is made again', async () => {
+    const { world, lines, a, b } = await pair();
+    const heard: unknown[] = [];
+    for (const { transport } of [a, b]) transport.register('say', (body) => void heard.push(body));
+    b.transport.register('wait', never);
+    const call = failureOf(a.transport.call(B, 'wait', 1, { timeoutMs: 60_000 }));
+    await world.run(5);
+    lines.connectMs = () => 50;
+    lines.reset(A, B);
+    expect(await world.settle(call, 10)).toMatchObject({ code: 'peer_down', maybeDelivered: true });
+    a.transport.cast(B, 'say', 'lost');
+    b.transport.cast(A, 'say', 'passed');
+    await world.run(10);
+    expect([a.transport.isUp(B), b.transport.isUp(A)]).toEqual([false, false]);
+    await world.run(50);
+    expect([a.transport.isUp(B), b.transport.isUp(A)]).toEqual([true, true]);
+    expect(heard).toEqual(['passed']);
   });
 
   it('end with their time, and tell the other side', async () => {

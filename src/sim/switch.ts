@@ -1,0 +1,159 @@
+/**
+ * The network of a simulated machine room. As over TCP each direction between two nodes is a connection of its own, and
+ * a peer is up while both stand. A link that is cut is only silent; of a connection that ends both nodes are told.
+ */
+import type { NodeId } from '../base/ids.ts';
+import type { Network, NetworkHandlers } from '../env/env.ts';
+import type { SimWorld } from './world.ts';
+
+/** Until a node is told what has become of a connection. */
+const NOTICE_MS = 1;
+
+export interface LinkFaults {
+  /** Of a frame, in [0, 1]. */
+  lossRate: number;
+  duplicateRate: number;
+  delayMinMs: number;
+  delayMaxMs: number;
+}
+
+export const CALM_LINKS: Readonly<LinkFaults> = {
+  lossRate: 0,
+  duplicateRate: 0,
+  delayMinMs: 0.1,
+  delayMaxMs: 1,
+};
+
+/** Who hears whom. Frames of a link may overtake each other when the delays differ. */
+export class SimSwitch {
+  readonly #world: SimWorld;
+  readonly #ports = new Map<NodeId, { handlers: NetworkHandlers; incarnation: number }>();
+  readonly #cut = new Set<string>();
+  /** Links on which everything takes this much longer. */
+  readonly #clogged = new Map<string, number>();
+  /** Directions that have no connection yet, and the attempt that is to make it. */
+  readonly #connecting = new Map<string, object>();
+  #incarnation = 0;
+  faults: Readonly<LinkFaults> = CALM_LINKS;
+  /** How long it takes to make a connection; drawn anew for each. Undefined: no time. */
+  connectMs: (() => number) | undefined;
+
+  constructor(world: SimWorld) {
+    this.#world = world;
+  }
+
+  /** Cuts the direction `from` → `to`. */
+  cut(from: NodeId, to: NodeId): void {
+    this.#cut.add(`${from}>${to}`);
+  }
+
+  isCut(from: NodeId, to: NodeId): boolean {
+    return this.#cut.has(`${from}>${to}`);
+  }
+
+  isolate(node: NodeId): void {
+    for (const other of this.#ports.keys()) {
+      this.cut(node, other);
+      this.cut(other, node);
+    }
+  }
+
+  clog(from: NodeId, to: NodeId, delayMs: number): void {
+    this.#clogged.set(`${from}>${to}`, delayMs);
+  }
+
+  /** Nothing is cut or clogged. */
+  get isCalm(): boolean {
+    return this.#cut.size === 0 && this.#clogged.size === 0;
+  }
+
+  heal(): void {
+    this.#cut.clear();
+    this.#clogged.clear();
+  }
+
+  network(self: NodeId): Network {
+    const incarnation = ++this.#incarnation;
+    return {
+      start: (handlers) => {
+        this.#ports.set(self, { handlers, incarnation });
+        for (const peer of this.#ports.keys()) {
+          if (peer === self) continue;
+          if (this.connectMs === undefined) this.#tell('onPeerUp', self, peer);
+          else {
+            this.#connect(self, peer);
+            this.#connect(peer, self);
+          }
+        }
+        return Promise.resolve();
+      },
+      send: (to, frame) => this.#send(self, incarnation, to, frame),
+      stop: () => {
+        this.disconnect(self);
+        return Promise.resolve();
+      },
+    };
+  }
+
+  /** A process ended: its peers notice. */
+  disconnect(self: NodeId): void {
+    this.#ports.delete(self);
+    for (const { handlers } of this.#ports.values()) {
+      this.#world.after(NOTICE_MS, () => handlers.onPeerDown(self));
+    }
+  }
+
+  /** Ends the connection `from` → `to`, which is made again. The other direction goes on. */
+  reset(from: NodeId, to: NodeId): void {
+    if (this.#areConnected(from, to)) this.#tell('onPeerDown', from, to);
+    this.#connect(from, to);
+  }
+
+  #connect(from: NodeId, to: NodeId): void {
+    const link = `${from}>${to}`;
+    const attempt = {};
+    this.#connecting.set(link, attempt);
+    this.#world.after(this.connectMs?.() ?? 0, () => {
+      if (this.#connecting.get(link) !== attempt) return;
+      this.#connecting.delete(link);
+      if (this.#areConnected(from, to)) this.#tell('onPeerUp', from, to);
+    });
+  }
+
+  #areConnected(a: NodeId, b: NodeId): boolean {
+    return !this.#isConnecting(a, b) && !this.#isConnecting(b, a);
+  }
+
+  #isConnecting(from: NodeId, to: NodeId): boolean {
+    return this.#connecting.size > 0 && this.#connecting.has(`${from}>${to}`);
+  }
+
+  /** Each of the other, if both run. */
+  #tell(news: 'onPeerUp' | 'onPeerDown', a: NodeId, b: NodeId): void {
+    const [first, second] = [this.#ports.get(a), this.#ports.get(b)];
+    if (first === undefined || second === undefined) return;
+    this.#world.after(NOTICE_MS, () => {
+      first.handlers[news](b);
+      second.handlers[news](a);
+    });
+  }
+
+  #send(from: NodeId, incarnation: number, to: NodeId, frame: Uint8Array): void {
+    const { random } = this.#world;
+    const { lossRate, duplicateRate, delayMinMs, delayMaxMs } = this.faults;
+    if (this.#ports.get(from)?.incarnation !== incarnation || this.#isConnecting(from, to)) return;
+    const copies = random.next() < lossRate ? 0 : random.next() < duplicateRate ? 2 : 1;
+    const target = this.#ports.get(to)?.incarnation;
+    for (let i = 0; i < copies; i++) {
+      const clog = this.#clogged.get(`${from}>${to}`) ?? 0;
+      const delay = clog + delayMinMs + random.next() * (delayMaxMs - delayMinMs);
+      this.#world.after(delay, () => {
+        const port = this.#ports.get(to);
+        if (port === undefined || port.incarnation !== target) return;
+        if (this.isCut(from, to) || this.#isConnecting(from, to)) return;
+        this.#world.note(frame.length);
+        port.handlers.onFrame(from, Buffer.from(frame));
+      });
+    }
+  }
+}
