@@ -2,6 +2,7 @@
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
 import { tableIdOf, tablePrefix, tableSpan } from '../../src/kv/keyspace.ts';
+import { unlessDamaged } from '../../storage/engine/engine.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 
 export interface RangeFacts {
@@ -30,12 +31,17 @@ export function isSame(one: RangeFacts, other: RangeFacts): boolean {
   );
 }
 
-/** By the schema fences, as its leader has them. */
+/** By the schema fences, as its leader has them. Behind one that is damaged there may be a table. */
 export function unusedEnds(group: RaftGroup): Pick<RangeFacts, 'isStartUnused' | 'isEndUnused'> {
   const { start, end } = group.state.descriptor;
   const isUnused = (tableId: number | undefined): boolean =>
     tableId !== undefined && group.replica.fences.newest(tableId) === 0;
-  return { isStartUnused: isUnused(tableFrom(start)), isEndUnused: isUnused(tableUpTo(end)) };
+  try {
+    return { isStartUnused: isUnused(tableFrom(start)), isEndUnused: isUnused(tableUpTo(end)) };
+  } catch (error) {
+    unlessDamaged(error);
+    return { isStartUnused: false, isEndUnused: false };
+  }
 }
 
 /** The table that the keys from here on belong to. The end of a table is not always the prefix of the next. */

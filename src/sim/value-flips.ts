@@ -5,6 +5,8 @@
 import type { Random } from '../env/env.ts';
 import { KEY_MAX, KEY_MIN, pointSpan } from '../base/span.ts';
 import type { Key } from '../base/span.ts';
+import { isFenceKey } from '../kv/keyspace.ts';
+import { ROSTER_KEY } from '../../cluster/membership/roster.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import { unlessDamaged } from '../../storage/engine/engine.ts';
 import type { EngineEntry } from '../../storage/engine/engine.ts';
@@ -18,6 +20,8 @@ import type { EmbeddedCluster, Machine } from './cluster.ts';
 const FLIPS_MAX = 10;
 /** Of the rounds: somebody reads what no client has come upon. */
 const READ_SHARE = 0.5;
+/** Of the flips: a schema fence or the roster, which are few, and which nodes read of their own accord. */
+const AIMED_SHARE = 0.4;
 
 export class ValueFlips {
   readonly #cluster: EmbeddedCluster;
@@ -68,9 +72,11 @@ export class ValueFlips {
     for (const machine of [...alive.slice(first), ...alive].slice(0, this.#atOnce)) {
       const groupOf = ([engineKey]: EngineEntry): RaftGroup | undefined =>
         machine.node?.store.groupAt(keyOfVersion(engineKey) ?? KEY_MIN);
+      const isAimed = random.next() < AIMED_SHARE;
       const entries = (await storedVersions(machine)).filter((entry) => {
         const group = groupOf(entry);
-        return group?.hasData === true && hit.every(({ rangeId }) => rangeId !== group.rangeId);
+        if (group?.hasData !== true || (isAimed && !isReadUnasked(group, entry))) return false;
+        return hit.every(({ rangeId }) => rangeId !== group.rangeId);
       });
       const entry = entries[random.int(0, Math.max(0, entries.length - 1))];
       const group = entry && groupOf(entry);
@@ -81,6 +87,11 @@ export class ValueFlips {
       await flipStored(machine, entry, random.int(0, entry[1].length * 8 - 1));
     }
   }
+}
+
+function isReadUnasked({ state }: RaftGroup, [engineKey]: EngineEntry): boolean {
+  const key = keyOfVersion(engineKey) ?? KEY_MIN;
+  return key === ROSTER_KEY || isFenceKey(key, state.descriptor.start);
 }
 
 /** Behind the node's back. */

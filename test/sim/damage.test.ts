@@ -159,6 +159,17 @@ it('is found by a split, in the fence that it copies', async () => {
   expect(found(at)).toEqual([0, 1, 0]);
 });
 
+it('is found by placement, in the fence that says whether a table is there', async () => {
+  const at = await Reshaping.start({ joining: 0, rows: 110, isPlaced: true });
+  await at.lead(RIGHT, 1);
+  await flush(at);
+  await damage(at, 1, RIGHT, 0);
+  must(at.replica(1, RIGHT)).replica.fences.clear();
+  await at.until(() => found(at)[0] === 1);
+  await expectWhole(at);
+  expect(await at.sql(1, SUM)).toBe('SELECT 1 110 110');
+});
+
 it('is found while a snapshot is sent, and another sends it', async () => {
   const at = await start();
   await damage(at, 1, LEFT, 5);
