@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
+import type { DiskCopy } from '../../src/sim/cluster.ts';
 import { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import { SimWorld } from '../../src/sim/world.ts';
 import { Setting } from './setting.ts';
@@ -32,6 +33,19 @@ async function behind(seed: number): Promise<Setting> {
   return setting;
 }
 
+/** Nodes 1 and 3 acknowledge a row that node 2 misses; then only 2 and 3 are started, 3 on that copy of its disk. */
+async function restoreBesideLaggard(setting: Setting, copy: DiskCopy): Promise<void> {
+  const { world, cluster } = setting;
+  await world.run(1000);
+  cluster.crash(2);
+  await world.run(5000);
+  const client = await world.settle(setting.connect(1));
+  await setting.all(client, ['create table t (id int primary key)', 'insert into t values (1)']);
+  for (const id of [1, 3]) await cluster.stop(id);
+  cluster.replaceDisk(3, copy);
+  for (const id of [2, 3]) await cluster.boot(id);
+}
+
 it('has no say beside a member that was behind, and gets all when the third comes', async () => {
   const setting = await behind(1);
   const { world, cluster } = setting;
@@ -56,14 +70,7 @@ it('has no say either with a copy of its disk that is older than others have see
   const copy = cluster.copyDisk(3);
   await cluster.boot(3);
   expect(await untilReady(setting, 3)).toBe(true);
-  await world.run(1000);
-  cluster.crash(2);
-  await world.run(5000);
-  const client = await world.settle(setting.connect(1));
-  await setting.all(client, ['create table t (id int primary key)', 'insert into t values (1)']);
-  for (const id of [1, 3]) await cluster.stop(id);
-  cluster.replaceDisk(3, copy);
-  for (const id of [2, 3]) await cluster.boot(id);
+  await restoreBesideLaggard(setting, copy);
   expect(await world.run(10_000, () => cluster.at(2).node?.isReady === true)).toBe(false);
   expect(must(cluster.at(3).node).waitsFor).toMatch(/lost data.*node 1 cannot help/);
   await cluster.boot(1);
@@ -83,14 +90,7 @@ it('has no say with a copy of its disk from before it was rebuilt', async () => 
   cluster.replaceDisk(3);
   await cluster.boot(3);
   expect(await untilReady(setting, 3)).toBe(true);
-  await world.run(1000);
-  cluster.crash(2);
-  await world.run(5000);
-  const client = await world.settle(setting.connect(1));
-  await setting.all(client, ['create table t (id int primary key)', 'insert into t values (1)']);
-  for (const id of [1, 3]) await cluster.stop(id);
-  cluster.replaceDisk(3, copy);
-  for (const id of [2, 3]) await cluster.boot(id);
+  await restoreBesideLaggard(setting, copy);
   expect(await world.run(10_000, () => cluster.at(2).node?.isReady === true)).toBe(false);
   await cluster.boot(1);
   expect(await untilReady(setting, 1, 2, 3)).toBe(true);
