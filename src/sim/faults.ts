@@ -50,7 +50,12 @@ export const FAULTS = [
   'older disk',
 ] as const;
 /** These go on beside the others, and are drawn apart from them. */
-export const LASTING_FAULTS = ['flipped value', 'slow storage', 'reset connections'] as const;
+export const LASTING_FAULTS = [
+  'flipped value',
+  'slow storage',
+  'reset connections',
+  'near horizon',
+] as const;
 export type Fault = (typeof FAULTS)[number] | (typeof LASTING_FAULTS)[number];
 
 /** Each may cost a range a copy: with `flipped value` that would be two. */

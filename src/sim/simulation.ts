@@ -20,6 +20,7 @@ import { ConnectionLost, SimClient, isExpected } from './client.ts';
 import { EmbeddedCluster } from './cluster.ts';
 import type { Fault } from './faults.ts';
 import { FAULTS, FaultInjector, LOSSES, drawBatching } from './faults.ts';
+import { NEAR_HORIZONS_MS, withHorizon } from './near-horizon.ts';
 import { withProbes } from './probes.ts';
 import { RaftChecker } from './raft-checker.ts';
 import { Recorder } from './recorder.ts';
@@ -106,6 +107,8 @@ const FLIPPING_SHARE = 0.15;
 const SLOW_STORAGE_SHARE = 0.5;
 /** Of all runs whose faults are drawn: connections take time to be made, and end now and then. */
 const RESETTING_SHARE = 0.3;
+/** Of all runs whose faults are drawn: outcomes are forgotten within moments. */
+const NEAR_HORIZON_SHARE = 0.4;
 /** By the seed, in turn: ranges go quiet as ever, or between two requests. */
 const QUIET_AFTER_MS = [DEFAULT_SETTINGS.quietAfterMs, 500, 100];
 /** Clients that think no longer than this keep a cluster busy. */
@@ -128,6 +131,7 @@ class Simulation {
   readonly #also: readonly string[];
   readonly #setting: string;
   readonly #bulk: SmallBulk | undefined;
+  readonly #horizonMs: number | undefined;
   readonly #thinkMs: number;
   readonly #reached = new Set<Probe>();
   readonly #watcher: RunWatcher | undefined;
@@ -155,6 +159,9 @@ class Simulation {
     this.#workloads = options.workloads ?? drawWorkloads(random, options.seed);
     this.#thinkMs = options.thinkMs ?? pick(random, [THINK_MIN_MS, 300, 1500]);
     this.#bulk = this.#workloads.some(({ isBulk }) => isBulk) ? drawSmallBulk(random) : undefined;
+    this.#horizonMs = kinds.includes('near horizon')
+      ? pick(ownRandom, NEAR_HORIZONS_MS)
+      : undefined;
     const placement = reshapes.includes('placement') ? RESTLESS_PLACEMENT : {};
     const settings = { ...drawn, ...placement, ...this.#bulk?.settings, ...options.settings };
     this.#settings = settings;
@@ -180,7 +187,7 @@ class Simulation {
       onStory: options.onStory,
     });
     this.#setting =
-      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}; ${JSON.stringify({ ...settings, ...this.#bulk?.sizes })}; ` +
+      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}; ${JSON.stringify({ ...settings, ...this.#bulk?.sizes, horizonMs: this.#horizonMs })}; ` +
       `clients think ${this.#thinkMs} ms at most; clocks ${skewMaxMs} ms apart, rates off by ${rateErrorMax}; faults: ${[...kinds, ...reshapes].join(', ') || 'none'}`;
   }
 
@@ -189,7 +196,8 @@ class Simulation {
     const onRejection = (error: unknown): void => this.#fail(error);
     process.on('unhandledRejection', onRejection);
     try {
-      await withProbes(this.#reached, () => withBulkSizes(this.#bulk?.sizes, () => this.#play()));
+      const play = (): Promise<void> => withHorizon(this.#horizonMs, () => this.#play());
+      await withProbes(this.#reached, () => withBulkSizes(this.#bulk?.sizes, play));
     } catch (error) {
       this.#fail(error);
     } finally {
@@ -450,6 +458,7 @@ function drawTrouble(
   const lasting = seededRandom(seed + 3);
   if (lasting.next() < SLOW_STORAGE_SHARE) kinds.push('slow storage');
   if (lasting.next() < RESETTING_SHARE) kinds.push('reset connections');
+  if (lasting.next() < NEAR_HORIZON_SHARE) kinds.push('near horizon');
   const reshapes = given ?? drawReshapes(seed);
   if (ownRandom.next() >= FLIPPING_SHARE) return { kinds, reshapes };
   const keepsCopies = (kind: Fault | Reshape): boolean => !LOSSES.includes(kind);
