@@ -4,8 +4,8 @@
  * All prepared: it is committed, at the highest timestamp; else aborted. The answer is what the anchor's resolve entry
  * *applied*, so that two who recover at once cannot disagree.
  *
- * `tell` brings a decision to the participants, and then lets them forget it (TXN-12): the anchor once every span has
- * confirmed, the others once the anchor has.
+ * `tell` brings a decision to the participants, and lets them forget it once all have confirmed (TXN-12). Nothing else
+ * lets anyone forget.
  */
 import type { AttemptId } from '../../src/base/ids.ts';
 import { formatAttemptId } from '../../src/base/ids.ts';
@@ -23,6 +23,8 @@ import type { RangeReply, Unrouted, VoteReply } from '../protocol/requests.ts';
 export type RecoveryResult =
   | { readonly kind: 'committed'; readonly ts: Timestamp }
   | { readonly kind: 'aborted' }
+  /** The anchor knows nothing, and never will: an abort for whoever holds the record, and for nobody else (TXN-12). */
+  | { readonly kind: 'forgotten' }
   | { readonly kind: 'unknown' };
 
 const TIMEOUT_MS = 8000;
@@ -40,12 +42,12 @@ export class Recovery {
     this.#clock = clock;
   }
 
-  /** `isHolder`: asked for a range that holds the record, which may take *forgotten* for an abort. */
-  recover(attemptId: AttemptId, anchor: Key, isHolder: boolean): Promise<RecoveryResult> {
+  /** All at this node who ask at the same time get the one answer. */
+  recover(attemptId: AttemptId, anchor: Key): Promise<RecoveryResult> {
     const running = this.#running.get(attemptId);
     if (running !== undefined) return running;
     if (this.#running.size >= RUNNING_MAX) return Promise.resolve({ kind: 'unknown' });
-    const recovering = this.#recover(attemptId, anchor, isHolder)
+    const recovering = this.#recover(attemptId, anchor)
       .catch((error: unknown): RecoveryResult => {
         if (!(error instanceof KvError)) throw error;
         this.#env.log.warn(
@@ -64,18 +66,18 @@ export class Recovery {
    * without knowing the participants, when an abort marker was all it ever had.
    */
   async recoverAt(attemptId: AttemptId, anchor: Key, span: Span): Promise<void> {
-    const outcome = await this.recover(attemptId, anchor, true);
+    const outcome = await this.recover(attemptId, anchor);
     if (outcome.kind === 'unknown') return;
     const commitTs = outcome.kind === 'committed' ? outcome.ts : TS_ZERO;
-    await this.tellNow(attemptId, anchor, [span], commitTs);
+    await this.#resolve(attemptId, anchor, [span], commitTs).catch(ignoreKvError);
   }
 
-  async #recover(attemptId: AttemptId, anchor: Key, isHolder: boolean): Promise<RecoveryResult> {
+  async #recover(attemptId: AttemptId, anchor: Key): Promise<RecoveryResult> {
     const [first] = await this.#votes(attemptId, anchor, pointSpan(anchor));
     if (first === undefined) return { kind: 'unknown' };
     if (first.vote === 'forgotten') {
       reached('recovery: the anchor had forgotten');
-      return isHolder ? { kind: 'aborted' } : { kind: 'unknown' };
+      return { kind: 'forgotten' };
     }
     const spans = first.spans ?? [];
     const decided =
@@ -148,40 +150,50 @@ export class Recovery {
     return replies;
   }
 
-  /** Brings the decision to all participants, in the background, again and again until they have confirmed it. */
+  /**
+   * Brings the decision to the participants, in the background, again and again until they have confirmed it. `spans`:
+   * those of all of them.
+   */
   tell(attemptId: AttemptId, anchor: Key, spans: readonly Span[], commitTs: Timestamp): void {
     void this.tellNow(attemptId, anchor, spans, commitTs);
   }
 
-  /** The same, waited for; false when some participant could not be told: its leader will ask. */
+  /** The same, waited for. A participant that could not be told will ask. */
   async tellNow(
     attemptId: AttemptId,
     anchor: Key,
     spans: readonly Span[],
     commitTs: Timestamp,
-  ): Promise<boolean> {
+  ): Promise<void> {
     try {
-      await Promise.all(
-        spans.map((span) =>
-          this.#cover(span, (part) => ({
-            kind: 'resolve',
-            attemptId,
-            anchor,
-            span: part,
-            commitTs,
-          })),
-        ),
-      );
-      if (commitTs === 0) return true;
-      await Promise.all(
-        spans.map((span) =>
-          this.#cover(span, (part) => ({ kind: 'forget', attemptId, span: part })),
-        ),
-      );
-      return true;
+      await this.#resolve(attemptId, anchor, spans, commitTs);
+      if (commitTs === 0) return;
+      await this.#coverAll(spans, (span) => ({ kind: 'forget', attemptId, span }));
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      return false;
+      ignoreKvError(error);
     }
   }
+
+  #resolve(
+    attemptId: AttemptId,
+    anchor: Key,
+    spans: readonly Span[],
+    commitTs: Timestamp,
+  ): Promise<unknown> {
+    return this.#coverAll(spans, (span) => ({
+      kind: 'resolve',
+      attemptId,
+      anchor,
+      span,
+      commitTs,
+    }));
+  }
+
+  #coverAll(spans: readonly Span[], make: (part: Span) => Unrouted): Promise<unknown> {
+    return Promise.all(spans.map((span) => this.#cover(span, make)));
+  }
+}
+
+function ignoreKvError(error: unknown): void {
+  if (!(error instanceof KvError)) throw error;
 }

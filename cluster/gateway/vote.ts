@@ -71,7 +71,7 @@ export async function learnOutcome(
   attemptId: AttemptId,
   anchor: Key,
 ): Promise<Timestamp | undefined> {
-  const outcome = await recovery.recover(attemptId, anchor, false);
+  const outcome = await recovery.recover(attemptId, anchor);
   if (outcome.kind === 'committed') return outcome.ts;
   if (outcome.kind === 'aborted') return undefined;
   reached('commit: the outcome was not known');

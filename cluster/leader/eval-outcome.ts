@@ -134,7 +134,7 @@ export function forgetOutcome(
   if (outcome === undefined || outcome.isFree) return { kind: 'done' };
   const { attemptId } = request;
   const command = { kind: 'forget', ts: replica.host.hlc.read(), attemptId } as const;
-  // Nobody waits for it: lost with a leader, it is asked for again when the outcome is next looked at.
+  // Nobody waits for it: if it is lost with a leader the outcome stays, which does no harm.
   replica.propose(leader, command, () => undefined);
   return { kind: 'done' };
 }

@@ -200,10 +200,7 @@ export interface VoteRequest extends Routed {
   readonly span: Span;
 }
 
-/**
- * TXN-12: the outcome may go once below the horizon: every participant has confirmed (at the anchor), or the anchor
- * has.
- */
+/** TXN-12: every participant has confirmed, and the outcome may go once it is below the horizon. */
 export interface ForgetRequest extends Routed {
   readonly kind: 'forget';
   readonly attemptId: AttemptId;

@@ -9,7 +9,7 @@
  * Those that must be kept until their participants have confirmed, or that name participants, are *held*, as objects.
  *
  * Invariant: an attempt is in at most one of these, and once it is in one its outcome never changes. The order of all of
- * them is that in which they were decided or freed, at every replica the same, also after it was encoded and read back.
+ * them is at every replica the same, also after it was encoded and read back.
  */
 import { assert } from '../../src/base/assert.ts';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
@@ -37,7 +37,7 @@ export interface Outcome {
 }
 
 const SECOND_TICKS = 1000 * TICKS_PER_MS;
-/** How many held outcomes that must stay the search for old ones steps over. */
+/** How many held outcomes that must stay one search for old ones steps over. */
 const KEPT_SCAN_MAX = 4096;
 
 export class OutcomeTable {
@@ -64,7 +64,7 @@ export class OutcomeTable {
     this.#put(attemptId, outcome);
   }
 
-  /** All participants have confirmed, or the anchor has. */
+  /** All participants have confirmed. */
   free(attemptId: AttemptId): void {
     const outcome = this.#held.get(attemptId);
     if (outcome === undefined || outcome.isFree) return;
@@ -98,14 +98,15 @@ export class OutcomeTable {
       count += plain.count;
       this.#seconds.delete(second);
     }
-    let kept = 0;
+    const kept: [AttemptId, Outcome][] = [];
     for (const [attemptId, outcome] of this.#held) {
-      if (attemptTime(attemptId) >= horizon) break;
-      if (outcome.isFree || isEarly) {
-        this.#held.delete(attemptId);
-        count++;
-      } else if (++kept > KEPT_SCAN_MAX) break;
+      if (attemptTime(attemptId) >= horizon || kept.length === KEPT_SCAN_MAX) break;
+      this.#held.delete(attemptId);
+      if (outcome.isFree || isEarly) count++;
+      else kept.push([attemptId, outcome]);
     }
+    // To the end: some are never freed, and must not stand in the way of those that are.
+    for (const [attemptId, outcome] of kept) this.#held.set(attemptId, outcome);
     return count;
   }
 
@@ -116,7 +117,7 @@ export class OutcomeTable {
     for (const plain of this.#seconds.values()) plain.isShared = true;
   }
 
-  /** Takes in those of another range. Of an attempt that both know, what has to be kept for longer is kept. */
+  /** Takes in those of another range. Of an attempt that both hold, what has to be kept for longer is kept. */
   addAll(other: OutcomeTable): void {
     for (const [attemptId, outcome] of other.#held) {
       const own = this.#held.get(attemptId);

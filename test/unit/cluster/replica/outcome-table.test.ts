@@ -160,6 +160,15 @@ describe('OutcomeTable', () => {
     expect(table.forgetBelow((3 * SECOND) as Timestamp, true)).toBe(1);
   });
 
+  it('lets go of what lies behind thousands that are never freed', () => {
+    const table = new OutcomeTable();
+    const outcome = { commitTs: 5 as Timestamp, participants: PARTICIPANTS };
+    for (let i = 0; i < 5000; i++) table.decide(idAt(1, i), { ...outcome, isFree: false });
+    table.decide(idAt(2, 1), { ...outcome, isFree: true });
+    for (const seconds of [3, 4]) table.forgetBelow((seconds * SECOND) as Timestamp, false);
+    expect([table.has(idAt(1, 0)), table.has(idAt(2, 1))]).toEqual([true, false]);
+  });
+
   it('refuses bytes that are none', () => {
     const table = new OutcomeTable();
     table.decide(idAt(1, 1), { commitTs: 5 as Timestamp, isFree: true, participants: undefined });

@@ -1,0 +1,63 @@
+/** Commits over two ranges, of which somebody learns only when the horizon has passed them (TXN-12). */
+import { afterEach, expect, it, vi } from 'vitest';
+import { RangeSender } from '../../cluster/gateway/routing/range-sender.ts';
+import { horizonLag } from '../../cluster/replica/range-state.ts';
+import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
+
+const GATEWAY = 3;
+const BOTH = 'update t set n = 2 where id in (1, 101)';
+const READ = 'select n from t where id in (1, 101)';
+
+afterEach(() => vi.restoreAllMocks());
+
+/** Entries of the anchor's range take its horizon past all that has happened so far. */
+async function passHorizon(test: Reshaping): Promise<void> {
+  await test.world.run(horizonLag.ms + 15_000);
+  expect(await test.sql(1, 'update t set n = 3 where id = 2')).toBe('UPDATE 1');
+}
+
+it('an anchor that has recovered a commit keeps it for a participant that was not told', async () => {
+  const test = await Reshaping.start({ joining: 0 });
+  for (const range of [LEFT, RIGHT]) await test.lead(range, 1);
+  const send = Reflect.get(RangeSender.prototype, 'send');
+  const sending = vi.spyOn(RangeSender.prototype, 'send');
+  sending.mockImplementation(function (this: RangeSender, to, request, options) {
+    const isCutOff = this.self === GATEWAY || request.rangeId === RIGHT;
+    if (request.kind === 'resolve' && isCutOff) return { kind: 'unsent' };
+    return send.call(this, to, request, options);
+  });
+  expect(await test.sql(GATEWAY, BOTH)).toBe('UPDATE 2');
+  await passHorizon(test);
+  await test.world.run(15_000);
+  sending.mockRestore();
+  await test.checkReplicas();
+  expect(await test.sql(1, READ)).toBe('SELECT 2 2 2');
+});
+
+it('a gateway that asks beside a participant does not take a forgotten commit for an abort', async () => {
+  const test = await Reshaping.start({ joining: 0 });
+  await test.lead(LEFT, 1);
+  await test.lead(RIGHT, GATEWAY);
+  const client = await test.connect(GATEWAY);
+  await test.setting.all(client, ['begin', BOTH]);
+  const held: (() => void)[] = [];
+  const late = (): Promise<void> => new Promise((resolve) => held.push(resolve));
+  const send = Reflect.get(RangeSender.prototype, 'send');
+  const sending = vi.spyOn(RangeSender.prototype, 'send');
+  // The participant asks first, and is slow; the gateway hears just as late that the anchor's vote is lost.
+  sending.mockImplementation(function (this: RangeSender, to, request, options) {
+    const go = (): ReturnType<typeof send> => send.call(this, to, request, options);
+    if (this.self !== GATEWAY || request.rangeId !== LEFT) return go();
+    if (request.kind === 'vote') return late().then(go);
+    if (request.kind !== 'prepare') return go();
+    void go();
+    return late().then(() => ({ kind: 'unknown' }));
+  });
+  const committing = client.run('commit');
+  await passHorizon(test);
+  sending.mockRestore();
+  expect(held).toHaveLength(2);
+  for (const release of held) release();
+  expect(await test.world.settle(committing)).toBe('40003');
+  expect(await test.sql(1, READ)).toBe('SELECT 2 2 2');
+});
