@@ -9,10 +9,11 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { AttemptId } from '../../src/base/ids.ts';
 import { rangeId } from '../../src/base/ids.ts';
+import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { pointSpan, spanContains } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { maxTimestamp } from '../../src/base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
 import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
 import { chunkSpan } from '../../storage/codec/write-chunk.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
@@ -60,6 +61,7 @@ function applyByKind(state: RangeState, mvcc: Mvcc, command: Command): MaybeProm
     case 'commit':
       return applyCommit(state, mvcc, command);
     case 'prepare':
+      abortIfPartsAreGone(state, command);
       if (!state.outcomes.has(command.attemptId)) state.prepared.set(command.attemptId, command);
       return NOTHING;
     case 'resolve':
@@ -113,8 +115,20 @@ function mayWrite(command: Command, key: Key): boolean {
   return command.stagedParts > 0 || command.writes.some((write) => write.key === key);
 }
 
+/** They were there when the leader looked, but an entry that was in flight then has taken the horizon past them. */
+function abortIfPartsAreGone(
+  state: RangeState,
+  { attemptId, stagedParts }: CommitCommand | PrepareCommand,
+): void {
+  if (stagedParts === 0 || state.outcomes.has(attemptId)) return;
+  if (state.staged.get(attemptId)?.spans.length === stagedParts) return;
+  reached('prepare: its parts had gone');
+  state.decide(attemptId, { commitTs: TS_ZERO, isFree: true, participants: undefined });
+}
+
 function applyCommit(state: RangeState, mvcc: Mvcc, command: CommitCommand): MaybePromise<Applied> {
   const { attemptId, ts } = command;
+  abortIfPartsAreGone(state, command);
   if (state.outcomes.has(attemptId)) return NOTHING;
   const outcome = { commitTs: ts, isFree: true, participants: undefined };
   mvcc.apply(command.writes, ts, attemptId);

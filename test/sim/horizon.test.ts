@@ -1,7 +1,10 @@
-/** Commits over two ranges, of which somebody learns only when the horizon has passed them (TXN-12). */
+/** Commits that the horizon passes before they have come to their end everywhere (TXN-12). */
 import { afterEach, expect, it, vi } from 'vitest';
 import { RangeSender } from '../../cluster/gateway/routing/range-sender.ts';
 import { horizonLag } from '../../cluster/replica/range-state.ts';
+import { must } from '../../src/base/assert.ts';
+import { attemptTime } from '../../src/base/ids.ts';
+import { addMs } from '../../src/base/timestamp.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 
 const GATEWAY = 3;
@@ -61,3 +64,32 @@ it('a gateway that asks beside a participant does not take a forgotten commit fo
   expect(await test.world.settle(committing)).toBe('40003');
   expect(await test.sql(1, READ)).toBe('SELECT 2 2 2');
 });
+
+it.each([true, false])(
+  'a large commit is aborted whose parts the entry before it has dropped (one phase: %s)',
+  async (onePhase) => {
+    const test = await Reshaping.start({ joining: 0 });
+    await test.lead(LEFT, 1);
+    const client = await test.connect(1);
+    const ids = onePhase ? '1, 2' : '1, 101';
+    await test.setting.all(client, [
+      'begin',
+      `update t set n = 2, pad = repeat('y', 1000000) where id in (${ids})`,
+    ]);
+    const send = Reflect.get(RangeSender.prototype, 'send');
+    const sending = vi.spyOn(RangeSender.prototype, 'send');
+    sending.mockImplementation(function (this: RangeSender, to, request, options) {
+      if (request.kind === 'prepare' && request.rangeId === LEFT) {
+        const { replica } = must(test.replica(1, LEFT));
+        const ts = addMs(attemptTime(request.attemptId), horizonLag.ms + 1000);
+        replica.host.hlc.forward(ts);
+        const later = { kind: 'forget', ts, attemptId: request.attemptId } as const;
+        replica.propose(must(replica.leaderState), later, () => undefined);
+      }
+      return send.call(this, to, request, options);
+    });
+    expect(await test.setting.all(client, ['commit'])).toEqual(['40001']);
+    await test.checkReplicas();
+    expect(await test.sql(1, 'select sum(n) from t')).toBe('SELECT 1 200');
+  },
+);
