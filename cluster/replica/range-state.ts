@@ -32,11 +32,10 @@ import { NO_MERGES, readMergeMarks, writeMergeMarks } from './merge-marks.ts';
 import type { Outcome } from './outcome-table.ts';
 import { OutcomeTable } from './outcome-table.ts';
 
-/**
- * How far the horizon lies behind the newest entry: longer than any coordinator goes on asking. Nothing safe rests on how
- * far, and the simulator has it nearer (src/sim/near-horizon.ts).
- */
-export const horizonLag = { ms: 60_000 };
+/** How far the horizon lies behind the newest entry: longer than any coordinator goes on asking. */
+export const HORIZON_MS = 60_000;
+/** By the timestamp of that entry. Nothing safe rests on it, and the simulator has less (src/sim/near-horizon.ts). */
+export const horizonLag: { msAt: (ts: Timestamp) => number } = { msAt: () => HORIZON_MS };
 
 /** Old outcomes go a second's worth at a time: when, is a function of the horizon alone, and so the same everywhere. */
 const FORGET_TICKS = 1000 * TICKS_PER_MS;
@@ -99,7 +98,7 @@ export class RangeState {
   /** What every entry does that happened at a timestamp, whatever it says. */
   noteEntry(ts: Timestamp): void {
     this.maxTs = maxTimestamp(this.maxTs, ts);
-    const horizon = addMs(ts, isBroken('TXN-12') ? -FORGET_EARLY_MS : -horizonLag.ms);
+    const horizon = addMs(ts, isBroken('TXN-12') ? -FORGET_EARLY_MS : -horizonLag.msAt(ts));
     if (horizon <= this.horizon) return;
     const isDue = Math.floor(horizon / FORGET_TICKS) > Math.floor(this.horizon / FORGET_TICKS);
     this.horizon = horizon;

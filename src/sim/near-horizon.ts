@@ -1,15 +1,15 @@
-/** Has ranges forget outcomes within moments, for the length of a run: a short absence counts as one of minutes. */
-import { horizonLag } from '../../cluster/replica/range-state.ts';
+/** Has ranges forget outcomes within moments: a short absence counts as one of minutes. */
+import { HORIZON_MS, horizonLag } from '../../cluster/replica/range-state.ts';
+import type { EmbeddedCluster } from './cluster.ts';
 
 export const NEAR_HORIZONS_MS = [300, 1000, 3000];
 
-/** Undefined: it stays where it is. */
-export async function withHorizon<T>(lagMs: number | undefined, run: () => Promise<T>): Promise<T> {
-  const before = horizonLag.ms;
-  horizonLag.ms = lagMs ?? before;
-  try {
-    return await run();
-  } finally {
-    horizonLag.ms = before;
-  }
+/** For entries from now on: those that there are must come to the same whenever they are applied. */
+export function bringHorizonNear(cluster: EmbeddedCluster, lagMs: number): void {
+  const now = Math.max(...cluster.alive().map(({ node }) => node?.hlc.read() ?? 0));
+  horizonLag.msAt = (ts) => (ts > now ? lagMs : HORIZON_MS);
+}
+
+export function putHorizonBack(): void {
+  horizonLag.msAt = () => HORIZON_MS;
 }

@@ -20,7 +20,7 @@ import { ConnectionLost, SimClient, isExpected } from './client.ts';
 import { EmbeddedCluster } from './cluster.ts';
 import type { Fault } from './faults.ts';
 import { FAULTS, FaultInjector, LOSSES, drawBatching } from './faults.ts';
-import { NEAR_HORIZONS_MS, withHorizon } from './near-horizon.ts';
+import { NEAR_HORIZONS_MS, bringHorizonNear, putHorizonBack } from './near-horizon.ts';
 import { withProbes } from './probes.ts';
 import { RaftChecker } from './raft-checker.ts';
 import { Recorder } from './recorder.ts';
@@ -196,12 +196,12 @@ class Simulation {
     const onRejection = (error: unknown): void => this.#fail(error);
     process.on('unhandledRejection', onRejection);
     try {
-      const play = (): Promise<void> => withHorizon(this.#horizonMs, () => this.#play());
-      await withProbes(this.#reached, () => withBulkSizes(this.#bulk?.sizes, play));
+      await withProbes(this.#reached, () => withBulkSizes(this.#bulk?.sizes, () => this.#play()));
     } catch (error) {
       this.#fail(error);
     } finally {
       process.off('unhandledRejection', onRejection);
+      putHorizonBack();
     }
     const verdict = checkTransactions(this.#history.transactions);
     const [anomaly] = this.#failure === undefined ? verdict.anomalies : [];
@@ -246,6 +246,7 @@ class Simulation {
       await this.#world.settle(workload.setUp(client, this.#context()));
       client.close();
     }
+    if (this.#horizonMs !== undefined) bringHorizonNear(this.#cluster, this.#horizonMs);
     const raftChecker = new RaftChecker(this.#cluster);
     const { maxClockAheadMs = DEFAULT_SETTINGS.maxClockAheadMs } = this.#settings;
     const clockChecker = new ClockChecker(this.#world, this.#cluster, maxClockAheadMs);

@@ -1,7 +1,7 @@
 /** Commits that the horizon passes before they have come to their end everywhere (TXN-12). */
 import { afterEach, expect, it, vi } from 'vitest';
 import { RangeSender } from '../../cluster/gateway/routing/range-sender.ts';
-import { horizonLag } from '../../cluster/replica/range-state.ts';
+import { HORIZON_MS } from '../../cluster/replica/range-state.ts';
 import { must } from '../../src/base/assert.ts';
 import { attemptTime } from '../../src/base/ids.ts';
 import { addMs } from '../../src/base/timestamp.ts';
@@ -15,7 +15,7 @@ afterEach(() => vi.restoreAllMocks());
 
 /** Entries of the anchor's range take its horizon past all that has happened so far. */
 async function passHorizon(test: Reshaping): Promise<void> {
-  await test.world.run(horizonLag.ms + 15_000);
+  await test.world.run(HORIZON_MS + 15_000);
   expect(await test.sql(1, 'update t set n = 3 where id = 2')).toBe('UPDATE 1');
 }
 
@@ -81,7 +81,7 @@ it.each([true, false])(
     sending.mockImplementation(function (this: RangeSender, to, request, options) {
       if (request.kind === 'prepare' && request.rangeId === LEFT) {
         const { replica } = must(test.replica(1, LEFT));
-        const ts = addMs(attemptTime(request.attemptId), horizonLag.ms + 1000);
+        const ts = addMs(attemptTime(request.attemptId), HORIZON_MS + 1000);
         replica.host.hlc.forward(ts);
         const later = { kind: 'forget', ts, attemptId: request.attemptId } as const;
         replica.propose(must(replica.leaderState), later, () => undefined);
