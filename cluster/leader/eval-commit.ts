@@ -23,10 +23,11 @@ import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import { spanCovers } from '../../src/base/span.ts';
-import { TS_ZERO } from '../../src/base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { PrepareRequest, RangeReply, Write } from '../protocol/requests.ts';
 import { isPublishedByAppends, oncePublished } from '../replica/publication.ts';
+import { horizonAt } from '../replica/range-state.ts';
 import type { Replica } from '../replica/replica.ts';
 import { proposeCommit } from './commit-entry.ts';
 import type { CommitJob, CommitStep, CommitWait, Footprint } from './commit-job.ts';
@@ -167,7 +168,9 @@ function whyNot({ replica, leader, commit, snapshot, after }: CommitJob): RangeR
     const answer = moved(replica);
     return refused('moved', answer.kind === 'moved' ? answer.descriptors : []);
   }
-  if (attemptTime(commit.attemptId) < state.horizon) {
+  // TXN-12: entries in flight, and its own, take the horizon as far as the clock says.
+  const horizon = maxTimestamp(state.horizon, horizonAt(replica.host.hlc.read()));
+  if (attemptTime(commit.attemptId) < horizon) {
     reached('prepare: below the horizon');
     return refused('unknown');
   }

@@ -9,7 +9,6 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { AttemptId } from '../../src/base/ids.ts';
 import { rangeId } from '../../src/base/ids.ts';
-import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { pointSpan, spanContains } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -115,14 +114,13 @@ function mayWrite(command: Command, key: Key): boolean {
   return command.stagedParts > 0 || command.writes.some((write) => write.key === key);
 }
 
-/** They were there when the leader looked, but an entry that was in flight then has taken the horizon past them. */
+/** A leader of an older version proposes it though an entry in flight takes the horizon past its parts. */
 function abortIfPartsAreGone(
   state: RangeState,
   { attemptId, stagedParts }: CommitCommand | PrepareCommand,
 ): void {
   if (stagedParts === 0 || state.outcomes.has(attemptId)) return;
   if (state.staged.get(attemptId)?.spans.length === stagedParts) return;
-  reached('prepare: its parts had gone');
   state.decide(attemptId, { commitTs: TS_ZERO, isFree: true, participants: undefined });
 }
 

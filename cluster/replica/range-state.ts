@@ -41,6 +41,12 @@ export const horizonLag: { msAt: (ts: Timestamp) => number } = { msAt: () => HOR
 const FORGET_TICKS = 1000 * TICKS_PER_MS;
 /** The horizon while TXN-12 is broken. */
 const FORGET_EARLY_MS = 2000;
+
+/** Where an entry at this timestamp takes the horizon. */
+export function horizonAt(ts: Timestamp): Timestamp {
+  return addMs(ts, isBroken('TXN-12') ? -FORGET_EARLY_MS : -horizonLag.msAt(ts));
+}
+
 /**
  * Parts of a large transaction, waiting for its commit; dropped with its abort marker or below the horizon. The parts
  * themselves lie in the `MvccStore`, by `stagedKey`.
@@ -98,7 +104,7 @@ export class RangeState {
   /** What every entry does that happened at a timestamp, whatever it says. */
   noteEntry(ts: Timestamp): void {
     this.maxTs = maxTimestamp(this.maxTs, ts);
-    const horizon = addMs(ts, isBroken('TXN-12') ? -FORGET_EARLY_MS : -horizonLag.msAt(ts));
+    const horizon = horizonAt(ts);
     if (horizon <= this.horizon) return;
     const isDue = Math.floor(horizon / FORGET_TICKS) > Math.floor(this.horizon / FORGET_TICKS);
     this.horizon = horizon;

@@ -46,7 +46,6 @@ export const PROBES = [
   'move: its leader handed over',
   'outcome: forgotten',
   'prepare: below the horizon',
-  'prepare: its parts had gone',
   'prepare: met an outcome',
   'prepare: waited for a schema change',
   'quiet: a session has ended',

@@ -4,7 +4,9 @@ import { RangeSender } from '../../cluster/gateway/routing/range-sender.ts';
 import { HORIZON_MS } from '../../cluster/replica/range-state.ts';
 import { must } from '../../src/base/assert.ts';
 import { attemptTime } from '../../src/base/ids.ts';
+import type { Probe } from '../../src/base/probe.ts';
 import { addMs } from '../../src/base/timestamp.ts';
+import { withProbes } from '../../src/sim/probes.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 
 const GATEWAY = 3;
@@ -65,31 +67,42 @@ it('a gateway that asks beside a participant does not take a forgotten commit fo
   expect(await test.sql(1, READ)).toBe('SELECT 2 2 2');
 });
 
-it.each([true, false])(
-  'a large commit is aborted whose parts the entry before it has dropped (one phase: %s)',
-  async (onePhase) => {
+/** COMMIT, with the leader's clock a horizon past the attempt when it gets there. `isInFlight`: so is an entry. */
+async function commitLate(test: Reshaping, update: string, isInFlight: boolean): Promise<string[]> {
+  await test.lead(LEFT, 1);
+  const client = await test.connect(1);
+  await test.setting.all(client, ['begin', update]);
+  const send = Reflect.get(RangeSender.prototype, 'send');
+  const sending = vi.spyOn(RangeSender.prototype, 'send');
+  sending.mockImplementation(function (this: RangeSender, to, request, options) {
+    if (request.kind === 'prepare' && request.rangeId === LEFT) {
+      const { replica } = must(test.replica(1, LEFT));
+      const ts = addMs(attemptTime(request.attemptId), HORIZON_MS + 1000);
+      replica.host.hlc.forward(ts);
+      const later = { kind: 'forget', ts, attemptId: request.attemptId } as const;
+      if (isInFlight) replica.propose(must(replica.leaderState), later, () => undefined);
+    }
+    return send.call(this, to, request, options);
+  });
+  return test.setting.all(client, ['commit']);
+}
+
+it.each(['1, 2', '1, 101'])(
+  'a large commit of rows %s is refused whose parts an entry in flight will drop',
+  async (ids) => {
     const test = await Reshaping.start({ joining: 0 });
-    await test.lead(LEFT, 1);
-    const client = await test.connect(1);
-    const ids = onePhase ? '1, 2' : '1, 101';
-    await test.setting.all(client, [
-      'begin',
-      `update t set n = 2, pad = repeat('y', 1000000) where id in (${ids})`,
-    ]);
-    const send = Reflect.get(RangeSender.prototype, 'send');
-    const sending = vi.spyOn(RangeSender.prototype, 'send');
-    sending.mockImplementation(function (this: RangeSender, to, request, options) {
-      if (request.kind === 'prepare' && request.rangeId === LEFT) {
-        const { replica } = must(test.replica(1, LEFT));
-        const ts = addMs(attemptTime(request.attemptId), HORIZON_MS + 1000);
-        replica.host.hlc.forward(ts);
-        const later = { kind: 'forget', ts, attemptId: request.attemptId } as const;
-        replica.propose(must(replica.leaderState), later, () => undefined);
-      }
-      return send.call(this, to, request, options);
-    });
-    expect(await test.setting.all(client, ['commit'])).toEqual(['40001']);
+    const update = `update t set n = 2, pad = repeat('y', 1000000) where id in (${ids})`;
+    const probes = new Set<Probe>();
+    expect(await withProbes(probes, () => commitLate(test, update, true))).toEqual(['40001']);
+    expect(probes).toContain('prepare: below the horizon');
     await test.checkReplicas();
     expect(await test.sql(1, 'select sum(n) from t')).toBe('SELECT 1 200');
   },
 );
+
+it('a commit that its own entry would forget is refused, and not left unknown', async () => {
+  const test = await Reshaping.start({ joining: 0 });
+  const update = 'update t set n = 2 where id in (1, 2)';
+  expect(await commitLate(test, update, false)).toEqual(['40001']);
+  expect(await test.sql(1, 'select sum(n) from t')).toBe('SELECT 1 200');
+});

@@ -41,7 +41,7 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 21 },
   { rule: 'LEASE-1', workloads: ['queues'], faults: ['unheard commit'], seed: 7 },
   { rule: 'LEASE-2', workloads: ['crowd'], faults: ['unheard hand-over'], seed: 12 },
-  { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], seed: 12 },
+  { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], seed: 17 },
   { rule: 'LEASE-4', workloads: ['fresh'], faults: ['absence'], seed: 13 },
   {
     rule: 'NODE-1',
@@ -76,7 +76,7 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, seed: 2 },
   { rule: 'TXN-8', workloads: ALL, seed: 4 },
   { rule: 'TXN-9', workloads: ['fresh'], faults: ['isolation'], seed: 2 },
-  { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 25 },
+  { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 30 },
   {
     rule: 'TXN-11',
     workloads: ['bank', 'registers'],
@@ -88,7 +88,7 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-15', workloads: ['streams'], faults: [], seed: 1 },
   { rule: 'TXN-16', workloads: ALL, seed: 1 },
   { rule: 'TXN-17', workloads: ALL, seed: 2 },
-  { rule: 'TXN-18', workloads: ['families'], seed: 3 },
+  { rule: 'TXN-18', workloads: ['families'], seed: 5 },
   { rule: 'TXN-19', workloads: ['pasts'], faults: ['isolation', 'transfer'], seed: 13 },
 ];
 
