@@ -37,6 +37,8 @@ interface Connection {
 }
 
 const PATIENCE_MS = 20_000;
+/** A refusal that took no time is told this much later, or time would stand still for whoever tries until it works. */
+const REFUSAL_MS = 10;
 /** What a client of a cluster in trouble has to expect. */
 const EXPECTED = ['40001', '40P01', '40003', '55P03', '57P01', '57P03', '58000'];
 /** The outcome is not known. */
@@ -141,16 +143,20 @@ export class SimClient {
   /** Of the session; throws `ConnectionLost` when there is no answer. */
   async #ask(call: () => Promise<void>): Promise<void> {
     if (this.isLost) throw new ConnectionLost('the node is gone');
+    const askedMs = this.#world.nowMs;
     const answer = new Promise<void>((resolve, reject) => {
       this.#process.run(() => {
         call().then(resolve, reject);
       });
       this.#onLost = () => reject(new ConnectionLost('the node stops'));
     });
-    await patiently(this.#world, answer).catch((error: unknown) => {
+    await patiently(this.#world, answer).catch(async (error: unknown) => {
       // What has ended the node itself, as damage of its disk does, is no answer.
       const lost = this.#process.isAlive ? error : new ConnectionLost('the node has ended');
       if (lost instanceof ConnectionLost) this.#isLost = true;
+      if (isExpected(lost) && this.#world.nowMs === askedMs) {
+        await new Promise<void>((resolve) => this.#world.after(REFUSAL_MS, resolve));
+      }
       throw lost;
     });
   }

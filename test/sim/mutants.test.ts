@@ -66,15 +66,15 @@ const ATTACKS: readonly Attack[] = [
     workloads: TWO,
     faults: ['clock jump', 'isolation', 'transfer'],
     thinkMs: SLOW,
-    seed: 22,
+    seed: 31,
   },
-  { rule: 'TXN-2', workloads: ALL, thinkMs: SLOW, seed: 8 },
+  { rule: 'TXN-2', workloads: ALL, thinkMs: SLOW, seed: 12 },
   { rule: 'TXN-3', workloads: ALL, thinkMs: SLOW, seed: 29 },
   { rule: 'TXN-4', workloads: ALL, seed: 1 },
   { rule: 'TXN-5', workloads: ['reversals'], faults: ['late news', 'shuffle'], seed: 9 },
   { rule: 'TXN-6', workloads: ['queues'], faults: ['unheard hand-over'], seed: 2 },
   { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, seed: 2 },
-  { rule: 'TXN-8', workloads: ALL, seed: 4 },
+  { rule: 'TXN-8', workloads: ALL, seed: 6 },
   { rule: 'TXN-9', workloads: ['fresh'], faults: ['isolation'], seed: 2 },
   { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 30 },
   {
@@ -88,7 +88,7 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-15', workloads: ['streams'], faults: [], seed: 1 },
   { rule: 'TXN-16', workloads: ALL, seed: 1 },
   { rule: 'TXN-17', workloads: ALL, seed: 2 },
-  { rule: 'TXN-18', workloads: ['families'], seed: 5 },
+  { rule: 'TXN-18', workloads: ['families'], seed: 6 },
   { rule: 'TXN-19', workloads: ['pasts'], faults: ['isolation', 'transfer'], seed: 13 },
 ];
 
