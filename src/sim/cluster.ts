@@ -39,6 +39,8 @@ const NO_USAGE = {
 };
 
 const JOIN_MAX_MS = 10_000;
+/** Without group commit, a node that hands over 200 ranges has minutes of syncs on a slow disk. */
+const WORK_MAX_MS = 600_000;
 
 export interface Machine {
   readonly id: NodeId;
@@ -324,7 +326,7 @@ export class EmbeddedCluster {
 
   /** Runs until that work of a node has ended, or its process has. */
   async settleAt({ process }: Machine, work: Promise<unknown>): Promise<void> {
-    await this.world.settle(Promise.race([work, process?.whenKilled]));
+    await this.world.settle(Promise.race([work, process?.whenKilled]), WORK_MAX_MS);
   }
 
   /** As an operator stops it: clients are sent away, what is under way ends, nothing that was written is lost. */
