@@ -228,7 +228,14 @@ export class Leadership {
 
   #isPromptVoter(progress: Progress, now: number): boolean {
     if (progress.abstains || !isVoter(this.#configuration, progress.peer)) return false;
+    if (this.#isCatchingUp(progress)) return false;
     return progress.isPrompt(now, PROMPT_DELAYS * this.#options.spareDelayMs);
+  }
+
+  /** It lacks more than one append from memory brings: to gather for it would keep it behind, to count on it would delay. */
+  #isCatchingUp({ next }: Progress): boolean {
+    const lacking = this.#log.lastIndex + 1 - next;
+    return lacking > this.#options.appendEntriesMax || this.#log.termAt(next - 1) === undefined;
   }
 
   #canGather(progress: Progress, now: number): boolean {
