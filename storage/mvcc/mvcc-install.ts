@@ -41,6 +41,8 @@ export interface InstallHost {
   raiseFloor(ts: Timestamp): void;
   /** A read that was under way may have kept pages of what was half installed. */
   dropPages(): void;
+  /** A replica that left this node has dropped the part: memory must not hide it, nor a checkpoint delete it. */
+  forgetUnstaged(name: Key): void;
   /** The local writes with what the store itself keeps beside them. */
   localBatch(local: readonly LocalWrite[]): readonly EngineWrite[];
 }
@@ -69,7 +71,10 @@ export class SpanInstallation implements Installation {
 
   stage(name: Key, value: Uint8Array): Promise<void> {
     const writes = [{ key: stagedToEngine(name), value }];
-    return this.#host.exclusive(() => this.#host.engine.batch(writes, { sync: true }));
+    return this.#host.exclusive(() => {
+      this.#host.forgetUnstaged(name);
+      return this.#host.engine.batch(writes, { sync: true });
+    });
   }
 
   finish(local: readonly LocalWrite[], onDone?: () => void): Promise<void> {

@@ -424,6 +424,9 @@ export class MvccStore implements Mvcc {
           this.#highestTs = maxTimestamp(this.#highestTs, ts);
         },
         dropPages: () => this.#pages.removeSpan(span),
+        forgetUnstaged: (name) => {
+          for (const table of this.#tables()) table.unstaged.delete(name);
+        },
         localBatch: (local) => this.#localBatch(local, this.#highestTs),
       },
       span,

@@ -240,6 +240,20 @@ describe('staged parts', () => {
     await restart();
     expect(store.staged(name)).toBeUndefined();
   });
+
+  it.each([true, false])('come back with a snapshot (a checkpoint between: %s)', async (isKept) => {
+    const part = Buffer.from('part');
+    store.stage(name, part);
+    store.unstage(name);
+    if (isKept) await checkpoint();
+    const installation = await store.install(ALL, []);
+    await installation.stage(name, part);
+    await installation.finish([]);
+    expect(store.staged(name)).toEqual(part);
+    await checkpoint();
+    await restart();
+    expect(store.staged(name)).toEqual(part);
+  });
 });
 
 describe('snapshots (RANGE-2)', () => {
