@@ -18,7 +18,6 @@ import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { isNewer } from '../protocol/range-descriptor.ts';
 import { clearFence } from '../replica/apply.ts';
 import type { RangeState } from '../replica/range-state.ts';
-import { stagedNames } from '../replica/range-state.ts';
 import { installingBlob, stateBlob, tombstoneBlob } from './local-blobs.ts';
 import type { RaftGroup } from './raft-group.ts';
 
@@ -80,7 +79,7 @@ export class Departures {
 
   /** Nothing is being applied there, and no split or merge is in memory only. A start that finds it half done begins again. */
   async discard(group: RaftGroup, by: RangeDescriptor): Promise<void> {
-    const { env, mvcc, checkpoint, remove } = this.#ports;
+    const { env, mvcc, remove } = this.#ports;
     const { rangeId: range, state } = group;
     reached('replica: discarded');
     group.retire();
@@ -88,9 +87,7 @@ export class Departures {
     const marks = [tombstoneBlob(range, by), installingBlob(range, state.descriptor)];
     await mvcc.clear(state.descriptor, marks, []);
     this.#cleared.add(group);
-    const staged = stagedNames(state);
-    for (const name of staged) mvcc.unstage(name);
-    if (staged.length > 0) await checkpoint();
+    await mvcc.clearStaged(range);
     await mvcc.writeLocal([stateBlob(range, null), installingBlob(range, null)]);
     await this.#dropLog(range);
     remove(range);

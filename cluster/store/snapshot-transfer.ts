@@ -295,7 +295,8 @@ export class SnapshotTransfer {
     // What the range has lost by a split goes, too: this node may never have the other half.
     const before = group.state.descriptor;
     const widest = state.descriptor.end >= before.end ? state.descriptor : before;
-    const installation = this.#mvcc.install(widest, [installingBlob(state.rangeId, widest)]);
+    const mark = installingBlob(state.rangeId, widest);
+    const installation = this.#mvcc.install(state.rangeId, widest, [mark]);
     const bytes = Buffer.from(body.state);
     const { transfer } = body;
     const receiving: Receiving = {
@@ -361,8 +362,6 @@ export class SnapshotTransfer {
     reached('snapshot: installed');
     await installation.finish(local, () => {
       this.#store().forwardClock(Math.max(state.maxTs, state.ceiling));
-      const kept = new Set(stagedNames(state));
-      for (const name of stagedNames(group.state)) if (!kept.has(name)) this.#mvcc.unstage(name);
       group.endInstall(state);
       this.#isFinishing = false;
     });

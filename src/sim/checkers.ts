@@ -10,8 +10,11 @@ import { KEY_MAX, KEY_MIN, formatKey, spanOutside, spansOverlap } from '../base/
 import type { Timestamp } from '../base/timestamp.ts';
 import { isNewer, isSettled } from '../../cluster/protocol/range-descriptor.ts';
 import { isMerging } from '../../cluster/replica/merge-marks.ts';
+import { stagedNames } from '../../cluster/replica/range-state.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import { DamagedEntry } from '../../storage/engine/engine.ts';
+import { readEntries } from '../../storage/engine/read-entries.ts';
+import { STAGED_SPAN, stagedFromEngine } from '../../storage/mvcc/mvcc-key.ts';
 import type { VersionRecord } from '../../storage/mvcc/mvcc-types.ts';
 import type { EmbeddedCluster, Machine } from './cluster.ts';
 import { Violation } from './workload.ts';
@@ -163,6 +166,23 @@ export class ReplicaChecker {
         throw new Violation(
           `node ${machine.id} has ${formatKey(version.key)}, and no range for it`,
         );
+      }
+    }
+  }
+
+  /** No node keeps a staged part that none of its replicas knows of. */
+  async findStrayParts(world: SimWorld): Promise<void> {
+    for (const { id, engine, node, isDamaged } of this.#cluster.alive()) {
+      if (isDamaged) continue;
+      const cursor = engine.iterate(STAGED_SPAN.start, STAGED_SPAN.end);
+      const stored = (await world.settle(readEntries(cursor))).map(([key]) => key);
+      const groups = [...(node?.store.groups() ?? [])];
+      const mvcc = groups[0]?.replica.host.mvcc;
+      if (mvcc === undefined || groups.some(({ data }) => data.isInstalling)) continue;
+      const known = new Set(groups.flatMap(({ state }) => stagedNames(state)));
+      for (const name of stored.map(stagedFromEngine)) {
+        if (known.has(name) || mvcc.staged(name) === undefined) continue;
+        throw new Violation(`node ${id} has the part ${formatKey(name)} of no transaction`);
       }
     }
   }

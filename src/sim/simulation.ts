@@ -274,6 +274,7 @@ class Simulation {
     for (const workload of this.#workloads) await this.#world.settle(this.#audit(workload));
     await this.#checker.compareVersions(this.#world);
     await this.#checker.findStrayRows(this.#world);
+    await this.#checker.findStrayParts(this.#world);
     await this.#world.settle(this.#writeEverywhere(), DRAIN_MS);
     this.#throwFailure();
   }

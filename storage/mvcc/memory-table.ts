@@ -167,6 +167,12 @@ export class MemoryTable {
     this.unstaged.add(name);
   }
 
+  /** Of the parts whose names begin so it knows nothing any more: neither that they came, nor that they went. */
+  forgetStaged(prefix: Key): void {
+    for (const name of this.staged.keys()) if (name.startsWith(prefix)) this.unstage(name);
+    for (const name of this.unstaged) if (name.startsWith(prefix)) this.unstaged.delete(name);
+  }
+
   /** Whether a version in the span is above `afterTs`. */
   hasNewer(span: Span, afterTs: Timestamp): boolean {
     if (!isPoint(span)) {

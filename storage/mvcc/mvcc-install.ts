@@ -3,8 +3,8 @@
  *
  * Versions are keyed without the range, so received data cannot be moved under its final keys in one batch. Instead:
  *   1. one synced batch writes the caller's mark ("installing") into the range-local state;
- *   2. everything in the span is deleted, from memory and engine, in synced batches;
- *   3. the received versions are written, in synced batches;
+ *   2. everything in the span is deleted, and the range's staged parts, from memory and engine, in synced batches;
+ *   3. the received parts and versions are written, in synced batches;
  *   4. one synced batch removes the mark and writes the range-local state of the snapshot, applied index included.
  * A restart that finds the mark treats the replica as empty (term and vote kept) and asks for a snapshot again.
  *
@@ -41,8 +41,6 @@ export interface InstallHost {
   raiseFloor(ts: Timestamp): void;
   /** A read that was under way may have kept pages of what was half installed. */
   dropPages(): void;
-  /** A replica that left this node has dropped the part: memory must not hide it, nor a checkpoint delete it. */
-  forgetUnstaged(name: Key): void;
   /** The local writes with what the store itself keeps beside them. */
   localBatch(local: readonly LocalWrite[]): readonly EngineWrite[];
 }
@@ -71,10 +69,7 @@ export class SpanInstallation implements Installation {
 
   stage(name: Key, value: Uint8Array): Promise<void> {
     const writes = [{ key: stagedToEngine(name), value }];
-    return this.#host.exclusive(() => {
-      this.#host.forgetUnstaged(name);
-      return this.#host.engine.batch(writes, { sync: true });
-    });
+    return this.#host.exclusive(() => this.#host.engine.batch(writes, { sync: true }));
   }
 
   finish(local: readonly LocalWrite[], onDone?: () => void): Promise<void> {

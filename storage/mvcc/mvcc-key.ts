@@ -28,6 +28,7 @@ import type { VersionInfo } from './mvcc-types.ts';
 
 const HEAD = '\x01';
 const HISTORY = '\x02';
+const STAGED = '\x03';
 const LIST = '\x05';
 const EXTENT = '\x06';
 const BLOCK = '\x07';
@@ -39,6 +40,7 @@ const VERSION_SUFFIX_BYTES = TS_BYTES + ATTEMPT_ID_LENGTH;
 const LIST_KEY_BYTES = 1 + TS_BYTES;
 
 export const LOCAL_SPAN: Span = { start: '\x00' as Key, end: '\x01' as Key };
+export const STAGED_SPAN: Span = prefixSpan(STAGED as Key);
 export const HIGHEST_TS_KEY = '\x04';
 /** All lists of garbage, oldest first. */
 export const LISTS_SPAN: Span = { start: LIST as Key, end: '\x06' as Key };
@@ -51,12 +53,17 @@ export function localKey(range: RangeId, name: string): Key {
 
 /** The name of part `index` of a large transaction staged in a range. */
 export function stagedKey(range: RangeId, attemptId: AttemptId, index: number): Key {
-  return `${range}/${attemptId}${index}` as Key;
+  return `${stagedPrefix(range)}${attemptId}${index}` as Key;
+}
+
+/** With which the names of all parts begin that are staged in a range. */
+export function stagedPrefix(range: RangeId): Key {
+  return `${range}/` as Key;
 }
 
 /** In the engine: all parts that are staged in a range. */
 export function stagedSpan(range: RangeId): Span {
-  return prefixSpan(stagedToEngine(`${range}/` as Key) as Key);
+  return prefixSpan(stagedToEngine(stagedPrefix(range)) as Key);
 }
 
 export function localToEngine(name: Key): string {
@@ -68,7 +75,11 @@ export function localFromEngine(engineKey: string): Key {
 }
 
 export function stagedToEngine(name: Key): string {
-  return '\x03' + name;
+  return STAGED + name;
+}
+
+export function stagedFromEngine(engineKey: string): Key {
+  return engineKey.slice(STAGED.length) as Key;
 }
 
 export function headKey(key: Key): string {

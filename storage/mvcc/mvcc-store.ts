@@ -61,6 +61,7 @@ import {
   historySpan,
   LOCAL_SPAN,
   localFromEngine,
+  stagedPrefix,
   stagedSpan,
   stagedToEngine,
 } from './mvcc-key.ts';
@@ -117,7 +118,7 @@ export class MvccStore implements Mvcc {
   readonly #lists: GarbageLists;
   /** Takes all versions that are applied. */
   #active: MemoryTable;
-  /** Being flushed, or flushed and kept for validation. Never changes, but for spans that are cleared. */
+  /** Being flushed, or flushed and kept for validation. Never changes, but for what is cleared. */
   #frozen: MemoryTable | undefined;
   /** The frozen table is in the engine as a whole, its local state included. */
   #isFrozenFlushed = true;
@@ -411,8 +412,8 @@ export class MvccStore implements Mvcc {
     return new MergedVersionStream(this.#tables(), this.#engine, span, afterTs ?? -1);
   }
 
-  async install(span: Span, mark: readonly LocalWrite[]): Promise<Installation> {
-    await this.clear(span, mark, []);
+  async install(range: RangeId, span: Span, mark: readonly LocalWrite[]): Promise<Installation> {
+    await Promise.all([this.clear(span, mark, []), this.clearStaged(range)]);
     this.#isEngineEmpty = false;
     return new SpanInstallation(
       {
@@ -424,9 +425,6 @@ export class MvccStore implements Mvcc {
           this.#highestTs = maxTimestamp(this.#highestTs, ts);
         },
         dropPages: () => this.#pages.removeSpan(span),
-        forgetUnstaged: (name) => {
-          for (const table of this.#tables()) table.unstaged.delete(name);
-        },
         localBatch: (local) => this.#localBatch(local, this.#highestTs),
       },
       span,
@@ -457,9 +455,11 @@ export class MvccStore implements Mvcc {
   }
 
   clearStaged(range: RangeId): Promise<void> {
-    return this.#exclusive(() =>
-      deleteEntries(this.#engine, this.#newWriter(), [stagedSpan(range)]),
-    );
+    return this.#exclusive(async () => {
+      for (const table of this.#tables()) table.forgetStaged(stagedPrefix(range));
+      await deleteEntries(this.#engine, this.#newWriter(), [stagedSpan(range)]);
+      this.#wakeWaiters();
+    });
   }
 
   watchDamage(takesOn: (span: Span) => boolean): void {

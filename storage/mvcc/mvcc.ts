@@ -76,7 +76,7 @@ export interface Mvcc {
   staged(name: Key): Buffer | undefined;
   /** Gone with the last batch of the next checkpoint. */
   unstage(name: Key): void;
-  /** Deletes those of a range from the engine, at once: its replica is marked as in `install`. */
+  /** Deletes those of a range from memory and engine, at once: its replica is marked as in `install`. */
   clearStaged(range: RangeId): Promise<void>;
 
   // Checkpoints and range-local state.
@@ -106,11 +106,11 @@ export interface Mvcc {
    */
   versions(span: Span, afterTs?: Timestamp): VersionStream;
   /**
-   * Begins to replace the contents of a span by a snapshot: first `mark` (synced), then everything in the span goes.
+   * Begins to replace a range by a snapshot: first `mark` (synced), then all in the span goes, and the range's staged parts.
    * While the mark is there after a restart the replica counts as empty. From before this call until `onDone` of
    * `finish` has run, nothing is applied or read there, and `collectLocal` leaves the mark alone.
    */
-  install(span: Span, mark: readonly LocalWrite[]): Promise<Installation>;
+  install(range: RangeId, span: Span, mark: readonly LocalWrite[]): Promise<Installation>;
   /** Deletes everything in a span: first `before` (synced), then the versions, last `after` (synced). As `install`. */
   clear(span: Span, before: readonly LocalWrite[], after: readonly LocalWrite[]): Promise<void>;
   /**

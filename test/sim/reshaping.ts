@@ -140,6 +140,7 @@ export class Reshaping {
     await this.world.run(500);
     await checker.compareVersions(this.world);
     await checker.findStrayRows(this.world);
+    await checker.findStrayParts(this.world);
     expect(this.cluster.fatal).toEqual([]);
   }
 

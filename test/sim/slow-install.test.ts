@@ -18,9 +18,9 @@ async function untilLastStep(delayMs: number): Promise<Reshaping> {
   const { mvcc } = group.replica.host;
   const install = mvcc.install.bind(mvcc);
   let isLast = false;
-  mvcc.install = async (span, mark) => {
+  mvcc.install = async (...args) => {
     mvcc.install = install;
-    const installation = await install(span, mark);
+    const installation = await install(...args);
     const finish = installation.finish.bind(installation);
     installation.finish = (local, onDone) => {
       isLast = true;

@@ -1,12 +1,23 @@
 /** A node gets a snapshot of a range in which parts of a large transaction are staged. */
 import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
+import { ReplicaChecker } from '../../src/sim/checkers.ts';
+import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
 const PADDING = "repeat('x', 50000)";
 
 const OLD_ROWS = 30;
 const NEW_ROWS = 60;
+
+/** Writes so much that the leader's log no longer reaches a node that is away. */
+async function cutLog(setting: Setting, client: Client): Promise<void> {
+  const { world, cluster, leader } = setting;
+  for (let id = 0; id < OLD_ROWS; id++) {
+    await setting.all(client, [`INSERT INTO t VALUES (${-id}, ${PADDING})`]);
+    await world.settle(must(cluster.at(leader).node).store.checkpoints.take());
+  }
+}
 
 it.each(['killed when it has the snapshot', 'paused within it until the commit is over'])(
   'and is %s',
@@ -20,10 +31,7 @@ it.each(['killed when it has the snapshot', 'paused within it until the commit i
     await world.run(1000);
     cluster.crash(away);
     await world.run(5000);
-    for (let id = 0; id < OLD_ROWS; id++) {
-      await setting.all(client, [`INSERT INTO t VALUES (${-id}, ${PADDING})`]);
-      await world.settle(must(cluster.at(leader).node).store.checkpoints.take());
-    }
+    await cutLog(setting, client);
     await setting.all(client, [
       'BEGIN',
       `INSERT INTO t SELECT g, ${PADDING} FROM generate_series(1, ${NEW_ROWS}) g`,
@@ -56,3 +64,28 @@ it.each(['killed when it has the snapshot', 'paused within it until the commit i
     expect(groupOf(away).state.stagedBytes).toBe(0);
   },
 );
+
+it('and keeps none of its own that the snapshot lacks, though it is killed at once', async () => {
+  const setting = await Setting.start(5, { logSegmentBytes: 1 << 17, checkpointSpreadMs: 0 });
+  const { world, cluster, leader } = setting;
+  const [away] = setting.others;
+  const storeOf = (id: number) => must(cluster.at(id).node).store;
+  const groupOf = (id: number) => must([...storeOf(id).groups()][0]);
+  const client = await world.settle(setting.connect(leader));
+  await setting.all(client, ['CREATE TABLE t (id int PRIMARY KEY, data text)']);
+  const loading = client.run(
+    `INSERT INTO t SELECT g, ${PADDING} FROM generate_series(1, ${NEW_ROWS}) g`,
+  );
+  expect(await world.run(5000, () => groupOf(away).state.stagedBytes > 0)).toBe(true);
+  await world.settle(storeOf(away).checkpoints.takeNext());
+  cluster.crash(away);
+  await world.settle(loading);
+  await world.run(5000);
+  await cutLog(setting, client);
+  await cluster.boot(away);
+  expect(await world.run(5000, () => groupOf(away).data.isInstalling)).toBe(true);
+  expect(await world.run(5000, () => groupOf(away).hasData)).toBe(true);
+  cluster.crash(away);
+  await cluster.boot(away);
+  await expect(new ReplicaChecker(cluster).findStrayParts(world)).resolves.toBeUndefined();
+});

@@ -206,7 +206,7 @@ class Bench {
   /** Nothing is read or applied in the span meanwhile. */
   async #replace(span: Span, values: readonly string[]): Promise<void> {
     await this.finish();
-    const installing = this.#store.install(span, []);
+    const installing = this.#store.install(rangeId(1), span, []);
     this.#write(async () => {
       const installation = await installing;
       const ts = ++this.now as Timestamp;

@@ -11,6 +11,7 @@ import type { MvccOptions, VersionRecord } from '../../../../storage/mvcc/mvcc-t
 import { CrashEngine } from '../../../../src/sim/crash-engine.ts';
 import { TurnScheduler } from '../../../support/turn-scheduler.ts';
 
+const RANGE = rangeId(7);
 const ALL: Span = { start: KEY_MIN, end: KEY_MAX };
 const MARK = localKey(rangeId(1), 'installing');
 const APPLIED = localKey(rangeId(1), 'applied');
@@ -221,7 +222,7 @@ describe('checkpoints', () => {
 });
 
 describe('staged parts', () => {
-  const name = stagedKey(rangeId(7), txn(3), 0);
+  const name = stagedKey(RANGE, txn(3), 0);
 
   it('survive with the checkpoint that held them, and go with the next', async () => {
     store.stage(name, Buffer.from('part'));
@@ -246,13 +247,26 @@ describe('staged parts', () => {
     store.stage(name, part);
     store.unstage(name);
     if (isKept) await checkpoint();
-    const installation = await store.install(ALL, []);
+    const installation = await store.install(RANGE, ALL, []);
     await installation.stage(name, part);
     await installation.finish([]);
     expect(store.staged(name)).toEqual(part);
     await checkpoint();
     await restart();
     expect(store.staged(name)).toEqual(part);
+  });
+
+  it.each([0, 1, 2])('go with a snapshot that lacks them (after %i checkpoints)', async (count) => {
+    const part = Buffer.from('part');
+    const ofAnother = stagedKey(rangeId(70), txn(3), 0);
+    store.stage(name, part);
+    store.stage(ofAnother, part);
+    for (let taken = 0; taken < count; taken++) await checkpoint();
+    const installation = await store.install(RANGE, ALL, []);
+    await installation.finish([]);
+    expect([store.staged(name), store.staged(ofAnother)]).toEqual([undefined, part]);
+    await restart();
+    expect(store.staged(name)).toBeUndefined();
   });
 });
 
@@ -284,7 +298,7 @@ describe('snapshots (RANGE-2)', () => {
     const records = await source();
     put('m1', 'gone', 50);
     put('m3', 'gone', 51);
-    const installation = await store.install(span, mark);
+    const installation = await store.install(RANGE, span, mark);
     await installation.write(records.slice(0, 1));
     await installation.write(records.slice(1));
     let isDone = false;
@@ -301,7 +315,7 @@ describe('snapshots (RANGE-2)', () => {
 
   it('keep no page that a late reader has made of half a snapshot', async () => {
     const records = await source();
-    const installation = await store.install(span, mark);
+    const installation = await store.install(RANGE, span, mark);
     await store.scanPacked(span, 100 as Timestamp, 1000);
     await installation.write(records);
     await installation.finish(done);
@@ -314,7 +328,7 @@ describe('snapshots (RANGE-2)', () => {
       engine.dieAfter(after);
       let isInstalled = false;
       try {
-        const installation = await store.install(span, mark);
+        const installation = await store.install(RANGE, span, mark);
         await installation.write(records);
         await installation.finish(done);
         isInstalled = true;
@@ -383,7 +397,7 @@ describe('collection', () => {
     put('a', null, 20);
     await checkpoint();
     await restart();
-    const installation = await store.install(ALL, []);
+    const installation = await store.install(RANGE, ALL, []);
     await installation.write([
       { key: 'a' as Key, ts: 40 as Timestamp, attemptId: txn(40), value: undefined },
     ]);
@@ -453,7 +467,7 @@ describe('collection', () => {
   });
 
   it('takes over the garbage of a snapshot', async () => {
-    const installation = await store.install(ALL, []);
+    const installation = await store.install(RANGE, ALL, []);
     const record = (key: string, value: string | undefined, ts: number) => ({
       key: key as Key,
       ts: ts as Timestamp,
