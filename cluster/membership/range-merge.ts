@@ -94,7 +94,10 @@ export async function endMerge(
   }
 }
 
+/** One that an earlier merge has frozen was merged away by it: the range that is meant was split off at the same key since. */
 export function thawRange(right: LedRange, merge: Timestamp): Promise<boolean> {
+  const { frozenBy } = right.group.state.merges;
+  if (frozenBy > 0 && frozenBy < merge) return Promise.resolve(false);
   return step(right, 'thaw', merge);
 }
 

@@ -1,6 +1,7 @@
 /**
  * Nobody tells a replica that it has been removed: it may be down at that time. So one that hears of no leader asks what has
- * become of its range, and is discarded if the range has gone on without it, or was merged away.
+ * become of its range, and is discarded if the range has gone on without it, or was merged away. One that is frozen asks, too:
+ * a restart undoes a merge that is in no checkpoint, so a range that is gone may have a majority, and a leader, again.
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import { holdersOf, isNewer } from '../protocol/range-descriptor.ts';
@@ -27,9 +28,11 @@ export class Strays {
   /** To be called now and then. */
   async look(): Promise<void> {
     if (this.#isLooking) return;
-    const orphans = [...this.#store.quiet.awake()].filter(({ raft }) => raft.isOrphaned);
-    const from = this.#passedCount < orphans.length ? this.#passedCount : 0;
-    const asked = orphans.slice(from, from + RANGES_MAX);
+    const inDoubt = [...this.#store.quiet.awake()].filter(
+      ({ raft, state }) => raft.isOrphaned || state.merges.frozenBy > 0,
+    );
+    const from = this.#passedCount < inDoubt.length ? this.#passedCount : 0;
+    const asked = inDoubt.slice(from, from + RANGES_MAX);
     this.#passedCount = from + asked.length;
     if (asked.length === 0) return;
     this.#isLooking = true;

@@ -1,5 +1,9 @@
 /** Two ranges become one (RANGE-3), or stay two, whoever ends in between. */
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { LedRange } from '../../cluster/membership/led-range.ts';
+import { must } from '../../src/base/assert.ts';
+import type { NodeId } from '../../src/base/ids.ts';
+import { nodeId } from '../../src/base/ids.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 
 const SUM = 'select count(*), sum(n) from t';
@@ -59,4 +63,38 @@ it('comes by a snapshot to a replica that has lost the right one', async () => {
   await at.checkReplicas();
   await at.lead(LEFT, 3);
   expect(await at.sql(3, SUM)).toBe('SELECT 1 200 200');
+});
+
+describe('that a restart has undone at most of its nodes, which the left one has left', () => {
+  /** Nodes 2 and 3 have the right one again, and hear of no others. With its leader. */
+  async function undone(): Promise<{ at: Reshaping; leader: NodeId }> {
+    const at = await Reshaping.start();
+    for (const id of [2, 3]) await at.world.settle(at.node(id).store.checkpoints.takeNext());
+    expect(await at.world.settle((await at.beginMerge()).done)).toBeUndefined();
+    await at.move(LEFT, [1, 4, 5]);
+    for (const id of [2, 3]) at.cluster.crash(id);
+    at.cutOff([2, 3]);
+    for (const id of [2, 3]) await at.boot(id);
+    const leads = (id: number): boolean => LedRange.of(at.replica(id, RIGHT)) !== undefined;
+    await at.until(() => leads(2) || leads(3));
+    return { at, leader: nodeId(leads(2) ? 2 : 3) };
+  }
+
+  it('leaves nothing of the right one', async () => {
+    const { at } = await undone();
+    at.cluster.net.heal();
+    await at.checkReplicas();
+    expect(at.holders(RIGHT)).toEqual([]);
+    expect(await at.sql(3, SUM)).toBe('SELECT 1 200 200');
+  });
+
+  it('keeps the right one frozen when a later merge at its key is given up', async () => {
+    const { at, leader } = await undone();
+    const { state, replica } = must(at.replica(leader, RIGHT));
+    const order = { kind: 'thaw', range: state.descriptor, merge: replica.host.hlc.next() };
+    const { transport } = at.node(leader === 2 ? 3 : 2);
+    const answer = transport.call(leader, 'range.change', order, { timeoutMs: 2000 });
+    expect(await at.world.settle(answer)).toBe('it is not led there');
+    expect(isFrozen(at, leader)).toBe(true);
+  });
 });
