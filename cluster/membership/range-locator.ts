@@ -15,6 +15,8 @@ export interface Sighting {
   readonly descriptor: RangeDescriptor;
   readonly applied: LogPosition;
   readonly leader: NodeId | undefined;
+  /** As in `RangeState`. */
+  readonly origin: LogPosition | undefined;
 }
 
 const METHOD = 'ranges.locate';
@@ -70,9 +72,9 @@ export class RangeLocator {
     return keys.map((key) => {
       const group = this.#store.groupAt(key);
       if (group?.hasData !== true) return undefined;
-      const { descriptor, appliedIndex: index, appliedTerm: term } = group.state;
+      const { descriptor, appliedIndex: index, appliedTerm: term, origin } = group.state;
       const leader = group.raft.isOrphaned ? undefined : group.raft.leader;
-      return { descriptor, applied: { index, term }, leader };
+      return { descriptor, applied: { index, term }, leader, origin };
     });
   }
 }

@@ -16,6 +16,8 @@ export interface MovePorts {
   readonly self: NodeId;
   readonly isUp: (peer: NodeId) => boolean;
   readonly isSendingTo: (peer: NodeId) => boolean;
+  /** Or has left. */
+  readonly isLeaving: (peer: NodeId) => boolean;
   /** To the best of these. */
   readonly handOver: (range: LedRange, able: readonly NodeId[]) => void;
 }
@@ -59,6 +61,9 @@ async function enterJoint(
     if (!(await catchUp(ports, range, { learner, since })))
       return `node ${learner} has not caught up`;
   }
+  // The controller may have found it without replicas, and strikes it off.
+  const leaving = learners.find(ports.isLeaving);
+  if (leaving !== undefined) return `node ${leaving} is leaving`;
   const able = [ports.self, ...range.group.followers(LAG_MAX)];
   if (voters.filter((node) => able.includes(node)).length * 2 <= voters.length) {
     return 'no majority of the new voters follows its log';

@@ -67,9 +67,9 @@ export class RosterAdmin {
     await this.#change((roster) => withCopies(roster, copies));
   }
 
-  /** A leaving node that no range names any more. It stays for as long as it is an acceptor. */
-  async strikeOff(id: NodeId): Promise<void> {
-    await this.#change((roster) => without(roster, id));
+  /** A leaving node that no range was found to name under that version. It stays for as long as it is an acceptor. */
+  async strikeOff(id: NodeId, version: number): Promise<void> {
+    await this.#change((roster) => (roster.version === version ? without(roster, id) : roster));
   }
 
   /** Before the first move or merge: from then on the release before is refused, as a peer and on this data. */

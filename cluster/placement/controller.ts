@@ -29,7 +29,7 @@ export interface ControllerPorts {
   /** Resolves with why it was not done. */
   readonly carryOut: (step: Step) => Promise<string | undefined>;
   /** Resolves when it is done, or cannot be now. */
-  readonly strikeOff: (node: NodeId) => Promise<void>;
+  readonly strikeOff: (node: NodeId, rosterVersion: number) => Promise<void>;
 }
 
 /** While the nodes tell nothing new it plans so often, for what only time changes; less often with many ranges. */
@@ -70,6 +70,12 @@ export class Controller {
     const nodes = knowledge.nodesBy(answers);
     this.#nodes = bulletinOf(nodes, ranges);
     if (!isLeading() || !mayAct()) return;
+    // Who has answered before it knew that a node is leaving may have given it a replica since.
+    if (areInformed(answers, knowledge.rosterVersion)) {
+      for (const { id, isLeaving } of nodes) {
+        if (isLeaving && isNamedByNone(id, ranges)) void this.#strikeOff(id);
+      }
+    }
     const now = env.clock.monotonicMs();
     const states = nodes.map((node) => [node.id, node.health, node.isLeaving, node.isSteady]);
     const planned = { ranges, nodes: [knowledge.usualCopies, states].join(), atMs: now };
@@ -85,9 +91,6 @@ export class Controller {
       mayMerge: settings.autoSplit,
     });
     for (const step of steps) void this.#carryOut(step);
-    for (const { id, isLeaving } of nodes) {
-      if (isLeaving && isNamedByNone(id, ranges)) void this.#strikeOff(id);
-    }
   }
 
   async #askAll(): Promise<ReadonlyMap<NodeId, SurveyAnswer>> {
@@ -149,12 +152,16 @@ export class Controller {
     const isArriving = (step: Step): boolean => step.kind === 'move' && step.voters.includes(node);
     if (this.#strikingOff.has(node) || [...this.#underWay, ...this.#ended].some(isArriving)) return;
     this.#strikingOff.add(node);
-    await this.#ports.strikeOff(node);
+    await this.#ports.strikeOff(node, this.#ports.knowledge.rosterVersion);
     this.#strikingOff.delete(node);
   }
 }
 
 const COUNTERS = { move: 'rangeMoves', lead: 'rangeLeaderMoves', merge: 'rangeMerges' } as const;
+
+function areInformed(answers: ReadonlyMap<NodeId, SurveyAnswer>, version: number): boolean {
+  return [...answers.values()].every(({ rosterVersion = version }) => rosterVersion === version);
+}
 
 /** Of a range that has no leader nothing is known. */
 function isNamedByNone(node: NodeId, ranges: readonly SurveyedRange[]): boolean {

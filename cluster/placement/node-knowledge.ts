@@ -42,6 +42,10 @@ export class NodeKnowledge {
     return this.#ports.roster.current.copies;
   }
 
+  get rosterVersion(): number {
+    return this.#ports.roster.current.version;
+  }
+
   memberIds(): readonly NodeId[] {
     return this.#ports.roster.current.nodes.map(({ id }) => id);
   }

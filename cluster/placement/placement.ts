@@ -157,8 +157,12 @@ export class Placement implements ClusterAdmin {
     const led = [...store.groups()]
       .filter(({ replica }) => replica.leaderState?.isServing === true)
       .map((group) => ({ descriptor: group.state.descriptor, facts: this.#led.factsOf(group) }));
-    const roomBytes = roomOn(disk());
-    return { ...this.#told.changes(since, led), roomBytes, peersUp: transport.peersUp() };
+    return {
+      ...this.#told.changes(since, led),
+      roomBytes: roomOn(disk()),
+      peersUp: transport.peersUp(),
+      rosterVersion: this.#knowledge.rosterVersion,
+    };
   }
 
   /** Resolves with the pause until the next time. */
@@ -179,8 +183,8 @@ export class Placement implements ClusterAdmin {
       mayAct: () => admin.isUpgraded(),
       isAutomatic: (range) => store.newestAt(automaticKey(range)) !== undefined,
       carryOut: (step) => this.#whyNot(this.#carryOut(step)),
-      strikeOff: async (node) => {
-        await this.#whyNot(admin.strikeOff(node).then(() => undefined));
+      strikeOff: async (node, version) => {
+        await this.#whyNot(admin.strikeOff(node, version).then(() => undefined));
       },
     });
     await this.#controller.round(isLeading);

@@ -44,6 +44,8 @@ export interface LedChanges {
 export interface SurveyAnswer extends LedChanges {
   readonly roomBytes: number;
   readonly peersUp: readonly NodeId[];
+  /** Older releases do not say it. */
+  readonly rosterVersion?: number;
 }
 
 export interface SurveyedRange extends RangeReport {

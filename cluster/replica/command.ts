@@ -5,8 +5,7 @@
  * next leader; a `ceiling` command's timestamp is the new ceiling itself, so that a replica which has it only in its
  * log starts above it all the same (RANGE-1).
  */
-import type { AttemptId, RangeId, TxnId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
+import type { AttemptId, TxnId } from '../../src/base/ids.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { assert } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
@@ -182,11 +181,11 @@ export function clockTimestamp(data: Uint8Array): Timestamp {
   return data[0] === CEILING ? (0 as Timestamp) : commandTimestamp(data);
 }
 
-/** The range that a split makes; undefined for every other command. */
-export function rangeMadeBy(data: Uint8Array): RangeId | undefined {
+/** Undefined for every other command. */
+export function splitIn(data: Uint8Array): SplitCommand | undefined {
   if (data[0] !== SPLIT) return undefined;
   const command = decodeCommand(data);
-  return command.kind === 'split' ? rangeId(command.rightId) : undefined;
+  return command.kind === 'split' ? command : undefined;
 }
 
 /** The replicas that a command gives the range; undefined for every other command. */

@@ -39,14 +39,15 @@ export function isMerging({ begun, frozenBy }: MergeMarks): boolean {
   return begun > 0 || frozenBy > 0;
 }
 
-/** The last part of a state: nothing where there has been no merge. */
+export function hasMergeMarks(marks: MergeMarks): boolean {
+  return isMerging(marks) || marks.thawedUpTo > 0;
+}
+
 export function writeMergeMarks(out: ByteWriter, marks: MergeMarks): void {
-  if (!isMerging(marks) && marks.thawedUpTo === 0) return;
   for (const ts of [marks.begun, marks.frozenBy, marks.thawedUpTo]) out.f64(ts);
 }
 
 export function readMergeMarks(reader: ByteReader): MergeMarks {
-  if (reader.remaining === 0) return NO_MERGES;
   const next = (): Timestamp => reader.f64() as Timestamp;
   return { begun: next(), frozenBy: next(), thawedUpTo: next() };
 }

@@ -23,12 +23,13 @@ import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';
 import type { VersionRecord } from '../../storage/mvcc/mvcc-types.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
+import type { LogPosition } from '../protocol/requests.ts';
 import { ClosedTime } from './closed-time.ts';
 import type { PrepareCommand } from './command.ts';
 import { decodePrepare, decodeSpans, encodePrepare, encodeSpans } from './command.ts';
 import type { HandedLocks } from './handed-locks.ts';
 import { NO_LOCKS } from './handed-locks.ts';
-import { NO_MERGES, readMergeMarks, writeMergeMarks } from './merge-marks.ts';
+import { NO_MERGES, hasMergeMarks, readMergeMarks, writeMergeMarks } from './merge-marks.ts';
 import type { Outcome } from './outcome-table.ts';
 import { OutcomeTable } from './outcome-table.ts';
 
@@ -92,6 +93,7 @@ export class RangeState {
   dropped: DroppedParts[] = [];
   /** What the last split has read, as long as nothing was written since: a table is often cut into many ranges. */
   splitFence: SplitFence | undefined;
+  #origin: LogPosition | undefined;
 
   constructor(descriptor: RangeDescriptor) {
     this.descriptor = descriptor;
@@ -99,6 +101,15 @@ export class RangeState {
 
   get rangeId(): RangeId {
     return this.descriptor.rangeId;
+  }
+
+  /** RANGE-6: the entry of the left half that has made it, until it has applied one of its own. */
+  get origin(): LogPosition | undefined {
+    return this.appliedIndex === 0 ? this.#origin : undefined;
+  }
+
+  set origin(entry: LogPosition | undefined) {
+    this.#origin = entry;
   }
 
   /** What every entry does that happened at a timestamp, whatever it says. */
@@ -183,6 +194,7 @@ export class RangeState {
     this.threshold = other.threshold;
     this.stagedBytes = other.stagedBytes;
     this.merges = other.merges;
+    this.origin = other.origin;
     this.dropped = [];
     this.splitFence = undefined;
     this.handedLocks = NO_LOCKS;
@@ -216,7 +228,12 @@ export class RangeState {
       encodeSpans(out, staged.spans);
     }
     this.outcomes.encodePlain(out);
-    writeMergeMarks(out, this.merges);
+    // The rest is left out where it says nothing. Releases that do not know a part read up to it.
+    if (hasMergeMarks(this.merges) || this.origin !== undefined) writeMergeMarks(out, this.merges);
+    if (this.origin !== undefined) {
+      out.varint(this.origin.index);
+      out.varint(this.origin.term);
+    }
     return out.copy();
   }
 
@@ -242,7 +259,8 @@ export class RangeState {
       state.stagedBytes += sizeBytes;
     }
     state.outcomes.decodePlain(reader);
-    state.merges = readMergeMarks(reader);
+    if (reader.remaining > 0) state.merges = readMergeMarks(reader);
+    if (reader.remaining > 0) state.origin = { index: reader.varint(), term: reader.varint() };
     return state;
   }
 

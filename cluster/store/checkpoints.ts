@@ -90,6 +90,13 @@ export class Checkpoints {
     if (this.#endedCount < count) await this.take();
   }
 
+  /** Ranges that splits have made, and that have committed nothing yet, get into one. False: it has not come to that. */
+  async recordNewborn(): Promise<boolean> {
+    const newborn = [...this.unrecorded].filter(({ state }) => state.appliedIndex === 0);
+    if (newborn.length > 0) await this.takeNext();
+    return !newborn.some((group) => this.unrecorded.has(group));
+  }
+
   /** Unless one is running. */
   async take(): Promise<void> {
     const { mvcc, departures, groups, isStopped, onFatal } = this.#ports;

@@ -10,6 +10,7 @@ import { assert } from '../../src/base/assert.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import { rangeId } from '../../src/base/ids.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -32,8 +33,8 @@ import {
   commandTimestamp,
   decodeCommand,
   encodeCommand,
-  rangeMadeBy,
   replicaSetIn,
+  splitIn,
   stateMergedBy,
 } from '../replica/command.ts';
 import { RangeState } from '../replica/range-state.ts';
@@ -139,8 +140,8 @@ export class RaftGroup {
    */
   learnFromSplits(hasTrace: (range: RangeId) => boolean): void {
     const known = this.#raft.entriesAfter(this.state.appliedIndex).findLast(({ data }) => {
-      const right = rangeMadeBy(data);
-      return right !== undefined && hasTrace(right);
+      const split = splitIn(data);
+      return split !== undefined && hasTrace(rangeId(split.rightId));
     });
     if (known !== undefined) this.learnCommitted(known);
   }
@@ -385,7 +386,9 @@ export class RaftGroup {
 
   #onApplied(entry: Entry, right: RangeState | undefined): void {
     this.#raft.applied(entry.index);
-    if (right !== undefined) this.#ports.onSplit(right);
+    if (right === undefined) return;
+    right.origin = { index: entry.index, term: entry.term };
+    this.#ports.onSplit(right);
   }
 
   /** A checkpoint holds everything up to `index`: the log may go, but for peers that are close behind. */

@@ -12,6 +12,7 @@
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { rangeId } from '../../src/base/ids.ts';
+import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import { spanContains, spansOverlap } from '../../src/base/span.ts';
@@ -182,6 +183,9 @@ export class SnapshotTransfer {
       return undefined;
     };
     try {
+      // RANGE-6: the receiver will know that the range was split, and nothing of the right half.
+      const isRecorded = isBroken('RANGE-6') || (await this.#store().checkpoints.recordNewborn());
+      if (!isRecorded) return undefined;
       const transfer = this.#env.random.int(1, 2 ** 31);
       const address = { rangeId: range, transfer };
       const begun = await call('snapshot.begin', { ...address, state });
@@ -281,11 +285,14 @@ export class SnapshotTransfer {
     if (!this.#admits(state.descriptor)) return REFUSED;
     const group = store.group(state.rangeId) ?? store.addEmpty(state.descriptor);
     // A replica whose log has the snapshot's last entry goes on by itself, and keeps its data: the transfer could break off.
-    group.learnCommitted({ index: state.appliedIndex, term: state.appliedTerm });
+    const applied = { index: state.appliedIndex, term: state.appliedTerm };
+    group.learnCommitted(applied);
+    store.unappliedSplits.learnFrom(group, applied);
     const { commitIndex } = group.raft;
     const isBehind = group.data.needsSnapshot || state.appliedIndex > commitIndex;
     if (!isBehind && !group.data.isInstalling) return { index: commitIndex };
     if (group.isApplying || !group.mayInstall(state.appliedIndex)) return REFUSED;
+    if (!store.unappliedSplits.mayGiveUp(group, state.descriptor)) return REFUSED;
     if (store.checkpoints.hasUnrecorded) {
       store.checkpoints.schedule();
       return REFUSED;

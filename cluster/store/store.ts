@@ -44,6 +44,8 @@ import type { QuietPorts } from './quiet/quiet-ranges.ts';
 import { QuietRanges } from './quiet/quiet-ranges.ts';
 import { RangeFinder } from './range-finder.ts';
 import { leadsEverything } from './sole-leader.ts';
+import type { Locate } from './unapplied-splits.ts';
+import { UnappliedSplits } from './unapplied-splits.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -61,6 +63,7 @@ export interface StorePorts {
   /** Sends a range's data to a peer that its log no longer reaches; the index installed there, or undefined. */
   readonly sendSnapshot: (group: RaftGroup, to: NodeId) => Promise<number | undefined>;
   readonly requestSnapshot: (range: RangeId, leader: NodeId) => void;
+  readonly locate: Locate;
   /** What the log held at start, by range: taken by the groups as they are made. */
   readonly recovered: Map<RangeId, GroupLog>;
   /** Who of these is to lead a range that this node gives up. */
@@ -97,6 +100,7 @@ export class Store {
   readonly departures: Departures;
   readonly checkpoints: Checkpoints;
   readonly damaged: DamagedReplicas;
+  readonly unappliedSplits: UnappliedSplits;
   readonly #ports: StorePorts;
   readonly #host: ReplicaHost;
   readonly #options: RaftOptions;
@@ -145,6 +149,7 @@ export class Store {
       handOver: (group) => this.#giveUpLeadership(group, () => true),
       checkpoint: () => this.checkpoints.takeNext(),
     });
+    this.unappliedSplits = new UnappliedSplits(ports.locate);
     ports.mvcc.watchDamage((span) => this.damaged.takesOn(span));
     this.quiet = new QuietRanges({
       env: ports.env,
@@ -407,6 +412,7 @@ export class Store {
   /** The replica goes, soon: the range is `by` now, and has it no more. False: not at this moment. */
   discard(group: RaftGroup, by: RangeDescriptor): boolean {
     if (group.isApplying || group.data.isInstalling || this.#isStopped) return false;
+    if (!this.unappliedSplits.mayGiveUp(group, by)) return false;
     if (this.checkpoints.hasUnrecorded) {
       this.checkpoints.schedule();
       return false;

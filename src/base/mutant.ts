@@ -24,6 +24,7 @@ export const RULES = [
   'RANGE-3',
   'RANGE-4',
   'RANGE-5',
+  'RANGE-6',
   'TXN-1',
   'TXN-2',
   'TXN-3',

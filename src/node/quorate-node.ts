@@ -51,6 +51,7 @@ import {
   foundingRoster,
   isFounding,
   isStruckOff,
+  nodeIn,
 } from '../../cluster/membership/roster.ts';
 import { Strays } from '../../cluster/membership/strays.ts';
 import { Upkeep } from '../../cluster/membership/upkeep.ts';
@@ -294,6 +295,7 @@ export class QuorateNode {
       locator: this.#locator,
       isUp: (peer) => this.#isUp(peer),
       isSendingTo: (peer) => this.#transfers.isSendingTo(peer),
+      isLeaving: (peer) => nodeIn(this.roster.current, peer)?.isLeaving ?? true,
       handOver: ({ group }, able) => {
         const to = this.placement.leaders.successorOf(group, able);
         if (to !== undefined) store.handOver(group, to);
@@ -370,6 +372,7 @@ export class QuorateNode {
         flushAnswers: () => this.#sql.flush(),
         sendSnapshot: (group, to) => snapshots.send(group, to),
         requestSnapshot: (range, leader) => snapshots.request(range, leader),
+        locate: (keys) => this.#locator.locate(keys),
         successorOf: (group, able) => this.placement.leaders.successorOf(group, able),
         takesPart: () => this.#membership.takesPart,
         onFatal: (error) => this.#ports.onFatal(error),

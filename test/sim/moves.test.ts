@@ -110,6 +110,21 @@ describe('a range that moves', () => {
   });
 });
 
+/** The next answer that the controller gets from that node is late, until it is released. */
+function holdSurvey(at: Reshaping, { from, to }: { from: number; to: number }) {
+  const { transport } = at.node(from);
+  const call = transport.call.bind(transport);
+  let release: (() => void) | undefined;
+  transport.call = async (peer, method, ...rest) => {
+    const answer = await call(peer, method, ...rest);
+    if (peer !== to || method !== 'placement.survey') return answer;
+    transport.call = call;
+    await new Promise<void>((resolve) => (release = resolve));
+    return answer;
+  };
+  return { isHeld: () => release !== undefined, release: () => release?.() };
+}
+
 describe('the roster', () => {
   it('gives two that join at once an id each, and no id twice', async () => {
     const at = await Reshaping.start({ joining: 0 });
@@ -118,14 +133,41 @@ describe('the roster', () => {
     expect(both.map(({ id }) => id).sort()).toEqual([4, 5]);
     await expect(at.world.settle(join(3, 1))).rejects.toThrow(/has the address new:1/);
     const { admin, roster } = at.node(1);
-    for (const { id } of both)
-      await at.world.settle(admin.decommission(id).then(() => admin.strikeOff(id)));
+    for (const { id } of both) {
+      await at.world.settle(admin.decommission(id));
+      await at.world.settle(admin.strikeOff(id, roster.current.version - 1));
+      expect(roster.peers).toContain(id);
+      await at.world.settle(admin.strikeOff(id, roster.current.version));
+    }
     await expect(at.world.settle(admin.decommission(3))).rejects.toThrow(/2 nodes for 3 copies/);
     await expect(at.world.settle(admin.recommission(5))).rejects.toThrow(
       'node 5 is no member any more',
     );
     expect((await at.world.settle(join(3, 1))).id).toBe(6);
     await at.until(() => roster.peers.join() === '2,3,6');
+  });
+
+  it('keeps a leaving node that has got a replica behind the survey of the controller', async () => {
+    const at = await Reshaping.start({ joining: 0, isPlaced: true });
+    await at.lead(SYSTEM, 1);
+    await at.cluster.join();
+    const survey = holdSurvey(at, { from: 1, to: 2 });
+    await at.until(() => survey.isHeld() && at.node(4).isReady);
+    await at.move(RIGHT, [1, 3, 4]);
+    await at.world.settle(at.node(1).admin.decommission(4));
+    survey.release();
+    await at.until(() => !at.node(1).roster.peers.includes(nodeId(4)));
+    expect(at.replica(1, RIGHT)?.state.descriptor.replicas.toSorted()).toEqual([1, 2, 3]);
+  });
+
+  it('gives no replica to a node that has begun to leave while it was sent one', async () => {
+    const at = await Reshaping.start({ joining: 1 });
+    at.cluster.at(4).storageDelayMs = () => 300;
+    const { done } = await at.beginMove(RIGHT, [1, 2, 4]);
+    await at.until(() => at.replica(4, RIGHT) !== undefined);
+    await at.world.settle(at.node(1).admin.decommission(4));
+    expect(await at.world.settle(done)).toBe('node 4 is leaving');
+    expect((await at.leaderOf(RIGHT)).descriptor.replicas).toEqual([1, 2, 3]);
   });
 });
 

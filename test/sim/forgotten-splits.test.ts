@@ -1,0 +1,103 @@
+/** RANGE-6: the right half of a split that has not elected anybody yet, and that restarts have taken out of memory. */
+import { describe, expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import type { Rule } from '../../src/base/mutant.ts';
+import { withBroken } from '../../src/sim/mutants.ts';
+import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
+
+const SUM = 'select count(*), sum(n) from t';
+const NEWBORN = 4;
+
+/** Until their next start these nodes hear nothing of the new range, so it leaves no trace in any log. */
+async function splitUnheard(at: Reshaping, ids: readonly number[]): Promise<void> {
+  for (const id of ids) {
+    const { store } = at.node(id);
+    const hear = store.onRaftMessage.bind(store);
+    store.onRaftMessage = (from, range, bytes) => {
+      if (range !== NEWBORN) hear(from, range, bytes);
+    };
+  }
+  void (await at.connect(1)).run('alter table t split at values (150)');
+  await at.until(() => [1, 2].every((id) => at.replica(id, NEWBORN) !== undefined));
+}
+
+async function start(joining: number): Promise<Reshaping> {
+  const at = await Reshaping.start({ joining });
+  for (const range of [SYSTEM, LEFT, RIGHT]) await at.lead(range, 1);
+  for (const id of [1, 2, 3]) await at.world.settle(at.node(id).store.checkpoints.takeNext());
+  return at;
+}
+
+describe('whose left half has left all its nodes', () => {
+  /** They are killed before they notice. */
+  async function movedAway(): Promise<Reshaping> {
+    const at = await start(3);
+    await splitUnheard(at, [1, 2, 3]);
+    await at.move(RIGHT, [4, 5, 6]);
+    for (const id of [1, 2, 3]) at.cluster.crash(id);
+    return at;
+  }
+
+  /** The node that has sent the snapshots comes back last. */
+  function holders(rule?: Rule): Promise<number[]> {
+    return withBroken(rule, async () => {
+      const at = await movedAway();
+      for (const id of [2, 3]) await at.boot(id);
+      await at.world.run(10_000);
+      await at.boot(1);
+      await at.until(() => at.holders(RIGHT).join() === '4,5,6');
+      return at.holders(NEWBORN);
+    });
+  }
+
+  it('RANGE-6: is made again by each of them before the left one goes', async () => {
+    expect(await holders()).toEqual([1, 2, 3]);
+    expect(await holders('RANGE-6')).toEqual([]);
+  });
+
+  it('serves its rows', async () => {
+    const at = await movedAway();
+    for (const id of [1, 2, 3]) await at.boot(id);
+    await at.checkReplicas();
+    expect(await at.sql(4, SUM)).toBe('SELECT 1 200 200');
+  });
+});
+
+describe('whose left half is sent as a snapshot', () => {
+  /** Node 1 is lost. Node 2 has the split in its log; node 3 has the left half alone, and no log that reaches back to it. */
+  function rowsLeft(rule?: Rule): Promise<string> {
+    return withBroken(rule, async () => {
+      const at = await start(0);
+      const third = must(at.replica(3, RIGHT));
+      at.cutOff([3]);
+      third.giveUpData();
+      await splitUnheard(at, [1, 2, 3]);
+      at.cluster.crash(2);
+      at.cluster.net.heal();
+      await at.until(() => third.hasData);
+      await at.sql(1, 'update t set n = 2 where id = 100');
+      third.giveUpData();
+      await at.until(() => third.hasData);
+      at.cluster.destroy(1);
+      at.cluster.crash(3);
+      for (const id of [2, 3]) await at.boot(id);
+      await at.world.run(10_000);
+      return at.holders(NEWBORN).length === 0 ? 'lost' : at.sql(3, SUM);
+    });
+  }
+
+  it('RANGE-6: outlives the one node that remembers it', async () => {
+    expect(await rowsLeft()).toBe('SELECT 1 200 201');
+    expect(await rowsLeft('RANGE-6')).toBe('lost');
+  });
+});
+
+it('does not keep a replica that has missed all that came of it', async () => {
+  const at = await start(1);
+  await splitUnheard(at, [2]);
+  at.cluster.crash(2);
+  for (const range of [RIGHT, NEWBORN]) await at.move(range, [1, 3, 4]);
+  await at.boot(2);
+  await at.checkReplicas();
+  expect(at.holders(RIGHT)).toEqual([1, 3, 4]);
+});
