@@ -8,6 +8,7 @@ import type { NodeSettings } from '../node/config.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import type { DiskCopy, EmbeddedCluster, Machine } from './cluster.ts';
+import { LateBirths } from './late-births.ts';
 import type { Reshape } from './reshaper.ts';
 import { Reshaper } from './reshaper.ts';
 import type { LinkFaults } from './switch.ts';
@@ -55,6 +56,7 @@ export const LASTING_FAULTS = [
   'slow storage',
   'reset connections',
   'near horizon',
+  'late births',
 ] as const;
 export type Fault = (typeof FAULTS)[number] | (typeof LASTING_FAULTS)[number];
 
@@ -80,6 +82,8 @@ const CONNECT_MAX_MS = 300;
 /** In one round, and within how long from its beginning. */
 const RESETS_MAX = 6;
 const RESETS_WITHIN_MS = 2000;
+/** Longer than a round, and begun anew in most. */
+const LATE_BIRTH_MAX_MS = 5000;
 
 export class FaultInjector {
   readonly #world: SimWorld;
@@ -87,6 +91,7 @@ export class FaultInjector {
   readonly #kinds: readonly Fault[];
   readonly #isStorageSlow: boolean;
   readonly #areConnectionsReset: boolean;
+  readonly #births: LateBirths | undefined;
   readonly #split: () => void;
   readonly #reshaper: Reshaper;
   readonly flips: ValueFlips | undefined;
@@ -124,6 +129,7 @@ export class FaultInjector {
     this.flips = options.kinds.includes('flipped value')
       ? new ValueFlips(cluster, flipping, (what) => this.#note('flipped value', what))
       : undefined;
+    this.#births = options.kinds.includes('late births') ? new LateBirths(cluster) : undefined;
     this.#split = options.split;
     this.#onStory = options.onStory;
     this.#reshaper = new Reshaper(cluster, options.reshapes, (what) => this.#tell(what));
@@ -135,8 +141,15 @@ export class FaultInjector {
     await this.#reshaper.next();
     if (this.flips !== undefined) await this.flips.next();
     if (this.#isStorageSlow) this.#slowStorage();
+    if (this.#births !== undefined) this.#holdBirths(this.#births);
     if (this.#kinds.length > 0) await this.#beginSome();
     if (this.#areConnectionsReset) this.#resetConnections();
+  }
+
+  #holdBirths(births: LateBirths): void {
+    const ms = this.#world.random.int(0, LATE_BIRTH_MAX_MS);
+    this.#note('late births', `what splits have made elects no first leader for ${ms} ms`);
+    births.holdFor(ms);
   }
 
   async #beginSome(): Promise<void> {
@@ -172,6 +185,7 @@ export class FaultInjector {
   async #boot(machine: Machine): Promise<void> {
     if (machine.isStruckOff) return;
     const isUp = await this.#cluster.boot(machine.id);
+    this.#births?.watchNodes();
     if (!isUp) this.#tell(`node ${machine.id} does not start: what it has stored is damaged`);
   }
 

@@ -109,6 +109,8 @@ const SLOW_STORAGE_SHARE = 0.5;
 const RESETTING_SHARE = 0.3;
 /** Of all runs whose faults are drawn: outcomes are forgotten within moments. */
 const NEAR_HORIZON_SHARE = 0.4;
+/** Of the seeds that split. */
+const LATE_BIRTHS_SHARE = 0.4;
 /** By the seed, in turn: ranges go quiet as ever, or between two requests. */
 const QUIET_AFTER_MS = [DEFAULT_SETTINGS.quietAfterMs, 500, 100];
 /** Clients that think no longer than this keep a cluster busy. */
@@ -461,6 +463,7 @@ function drawTrouble(
   if (lasting.next() < SLOW_STORAGE_SHARE) kinds.push('slow storage');
   if (lasting.next() < RESETTING_SHARE) kinds.push('reset connections');
   if (lasting.next() < NEAR_HORIZON_SHARE) kinds.push('near horizon');
+  if (lasting.next() < LATE_BIRTHS_SHARE && kinds.includes('split')) kinds.push('late births');
   const reshapes = given ?? drawReshapes(seed);
   if (ownRandom.next() >= FLIPPING_SHARE) return { kinds, reshapes };
   const keepsCopies = (kind: Fault | Reshape): boolean => !LOSSES.includes(kind);

@@ -1,0 +1,35 @@
+/** Keeps the right half of a split from electing its first leader, for so long that other faults meet it: its messages are lost. */
+import type { QuorateNode } from '../node/quorate-node.ts';
+import type { EmbeddedCluster } from './cluster.ts';
+
+export class LateBirths {
+  readonly #cluster: EmbeddedCluster;
+  readonly #watched = new WeakSet<QuorateNode>();
+  #untilMs = 0;
+
+  constructor(cluster: EmbeddedCluster) {
+    this.#cluster = cluster;
+  }
+
+  holdFor(ms: number): void {
+    this.#untilMs = this.#cluster.world.nowMs + ms;
+    this.watchNodes();
+  }
+
+  /** After a start. */
+  watchNodes(): void {
+    for (const { node } of this.#cluster.alive()) {
+      if (node !== undefined && !this.#watched.has(node)) this.#watch(node);
+    }
+  }
+
+  #watch(node: QuorateNode): void {
+    const { transport, store } = node;
+    const send = transport.sendRaft.bind(transport);
+    this.#watched.add(node);
+    transport.sendRaft = (to, range, bytes) => {
+      const isHeld = this.#cluster.world.nowMs < this.#untilMs;
+      if (!isHeld || store.group(range)?.state.origin === undefined) send(to, range, bytes);
+    };
+  }
+}
