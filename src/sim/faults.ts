@@ -411,8 +411,8 @@ export class FaultInjector {
     const { random } = this.#world;
     // Damage that has not been met yet is a lost disk, too: nothing outlasts two of three.
     if (!this.#allTakePart() || machines.some(({ isDamaged }) => isDamaged)) return;
-    // No node starts on a full disk.
-    if (machines.some(({ disk }) => disk.failWrites)) return;
+    // No node starts on a disk that is full, or fails its syncs.
+    if (machines.some(({ disk }) => disk.failWrites || disk.failSyncs)) return;
     let copy: DiskCopy | undefined;
     if (kind === 'older disk') {
       // That a copy is old is known only by who has met the member since (ADR 0018).
