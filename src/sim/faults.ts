@@ -82,7 +82,7 @@ const CONNECT_MAX_MS = 300;
 /** In one round, and within how long from its beginning. */
 const RESETS_MAX = 6;
 const RESETS_WITHIN_MS = 2000;
-/** Longer than a round, and begun anew in most. */
+/** Drawn anew in every round, and may outlast it. */
 const LATE_BIRTH_MAX_MS = 5000;
 
 export class FaultInjector {
