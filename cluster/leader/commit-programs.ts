@@ -62,7 +62,10 @@ export async function waitForTurn(
   leaveQueue(job);
   const wanted = { key, txnId: commit.txnId, strength: 'update' } as const;
   const untilMs = Math.min(deadlineMs, replica.host.env.clock.monotonicMs() + job.queueMaxMs);
+  // NB: others are run between the grant and the end of this wait.
+  leader.turns.set(commit.txnId, key);
   const outcome = await waitInQueue(replica, leader, wanted, untilMs, cancellation);
+  if (outcome !== 'granted') leader.turns.delete(commit.txnId);
   if (outcome === 'timeout' && untilMs < deadlineMs) return job.queueTimeout;
   if (outcome !== 'granted') return refused('elsewhere');
   reached('row program: waited for a lock');
@@ -73,6 +76,7 @@ export async function waitForTurn(
 /** The row is free for whoever comes next: it builds on what is in flight. */
 export function leaveQueue(job: CommitJob): void {
   if (job.turn === undefined) return;
+  job.leader.turns.delete(job.commit.txnId);
   job.leader.locks.releaseKeys(job.commit.txnId, [job.turn]);
   job.turn = undefined;
 }

@@ -12,6 +12,7 @@
 import { ChurnMap } from '../../src/base/churn-map.ts';
 import { assert, must } from '../../src/base/assert.ts';
 import type { AttemptId, TxnId } from '../../src/base/ids.ts';
+import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { AgeMarks } from './age-marks.ts';
 import { LockTable } from './lock-table.ts';
@@ -38,6 +39,8 @@ export class LeaderState {
   readonly lockJobs = new ChurnMap<TxnId, Promise<unknown>>();
   /** Row programs that wait here to be run: what they lock is theirs no longer than that. */
   readonly passing = new ChurnMap<TxnId, true>();
+  /** The row in whose queue a transaction's programs stand, or have their turn (commit-programs.ts). */
+  readonly turns = new ChurnMap<TxnId, Key>();
   /** Attempts whose decision is proposed and not yet applied. */
   readonly deciding = new Set<AttemptId>();
   /** LEASE-1 and RANGE-1: the conditions of `isServing`. */
@@ -83,6 +86,12 @@ export class LeaderState {
   /** What has waited here may go on: no hand-over, split or merge has been proposed since. */
   get isOpen(): boolean {
     return this.isServing && !this.isHandingOver && !this.isSplitting;
+  }
+
+  /** Is the row locked only because it is the turn of some programs? */
+  isTurnAt(key: Key): boolean {
+    const owner = this.locks.ownerOf(key);
+    return owner !== undefined && this.turns.get(owner) === key;
   }
 
   addProposal(proposal: Proposal): void {

@@ -6,6 +6,8 @@
  * - A key that another transaction has locked, or queues for, and one that an undecided record holds, has to be waited
  *   for: `obstacle` says what for, the answer is a promise that never resolves, and the run is left standing there.
  *   Once it has waited, the caller runs the statement again from its start.
+ * - TXN-14: a run that has its turn at one row does not wait for the turn of another run. Each would give up its own row
+ *   to the next in that queue and stand in the other, round and round, within one turn of the event loop.
  * - A key whose holders are all one-phase commits of this leader, proposed and not yet applied, is read as the last of
  *   them leaves it: the entry that is made of this lies behind theirs in the same log, and takes effect only if they
  *   do. So a contended row takes as many changes a round as come.
@@ -14,6 +16,7 @@
 import type { TxnId } from '../../src/base/ids.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import { reached } from '../../src/base/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
 import type { KvTxn, LockOptions, LockedRow, TableFence } from '../../src/kv/kv-client.ts';
@@ -118,7 +121,7 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
 
   #inTheWay(key: Key, strength: LockStrength = 'update'): boolean {
     const { locks, pending } = this.#leader;
-    if (!locks.isFree(key, this.#txnId, strength)) {
+    if (!locks.isFree(key, this.#txnId, strength) && !this.#mayPass(key)) {
       this.obstacle = { key, holder: undefined };
       return true;
     }
@@ -126,6 +129,12 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
     const holder = undecidedHolder(pending.inFlight(key));
     if (holder === undefined) return false;
     this.obstacle = { key, holder };
+    return true;
+  }
+
+  #mayPass(key: Key): boolean {
+    if (!this.#leader.turns.has(this.#txnId) || !this.#leader.isTurnAt(key)) return false;
+    reached('row program: passed the turn of another');
     return true;
   }
 

@@ -56,6 +56,7 @@ export const PROBES = [
   'recovery: aborted',
   'recovery: committed',
   'recovery: the anchor had forgotten',
+  'row program: passed the turn of another',
   'row program: the one before it was not proposed',
   'row program: waited for a lock',
   'row program: waited for a record',

@@ -1,6 +1,7 @@
 /** Row programs at the leader: what they read, wait for and refuse. One replica, an acceptor of one. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type {
+  DeferredProgram,
   PrepareRequest,
   RangeReply,
   RunRequest,
@@ -385,6 +386,57 @@ describe('deferred programs', () => {
     for (const each of all) expect(await each).toMatchObject({ kind: 'committed' });
     for (const k of [a, b]) expect(((await read(k)) ?? '').split('').sort()).toEqual(['1', '2']);
     expect(await lock('two', a)).toMatchObject({ kind: 'locked', hasWaited: false });
+  });
+
+  it.each([
+    ['in one order', [[a, b]]],
+    [
+      'in either order',
+      [
+        [a, b],
+        [b, a],
+      ],
+    ],
+  ])('TXN-14: do not take turns for ever at rows that they change %s', async (_, orders) => {
+    let runs = 0;
+    const counted = (k: Key): DeferredProgram => ({
+      key: k,
+      // The clock stands still here: this ends what no deadline would.
+      run: (txn) => ++runs < 1000 && append(k, 'x').run(txn),
+      bytes: Buffer.of(),
+    });
+    const some = (): Promise<RangeReply>[] =>
+      [...orders, ...orders, ...orders].map((keys) => commit([], { deferred: keys.map(counted) }));
+    await lock('holder', b);
+    const all = some();
+    await bench.settle();
+    await lock('holder', a);
+    all.push(...some());
+    await bench.settle();
+    runs = 0;
+    await bench.ask({ kind: 'release', txnId: 'holder' as TxnId });
+    await bench.settle();
+    expect(runs).toBe(2 * all.length);
+    await bench.commit();
+    for (const each of all) expect(await each).toMatchObject({ kind: 'committed' });
+    for (const k of [a, b]) expect(await read(k)).toHaveLength(all.length);
+  });
+
+  it('TXN-14: wait again for a row that a transaction has locked while they waited', async () => {
+    await lock('one', a);
+    const waiting = commit([
+      [a, 'x'],
+      [b, 'x'],
+    ]);
+    await bench.settle();
+    await lock('two', b);
+    await bench.ask({ kind: 'release', txnId: 'one' as TxnId });
+    expect(await settled(waiting)).toBeUndefined();
+    expect(bench.log).toHaveLength(0);
+    await bench.ask({ kind: 'release', txnId: 'two' as TxnId });
+    await bench.settle();
+    await bench.commit();
+    expect(await waiting).toMatchObject({ kind: 'committed' });
   });
 
   it('leave no lock behind when the commit is refused', async () => {
