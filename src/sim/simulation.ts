@@ -96,6 +96,7 @@ const LATER = new Map([
   ['holds', 0.2],
   ['loads', 0.1],
   ['routines', 0.1],
+  ['tills', 0.1],
 ]);
 /** Of all runs: changes are deferred without waiting for contention. */
 const DEFERRING_SHARE = 0.5;

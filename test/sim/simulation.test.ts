@@ -8,6 +8,7 @@ import type { SimulationReport } from '../../src/sim/simulation.ts';
 import { simulate } from '../../src/sim/simulation.ts';
 import { WORKLOADS } from '../../src/sim/workloads/index.ts';
 import { loads } from '../../src/sim/workloads/loads.ts';
+import { tills } from '../../src/sim/workloads/tills.ts';
 
 /** Half of these draw changes of members and replicas. */
 const FROM = Number(process.env['SIM_SEED'] ?? 4);
@@ -82,6 +83,20 @@ describe('the simulator', () => {
       for (const probe of reached) missed.delete(probe);
     }
     expect([...missed]).toEqual([]);
+  });
+
+  it('has commits meet each other in the queues of several rows', async () => {
+    const { failure, story, reached } = await simulate({
+      seed: 1,
+      minutes: 0.1,
+      thinkMs: THINK_MS,
+      workloads: [tills()],
+      settings: { deferAfterWaits: 0 },
+      faults: [],
+      reshapes: [],
+    });
+    expect(failure, story.join('\n')).toBeUndefined();
+    expect(reached).toContain('row program: passed the turn of another');
   });
 
   it('does the same thing twice for the same seed', async () => {

@@ -16,6 +16,7 @@ import { routines } from './routines.ts';
 import { schema } from './schema.ts';
 import { skew } from './skew.ts';
 import { streams } from './streams.ts';
+import { tills } from './tills.ts';
 
 export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   bank,
@@ -35,4 +36,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   schema,
   skew,
   streams,
+  tills,
 };

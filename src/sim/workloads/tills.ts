@@ -1,0 +1,85 @@
+/**
+ * Money moved among a few rows of one range by UPDATEs that read nothing before, beside others that lock some of the rows
+ * for a while: commits carry several deferred programs (TXN-17), and stand in the queues of several rows at once (TXN-14).
+ * Every read adds up, and each acknowledged move counts once.
+ */
+import type { SimClient } from '../client.ts';
+import type { Workload, WorkloadContext } from '../workload.ts';
+
+const TILLS = 3;
+const HOLD_MAX_MS = 60;
+const TOTALS = 'SELECT sum(amount), sum(payments) FROM tills';
+
+/** Of moves. */
+interface Tally {
+  acknowledged: number;
+  unknown: number;
+}
+
+export function tills(): Workload {
+  const tally: Tally = { acknowledged: 0, unknown: 0 };
+  return {
+    name: 'tills',
+    clients: 10,
+
+    async setUp(client) {
+      await client.query(
+        'CREATE TABLE tills (id integer PRIMARY KEY, amount integer NOT NULL, payments integer NOT NULL)',
+      );
+      const rows = Array.from({ length: TILLS }, (_, id) => `(${id}, 0, 0)`);
+      await client.query(`INSERT INTO tills VALUES ${rows.join(', ')}`);
+    },
+
+    async step(client, context) {
+      const drawn = context.random.next();
+      if (drawn < 0.1) await count(client, context);
+      else if (drawn < 0.25) await lock(client, context);
+      else await move(client, context, tally);
+    },
+
+    check: (client, context) => audit(client, context, tally),
+  };
+}
+
+async function count(client: SimClient, { fail }: WorkloadContext): Promise<void> {
+  const outcome = await client.single(TOTALS);
+  if (outcome.kind !== 'ok') return;
+  const sum = Number(outcome.value.rows[0]?.[0]);
+  if (sum !== 0) fail(`tills: the amounts of one read add up to ${sum}`);
+}
+
+async function lock(client: SimClient, { random, pause }: WorkloadContext): Promise<void> {
+  const first = random.int(0, TILLS - 1);
+  const holdMs = random.int(0, HOLD_MAX_MS);
+  await client.transaction(async () => {
+    await client.query(`SELECT 1 FROM tills WHERE id >= ${first} ORDER BY id FOR UPDATE`);
+    await pause(holdMs);
+  });
+}
+
+async function move(client: SimClient, { random }: WorkloadContext, tally: Tally): Promise<void> {
+  const source = random.int(0, TILLS - 2);
+  const target = random.int(source + 1, TILLS - 1);
+  const amount = random.int(1, 10);
+  const outcome = await client.transaction(async () => {
+    await client.query(
+      `UPDATE tills SET amount = amount - ${amount}, payments = payments + 1 WHERE id = ${source}`,
+    );
+    await client.query(`UPDATE tills SET amount = amount + ${amount} WHERE id = ${target}`);
+  });
+  if (outcome.kind === 'ok') tally.acknowledged++;
+  else if (outcome.kind !== 'fail') tally.unknown++;
+}
+
+async function audit(
+  client: SimClient,
+  { fail }: WorkloadContext,
+  { acknowledged, unknown }: Tally,
+): Promise<void> {
+  const [totals = []] = await client.query(TOTALS);
+  const [sum, payments = 0] = totals.map(Number);
+  if (sum !== 0) fail(`tills: the amounts add up to ${sum}`);
+  if (payments < acknowledged || payments > acknowledged + unknown) {
+    fail(`tills: ${payments} moves count, of ${acknowledged} acknowledged and ${unknown} unknown`);
+  }
+}
