@@ -27,8 +27,8 @@ export interface Holder {
   readonly keys: readonly Key[];
   /** Those of the keys that have no row afterwards. */
   readonly deletes: readonly Key[];
-  /** Of a one-phase commit in flight, in ascending order, if they say all of what it writes. */
-  readonly writes: readonly Write[] | undefined;
+  /** Of a one-phase commit, in ascending order, if they say all of what it is yet to write: none once it is applied. */
+  writes: readonly Write[] | undefined;
   /** What staged parts cover. */
   readonly spans: readonly Span[];
   /** Of a prepare: its read set, which blocks writers. */
@@ -70,6 +70,14 @@ export class PendingWrites {
     }
     if (holder.spans.length > 0) this.#withSpans.add(holder);
     if (holder.reads.length > 0) this.#withReads.set(holder, true);
+  }
+
+  /**
+   * A one-phase commit is in the store, and holds its keys until it is published. Its values are in flight no more: one that
+   * was built on them may be applied, and let go, before it.
+   */
+  noteApplied(holder: Holder): void {
+    if (holder.writes !== undefined) holder.writes = NO_WRITES;
   }
 
   /** Lets go, and wakes who waits. */
@@ -211,6 +219,7 @@ export function deletesOf(writes: readonly Write[]): readonly Key[] {
 }
 
 const NO_KEYS: readonly Key[] = [];
+const NO_WRITES: readonly Write[] = [];
 const NO_HOLDERS: readonly Holder[] = [];
 
 function isPoint(span: Span): boolean {

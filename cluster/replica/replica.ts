@@ -316,6 +316,7 @@ export class Replica {
       leader.pending.remove(holder);
       if (holder.txnId !== undefined) leader.locks.release(holder.txnId);
     };
+    leader.pending.noteApplied(holder);
     if (isPublishedByAppends(this)) release();
     else void this.host.clock.publish(holder.ts).then(release);
   }

@@ -138,6 +138,25 @@ describe('a row program at the leader', () => {
     expect(await read(a)).toBe('123');
   });
 
+  it('builds on the newest change while an older one waits to be published', async () => {
+    const { clock } = bench.replica.host;
+    // The replicas of the range become the acceptors between the two: the second needs no round.
+    const areAcceptors = vi.spyOn(clock, 'hasAcceptors').mockReturnValue(false);
+    vi.spyOn(clock, 'publish').mockReturnValue(new Promise(() => undefined));
+    const first = change(append(a, '1'));
+    await bench.settle();
+    await bench.commit();
+    areAcceptors.mockRestore();
+    for (const text of ['2', '3']) {
+      const changing = change(append(a, text));
+      await bench.settle();
+      await bench.commit();
+      expect(await changing).toMatchObject({ kind: 'committed' });
+    }
+    expect(await settled(first)).toBeUndefined();
+    expect(String(bench.replica.host.mvcc.newest(a)?.value)).toBe('123');
+  });
+
   it('is lost with what it was built on', async () => {
     const all = [change(append(a, '1')), change(append(a, '2'))];
     await bench.settle();
