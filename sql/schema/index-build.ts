@@ -55,6 +55,7 @@ export class BuildHold {
   readonly #signal: AbortSignal;
   readonly #build: IndexBuild;
   #txn: KvTxn | undefined;
+  #renewing: Promise<void> | undefined;
 
   constructor(kv: KvClient, signal: AbortSignal, build: IndexBuild) {
     this.#kv = kv;
@@ -62,8 +63,14 @@ export class BuildHold {
     this.#build = build;
   }
 
+  /** Batches that ask at the same time share the request: a transaction makes one at a time. */
+  renew(): Promise<void> {
+    this.#renewing ??= this.#lock().finally(() => (this.#renewing = undefined));
+    return this.#renewing;
+  }
+
   /** NB: if the leader of the catalog has gone down, the lock is lost, and with it the transaction that had it. */
-  async renew(): Promise<void> {
+  async #lock(): Promise<void> {
     for (let tries = 1; ; tries++) {
       this.#txn ??= this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#signal });
       try {

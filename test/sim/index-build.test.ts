@@ -5,6 +5,7 @@ import type { Probe } from '../../src/base/probe.ts';
 import { DEFER_NEVER } from '../../src/node/config.ts';
 import { withProbes } from '../../src/sim/probes.ts';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
+import { BuildHold, abandonIfLeft } from '../../sql/schema/index-build.ts';
 import { QuorateSession } from '../../sql/session/session.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
@@ -168,4 +169,24 @@ it('an index is filled to its end though the leader of the catalog goes down', a
   cluster.crash(leader);
   expect(await world.settle(creating)).toBe('CREATE INDEX');
   expect(await own.all(creator, ['SELECT count(*) FROM t WHERE n = 7'])).toEqual(['SELECT 1 80']);
+});
+
+describe('the hold on an index that is being filled', () => {
+  // One of the two comes to lead, and has its answers at once.
+  it.each([0, 1] as const)('is taken anew for batches that ask together (%i)', async (other) => {
+    const { world, cluster, leader, others } = await Setting.start(14);
+    const build = { tableId: 100, indexId: 2 };
+    const kv = must(cluster.kv(others[other]));
+    const hold = new BuildHold(kv, new AbortController().signal, build);
+    await world.settle(hold.renew());
+    cluster.crash(leader);
+    await world.run(3000);
+    const first = hold.renew();
+    // Less than a round trip: the first learns that the lock is lost while the second is on its way.
+    await world.run(0.1);
+    await world.settle(Promise.all([first, hold.renew()]));
+    expect(await world.settle(abandonIfLeft(kv, build))).toBe(false);
+    hold.release();
+    expect(await world.settle(abandonIfLeft(kv, build))).toBe(true);
+  });
 });
