@@ -1,16 +1,16 @@
 /**
  * Money moved among a few rows of one range by UPDATEs that read nothing before, beside others that lock some of the rows
  * for a while: commits carry several deferred programs (TXN-17), and stand in the queues of several rows at once (TXN-14).
- * Every read adds up, and each acknowledged move counts once.
+ * Single statements count payments among them. Every read adds up, and each acknowledged payment counts once.
  */
-import type { SimClient } from '../client.ts';
+import type { ClientOutcome, SimClient } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';
 
 const TILLS = 3;
 const HOLD_MAX_MS = 60;
 const TOTALS = 'SELECT sum(amount), sum(payments) FROM tills';
 
-/** Of moves. */
+/** Of payments. */
 interface Tally {
   acknowledged: number;
   unknown: number;
@@ -34,7 +34,8 @@ export function tills(): Workload {
       const drawn = context.random.next();
       if (drawn < 0.1) await count(client, context);
       else if (drawn < 0.25) await lock(client, context);
-      else await move(client, context, tally);
+      else if (drawn < 0.4) note(tally, await pay(client, context));
+      else note(tally, await move(client, context));
     },
 
     check: (client, context) => audit(client, context, tally),
@@ -57,18 +58,26 @@ async function lock(client: SimClient, { random, pause }: WorkloadContext): Prom
   });
 }
 
-async function move(client: SimClient, { random }: WorkloadContext, tally: Tally): Promise<void> {
+function pay(client: SimClient, { random }: WorkloadContext): Promise<ClientOutcome<unknown>> {
+  const id = random.int(0, TILLS - 1);
+  return client.single(`UPDATE tills SET payments = payments + 1 WHERE id = ${id}`);
+}
+
+function move(client: SimClient, { random }: WorkloadContext): Promise<ClientOutcome<unknown>> {
   const source = random.int(0, TILLS - 2);
   const target = random.int(source + 1, TILLS - 1);
   const amount = random.int(1, 10);
-  const outcome = await client.transaction(async () => {
+  return client.transaction(async () => {
     await client.query(
       `UPDATE tills SET amount = amount - ${amount}, payments = payments + 1 WHERE id = ${source}`,
     );
     await client.query(`UPDATE tills SET amount = amount + ${amount} WHERE id = ${target}`);
   });
-  if (outcome.kind === 'ok') tally.acknowledged++;
-  else if (outcome.kind !== 'fail') tally.unknown++;
+}
+
+function note(tally: Tally, { kind }: ClientOutcome<unknown>): void {
+  if (kind === 'ok') tally.acknowledged++;
+  if (kind === 'unknown') tally.unknown++;
 }
 
 async function audit(
@@ -80,6 +89,8 @@ async function audit(
   const [sum, payments = 0] = totals.map(Number);
   if (sum !== 0) fail(`tills: the amounts add up to ${sum}`);
   if (payments < acknowledged || payments > acknowledged + unknown) {
-    fail(`tills: ${payments} moves count, of ${acknowledged} acknowledged and ${unknown} unknown`);
+    fail(
+      `tills: ${payments} payments count, of ${acknowledged} acknowledged and ${unknown} unknown`,
+    );
   }
 }
