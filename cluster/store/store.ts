@@ -209,7 +209,7 @@ export class Store {
     this.#tick();
   }
 
-  /** Leaves leading to others, and takes no more work; resolves when nothing is being applied or written. */
+  /** Leaves leading to others, and takes no more work; resolves when the log, checkpoints and discards are written. */
   async stop(): Promise<void> {
     await this.#leaveToOthers();
     this.#isStopped = true;

@@ -116,6 +116,8 @@ export class QuorateNode {
   #isReady = false;
   #isDraining = false;
   #isStopping = false;
+  /** Nothing leaves this node any more, and its files are being closed. */
+  #isClosing = false;
 
   /** Reads what is durable, and connects nothing yet. Rejects with typed errors: corruption, a locked directory. */
   static async open(config: NodeConfig, ports: NodePorts): Promise<QuorateNode> {
@@ -175,7 +177,7 @@ export class QuorateNode {
         gather: () => this.clock.tryPublish(TS_ZERO),
         isLossAccepted: ports.isLossAccepted,
         onOlder: () => this.store.stepDown(),
-        onFatal: ports.onFatal,
+        onFatal: this.#onFatal,
       },
       {
         self: this.#self,
@@ -244,7 +246,7 @@ export class QuorateNode {
   }
 
   #makeRoster(roster: Roster): RosterKeeper {
-    const { saveRoster, onStruckOff, onFatal } = this.#ports;
+    const { saveRoster, onStruckOff } = this.#ports;
     const save = async (changed: Roster): Promise<void> => {
       await saveRoster(changed);
       if (isStruckOff(changed, this.#self)) onStruckOff();
@@ -257,7 +259,7 @@ export class QuorateNode {
         save,
         appliedRow: () => this.store.newestAt(ROSTER_KEY),
         takesPart: () => this.#membership.takesPart,
-        onFatal,
+        onFatal: this.#onFatal,
       },
       roster,
     );
@@ -306,8 +308,8 @@ export class QuorateNode {
   #makeUpkeep(): Upkeep {
     const { store, roster, admin, changes } = this;
     const strays = new Strays(this.#self, store, this.#locator);
-    const { env, onFatal } = this.#ports;
-    return new Upkeep({ env, store, roster, admin, changes, strays, onFatal });
+    const { env } = this.#ports;
+    return new Upkeep({ env, store, roster, admin, changes, strays, onFatal: this.#onFatal });
   }
 
   #makeTransfers(): SnapshotTransfer {
@@ -375,7 +377,7 @@ export class QuorateNode {
         locate: (keys) => this.#locator.locate(keys),
         successorOf: (group, able) => this.placement.leaders.successorOf(group, able),
         takesPart: () => this.#membership.takesPart,
-        onFatal: (error) => this.#ports.onFatal(error),
+        onFatal: this.#onFatal,
       },
       {
         self: this.#self,
@@ -457,7 +459,7 @@ export class QuorateNode {
       admin,
       changes,
       disk: () => this.#ports.usage().disk,
-      onFatal: this.#ports.onFatal,
+      onFatal: this.#onFatal,
       localityOf: (node) => this.#membership.localityOf(node),
       isFit: (peer) => transport.isAsConnected(peer) && !this.#guard.isOutside(peer),
       distances: new Distances({
@@ -499,7 +501,7 @@ export class QuorateNode {
 
   #watch(): void {
     if (this.#isStopping) return;
-    this.#log.sealIfIdle().catch((error: unknown) => this.#ports.onFatal(error));
+    this.#log.sealIfIdle().catch(this.#onFatal);
     this.#fitness.look();
     this.#env.scheduler.after(WATCH_MS, () => this.#watch());
   }
@@ -591,9 +593,16 @@ export class QuorateNode {
     await this.#sql.close();
     await this.store.stop();
     await this.transport.stop();
+    this.#isClosing = true;
     await this.#log.close();
     await this.#ports.engine.close();
   }
+
+  /** Work that finds the files closed under it is cut off as by a kill, which the next start makes good. */
+  readonly #onFatal = (error: unknown): void => {
+    if (!this.#isClosing) this.#ports.onFatal(error);
+    else this.#env.log.warn({ error: String(error) }, 'node: work was cut off by its stop');
+  };
 
   /** For the next who ask for `status`. */
   measurePeers(): void {

@@ -1,5 +1,5 @@
 /** What happens to a replica while its disk is busy with a snapshot. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { RangeState } from '../../cluster/replica/range-state.ts';
 import { checkpointedIndexes } from '../../cluster/store/checkpoints.ts';
 import { must } from '../../src/base/assert.ts';
@@ -56,6 +56,35 @@ it('does not give up a snapshot whose last step takes long', async () => {
   await at.until(() => !data.isInstalling);
   expect([data.isWhole, replica.installs]).toEqual([true, installs]);
   await expectWhole(at);
+});
+
+it('stops in order though the last step of a snapshot finds its log closed', async () => {
+  const at = await Reshaping.start({ joining: 1 });
+  const machine = at.cluster.at(4);
+  machine.storageDelayMs = () => 20;
+  await at.lead(RIGHT, 1);
+  const { done } = await at.beginMove(RIGHT, [1, 2, 4]);
+  await at.until(() => at.replica(4, RIGHT) !== undefined);
+  const { data } = must(at.replica(4, RIGHT));
+  const lastStep = vi.spyOn(data, 'noteInstallComplete');
+  await at.until(() => lastStep.mock.calls.length > 0);
+  machine.storageDelayMs = () => 1000;
+  // The engine closes when what it was given is written.
+  const written = new Promise<void>((resolve) => {
+    const endInstall = data.endInstall.bind(data);
+    data.endInstall = () => {
+      endInstall();
+      resolve();
+    };
+  });
+  machine.engine.close = () => written;
+  await at.cluster.stop(4);
+  expect(at.cluster.fatal).toEqual([]);
+  machine.storageDelayMs = undefined;
+  await at.boot(4);
+  await at.world.settle(done);
+  await at.checkReplicas();
+  expect(await at.sql(4, 'select count(*) from t')).toBe('SELECT 1 200');
 });
 
 it('has its state in a checkpoint that comes before the mark, which lets go of its staged parts', async () => {
