@@ -5,7 +5,7 @@
 import type { NodeId } from '../../src/base/ids.ts';
 import { withPort } from '../../src/base/ip-address.ts';
 import type { Span } from '../../src/base/span.ts';
-import { pointSpan, spanContains, spansOverlap } from '../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, pointSpan, spanContains, spansOverlap } from '../../src/base/span.ts';
 import type { ShownNode, ShownRange } from '../../src/kv/cluster-admin.ts';
 import type { KvClient } from '../../src/kv/kv-client.ts';
 import type { Roster } from '../membership/roster.ts';
@@ -17,7 +17,7 @@ import type { OwnRanges } from './own-ranges.ts';
 import type { CallPorts, NodeCall } from './node-calls.ts';
 import { nodeCall } from './node-calls.ts';
 import type { NodeKnowledge } from './node-knowledge.ts';
-import { isShortOfCopies, lostMajority, troubleOf } from './planner/trouble.ts';
+import { isShortOfCopies, lostMajority, noCopyUp, troubleOf } from './planner/trouble.ts';
 import { copiesOf } from './range-rules.ts';
 import { newestOf } from './survey.ts';
 
@@ -42,6 +42,8 @@ export interface Explained {
 
 /** Undefined: all replicas; else those in the span of which there is something to say. */
 type Asked = { readonly span: Span | undefined };
+
+const UNLED = { leader: undefined, sizeBytes: undefined };
 
 export class Overview {
   readonly #ports: OverviewPorts;
@@ -104,20 +106,41 @@ export class Overview {
   }
 
   async showRanges(span: Span, signal: AbortSignal): Promise<readonly ShownRange[]> {
-    const explained = await this.#askAll(span);
-    const stuck = explained.filter(({ hasMajority }) => !hasMajority);
+    const [explained, missing] = await Promise.all([this.#askAll(span), this.#missing()]);
+    const stuck = explained.flatMap(({ descriptor, hasMajority, why }) =>
+      hasMajority ? [] : { ...descriptor, ...UNLED, why },
+    );
+    const unled = [...missing, ...stuck];
     const whys = new Map(explained.map(({ descriptor, why }) => [descriptor.rangeId, why]));
     const shown: ShownRange[] = [];
     for (let at = span.start; at < span.end; at = shown.at(-1)?.end ?? span.end) {
       const from = at;
-      const lost = stuck.find(({ descriptor }) => spanContains(descriptor, from));
-      const found =
-        lost === undefined
-          ? await this.#ports.kv.listRanges(pointSpan(from), signal)
-          : [{ ...lost.descriptor, leader: undefined, sizeBytes: undefined }];
+      const lost = unled.find((range) => spanContains(range, from));
+      if (lost !== undefined) {
+        shown.push(lost);
+        continue;
+      }
+      const found = await this.#ports.kv.listRanges(pointSpan(from), signal);
       for (const range of found) shown.push({ ...range, why: whys.get(range.rangeId) });
     }
     return shown;
+  }
+
+  /** The keys between the ranges that the nodes have. Nothing is said unless all that are up have answered. */
+  async #missing(): Promise<readonly ShownRange[]> {
+    const nodes = [...this.#ports.knowledge.nodes().values()];
+    const down = nodes.flatMap(({ id, health }) => (health === 'up' ? [] : id));
+    if (down.length === 0) return [];
+    const up = nodes.filter(({ health }) => health === 'up');
+    const answers = await Promise.all(up.map(({ id }) => this.#ask(id, { span: undefined })));
+    if (answers.includes(undefined)) return [];
+    const had = newestOf(answers.flatMap((answer) => answer ?? []));
+    const why = noCopyUp(down);
+    return gapsBetween(had.map(({ descriptor }) => descriptor)).map((gap) => ({
+      ...gap,
+      ...UNLED,
+      why,
+    }));
   }
 
   /** Each range once, in the words of its leader if it has one. */
@@ -127,4 +150,12 @@ export class Overview {
     const all = answers.flatMap((answer) => answer ?? []);
     return newestOf(all.sort((a, b) => Number(b.isLedHere) - Number(a.isLedHere)));
   }
+}
+
+/** `spans`: in the order of their keys, and apart. */
+function gapsBetween(spans: readonly Span[]): readonly Span[] {
+  const starts = [KEY_MIN, ...spans.map(({ end }) => end)];
+  return starts
+    .map((start, i) => ({ start, end: spans[i]?.start ?? KEY_MAX }))
+    .filter(({ start, end }) => start < end);
 }

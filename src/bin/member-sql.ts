@@ -64,7 +64,9 @@ export class MemberSql {
       const whys = new Map<string, string>();
       for (const row of rows) {
         const why = row[columns.indexOf('why')];
-        if (typeof why === 'string' && !whys.has(why)) whys.set(why, `range ${row[0]}: ${why}`);
+        if (typeof why !== 'string' || whys.has(why)) continue;
+        const [id, start, end] = row;
+        whys.set(why, id === null ? `keys [${start}, ${end}): ${why}` : `range ${id}: ${why}`);
       }
       return [...whys.values()].slice(0, HINDRANCES_MAX);
     } catch (error) {

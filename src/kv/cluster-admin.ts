@@ -11,7 +11,10 @@ export interface ShownNode extends NodeInfo {
   readonly leaders: number;
 }
 
-export interface ShownRange extends Omit<RangeInfo, 'sizeBytes'> {
+/** A range, or keys that are at no node that is up: of these neither id nor generation nor replicas are known. */
+export interface ShownRange
+  extends Span, Partial<Pick<RangeInfo, 'rangeId' | 'generation' | 'replicas'>> {
+  readonly leader: RangeInfo['leader'];
   /** Undefined: it has no leader to ask. */
   readonly sizeBytes: number | undefined;
   /** What is being done with it, or why nothing can be; undefined: all is as it should be. */

@@ -55,6 +55,18 @@ describe('whose left half has left all its nodes', () => {
     expect(await holders('RANGE-6')).toEqual([]);
   });
 
+  it('is shown as missing when the one node that could tell of it is lost', async () => {
+    const at = await movedAway();
+    at.cluster.destroy(1);
+    for (const id of [2, 3]) await at.boot(id);
+    await at.world.run(10_000);
+    expect(at.holders(RIGHT)).toEqual([2, 3, 4, 5, 6]);
+    expect((await at.shownRanges(4)).slice(2)).toEqual([
+      '2 (100) (150) 4,5,6 -',
+      '- (150) <max> - no copy is up: node 1 is down',
+    ]);
+  });
+
   it('serves its rows', async () => {
     const at = await movedAway();
     for (const id of [1, 2, 3]) await at.boot(id);

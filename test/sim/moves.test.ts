@@ -222,3 +222,19 @@ describe('a rule that is kept, and broken', () => {
     expect(await oldLeaders('RANGE-4')).toHaveLength(1);
   });
 });
+
+it('shows the keys of a range that has moved to nodes that are all down', async () => {
+  const at = await Reshaping.start({ joining: 3 });
+  await at.move(LEFT, [4, 5, 6]);
+  await at.checkReplicas();
+  for (const id of [4, 5]) at.cluster.crash(id);
+  await at.world.run(3000);
+  expect((await at.shownRanges(1))[1]).toBe('3 (0) (100) 4,5,6 no majority: nodes 4, 5 are down');
+  at.cluster.crash(6);
+  await at.world.run(3000);
+  expect(await at.shownRanges(1)).toEqual([
+    '1 <min> (0) 1,2,3 -',
+    '- (0) (100) - no copy is up: nodes 4, 5, 6 are down',
+    '2 (100) <max> 1,2,3 -',
+  ]);
+});

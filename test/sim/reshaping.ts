@@ -7,6 +7,7 @@ import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import type { QuorateNode } from '../../src/node/quorate-node.ts';
 import { ReplicaChecker } from '../../src/sim/checkers.ts';
+import { SimClient } from '../../src/sim/client.ts';
 import type { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import type { SimWorld } from '../../src/sim/world.ts';
 import type { Client } from './setting.ts';
@@ -64,6 +65,13 @@ export class Reshaping {
   async sql(id: number, text: string): Promise<string> {
     const client = await this.connect(id);
     return this.world.settle(client.run(text)).finally(() => client.session.close());
+  }
+
+  /** Those of the table: id, keys, replicas and `why`. */
+  async shownRanges(id: number): Promise<string[]> {
+    const client = await this.world.settle(SimClient.connect(this.world, this.cluster, id));
+    const rows = await this.world.settle(client.query('SHOW RANGES FROM TABLE t'));
+    return rows.map((row) => [0, 1, 2, 4, 8].map((i) => row[i] ?? '-').join(' '));
   }
 
   async until(holds: () => boolean): Promise<void> {

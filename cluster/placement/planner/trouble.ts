@@ -20,6 +20,11 @@ export function lostMajority(set: ReplicaSet, nodes: Nodes): string | undefined 
   return undefined;
 }
 
+/** Of keys that none of the other nodes has a range for. */
+export function noCopyUp(down: readonly NodeId[]): string {
+  return `no copy is up: ${named(down)} down`;
+}
+
 /** Fewer of its voters are up than it is to have, and could. */
 export function isShortOfCopies({ replicas }: ReplicaSet, copies: number, nodes: Nodes): boolean {
   const up = replicas.filter((id) => nodes.get(id)?.health === 'up');

@@ -136,14 +136,18 @@ function rangeRow(
   table: TableDescriptor | undefined,
 ): Datum[] {
   return [
-    BigInt(range.rangeId),
+    bigIntOf(range.rangeId),
     shownKey(ctx.settings.config.format, range.start, table),
     shownKey(ctx.settings.config.format, range.end, table),
     range.leader ?? null,
-    range.replicas.toSorted((a, b) => a - b).join(','),
-    range.sizeBytes === undefined ? null : BigInt(range.sizeBytes),
-    BigInt(range.generation),
+    range.replicas?.toSorted((a, b) => a - b).join(',') ?? null,
+    bigIntOf(range.sizeBytes),
+    bigIntOf(range.generation),
   ];
+}
+
+function bigIntOf(value: number | undefined): Datum {
+  return value === undefined ? null : BigInt(value);
 }
 
 /** Primary key values where the key has them, the two ends of the key space by name, bytes otherwise. */

@@ -83,6 +83,18 @@ it('does not believe in a split that a later leader has not had', () => {
   ]);
 });
 
+it('takes the right half of a split from replicas that do not know that it was committed', () => {
+  const unsure = { generation: 2, sure: 1 };
+  const inDoubt = [
+    replica(1, '-m', [2, 8], unsure),
+    replica(2, 'm-', [0, 0], { ...unsure, madeBy: 1 }),
+  ];
+  const moved = replica(1, '-m', [3, 9], { generation: 2, voters: [3, 4, 5] });
+  const surveys = [survey(2, ...inDoubt), ...[3, 4, 5].map((node) => survey(node, moved))];
+  expect(planned(...surveys)).toEqual(['1 -m at 3 from 1, complete', '1002 m- at 2 from 2']);
+  expect(planRecovery(surveys).isStuck).toBe(true);
+});
+
 it('cuts what nobody else has out of a replica that has missed splits', () => {
   const behind = survey(1, replica(1, '-', [1, 4]));
   const other = survey(4, replica(2, 'g-m', [1, 7], { generation: 3, voters: [3, 4, 5] }));
