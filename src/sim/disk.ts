@@ -136,6 +136,8 @@ export class SimDisk implements Disk {
     if (this.failWrites) throw new DiskError('disk_full', 'write failed');
     const write = { offset, bytes: Buffer.from(bytes) };
     write.bytes.copy(file.current, offset);
+    // As in a page cache, what is written over is gone: no crash brings it back.
+    for (const earlier of file.unsynced) file.current.copy(earlier.bytes, 0, earlier.offset);
     file.unsynced.push(write);
     return write;
   }

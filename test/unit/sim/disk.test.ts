@@ -1,0 +1,20 @@
+/** What a crash of the simulated disk may leave. */
+import { expect, it } from 'vitest';
+import { SimDisk } from '../../../src/sim/disk.ts';
+import { seededRandom } from '../../../src/sim/world.ts';
+
+it('a write that was never synced does not come back over a later one that was', async () => {
+  const left = new Set<string>();
+  for (let seed = 1; seed <= 200; seed++) {
+    const disk = new SimDisk();
+    const file = await disk.create('file', 4);
+    await file.writeDurably(0, Buffer.from('....'));
+    disk.beforeSync = () => new Promise(() => undefined);
+    void file.writeDurably(1, Buffer.from('aa'));
+    disk.beforeSync = () => Promise.resolve();
+    await file.writeDurably(2, Buffer.from('bb'));
+    disk.crash(seededRandom(seed), 1);
+    left.add(String(await disk.readAll('file')));
+  }
+  expect([...left].sort()).toEqual(['..bb', '.abb']);
+});
