@@ -1,8 +1,8 @@
 /**
- * Row locks: counters behind SELECT FOR UPDATE, two rows locked in any order (deadlock rings), and jobs that are taken
- * with SKIP LOCKED. Every acknowledged increment counts once; no job is done twice.
+ * Row locks: counters behind SELECT FOR UPDATE, two rows locked in any order (deadlock rings), and counters and jobs that
+ * are taken with SKIP LOCKED. Every acknowledged increment counts once; no job is done twice.
  */
-import type { SimClient } from '../client.ts';
+import type { ClientOutcome, SimClient } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';
 
 const COUNTERS = 4;
@@ -32,7 +32,9 @@ export function queues(): Workload {
     },
 
     async step(client, context) {
-      if (context.random.next() < 0.6) await count(client, context, tally);
+      const draw = context.random.next();
+      if (draw < 0.5) await count(client, context, tally);
+      else if (draw < 0.65) await countFree(client, context, tally);
       else await work(client, context, tally);
     },
 
@@ -64,8 +66,38 @@ async function count(
       await client.query(`UPDATE counters SET n = ${Number(rows[0]?.[0]) + 1} WHERE id = ${id}`);
     }
   });
-  const counted = outcome.kind === 'ok' ? tally.sure : tally.perhaps;
-  if (outcome.kind !== 'fail') for (const id of ids) counted[id] = (counted[id] ?? 0) + 1;
+  record(tally, outcome.kind, ids);
+}
+
+/** Whichever counters are free. They may have changed since the snapshot, above all where that is taken before. */
+async function countFree(
+  client: SimClient,
+  { random, pause }: WorkloadContext,
+  tally: Tally,
+): Promise<void> {
+  const limit = random.int(1, COUNTERS - 1);
+  const filter = random.next() < 0.5 ? '' : 'WHERE n % 3 <> 2';
+  const ids: number[] = [];
+  const outcome = await client.transaction(async () => {
+    if (random.next() < 0.5) {
+      await client.query('SELECT id FROM jobs WHERE id = 0');
+      await pause(random.int(1, 300));
+    }
+    const rows = await client.query(
+      `SELECT id, n FROM counters ${filter} ORDER BY id LIMIT ${limit} FOR UPDATE SKIP LOCKED`,
+    );
+    for (const [id, n] of rows) {
+      ids.push(Number(id));
+      await client.query(`UPDATE counters SET n = ${Number(n) + 1} WHERE id = ${id}`);
+    }
+  });
+  record(tally, outcome.kind, ids);
+}
+
+function record(tally: Tally, kind: ClientOutcome<void>['kind'], ids: readonly number[]): void {
+  if (kind === 'fail') return;
+  const counted = kind === 'ok' ? tally.sure : tally.perhaps;
+  for (const id of ids) counted[id] = (counted[id] ?? 0) + 1;
 }
 
 async function work(
