@@ -25,6 +25,7 @@ export interface LocalServer {
   readonly login: LoginHost;
   readonly accept: (socket: StreamSocket) => void;
   readonly sessions: SqlSessionFactory;
+  readonly kv: LocalKv;
   close(): Promise<void>;
 }
 
@@ -74,6 +75,7 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
     warnings,
     login,
     sessions,
+    kv,
     accept: (socket) => server.accept(socket),
     close: () => server.close(),
   };
