@@ -8,7 +8,8 @@ import path from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { WireClient } from '../../src/client/wire-client.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
-import { freePorts, until } from '../support/process-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { until } from '../support/process-cluster.ts';
 
 const HOSTS = ['127.0.0.1', '127.0.0.2'] as const;
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-e2e-'));

@@ -15,7 +15,8 @@ import type { Picture } from '../../src/console/picture.ts';
 import { PLOTS } from '../../src/console/plots.ts';
 import { Command } from '../support/command.ts';
 import { askHttp } from '../support/http-client.ts';
-import { ProcessCluster, freePorts, until } from '../support/process-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { ProcessCluster, until } from '../support/process-cluster.ts';
 
 class Console {
   readonly #port: number;

@@ -5,7 +5,8 @@ import path from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { WireClient } from '../../src/client/wire-client.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
-import { freePorts, until } from '../support/process-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { until } from '../support/process-cluster.ts';
 
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-e2e-'));
 let demo: Command;

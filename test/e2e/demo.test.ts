@@ -11,7 +11,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { WireClient } from '../../src/client/wire-client.ts';
 import type { Listed } from '../support/command.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
-import { freePorts, until } from '../support/process-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { until } from '../support/process-cluster.ts';
 
 class Demo extends Command {
   constructor(args: readonly string[]) {

@@ -5,7 +5,8 @@ import path from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { WireClient } from '../../src/client/wire-client.ts';
 import { Command, statusOf } from '../support/command.ts';
-import { freePorts, until } from '../support/process-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { until } from '../support/process-cluster.ts';
 
 const HOST = '127.0.0.1';
 let dir: string;

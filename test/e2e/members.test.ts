@@ -7,7 +7,8 @@ import { must } from '../../src/base/assert.ts';
 import { readConfig, saveConfig } from '../../src/bin/node-file.ts';
 import { WireClient } from '../../src/client/wire-client.ts';
 import { Command, nodesIn } from '../support/command.ts';
-import { freePorts, until } from '../support/process-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { until } from '../support/process-cluster.ts';
 
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-e2e-'));
 let demo: Command;

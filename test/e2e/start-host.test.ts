@@ -9,7 +9,8 @@ import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { WireClient } from '../../src/client/wire-client.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
-import { freePorts, until } from '../support/process-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { until } from '../support/process-cluster.ts';
 
 const HOST = '127.0.0.1';
 const MIB = 2 ** 20;

@@ -6,7 +6,8 @@ import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-c
 import { WireClient } from '../../src/client/wire-client.ts';
 import { launchChromium } from './chromium.ts';
 import { Command } from './command.ts';
-import { freePorts, until } from './process-cluster.ts';
+import { freePorts } from './free-ports.ts';
+import { until } from './process-cluster.ts';
 
 /** The tour adds two nodes to the three. */
 const NODES_MAX = 5;

@@ -10,7 +10,6 @@
 import type { ChildProcess } from 'node:child_process';
 import { execFile, spawn } from 'node:child_process';
 import fs from 'node:fs';
-import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
@@ -19,6 +18,7 @@ import { promisify } from 'node:util';
 import type { NodeStatus } from '../../src/admin/status.ts';
 import type { ConnectOptions } from '../../src/client/wire-client.ts';
 import { WireClient } from '../../src/client/wire-client.ts';
+import { freePorts } from './free-ports.ts';
 import { PeerRelays } from './peer-relays.ts';
 import { ProcessGuard } from './process-cluster-guard.ts';
 import { ROOT } from './project-root.ts';
@@ -28,9 +28,6 @@ export const MAIN = path.join(
   'src/bin/quorate.js',
 );
 const HOST = '127.0.0.1';
-const PORT_MIN = 12_000;
-const WORKERS = 16;
-const PORTS_PER_WORKER = 1000;
 const WAIT_MAX_MS = 60_000;
 const POLL_MS = 20;
 
@@ -184,15 +181,7 @@ export class ProcessCluster {
 
   /** Starts a new node, and resolves when it has been admitted. Not where there are relays. */
   async addNode(): Promise<ClusterNode> {
-    // Also those of nodes that are down.
-    const given = this.#all.flatMap((each) => [
-      each.sqlPort,
-      each.httpPort,
-      this.#peerPorts.get(each.id),
-    ]);
-    let ports = await freePorts(3);
-    while (ports.some((port) => given.includes(port))) ports = await freePorts(3);
-    const [sqlPort = 0, httpPort = 0, peerPort = 0] = ports;
+    const [sqlPort = 0, httpPort = 0, peerPort = 0] = await freePorts(3);
     const id = this.#all.length + 1;
     const node = { id, host: HOST, sqlPort, httpPort, dir: path.join(this.dir, `node${id}`) };
     fs.mkdirSync(node.dir);
@@ -398,31 +387,4 @@ export class ProcessCluster {
     );
     return parts.join('');
   }
-}
-
-/**
- * Ports in a row that nobody listens on now. They lie below those that systems give to outgoing connections: else a
- * connection attempt to a node that is down could take its port. Test files that run at the same time choose apart.
- */
-export async function freePorts(count: number): Promise<number[]> {
-  const worker = Number(process.env.VITEST_POOL_ID ?? 0) % WORKERS;
-  for (let tries = 0; tries < 1000; tries++) {
-    const first =
-      PORT_MIN + worker * PORTS_PER_WORKER + Math.floor(Math.random() * PORTS_PER_WORKER);
-    const ports = Array.from({ length: count }, (_, i) => first + i);
-    const held = await Promise.all(ports.map(tryListen));
-    for (const server of held) {
-      if (server !== undefined) await new Promise((resolve) => server.close(resolve));
-    }
-    if (!held.includes(undefined)) return ports;
-  }
-  throw new Error('there are no free ports');
-}
-
-function tryListen(port: number): Promise<net.Server | undefined> {
-  const server = net.createServer();
-  return new Promise((resolve) => {
-    server.once('error', () => resolve(undefined));
-    server.listen({ port, host: HOST, exclusive: true }, () => resolve(server));
-  });
 }

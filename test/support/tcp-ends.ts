@@ -1,5 +1,4 @@
 /** Networks of nodes on the loopback interface, which note what they are told. */
-import net from 'node:net';
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Introduction } from '../../src/env/env.ts';
 import type { PeerCertificates } from '../../src/env/node/peer-tls.ts';
@@ -31,16 +30,6 @@ const open: TcpNetwork[] = [];
 
 export async function stopEnds(): Promise<void> {
   for (const network of open.splice(0)) await network.stop();
-}
-
-export function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = net.createServer();
-    server.listen({ host: LOOPBACK, port: 0 }, () => {
-      const { port } = server.address() as net.AddressInfo;
-      server.close(() => resolve(port));
-    });
-  });
 }
 
 export async function startEnd(

@@ -13,7 +13,8 @@ import {
 } from '../../../src/bin/issue-certificate.ts';
 import type { PeerCertificates } from '../../../src/env/node/peer-tls.ts';
 import type { End } from '../../support/tcp-ends.ts';
-import { LOOPBACK, freePort, startEnd, stopEnds, until } from '../../support/tcp-ends.ts';
+import { freePort } from '../../support/free-ports.ts';
+import { LOOPBACK, startEnd, stopEnds, until } from '../../support/tcp-ends.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);

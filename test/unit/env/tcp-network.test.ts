@@ -7,7 +7,8 @@ import type { NodeId } from '../../../src/base/ids.ts';
 import { nodeId } from '../../../src/base/ids.ts';
 import { askHttp } from '../../support/http-client.ts';
 import type { End } from '../../support/tcp-ends.ts';
-import { LOOPBACK, freePort, startEnd, stopEnds, until } from '../../support/tcp-ends.ts';
+import { freePort } from '../../support/free-ports.ts';
+import { LOOPBACK, startEnd, stopEnds, until } from '../../support/tcp-ends.ts';
 import type { Application } from '../../../src/env/node/founding.ts';
 import { askToJoin } from '../../../src/env/node/founding.ts';
 
