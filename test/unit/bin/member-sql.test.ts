@@ -1,6 +1,6 @@
 /** What `quorate node` says when nothing gets on. */
 import { expect, it, vi } from 'vitest';
-import type { RangeId } from '../../../src/base/ids.ts';
+import { rangeId } from '../../../src/base/ids.ts';
 import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
 import { MemberSql } from '../../../src/bin/member-sql.ts';
 import { startLocalServer } from '../../support/local-server.ts';
@@ -13,8 +13,8 @@ it('names each hindrance once: by a range, or by the keys where no range is know
     const all = { start: KEY_MIN, end: KEY_MAX, leader: undefined, sizeBytes: undefined };
     vi.spyOn(server.kv.cluster, 'showRanges').mockResolvedValue([
       { ...all, why: 'no copy is up' },
-      { ...all, rangeId: 7 as RangeId, why: 'its replicas are being changed' },
-      { ...all, rangeId: 8 as RangeId, why: 'its replicas are being changed' },
+      { ...all, rangeId: rangeId(7), why: 'its replicas are being changed' },
+      { ...all, rangeId: rangeId(8), why: 'its replicas are being changed' },
     ]);
     expect(await sql.hindrances()).toEqual([
       'keys [<min>, <max>): no copy is up',
