@@ -18,6 +18,7 @@ export function releasedProgram(commit: string): string | undefined {
   if (fs.existsSync(main)) return main;
   const source = sourceOf(commit);
   if (source === undefined) return undefined;
+  fs.mkdirSync(path.dirname(dir), { recursive: true });
   const made = fs.mkdtempSync(`${dir}-`);
   execFileSync('tar', ['-x', '-C', made], { input: source });
   const compiler = path.join(ROOT, 'node_modules/typescript/bin/tsc');
