@@ -23,6 +23,8 @@ const SHARED = {
   isolate: false,
   restoreMocks: true,
   unstubEnvs: true,
+  // Transformed modules are kept on disk, which halves the start of every run after the first.
+  experimental: { fsModuleCache: true },
 };
 
 /** Short files may run long, and one that began last would leave the other workers idle. */
