@@ -22,6 +22,7 @@ import { lockOptionsOf, txnOf } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { predicateIn } from '../compile/row-env.ts';
+import { isIdentical } from '../types/identity.ts';
 
 export function isSkipping({ targets }: LockRel): boolean {
   return targets.some((target) => target.isSkipping);
@@ -141,17 +142,10 @@ function refreshIn(
     const fresh = [...row];
     for (const [ordinal, at] of columns) fresh[at] = stored[ordinal] ?? null;
     if (predicate !== undefined && !predicate(fresh)) return 'gone';
-    return givenSlots.every((at) => isSameDatum(fresh[at], row[at])) ? fresh : 'unknown';
+    return givenSlots.every((at) => isIdentical(fresh[at] ?? null, row[at] ?? null))
+      ? fresh
+      : 'unknown';
   };
-}
-
-/** By how they are made, which needs no equality of their type. */
-function isSameDatum(a: unknown, b: unknown): boolean {
-  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) {
-    return Object.is(a, b);
-  }
-  const [parts, others] = [Object.values(a), Object.values(b)];
-  return parts.length === others.length && parts.every((part, i) => isSameDatum(part, others[i]));
 }
 
 function scansOf(rel: Rel): ScanRel[] {

@@ -13,8 +13,6 @@ import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Operator } from '../exec/operator.ts';
 import { Breather, visitRows } from '../exec/operator.ts';
 import { onlyRow, tooManyRows } from '../exec/operators/row-operators.ts';
-import type { RowKey } from '../exec/row-keys.ts';
-import { rowKeyFor } from '../exec/row-keys.ts';
 import type { BinaryOperator } from '../functions/function-types.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { CompileEnv } from '../compile/compile-scalar.ts';
@@ -32,6 +30,8 @@ import type { ScanNode } from './build-scan.ts';
 import type { Gather, HashedPlan, ResultOf } from './hashed-subquery.ts';
 import { hashedResults, runsWorth } from './hashed-subquery.ts';
 import type { PlanBuilder } from './plan-builder.ts';
+import type { IdentityKey } from '../types/identity.ts';
+import { identityKey } from '../types/identity.ts';
 
 /** A query planned on its own, with the columns that it takes from outside. */
 export interface Subplan {
@@ -44,13 +44,13 @@ export interface Subplan {
 
 const RESULTS_MAX = 1000;
 
-/** What a subquery has given, by the values from outside. */
-class Results<T> extends Map<RowKey, T> {
-  /** Of those that have rows. */
+/** The cached results of a subquery, by the identity of its outer values. */
+class Results<T> extends Map<IdentityKey, T> {
   #bytes = 0;
 
-  keep(key: RowKey, result: T, bytesMax: number): void {
-    const bytes = result instanceof Compared ? result.bytes : 0;
+  keep(key: IdentityKey, result: T, bytesMax: number): void {
+    const keyBytes = typeof key === 'string' ? key.length : 0;
+    const bytes = keyBytes + (result instanceof Compared ? result.bytes : 0);
     if (this.size >= RESULTS_MAX || this.#bytes + bytes > bytesMax) {
       this.clear();
       this.#bytes = 0;
@@ -194,12 +194,11 @@ function memoized<T>(
   if (subplan.isVolatile && subplan.outer.columns.length > 0) {
     return eachTime(subplan, frameFor, run);
   }
-  const keyOf = rowKeyFor(subplan.outer.columns.map((column) => column.type));
   return (row, frame) => {
     const inner = frameFor(row, frame);
     let results = frame.memo.get(subplan) as Results<T> | undefined;
     if (results === undefined) frame.memo.set(subplan, (results = new Results()));
-    const key = keyOf(inner.outer);
+    const key = identityKey(inner.outer);
     const known = results.get(key);
     if (known !== undefined) return known;
     beforeRun?.(frame);

@@ -1,0 +1,73 @@
+/**
+ * Identity of datums, which is stricter than SQL equality (compare.ts). Two datums of one type are identical if no
+ * expression can tell them apart. For example, `1.5` and `1.50`, `0` and `-0`, or `1 month` and `30 days` are equal but
+ * not identical. NULL is identical to NULL, and NaN to NaN.
+ *
+ * Identity is defined for all types, including those without an equality operator, such as `json`. Use it to decide
+ * whether a value has changed or whether a cached result applies.
+ */
+import type { Datum, Row } from './datum.ts';
+
+/** Both datums must have the same type. */
+export function isIdentical(a: Datum, b: Datum): boolean {
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) {
+    return Object.is(a, b);
+  }
+  if (a === b) return true;
+  if (a instanceof Uint8Array) return b instanceof Uint8Array && Buffer.compare(a, b) === 0;
+  if ('elements' in a) {
+    return (
+      'elements' in b &&
+      areIdentical(a.lengths, b.lengths) &&
+      areIdentical(a.lowerBounds, b.lowerBounds) &&
+      areIdentical(a.elements, b.elements)
+    );
+  }
+  if ('unscaled' in a) {
+    return 'unscaled' in b && a.kind === b.kind && a.scale === b.scale && a.unscaled === b.unscaled;
+  }
+  if ('micros' in a) {
+    return 'micros' in b && a.months === b.months && a.days === b.days && a.micros === b.micros;
+  }
+  return 'oid' in b && a.oid === b.oid;
+}
+
+function areIdentical(a: Row, b: Row): boolean {
+  if (a.length !== b.length) return false;
+  for (let i = 0; i < a.length; i++) if (!isIdentical(a[i] ?? null, b[i] ?? null)) return false;
+  return true;
+}
+
+export type IdentityKey = string | number | bigint | boolean | null;
+
+/** A `Map` key for a list of datums. Two lists with the same types have the same key exactly if they are identical. */
+export function identityKey(values: Row): IdentityKey {
+  if (values.length !== 1) return listKey(values);
+  const value = values[0] ?? null;
+  if (value === null) return null;
+  // A Map does not distinguish 0 from -0.
+  return typeof value === 'object' || Object.is(value, -0) ? valueKey(value) : value;
+}
+
+/** Each part starts with its length, so that different lists cannot produce the same text. */
+function listKey(values: Row): string {
+  let key = '';
+  for (const value of values) {
+    const part = value === null ? undefined : valueKey(value);
+    key += part === undefined ? 'n' : `${part.length}:${part}`;
+  }
+  return key;
+}
+
+function valueKey(value: NonNullable<Datum>): string {
+  if (typeof value !== 'object') return Object.is(value, -0) ? '-0' : String(value);
+  if (value instanceof Uint8Array) {
+    return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1');
+  }
+  if ('elements' in value) {
+    return `${value.lengths.join()} ${value.lowerBounds.join()} ${listKey(value.elements)}`;
+  }
+  if ('unscaled' in value) return `${value.kind} ${value.scale} ${value.unscaled.toString(16)}`;
+  if ('micros' in value) return `${value.months} ${value.days} ${value.micros}`;
+  return String(value.oid);
+}
