@@ -3,7 +3,6 @@
  * directory with its `node.json`, which the supervisor finds. If that breaks off in between, the next attempt chooses the
  * same address, and so finds the member that was admitted.
  */
-import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeAddress } from '../../cluster/membership/roster.ts';
@@ -14,6 +13,7 @@ import { ConfigError } from '../node/config.ts';
 import { openRecord } from '../node/member-record.ts';
 import type { Admission } from '../node/node-ports.ts';
 import { seekPlace } from './ask-members.ts';
+import { makeDataDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { portProblem } from './free-port.ts';
 import type { HostNode } from './host-nodes.ts';
@@ -42,7 +42,7 @@ const PORT_MAX = 65535;
 export async function addNode(addition: Addition): Promise<NodeConfig> {
   // So that two do not choose the same ports.
   const turn = path.join(addition.dataDir, 'adding');
-  fs.mkdirSync(turn, { recursive: true });
+  makeDataDirectory(turn);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const lock = await lockDirectory(turn);
     if (lock !== undefined) return admit(addition).finally(() => lock.release());
@@ -91,7 +91,7 @@ async function makeDirectory(
   dir: string,
   admission: Admission | undefined,
 ): Promise<void> {
-  fs.mkdirSync(dir, { recursive: true });
+  makeDataDirectory(dir);
   if (admission !== undefined) {
     const found = { hasLog: false, hasState: false, admittedBy: admission.founders };
     await openRecord(new NodeDisk(path.join(dir, 'raft')), nodeRandom, found);

@@ -26,9 +26,10 @@ import { formatSize } from '../node/memory-shares.ts';
 import { networkWarnings } from '../node/network-trust.ts';
 import type { Place } from './ask-members.ts';
 import { seekPlace } from './ask-members.ts';
+import { makeDataDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { checkPort, portProblem } from './free-port.ts';
-import { makeDirectory, readConfig } from './node-file.ts';
+import { readConfig } from './node-file.ts';
 import { hasData } from './rebuild.ts';
 
 /** Left in the directory of a node that waits. */
@@ -64,7 +65,7 @@ export async function joinCluster(joining: Joining): Promise<Place> {
   const own = await ownAddress(listed, joining);
   const members = listed.filter((member) => addressOf(member) !== addressOf(own));
   checkTrust([...members, own], settings);
-  makeDirectory(dir);
+  makeDataDirectory(dir);
   // Two that ask for one directory would be two members.
   const lock = await lockDirectory(dir);
   if (lock === undefined) throw new ConfigError(`another process is running on ${dir}`);

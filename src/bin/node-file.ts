@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { isStruckOff } from '../../cluster/membership/roster.ts';
+import { syncDirectoryNow } from '../env/node/directory-sync.ts';
 import type { NodeConfig } from '../node/config.ts';
 import { ConfigError, decodeConfig, encodeConfig } from '../node/config.ts';
 
@@ -28,26 +29,9 @@ export function replaceFile(file: string, text: string): void {
   try {
     fs.writeFileSync(`${file}.new`, text, { flush: true });
     fs.renameSync(`${file}.new`, file);
-    syncDirectory(dir);
+    syncDirectoryNow({ directory: dir, file });
   } catch (cause) {
     throw new ConfigError(`cannot write to ${dir}: ${String(cause)}`);
-  }
-}
-
-export function makeDirectory(dir: string): void {
-  try {
-    fs.mkdirSync(dir, { recursive: true });
-  } catch (cause) {
-    throw new ConfigError(`cannot write to ${dir}: ${String(cause)}`);
-  }
-}
-
-export function syncDirectory(dir: string): void {
-  const entries = fs.openSync(dir, 'r');
-  try {
-    fs.fsyncSync(entries);
-  } finally {
-    fs.closeSync(entries);
   }
 }
 

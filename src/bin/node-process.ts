@@ -13,6 +13,7 @@ import { nodeId } from '../base/ids.ts';
 import type { NetworkStatus } from '../admin/status.ts';
 import { DiskError } from '../env/disk.ts';
 import type { Logger } from '../env/env.ts';
+import { driveCacheFlush } from '../env/node/directory-sync.ts';
 import { letHeapGrow } from '../env/node/heap-growth.ts';
 import { collectNurseryEarly } from '../env/node/nursery.ts';
 import type { HttpServer } from '../env/node/http-server.ts';
@@ -251,6 +252,7 @@ async function openNode(
     ...LEVEL_ENGINE_DEFAULTS,
     cacheBytes: blockCacheBytes,
     writeBufferBytes,
+    afterSync: driveCacheFlush(stateDir),
   });
   const usage = watchProcess(dir);
   const tcp = new TcpNetwork(network, log);

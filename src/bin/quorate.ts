@@ -6,6 +6,7 @@
 import process from 'node:process';
 import { QuorateError } from '../base/errors.ts';
 import { withConfigFile } from './config-file.ts';
+import { GROUP_AND_OTHERS } from './data-directory.ts';
 import { helpText } from './help.ts';
 import { packageVersion } from './package.ts';
 
@@ -34,6 +35,9 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   sim: async () => (await import('./sim.ts')).runSim,
 };
 
+/** The commands that create files in data directories. */
+const WRITES_DATA = ['demo', 'start', 'node', 'drain', 'rebuild', 'accept-loss', 'recover'];
+
 async function main(): Promise<number> {
   const [name, ...args] = process.argv.slice(2);
   outliveReaders(name);
@@ -54,6 +58,7 @@ async function main(): Promise<number> {
     process.stdout.write(helpText(name));
     return 0;
   }
+  if (WRITES_DATA.includes(name)) process.umask(GROUP_AND_OTHERS);
   try {
     return await withConfigFile(args, await load());
   } catch (error) {

@@ -30,6 +30,7 @@ import type { Key } from '../base/span.ts';
 import type { Timestamp } from '../base/timestamp.ts';
 import { TS_MAX, maxTimestamp } from '../base/timestamp.ts';
 import { nodeClock } from '../env/node/node-clock.ts';
+import { driveCacheFlush, syncDirectoryNow } from '../env/node/directory-sync.ts';
 import { NodeDisk } from '../env/node/node-disk.ts';
 import { nodeRandom } from '../env/node/node-random.ts';
 import { nodeScheduler } from '../env/node/node-scheduler.ts';
@@ -39,7 +40,7 @@ import type { MemberRecord } from '../node/member-record.ts';
 import { openRecord, writeRecord } from '../node/member-record.ts';
 import { noteRecovered } from './after-recovery.ts';
 import type { NodeDirectory } from './host-nodes.ts';
-import { saveConfig, syncDirectory } from './node-file.ts';
+import { saveConfig } from './node-file.ts';
 import { keepDamagedData } from './self-repair.ts';
 
 export interface NodeSurvey extends Survey {
@@ -118,18 +119,18 @@ export async function recoverDirectory(
     fs.renameSync(path.join(dir, WORK), built);
   }
   fs.mkdirSync(aside, { recursive: true });
-  syncDirectory(dir);
+  syncDirectoryNow({ directory: dir });
   for (const part of fs.readdirSync(built)) {
     const place = path.join(dir, part);
     if (fs.existsSync(place)) fs.renameSync(place, path.join(aside, part));
     fs.renameSync(path.join(built, part), place);
   }
-  syncDirectory(aside);
+  syncDirectoryNow({ directory: aside });
   keepDamagedData(dir);
   if (plan.ranges.some(({ isComplete }) => !isComplete)) noteRecovered(dir);
   saveConfig(dir, { ...config, roster: plan.roster });
   fs.rmdirSync(built);
-  syncDirectory(dir);
+  syncDirectoryNow({ directory: dir });
 }
 
 async function build(survivor: NodeDirectory, plan: RecoveryPlan, token: string): Promise<void> {
@@ -157,7 +158,7 @@ async function build(survivor: NodeDirectory, plan: RecoveryPlan, token: string)
   await store.append({ ranges: [], clockCeiling: plan.ts });
   await store.close();
   log.warn({ token, lost: plan.lost.map(({ id }) => id) }, 'node: is recovered from what is left');
-  for (const each of [path.join(work, 'state'), work]) syncDirectory(each);
+  for (const each of [path.join(work, 'state'), work]) syncDirectoryNow({ directory: each });
 }
 
 async function withCopy<T>(
@@ -168,7 +169,10 @@ async function withCopy<T>(
   const disk = new NodeDisk(path.join(work, 'raft'));
   const stateDir = path.join(work, 'state');
   await new LevelFiles(new NodeDisk(stateDir), nodeScheduler).check();
-  const level = new LevelEngine(stateDir, LEVEL_ENGINE_DEFAULTS);
+  const level = new LevelEngine(stateDir, {
+    ...LEVEL_ENGINE_DEFAULTS,
+    afterSync: driveCacheFlush(stateDir),
+  });
   // Whoever reads is thrown the error, too.
   const engine = new CheckedEngine(level, { disk, onDamage: () => undefined });
   try {

@@ -7,6 +7,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { nodeClock } from '../env/node/node-clock.ts';
+import { makeDataDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import type { MemberConfig, NodeConfig } from '../node/config.ts';
 import { ConfigError, DEFAULT_SETTINGS, parseMembers } from '../node/config.ts';
@@ -22,7 +23,6 @@ import {
   configFileOf,
   farewell,
   isOfFormerMember,
-  makeDirectory,
   readConfig,
   recoveryFileOf,
   saveConfig,
@@ -44,7 +44,7 @@ export async function runStart(args: readonly string[]): Promise<number> {
   const join = values.join === undefined ? [] : parseAddresses(values.join);
   const { config, admission } = await configure(values, dir, known);
   const { rules } = readRules(dir, config);
-  makeDirectory(dir);
+  makeDataDirectory(dir);
   const lock = await lockDirectory(dir);
   if (lock === undefined) throw new ConfigError(`another process is running on ${dir}`);
   const lockedMs = nodeClock.monotonicMs();

@@ -20,6 +20,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { DemoConsole } from './demo-console.ts';
 import { IN_DEMO } from './demo-line.ts';
+import { makeDataDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { CANNOT_GO_ON, COULD_NOT_START, START_AGAIN } from './exit-codes.ts';
 import { checkPort } from './free-port.ts';
@@ -71,7 +72,7 @@ export async function runHost(options: HostOptions): Promise<number> {
     say(`all nodes in ${options.dataDir} have been struck off: it can be deleted`);
     return 0;
   }
-  makeDirectory(options.dataDir);
+  makeDataDirectory(options.dataDir);
   const lock = await lockDirectory(options.dataDir);
   if (lock === undefined) {
     throw new ConfigError(`another cluster is running on ${options.dataDir}`);
@@ -99,15 +100,6 @@ export function intOf(name: string, text: string, min: number, max: number): num
   const value = Number(text);
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
   throw new ConfigError(`--${name} takes a whole number from ${min} to ${max}, not "${text}"`);
-}
-
-function makeDirectory(dir: string): void {
-  try {
-    fs.mkdirSync(dir, { recursive: true });
-    fs.accessSync(dir, fs.constants.W_OK | fs.constants.R_OK | fs.constants.X_OK);
-  } catch (cause) {
-    throw new ConfigError(`cannot write to ${dir}: ${(cause as NodeJS.ErrnoException).code ?? ''}`);
-  }
 }
 
 class Supervisor {
@@ -250,7 +242,7 @@ class Supervisor {
   #spawn(node: HostNode): void {
     const { members, memoryBytes, passOn } = this.#options;
     const dir = this.#nodeDir(node);
-    fs.mkdirSync(dir, { recursive: true });
+    makeDataDirectory(dir);
     takeRebuilt(dir);
     const known = readConfig(dir);
     const output = fs.openSync(path.join(dir, 'stderr'), 'a');

@@ -30,6 +30,8 @@ export interface LevelEngineOptions {
    */
   readonly fileBytesMax: number;
   readonly openFilesMax: number;
+  /** Completes a synced batch on systems where LevelDB's own sync does not flush the drive's cache. */
+  readonly afterSync?: (() => Promise<void>) | undefined;
 }
 
 export const LEVEL_ENGINE_DEFAULTS: LevelEngineOptions = {
@@ -118,6 +120,7 @@ export class LevelEngine implements Engine {
         else batch.put(bytes, asBuffer(value));
       }
       await batch.write({ sync: options.sync });
+      if (options.sync) await this.#options.afterSync?.();
     } catch (error) {
       fail(error);
     }

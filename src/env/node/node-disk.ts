@@ -23,6 +23,7 @@ import process from 'node:process';
 import { assert } from '../../base/assert.ts';
 import type { Disk, DiskErrorCode, DiskFile } from '../disk.ts';
 import { DiskError } from '../disk.ts';
+import { syncDirectory } from './directory-sync.ts';
 import { SyncMode } from './sync-mode.ts';
 
 const PASSING = '.part';
@@ -30,21 +31,19 @@ const ZEROS = Buffer.alloc(1 << 20);
 const HAS_DSYNC = process.platform === 'linux';
 const OPEN_FLAGS = fs.constants.O_RDWR | (HAS_DSYNC ? fs.constants.O_DSYNC : 0);
 
-const fsync = promisify(fs.fsync);
 const fdatasync = promisify(fs.fdatasync);
 
 export class NodeDisk implements Disk {
   readonly #directory: string;
-  /** The directory itself, open so that its entries can be synced. */
-  readonly #directoryFd: number;
+  readonly #platform: typeof process.platform;
   readonly #mode = new SyncMode(() => performance.eventLoopUtilization());
 
   /** Makes the directory if need be. */
-  constructor(directory: string) {
+  constructor(directory: string, platform = process.platform) {
     this.#directory = directory;
+    this.#platform = platform;
     try {
-      fs.mkdirSync(directory, { recursive: true });
-      this.#directoryFd = fs.openSync(directory, 'r');
+      fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
       for (const name of fs.readdirSync(directory)) {
         if (name.endsWith(PASSING)) fs.rmSync(path.join(directory, name), { force: true });
       }
@@ -100,14 +99,14 @@ export class NodeDisk implements Disk {
   rename(from: string, to: string): Promise<void> {
     return attempt(`rename ${from} to ${to}`, async () => {
       await fs.promises.rename(this.#path(from), this.#path(to));
-      await fsync(this.#directoryFd);
+      await this.#syncDirectory(to);
     });
   }
 
   remove(name: string): Promise<void> {
     return attempt(`remove ${name}`, async () => {
       await fs.promises.rm(this.#path(name), { force: true });
-      await fsync(this.#directoryFd);
+      await this.#syncDirectory();
     });
   }
 
@@ -117,12 +116,12 @@ export class NodeDisk implements Disk {
     fill: (handle: fs.promises.FileHandle) => Promise<void>,
   ): Promise<fs.promises.FileHandle> {
     const passing = this.#path(name) + PASSING;
-    const handle = await fs.promises.open(passing, 'w+');
+    const handle = await fs.promises.open(passing, 'w+', 0o600);
     try {
       await fill(handle);
       await handle.sync();
       await fs.promises.rename(passing, this.#path(name));
-      await fsync(this.#directoryFd);
+      await this.#syncDirectory(name);
       return handle;
     } catch (error) {
       await handle.close();
@@ -130,6 +129,11 @@ export class NodeDisk implements Disk {
       await fs.promises.rm(passing, { force: true }).catch(() => undefined);
       throw error;
     }
+  }
+
+  #syncDirectory(newName?: string): Promise<void> {
+    const file = newName === undefined ? undefined : this.#path(newName);
+    return syncDirectory({ directory: this.#directory, file }, this.#platform);
   }
 
   #path(name: string): string {

@@ -1,0 +1,51 @@
+/** Data directories are closed to other users, whether they are new or were left open by an older version. */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import process from 'node:process';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { makeDataDirectory } from '../../../src/bin/data-directory.ts';
+
+let dir = '';
+
+beforeEach(() => {
+  dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-modes-'));
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  fs.rmSync(dir, { recursive: true });
+});
+
+function modesOf(...names: string[]): string[] {
+  return names.map((name) => (fs.statSync(path.join(dir, name)).mode & 0o7777).toString(8));
+}
+
+function fillAsOlderVersion(mode: number): void {
+  fs.mkdirSync(path.join(dir, 'raft'));
+  fs.chmodSync(path.join(dir, 'raft'), 0o755);
+  for (const name of ['raft/log-1', 'node.json', 'notes.txt']) {
+    fs.writeFileSync(path.join(dir, name), '');
+    fs.chmodSync(path.join(dir, name), 0o644);
+  }
+  fs.chmodSync(dir, mode);
+}
+
+it('creates a directory and its parents for the owner only', () => {
+  makeDataDirectory(path.join(dir, 'a/b'));
+  expect(modesOf('a', 'a/b')).toEqual(['700', '700']);
+});
+
+it("closes an existing directory and its data, but not the user's own files", () => {
+  fillAsOlderVersion(0o755);
+  makeDataDirectory(dir);
+  expect(modesOf('.', 'raft', 'raft/log-1', 'node.json')).toEqual(['700', '700', '600', '600']);
+  expect(modesOf('notes.txt')).toEqual(['644']);
+});
+
+it('leaves a shared directory open, closes the data in it, and warns', () => {
+  fillAsOlderVersion(0o1777);
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  makeDataDirectory(dir);
+  expect(modesOf('.', 'raft', 'node.json')).toEqual(['1777', '700', '600']);
+  expect(write).toHaveBeenCalledWith(expect.stringContaining(`other users can list ${dir}`));
+});
