@@ -7,6 +7,8 @@
  *   --seed N (1)  --schemas N (20)  and for each: --queries N (200)  --reports N (100)  --scenes N (30)
  *   --explained      lists what was refused or is intended, and how often
  *   --record FILE    writes what both agree on, for `npm test`
+ *   --stories N (100)  of each generator, for at most --minutes N;  --story NAME  plays only this generator's, and nothing else
+ *   --record-stories DIRECTORY   writes the stories that both agree on
  */
 import fs from 'node:fs';
 import process from 'node:process';
@@ -20,6 +22,7 @@ import { Generator, SPLIT_REPORT_TABLE, render } from './generator.ts';
 import { intendedDifference } from './intended.ts';
 import type { Recorded } from './recorder.ts';
 import { Recorder } from './recorder.ts';
+import { runStories } from './stories/run-stories.ts';
 
 const { values } = parseArgs({
   options: {
@@ -32,6 +35,10 @@ const { values } = parseArgs({
     scenes: { type: 'string', default: '30' },
     explained: { type: 'boolean', default: false },
     record: { type: 'string' },
+    stories: { type: 'string', default: '100' },
+    story: { type: 'string' },
+    minutes: { type: 'string', default: 'Infinity' },
+    'record-stories': { type: 'string' },
   },
 });
 
@@ -193,7 +200,8 @@ async function compareCopies(count: number): Promise<void> {
   }
 }
 
-for (let schema = 0; schema < Number(values.schemas); schema++) {
+const schemas = values.story === undefined ? Number(values.schemas) : 0;
+for (let schema = 0; schema < schemas; schema++) {
   const queries = Number(values.queries);
   await makeSchema();
   for (let i = 0; i < queries; i++) await compareQuery(generator.query());
@@ -206,8 +214,21 @@ if (values.explained) {
   for (const [what, count] of explained) process.stdout.write(`${count} times ${what}\n`);
 }
 if (values.record !== undefined) fs.writeFileSync(values.record, recorder.text());
-process.stdout.write(
-  `seed ${values.seed}, ${queryCount} queries; of all statements ${counts.same} the same, ${counts.refused} refused, ${counts.intended} intended, ${counts['of order']} of order, ${counts.different} different\n`,
+if (schemas > 0) {
+  process.stdout.write(
+    `seed ${values.seed}, ${queryCount} queries; of all statements ${counts.same} the same, ${counts.refused} refused, ${counts.intended} intended, ${counts['of order']} of order, ${counts.different} different\n`,
+  );
+}
+counts.different += await runStories(
+  { ours, theirs },
+  {
+    seed: Number(values.seed),
+    only: values.story,
+    count: Number(values.stories),
+    minutes: Number(values.minutes),
+    listsExplained: values.explained,
+    recordDirectory: values['record-stories'],
+  },
 );
 ours.close();
 theirs.close();

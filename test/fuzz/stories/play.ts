@@ -1,0 +1,91 @@
+/** Runs the statements of a story on Quorate and PostgreSQL side by side, and shrinks a story that shows a difference. */
+import type { WireClient } from '../../../src/client/wire-client.ts';
+import { FAILED, REFUSED, answerTo } from '../answer.ts';
+import type { Compared } from '../comparison.ts';
+
+export interface Servers {
+  readonly ours: WireClient;
+  readonly theirs: WireClient;
+}
+
+/**
+ * - `same`: the same rows and command tag, or the same SQLSTATE.
+ * - `refused`: Quorate answered 0A000, so PostgreSQL was not asked.
+ * - `other error`: both failed, with different SQLSTATEs. Their states still agree.
+ * - `different`: anything else, and every XX000 of Quorate. The story ends here.
+ */
+export type Verdict = 'same' | 'refused' | 'other error' | 'different';
+
+export interface Step extends Compared {
+  readonly verdict: Verdict;
+}
+
+/** Takes the place of a refused statement, so that an open transaction is aborted on both servers. */
+const FAILING = { text: 'select 1 / 0' };
+const SHRINK_PLAYS_MAX = 150;
+
+/** An answer without the message of its error. */
+export function outcomeOf(answer: string): string {
+  return FAILED.exec(answer)?.[0] ?? answer;
+}
+
+/** Removes what the previous story has left in the session and in the schemas `f` and `f2`. */
+export async function startStory(client: WireClient): Promise<void> {
+  await client.query('rollback');
+  await client.query('discard all');
+  await client.query('drop schema if exists f, f2 cascade');
+  await client.query('create schema f; set search_path = f');
+}
+
+/** Stops after the first step that is `different`. */
+export async function play({ ours, theirs }: Servers, texts: readonly string[]): Promise<Step[]> {
+  await Promise.all([startStory(ours), startStory(theirs)]);
+  const steps: Step[] = [];
+  for (const text of texts) {
+    const our = await answerTo(ours, { text });
+    const isRefused = outcomeOf(our) === `ERROR ${REFUSED}`;
+    const their = await answerTo(theirs, isRefused ? FAILING : { text });
+    const verdict = isRefused ? 'refused' : verdictOf(our, their);
+    steps.push({ text, ours: our, theirs: their, verdict });
+    if (verdict === 'different') break;
+  }
+  return steps;
+}
+
+function verdictOf(ours: string, theirs: string): Verdict {
+  if (outcomeOf(ours) === 'ERROR XX000') return 'different';
+  if (outcomeOf(ours) === outcomeOf(theirs)) return 'same';
+  return FAILED.test(ours) && FAILED.test(theirs) ? 'other error' : 'different';
+}
+
+/** Removes statements, in ever smaller runs, as long as the last one still ends in the same way on both servers. */
+export async function shrink(servers: Servers, steps: readonly Step[]): Promise<readonly Step[]> {
+  let best = steps;
+  let plays = 0;
+  const tryWith = async (kept: readonly Step[]): Promise<boolean> => {
+    if (++plays > SHRINK_PLAYS_MAX) return false;
+    const texts = kept.map(({ text }) => text);
+    const played = await play(servers, texts);
+    const isKept = played.length === kept.length && endingOf(played) === endingOf(steps);
+    if (isKept) best = played;
+    return isKept;
+  };
+  // Most statements that failed or only read can go at once.
+  const hasEffect = ({ text, ours }: Step): boolean =>
+    !FAILED.test(ours) && !text.startsWith('select');
+  await tryWith(steps.filter((step, i) => hasEffect(step) || i === steps.length - 1));
+  for (const length of [8, 3, 1]) {
+    for (let end = best.length - 1; end >= length; end -= length) {
+      await tryWith(best.toSpliced(end - length, length));
+    }
+  }
+  return best;
+}
+
+function endingOf(steps: readonly Step[]): string {
+  const last = steps.at(-1);
+  return [
+    last?.verdict,
+    ...[last?.ours, last?.theirs].map((a) => FAILED.exec(a ?? '')?.[1]),
+  ].join();
+}

@@ -1,0 +1,99 @@
+/** Plays stories, counts how their statements compare, and prints the smallest story for each kind of difference. */
+import { FAILED } from '../answer.ts';
+import { intendedInStory } from './intended.ts';
+import type { Servers, Step } from './play.ts';
+import { outcomeOf, play, shrink } from './play.ts';
+import type { Story } from './story.ts';
+import { stepsOf } from './story.ts';
+
+/** Statements with PostgreSQL's answers. An error is recorded without its message. */
+export type RecordedStory = readonly (readonly [text: string, outcome: string])[];
+
+export class StoryFuzzer {
+  readonly counts = { stories: 0, same: 0, refused: 0, intended: 0, 'of order': 0, different: 0 };
+  /** How often each refusal and intended difference was met. */
+  readonly explained = new Map<string, number>();
+  readonly #servers: Servers;
+  readonly #print: (line: string) => void;
+  readonly #reported = new Set<string>();
+  /** Errors, of either server, that the other has answered with the same SQLSTATE. */
+  readonly #sharedErrors = new Set<string>();
+  /** One story for each pair of different errors, up to that statement. */
+  readonly #otherErrors = new Map<string, { steps: readonly Step[]; count: number }>();
+
+  constructor(servers: Servers, print: (line: string) => void) {
+    this.#servers = servers;
+    this.#print = print;
+  }
+
+  /** Returns the story if both servers agree on all of it. */
+  async run(story: Story): Promise<RecordedStory | undefined> {
+    const steps = await play(this.#servers, stepsOf(story));
+    this.counts.stories++;
+    for (const [i, step] of steps.entries()) {
+      const intended = step.verdict === 'same' ? undefined : intendedInStory(step);
+      if (step.verdict === 'same') this.#agree(step);
+      else if (step.verdict === 'refused') this.#explain('refused', shapeOf(step.ours));
+      else if (intended !== undefined) this.#explain('intended', intended);
+      else if (step.verdict === 'different') await this.#report(steps, 1);
+      else {
+        const pair = this.#otherErrors.get(kindOf(step)) ?? {
+          steps: steps.slice(0, i + 1),
+          count: 0,
+        };
+        pair.count++;
+        this.#otherErrors.set(kindOf(step), pair);
+      }
+    }
+    if (steps.some(({ verdict }) => verdict === 'different')) return undefined;
+    // A failed statement has no effect but to abort a transaction, so any other failure can take its place.
+    return steps.map(({ text, theirs, verdict }) =>
+      verdict === 'same' ? [text, outcomeOf(theirs)] : ['fail', 'ERROR 42601'],
+    );
+  }
+
+  /**
+   * A statement with two faults may fail with either. Different errors count as such a case if both servers have agreed
+   * on each of the two elsewhere in this run. That is known only at its end.
+   */
+  async finish(): Promise<void> {
+    for (const { steps, count } of this.#otherErrors.values()) {
+      const errors = steps.slice(-1).flatMap(({ ours, theirs }) => [ours, theirs]);
+      if (errors.every((error) => this.#sharedErrors.has(shapeOf(error)))) {
+        this.counts['of order'] += count;
+      } else await this.#report(steps, count);
+    }
+  }
+
+  #agree({ ours, theirs }: Step): void {
+    this.counts.same++;
+    if (FAILED.test(ours)) this.#sharedErrors.add(shapeOf(ours)).add(shapeOf(theirs));
+  }
+
+  #explain(count: 'refused' | 'intended', why: string): void {
+    this.counts[count]++;
+    this.explained.set(why, (this.explained.get(why) ?? 0) + 1);
+  }
+
+  async #report(steps: readonly Step[], count: number): Promise<void> {
+    this.counts.different += count;
+    const kind = steps.slice(-1).map(kindOf).join();
+    if (this.#reported.has(kind)) return;
+    this.#reported.add(kind);
+    const smallest = await shrink(this.#servers, steps);
+    for (const { text } of smallest) this.#print(`${text};`);
+    this.#print(`  PostgreSQL ${JSON.stringify(smallest.at(-1)?.theirs)}`);
+    this.#print(`  Quorate    ${JSON.stringify(smallest.at(-1)?.ours)}\n`);
+  }
+}
+
+/** A text without its quoted names and numbers. */
+function shapeOf(text: string): string {
+  return text.replace(/(?<!^ERROR )(?:"[^"]*"|\b\w*\d\w*\b)/g, '_');
+}
+
+/** Differences of one kind are printed once. Different rows are rare and serious, so their statement counts in full. */
+function kindOf({ text, ours, theirs }: Step): string {
+  const errors = [ours, theirs].map((answer) => (FAILED.test(answer) ? shapeOf(answer) : ''));
+  return errors.join('') === '' ? text : errors.join(' / ');
+}
