@@ -104,6 +104,13 @@ function mapChecks(checks: readonly PolicyCheck[], rewrite: Rewrite): readonly P
   return checks.map((check) => ({ ...check, condition: rewrite(check.condition) }));
 }
 
+/** The kinds of write that a change may do: one, or several for MERGE and ON CONFLICT DO UPDATE. */
+export function stepsOfChange(change: Change): readonly MergeStep[] {
+  if (change.kind === 'merge') return change.cases.map(({ action }) => action);
+  const set = change.kind === 'insert' ? change.onConflict?.update?.set : undefined;
+  return set === undefined ? [change] : [change, { kind: 'update', set }];
+}
+
 /** Columns that its expressions use and that no relation below gives. */
 export function columnsOfChange(change: Change): readonly RelColumn[] {
   if (change.kind !== 'insert') return change.scan.columns;

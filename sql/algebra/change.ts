@@ -10,6 +10,11 @@ export type Change = InsertChange | UpdateChange | DeleteChange | MergeChange;
 export interface Assignment {
   readonly ordinal: number;
   readonly expr: Scalar;
+  /**
+   * Missing: the statement sets the whole column. 'part': it sets an element or a field. 'generated': it does not name
+   * the column, which is computed from one that it sets.
+   */
+  readonly origin?: 'part' | 'generated' | undefined;
 }
 
 export interface InsertChange {
@@ -20,6 +25,8 @@ export interface InsertChange {
   readonly source: Rel;
   /** For each column of the table, over the source's columns. Undefined: the hidden row id. */
   readonly values: readonly (Scalar | undefined)[];
+  /** Ordinals of the columns that the statement lists, or gives a value to. */
+  readonly listed: readonly number[];
   /** The table's columns as RETURNING sees them. */
   readonly columns: readonly RelColumn[];
   readonly onConflict: ConflictRule | undefined;
@@ -38,8 +45,8 @@ export interface ViewCheck {
 /** Of row security, or of a view WITH CHECK OPTION. */
 export interface PolicyCheck {
   readonly table: string;
-  /** Where `table` is such a view: what has the row. */
-  readonly viewOver?: TableDescriptor;
+  /** `table` names a view, and this is its check option. */
+  readonly isOfView?: boolean;
   /** Undefined: none lets the row pass. */
   readonly policy: string | undefined;
   /** What it is about: the row that is written, or the one that ON CONFLICT DO UPDATE or MERGE would change. */
@@ -100,4 +107,4 @@ export interface MergeRule {
 export type MergeStep =
   | { readonly kind: 'nothing' | 'delete' }
   | { readonly kind: 'update'; readonly set: readonly Assignment[] }
-  | { readonly kind: 'insert'; readonly values: InsertChange['values'] };
+  | Pick<InsertChange, 'kind' | 'values' | 'listed'>;

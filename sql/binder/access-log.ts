@@ -4,12 +4,8 @@
  */
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
-import { columnsByName } from '../catalog/descriptors.ts';
-import { permissionDenied } from '../catalog/roles/denials.ts';
+import { mustHave } from '../catalog/roles/relation-privileges.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
-import { systemPrivileges } from '../catalog/system/system-privileges.ts';
-import { isSystemRelation } from '../catalog/system/system-table.ts';
-import { kindOf } from '../catalog/table-kinds.ts';
 
 /** The rights that roles have now; whoever keeps a plan that was made by them has to see that they stay so. */
 export interface RightsPort {
@@ -85,34 +81,4 @@ export function isRead(access: ReadAccess): boolean {
 
 function usedNames({ columns, used }: ReadAccess): readonly string[] {
   return columns.filter(({ column }) => used.has(column.id)).map(({ name }) => name);
-}
-
-/** `names`: the columns it is for; empty: any will do. */
-export function has(
-  rights: Rights,
-  relation: RelationDescriptor,
-  letter: string,
-  names: readonly string[],
-): boolean {
-  if (relationPrivileges(rights, relation).includes(letter)) return true;
-  const granted = columnsByName(relation).flatMap(({ name, acl }) => {
-    return acl !== undefined && rights.inList(acl).includes(letter) ? [name] : [];
-  });
-  return names.length === 0 ? granted.length > 0 : names.every((name) => granted.includes(name));
-}
-
-/** 42501 where that is not so. */
-export function mustHave(
-  rights: Rights,
-  relation: RelationDescriptor,
-  letter: string,
-  names: readonly string[],
-): void {
-  if (!has(rights, relation, letter, names))
-    throw permissionDenied(kindOf(relation), relation.name);
-}
-
-export function relationPrivileges(rights: Rights, relation: RelationDescriptor): string {
-  if (isSystemRelation(relation)) return systemPrivileges(relation, rights);
-  return rights.privileges(relation.kind === 'sequence' ? 's' : 'r', relation);
 }

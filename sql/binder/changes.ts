@@ -146,9 +146,8 @@ export function policyChecks(
 ): readonly PolicyCheck[] {
   const ofPolicies = target.policies?.checksOf(command, isReading) ?? [];
   if (areForWriter(target)) return ofPolicies;
-  const { table } = target.scan;
   const ofViews = target.checks.map(({ view, condition }): PolicyCheck => {
-    return { table: view, policy: undefined, subject: 'new row', condition, viewOver: table };
+    return { table: view, policy: undefined, subject: 'new row', condition, isOfView: true };
   });
   return [...ofPolicies, ...ofViews];
 }
@@ -231,8 +230,9 @@ export function bindSet(
     assignments.set(ordinal, { ordinal, expr, isPart });
   }
   asksToChange(changed, 'w', [...assignments.keys()]);
-  const set = [...assignments.values()].map(({ ordinal, expr, isPart }) => {
-    return { ordinal, expr: isPart ? checkedAs(ctx, expr, must(columns[ordinal]).type) : expr };
+  const set = [...assignments.values()].map(({ ordinal, expr, isPart }): Assignment => {
+    if (!isPart) return { ordinal, expr };
+    return { ordinal, expr: checkedAs(ctx, expr, must(columns[ordinal]).type), origin: 'part' };
   });
   return [...set, ...generatedWith(ctx, changed.scan.table, set)];
 }
@@ -249,6 +249,7 @@ function generatedWith(
   return [...generated].map((column) => ({
     ordinal: columns.indexOf(column),
     expr: bindDefault(ctx, column),
+    origin: 'generated',
   }));
 }
 

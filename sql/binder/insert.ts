@@ -69,6 +69,7 @@ export function bindInsert(
     table,
     tree: target.scan.tree,
     values,
+    listed: written,
     columns: target.scan.columns,
     onConflict,
     viewChecks: writersChecks(target),
@@ -86,7 +87,7 @@ export function bindMergedRow(
   changed: ChangeTarget,
   statement: Written,
   scope: Scope,
-): InsertChange['values'] {
+): Pick<InsertChange, 'values' | 'listed'> {
   const targets = targetsOf(ctx, changed, statement);
   const source = { changed, statement, targets };
   const { body } = statement.source ?? {};
@@ -97,7 +98,7 @@ export function bindMergedRow(
   const values = rowValues(ctx, source, placed);
   const written = targets.slice(0, placed.length).map(({ ordinal }) => ordinal);
   asksToChange(changed, 'a', written);
-  return wholeRow(binder, source, values);
+  return { values: wholeRow(binder, source, values), listed: written };
 }
 
 /** For each column of the table what is given for it, or its default. */

@@ -143,9 +143,9 @@ function bindCase(
       };
     }
     case 'insert': {
-      const values = bindMergedRow(ctx, target, action, scope);
+      const row = bindMergedRow(ctx, target, action, scope);
       return {
-        rule: { isMatched, condition, action: { kind: 'insert', values } },
+        rule: { isMatched, condition, action: { kind: 'insert', ...row } },
         checks: () => policyChecks(target, 'insert'),
       };
     }

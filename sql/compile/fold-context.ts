@@ -78,6 +78,7 @@ export const FOLD_CONTEXT: EvalContext = {
   sleep: noSession,
   callRoutine: noSession,
   triggerDepth: noSession,
+  userRights: undefined,
   withQueries: noSession,
   notifications: { notify: noSession, channels: [], usage: noSession },
   advisory: { lock: noSession, unlock: noSession, unlockAll: noSession },

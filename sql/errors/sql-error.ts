@@ -215,7 +215,7 @@ export function uniqueViolation(table: Relation, constraint: string, detail?: st
 }
 
 /** WITH CHECK OPTION. */
-export function viewViolation(view: string, detail: string): SqlError {
+export function viewViolation(view: string, detail: string | undefined): SqlError {
   const message = `new row violates check option for view "${view}"`;
   return new SqlError(SQLSTATE.WITH_CHECK_OPTION_VIOLATION, message, { detail });
 }

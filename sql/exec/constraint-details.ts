@@ -1,57 +1,142 @@
-/** The DETAIL lines of constraint violations, as Postgres prints them. */
+/**
+ * The DETAIL lines of constraint violations, in PostgreSQL's words. This is the only place that prints stored values into
+ * an error, and it prints only those that the statement's user may read or has supplied. A detail is therefore safe
+ * wherever the error goes: to the client, to a PL/pgSQL handler, or into another error.
+ */
 import { must } from '../../src/base/assert.ts';
-import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { isHeldByPolicies } from '../catalog/held-by-policies.ts';
 import { shownColumn } from '../catalog/index-parts.ts';
+import { hasPrivilege, relationPrivileges } from '../catalog/roles/relation-privileges.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Row } from '../types/datum.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import type { Datum, Row } from '../types/datum.ts';
 import type { FormatContext } from '../types/format-context.ts';
+import type { SqlType } from '../types/sql-type.ts';
 import { encodeText } from '../types/text-format.ts';
 import { IndexCodec } from './table-codec.ts';
 
 /** Postgres cuts values of a row at so many characters. */
 const VALUE_LENGTH_MAX = 64;
 
+/** How values are printed, and for which user. */
+export type DetailContext = FormatContext & Pick<EvalContext, 'userRights'>;
+
+/** How a failing row is shown. */
+export interface RowShape {
+  /** The table that the statement names. A row of a partition or child is shown with its columns and privileges. */
+  readonly table: TableDescriptor;
+  /** Columns whose values the statement has supplied. They are shown even without SELECT. */
+  readonly supplied: readonly string[];
+}
+
+/** The shapes of the rows that a statement inserts and of those that it updates. */
+export interface RowShapes {
+  readonly insert: RowShape;
+  readonly update: RowShape;
+}
+
+/** `Failing row contains (1, null, x).`, or `Failing row contains (a, c) = (1, x).` if only some columns may be shown. */
+export function rowDetail(
+  table: TableDescriptor,
+  row: Row,
+  ctx: DetailContext,
+  { table: named, supplied }: RowShape = { table, supplied: [] },
+): string | undefined {
+  const { userRights } = ctx;
+  if (isHeldByPolicies(named, userRights)) return undefined;
+  const isWhole = mayReadTable(named, ctx);
+  const columns = named.columns.filter(({ name, isHidden }) => {
+    return !isHidden && (supplied.includes(name) || mayReadColumns(named, [name], ctx));
+  });
+  const values = columns.map(({ name, type }) => {
+    const value = row[table.columns.findIndex((column) => column.name === name)];
+    const text = valueText(type, value, ctx);
+    return text.length > VALUE_LENGTH_MAX ? `${text.slice(0, VALUE_LENGTH_MAX)}...` : text;
+  });
+  if (isWhole) return `Failing row contains (${values.join(', ')}).`;
+  if (columns.length === 0) return undefined;
+  const names = columns.map(({ name }) => name);
+  return `Failing row contains (${names.join(', ')}) = (${values.join(', ')}).`;
+}
+
+/** The key of an index, a foreign key or a partitioned table, with the values that it has in one row. */
+export interface KeyValues {
+  readonly columns: readonly IndexColumn[];
+  readonly types: readonly SqlType[];
+  readonly values: Row;
+}
+
+/** `(a, b)=(1, x)`, or undefined if the user may not read every part. An expression needs SELECT on the table. */
+export function keyText(
+  table: TableDescriptor,
+  { columns, types, values }: KeyValues,
+  ctx: DetailContext,
+  equals = '=',
+): string | undefined {
+  const read = table.columns.filter(({ id }) => columns.some(({ columnId }) => columnId === id));
+  const readNames = read.map(({ name }) => name);
+  const mayRead = columns.some(({ expression }) => expression !== undefined)
+    ? mayReadTable(table, ctx)
+    : mayReadColumns(table, readNames, ctx);
+  if (!mayRead || isHeldByPolicies(table, ctx.userRights)) return undefined;
+  const names = columns.map((column) => shownColumn(table, column));
+  const texts = types.map((type, i) => valueText(type, values[i], ctx));
+  return `(${names.join(', ')})${equals}(${texts.join(', ')})`;
+}
+
 /** `Key (a, b)=(1, x) already exists.` */
 export function keyDetail(
   table: TableDescriptor,
   index: IndexDescriptor,
   row: Row,
-  format: FormatContext,
-): string {
-  const codec = new IndexCodec(table, index);
-  const names = index.columns.map((column) => shownColumn(table, column));
-  const values = codec.values(row).map((value, i) => {
-    return value === null ? 'null' : encodeText(must(codec.columns[i]).type, value, format);
-  });
-  return `Key (${names.join(', ')})=(${values.join(', ')}) already exists.`;
+  ctx: DetailContext,
+): string | undefined {
+  const key = indexKeyText(table, index, row, ctx);
+  return key && `Key ${key} already exists.`;
 }
 
-/** `Failing row contains (1, null, x).` */
-export function rowDetail(table: TableDescriptor, row: Row, format: FormatContext): string {
-  const values = table.columns.flatMap((column, ordinal) => {
-    if (column.isHidden) return [];
-    const text = shown(table, row, ordinal, format);
-    return [text.length > VALUE_LENGTH_MAX ? `${text.slice(0, VALUE_LENGTH_MAX)}...` : text];
-  });
-  return `Failing row contains (${values.join(', ')}).`;
-}
-
-function shown(table: TableDescriptor, row: Row, ordinal: number, format: FormatContext): string {
-  const column = table.columns[ordinal];
-  const value = row[ordinal] ?? null;
-  return column === undefined || value === null ? 'null' : encodeText(column.type, value, format);
-}
-
+/** 23505 for a new unique index, where `row` has the same key as another row. */
 export function couldNotCreate(
   table: TableDescriptor,
   index: IndexDescriptor,
-  detail: string,
+  row: Row,
+  ctx: DetailContext,
 ): SqlError {
+  const key = indexKeyText(table, index, row, ctx);
   return new SqlError(SQLSTATE.UNIQUE_VIOLATION, `could not create unique index "${index.name}"`, {
     schema: table.schema,
     table: table.name,
     constraint: index.name,
-    detail: detail.replace(/already exists\.$/, 'is duplicated.'),
+    detail: key === undefined ? 'Duplicate keys exist.' : `Key ${key} is duplicated.`,
   });
+}
+
+function indexKeyText(
+  table: TableDescriptor,
+  index: IndexDescriptor,
+  row: Row,
+  ctx: DetailContext,
+): string | undefined {
+  const codec = new IndexCodec(table, index);
+  const values = codec.values(row);
+  const types = values.map((_value, i) => must(codec.columns[i]).type);
+  return keyText(table, { columns: index.columns, types, values }, ctx);
+}
+
+function mayReadTable(table: TableDescriptor, { userRights }: DetailContext): boolean {
+  return userRights === undefined || relationPrivileges(userRights, table).includes('r');
+}
+
+function mayReadColumns(
+  table: TableDescriptor,
+  names: readonly string[],
+  { userRights }: DetailContext,
+): boolean {
+  return userRights === undefined || hasPrivilege(userRights, table, 'r', names);
+}
+
+function valueText(type: SqlType, value: Datum | undefined, format: FormatContext): string {
+  return value === undefined || value === null ? 'null' : encodeText(type, value, format);
 }

@@ -9,7 +9,7 @@ import type { KvTxn } from '../../src/kv/kv-client.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import { uniqueViolation } from '../errors/sql-error.ts';
 import type { Row } from '../types/datum.ts';
-import type { FormatContext } from '../types/format-context.ts';
+import type { DetailContext } from './constraint-details.ts';
 import { keyDetail } from './constraint-details.ts';
 import type { IndexCodec } from './table-codec.ts';
 import { codecOf, indexSpan } from './table-codec.ts';
@@ -32,7 +32,7 @@ export function* isTaken(txn: KvTxn, index: IndexCodec, row: Row): Steps<boolean
 export function duplicateKey(
   { table, index }: IndexCodec,
   row: Row,
-  format: FormatContext,
+  format: DetailContext,
 ): SqlError {
   return uniqueViolation(table, index.name, keyDetail(table, index, row, format));
 }

@@ -17,6 +17,7 @@ import { isPartitioned, rowAt, tablesOf } from '../catalog/family-tree.ts';
 import { SqlError, notSupported, viewViolation } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Datum, Row } from '../types/datum.ts';
+import type { RowShapes } from './constraint-details.ts';
 import { rowDetail } from './constraint-details.ts';
 import {
   checkPlace,
@@ -41,6 +42,7 @@ import { evaluating } from './evaluation-wait.ts';
 
 /** `checks`: of views, over the parent's rows. */
 export interface FamilyPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
+  readonly shapes: RowShapes;
   writerOf(table: TableDescriptor): Steps<TableWriter>;
   newRowId(): bigint;
   /** So many rows of a table have been written. */
@@ -91,25 +93,22 @@ export class FamilyWriter implements RowWriter {
   /** Those of the table that has the row are asked, with the row as that has it. */
   #approverOfMembers(): RowApprover {
     return {
-      insert: (row) => this.#approveInsert(row),
+      insert: (row) => this.#approveInsert(row, 'insert'),
       update: (...asked) => this.#approveUpdate(...asked),
       remove: (key, before) => this.#approveRemoval(key, before),
     };
   }
 
-  *#approveInsert(given: Row): Steps<Row | undefined> {
-    const { member, writer, row } = yield* this.#routed(this.completed(given));
+  *#approveInsert(given: Row, command: keyof RowShapes): Steps<Row | undefined> {
+    const { member, writer, row } = yield* this.#routed(this.completed(given), command);
     if (writer.approver === undefined) return given;
     const approved = yield* writer.approver.insert(row);
     if (approved === undefined) return undefined;
     const made = this.completed(rowOfRoot(this.table, member, approved));
     if (leafFor(this.#tree, made) === member) return withHidden(this.table, made, given);
     const isOfParent = member.table.triggers?.some(({ parentOid }) => parentOid !== undefined);
-    try {
-      if (isOfParent !== true) checkPlace(member.table, approved, this.#ports.format);
-    } catch (error) {
-      throw this.#asOfParent(error, made);
-    }
+    const { format, shapes } = this.#ports;
+    if (isOfParent !== true) checkPlace(member.table, approved, format, shapes[command]);
     const message =
       'moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported';
     throw notSupported(message);
@@ -125,7 +124,7 @@ export class FamilyWriter implements RowWriter {
     if (this.#stays(member, made) || this.#proposed !== undefined) return made;
     // A row that moves is deleted and inserted, too. If only the second is refused, it is gone.
     if (!(yield* this.#approveRemoval(key, before))) return undefined;
-    const moved = yield* this.#approveInsert(made);
+    const moved = yield* this.#approveInsert(made, 'update');
     if (moved !== undefined) return moved;
     const value = yield* wait(this.#ports.txn.get(key, writer.codec.fence));
     if (value !== undefined) yield* wait(writer.remove(key, writer.rowOf({ key, value })));
@@ -159,9 +158,11 @@ export class FamilyWriter implements RowWriter {
   }
 
   /** Those of the table that gets it are checked when that is known. */
-  checkRow(row: Row): void {
-    for (const { name, holds } of this.#ports.checks) {
-      if (!holds(row)) throw viewViolation(name, rowDetail(this.table, row, this.#ports.format));
+  checkRow(row: Row, command: keyof RowShapes = 'insert'): void {
+    const { checks, format, shapes } = this.#ports;
+    for (const { name, holds } of checks) {
+      if (holds(row)) continue;
+      throw viewViolation(name, rowDetail(this.table, row, format, shapes[command]));
     }
   }
 
@@ -171,7 +172,7 @@ export class FamilyWriter implements RowWriter {
     let failure: Failure | undefined;
     for (const [place, given] of rows.entries()) {
       try {
-        const { member, writer, row } = yield* this.#routed(given);
+        const { member, writer, row } = yield* this.#routed(given, 'insert');
         yield* evaluating(() => this.checkRow(given));
         const share = shares.get(member) ?? { writer, rows: [], places: [] };
         shares.set(member, share);
@@ -188,7 +189,7 @@ export class FamilyWriter implements RowWriter {
     }
     if (failure === undefined) return;
     this.failedRow = failure.place;
-    throw this.#asOfParent(failure.error, must(rows[failure.place]));
+    throw failure.error;
   }
 
   /** Its rows that stand before `end`. */
@@ -211,7 +212,7 @@ export class FamilyWriter implements RowWriter {
     arbiters: ReadonlySet<number> | undefined,
     locks: boolean,
   ): Steps<RowConflict | undefined> {
-    const { member, writer, row } = yield* this.#routed(given);
+    const { member, writer, row } = yield* this.#routed(given, 'insert');
     this.#proposed = { member, writer, row, given };
     yield* evaluating(() => writer.checkRow(row));
     return yield* writer.conflictOf(row, arbiters && this.#partsOf(arbiters, member), locks);
@@ -248,20 +249,10 @@ export class FamilyWriter implements RowWriter {
     const isStaying = this.#stays(member, after);
     const own = this.#approved.get(key) ?? row;
     this.#approved.delete(key);
-    try {
-      if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, own, after)));
-      else yield* this.#move(key, from, after);
-    } catch (error) {
-      throw this.#asOfParent(error, after);
-    }
-    yield* evaluating(() => this.checkRow(after));
+    if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, own, after)));
+    else yield* this.#move(key, from, after);
+    yield* evaluating(() => this.checkRow(after, 'update'));
     this.#ports.count(member.table.id, 1);
-  }
-
-  /** A row that fails is shown as the parent has it: its user may know no other columns. */
-  #asOfParent(error: unknown, row: Row): unknown {
-    if (!(error instanceof SqlError) || !error.detail?.startsWith('Failing row')) return error;
-    return error.with({ detail: rowDetail(this.table, row, this.#ports.format) });
   }
 
   *#move(key: Key, from: Routed, after: Row): Steps<void> {
@@ -270,9 +261,10 @@ export class FamilyWriter implements RowWriter {
         detail: 'The result tuple would appear in a different partition than the original tuple.',
       });
     }
-    const { writer, row } = yield* this.#routed(after);
+    const { writer, row } = yield* this.#routed(after, 'update');
     yield* wait(from.writer.remove(key, from.row, { table: writer.table, row }));
-    yield* writer.insert([row], false);
+    yield* evaluating(() => writer.checkRow(row, 'update'));
+    yield* writer.insert([row], false, true);
     this.#ports.count(writer.table.id, 1);
   }
 
@@ -302,12 +294,12 @@ export class FamilyWriter implements RowWriter {
   }
 
   /** A new row. */
-  *#routed(given: Row): Steps<Routed> {
-    const { format } = this.#ports;
+  *#routed(given: Row, command: keyof RowShapes): Steps<Routed> {
+    const { format, shapes } = this.#ports;
     let member = this.#tree;
     while (isPartitioned(member.table)) {
       yield* this.#enter(member);
-      if (member === this.#tree) checkPlace(this.table, given, format);
+      if (member === this.#tree) checkPlace(this.table, given, format, shapes[command]);
       const next = partitionFor(member, given);
       if (next === undefined)
         throw noPartition(member.table, rowAt(given, member.ordinals), format);

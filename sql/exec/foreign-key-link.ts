@@ -17,7 +17,8 @@ import type { ReadContext } from '../types/format-context.ts';
 import { mustFindCast } from '../types/casts.ts';
 import type { KeyConversion } from '../types/key-conversion.ts';
 import { keyConversion } from '../types/key-conversion.ts';
-import { encodeText } from '../types/text-format.ts';
+import type { DetailContext } from './constraint-details.ts';
+import { keyText } from './constraint-details.ts';
 import type { TableCodec } from './table-codec.ts';
 import { IndexCodec, codecOf, columnById, indexSpan, ordinalOf } from './table-codec.ts';
 import type { Steps } from '../../src/base/steps.ts';
@@ -178,7 +179,7 @@ export class ForeignKeyLink {
 
   /* ---------- errors ---------- */
 
-  notPresent(row: Row, ctx: ReadContext): SqlError {
+  notPresent(row: Row, ctx: ReadContext & DetailContext): SqlError {
     const { from, key, to } = this;
     const detail =
       this.referenceOf(row, ctx) === 'mixed'
@@ -188,7 +189,7 @@ export class ForeignKeyLink {
     return this.#violation(message, detail);
   }
 
-  stillReferenced(referenced: Row, ctx: ReadContext): SqlError {
+  stillReferenced(referenced: Row, ctx: DetailContext): SqlError {
     const { from, key, to } = this;
     const shown = shownKey(to, this.toOrdinals, referenced, ctx);
     const message =
@@ -234,18 +235,18 @@ function keyInPartition(tree: Member, key: ForeignKeyDescriptor): (row: Row) => 
   };
 }
 
+/** `Key (a)=(1)`, or only `Key` if the user may not read the values. */
 function shownKey(
   table: TableDescriptor,
   ordinals: readonly number[],
   row: Row,
-  ctx: ReadContext,
+  ctx: DetailContext,
 ): string {
-  const columns = ordinals.map((ordinal) => must(table.columns[ordinal]));
-  const values = ordinals.map((ordinal, i) => {
-    const value = row[ordinal] ?? null;
-    return value === null ? 'null' : encodeText(must(columns[i]).type, value, ctx);
-  });
-  return `Key (${columns.map(({ name }) => name).join(', ')})=(${values.join(', ')})`;
+  const own = ordinals.map((ordinal) => must(table.columns[ordinal]));
+  const columns = own.map(({ id }) => ({ columnId: id, isDescending: false, isNullsFirst: false }));
+  const values = ordinals.map((ordinal) => row[ordinal] ?? null);
+  const text = keyText(table, { columns, types: own.map(({ type }) => type), values }, ctx);
+  return text === undefined ? 'Key' : `Key ${text}`;
 }
 
 const links = new WeakMap<ForeignKeyDescriptor, ForeignKeyLink>();

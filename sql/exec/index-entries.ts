@@ -6,8 +6,8 @@ import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { KvReads } from '../../src/kv/kv-client.ts';
 import type { SqlError } from '../errors/sql-error.ts';
-import type { FormatContext } from '../types/format-context.ts';
-import { couldNotCreate, keyDetail } from './constraint-details.ts';
+import type { DetailContext } from './constraint-details.ts';
+import { couldNotCreate } from './constraint-details.ts';
 import { EntrySorter } from './entry-sorter.ts';
 import type { ExecPorts } from './operator.ts';
 import { Breather } from './operator.ts';
@@ -17,7 +17,7 @@ import { IndexCodec, codecOf } from './table-codec.ts';
 import { emptyRow } from './table-writer.ts';
 
 export interface EntryPorts extends ExecPorts {
-  readonly format: FormatContext;
+  readonly format: DetailContext;
   /** How many rows have been looked at. */
   readonly onProgress?: (index: IndexCodec, rowCount: number) => void;
 }
@@ -103,14 +103,10 @@ function* duplicate(
   reads: KvReads,
   { table, index }: IndexCodec,
   entry: IndexEntry,
-  format: FormatContext,
+  format: DetailContext,
 ): Steps<SqlError> {
   const codec = codecOf(table);
   const key = codec.keyOfPieces(IndexCodec.primaryPieces(entry));
   const value = must(yield* wait(reads.get(key, codec.fence)));
-  return couldNotCreate(
-    table,
-    index,
-    keyDetail(table, index, codec.readRow({ key, value }), format),
-  );
+  return couldNotCreate(table, index, codec.readRow({ key, value }), format);
 }

@@ -16,8 +16,8 @@ import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
 import type { IndexBuild } from '../schema/index-build.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { newestById } from '../catalog/txn-catalog.ts';
-import type { FormatContext } from '../types/format-context.ts';
-import { couldNotCreate, keyDetail } from './constraint-details.ts';
+import type { DetailContext } from './constraint-details.ts';
+import { couldNotCreate } from './constraint-details.ts';
 import { showEntries } from './index-entries.ts';
 import { Breather } from './operator.ts';
 import { eachPart } from './packed-parts.ts';
@@ -152,7 +152,7 @@ function* enter(
   txn: KvTxn,
   { table, index, rest }: FillBatch,
   rows: readonly KvRow[],
-  format: FormatContext,
+  format: DetailContext,
 ): Steps<void> {
   const codec = codecOf(table);
   const entries = rows.flatMap((kvRow) => {
@@ -172,7 +172,7 @@ function* enter(
     const value = there[i];
     const owner = owners.get(key) ?? (value === undefined ? pieces : piecesIn(asBuffer(value)));
     if (owner !== pieces) {
-      throw couldNotCreate(table, index.index, keyDetail(table, index.index, row, format));
+      throw couldNotCreate(table, index.index, row, format);
     }
     owners.set(key, pieces);
   }

@@ -6,15 +6,13 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/family-tree.ts';
 import { isPartitioned, membersById, ordinalsIn, rowAt } from '../catalog/family-tree.ts';
 import type { PartitionKey, Place } from '../catalog/family.ts';
-import { shownColumn } from '../catalog/index-parts.ts';
 import { PartitionMap, indexOfKey, partitionMapOf, typesOfKey } from '../catalog/partition-map.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { KvRow } from '../../src/kv/kv-client.ts';
 import type { Datum, Row } from '../types/datum.ts';
-import type { FormatContext } from '../types/format-context.ts';
-import { encodeText } from '../types/text-format.ts';
-import { rowDetail } from './constraint-details.ts';
+import type { DetailContext, RowShape } from './constraint-details.ts';
+import { keyText, rowDetail } from './constraint-details.ts';
 import type { TableCodec } from './table-codec.ts';
 import { IndexCodec, codecOf } from './table-codec.ts';
 import { alsoHolding, typesOfIndex } from '../catalog/held-types.ts';
@@ -97,29 +95,37 @@ function isInPlace(table: TableDescriptor, row: Row): boolean {
 }
 
 /** 23514 for a row that is not, and for any that is to be written into a partitioned table itself. */
-export function checkOwnRow(table: TableDescriptor, row: Row, format: FormatContext): void {
+export function checkOwnRow(
+  table: TableDescriptor,
+  row: Row,
+  format: DetailContext,
+  shape: RowShape | undefined,
+): void {
   if (isPartitioned(table)) throw noPartition(table, row, format);
-  checkPlace(table, row, format);
+  checkPlace(table, row, format, shape);
 }
 
-export function checkPlace(table: TableDescriptor, row: Row, format: FormatContext): void {
+export function checkPlace(
+  table: TableDescriptor,
+  row: Row,
+  format: DetailContext,
+  shape: RowShape | undefined,
+): void {
   if (isInPlace(table, row)) return;
   throw new SqlError(
     SQLSTATE.CHECK_VIOLATION,
     `new row for relation "${table.name}" violates partition constraint`,
-    { schema: table.schema, table: table.name, detail: rowDetail(table, row, format) },
+    { schema: table.schema, table: table.name, detail: rowDetail(table, row, format, shape) },
   );
 }
 
 /** `row`: of this table. */
-export function noPartition(table: TableDescriptor, row: Row, format: FormatContext): SqlError {
+export function noPartition(table: TableDescriptor, row: Row, format: DetailContext): SqlError {
   const key = keyOf(table);
   const types = typesOfKey(table, key);
-  const names = key.columns.map((column) => shownColumn(table, column));
-  const values = keyValues(table, row).map((value, i) => {
-    return value === null ? 'null' : encodeText(must(types[i]), value, format);
-  });
-  const detail = `Partition key of the failing row contains (${names.join(', ')}) = (${values.join(', ')}).`;
+  const values = keyValues(table, row);
+  const text = keyText(table, { columns: key.columns, types, values }, format, ' = ');
+  const detail = text && `Partition key of the failing row contains ${text}.`;
   return new SqlError(
     SQLSTATE.CHECK_VIOLATION,
     `no partition of relation "${table.name}" found for row`,

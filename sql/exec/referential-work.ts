@@ -66,8 +66,6 @@ export interface RelatedTables {
   countChanges(id: number, rows: number): void;
   checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
   defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
-  /** Whether the user may see all of its rows. */
-  maySee(table: TableDescriptor): boolean;
   readonly triggers: TriggerHost;
   /** Of the transaction. */
   readonly deferred: DeferredConstraints;
@@ -249,14 +247,13 @@ export class ReferentialWork {
 
   /** Throws 23P01. */
   *#mustBeApart(claims: readonly Pick<ClaimedKey, 'index' | 'row'>[]): Steps<void> {
-    const { txn, ctx: format, tables } = this.#ports;
+    const { txn, ctx: format } = this.#ports;
     const breather = new Breather(this.#ports);
     for (const index of new Set(claims.map((claim) => claim.index))) {
       const rows = claims.filter((claim) => claim.index === index).map(({ row }) => row);
       const found = yield* exclusionOf(index).conflict(txn, rows, breather);
       if (found === undefined) continue;
-      const showsValues = tables.maySee(index.table);
-      throw yield* exclusionViolation(txn, index, found, { format, isNew: false, showsValues });
+      throw yield* exclusionViolation(txn, index, found, { format, isNew: false });
     }
   }
 

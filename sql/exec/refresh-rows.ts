@@ -13,7 +13,7 @@ import { isPlainIndex } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Row } from '../types/datum.ts';
-import type { FormatContext } from '../types/format-context.ts';
+import type { DetailContext } from './constraint-details.ts';
 import { rowDetail } from './constraint-details.ts';
 import { KeySet } from './key-map.ts';
 import { MemoryBudget, datumBytes } from './memory-budget.ts';
@@ -29,7 +29,7 @@ const BATCH_ROWS = 500;
 export interface RefreshPorts extends ExecPorts {
   readonly txn: KvTxn;
   readonly writer: TableWriter;
-  readonly format: FormatContext;
+  readonly format: DetailContext;
   readonly newRowId: () => bigint;
 }
 

@@ -34,7 +34,8 @@ import { linkOf } from './foreign-key-link.ts';
 import { eachSortedEntries } from './index-entries.ts';
 import { eachPart } from './packed-parts.ts';
 import { Breather, ROWS_PER_WRITE } from './operator.ts';
-import { couldNotCreate, keyDetail } from './constraint-details.ts';
+import type { DetailContext } from './constraint-details.ts';
+import { couldNotCreate } from './constraint-details.ts';
 import type { ReadContext } from '../types/format-context.ts';
 import { codecOf, IndexCodec } from './table-codec.ts';
 import { emptyRow } from './table-writer.ts';
@@ -48,7 +49,7 @@ import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 export interface RewritePorts extends ExecPorts {
   readonly kv: KvClient;
   readonly txn: SessionTxn;
-  readonly format: ReadContext;
+  readonly format: ReadContext & DetailContext;
   /** Whether a row meets a check; NULL is yes. */
   checkPredicate(table: TableDescriptor, check: CheckDescriptor): (row: Row) => boolean;
 }
@@ -107,7 +108,7 @@ export class TableRewrite implements SchemaRows {
     const { txn, format } = this.#ports;
     const found = yield* exclusionOf(index).anyConflict(txn, new Breather(this.#ports));
     if (found === undefined) return;
-    throw yield* exclusionViolation(txn, index, found, { format, isNew: true, showsValues: true });
+    throw yield* exclusionViolation(txn, index, found, { format, isNew: true });
   }
 
   *rewrite(
@@ -258,7 +259,7 @@ export class TableRewrite implements SchemaRows {
         const value = yield* wait(txn.get(rowKey, codec.fence));
         const row = value === undefined ? [] : codec.readRow({ key: rowKey, value });
         if (index.mayRepeat(row)) continue;
-        throw couldNotCreate(table, index.index, keyDetail(table, index.index, row, format));
+        throw couldNotCreate(table, index.index, row, format);
       }
       yield* breather.after(entries.length);
     }
@@ -299,11 +300,7 @@ export class TableRewrite implements SchemaRows {
         for (const { key } of unpacked(allOf(entries))) {
           const value = key === last ? yield* wait(txn.get(key, writer.fence)) : undefined;
           if (value !== undefined)
-            return couldNotCreate(
-              to,
-              to.primary,
-              keyDetail(to, to.primary, writer.readRow({ key, value }), format),
-            );
+            return couldNotCreate(to, to.primary, writer.readRow({ key, value }), format);
           last = key;
         }
         yield* breather.after(entries.count);

@@ -23,7 +23,7 @@ import {
 } from '../errors/sql-error.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Datum, Row } from '../types/datum.ts';
-import type { FormatContext } from '../types/format-context.ts';
+import type { DetailContext, RowShapes } from './constraint-details.ts';
 import { keyDetail, rowDetail } from './constraint-details.ts';
 import { tryPutPacked } from './packed-insert.ts';
 import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
@@ -68,7 +68,9 @@ export interface RowWatcher {
 export interface WriterPorts {
   readonly txn: KvTxn;
   readonly lock: LockOptions;
-  readonly format: FormatContext;
+  readonly format: DetailContext;
+  /** Missing: errors show a row as its own table has it, and no column counts as supplied by the user. */
+  readonly shapes?: RowShapes | undefined;
   readonly checks: readonly CompiledCheck[];
   /** The commit may be long in coming. */
   readonly isInBlock: boolean;
@@ -162,25 +164,26 @@ export class TableWriter {
   }
 
   /** NOT NULL, CHECK, and the bounds of a partition. Where checks call routines, within an evaluation. */
-  checkRow(row: Row): void {
+  checkRow(row: Row, command: keyof RowShapes = 'insert'): void {
     const { columns } = this.table;
     for (let i = 0; i < columns.length; i++) {
       const column = columns[i];
       if (column?.isNotNull !== true || (row[i] ?? null) !== null) continue;
-      throw notNullViolation(
-        this.table,
-        column.name,
-        rowDetail(this.table, row, this.#ports.format),
-      );
+      throw notNullViolation(this.table, column.name, this.#rowDetail(row, command));
     }
     for (const check of this.#ports.checks) {
       if (check.holds(row)) continue;
-      const detail = rowDetail(this.table, row, this.#ports.format);
+      const detail = this.#rowDetail(row, command);
       throw check.isOfView === true
         ? viewViolation(check.name, detail)
         : checkViolation(this.table, check.name, detail);
     }
-    if (this.table.family !== undefined) checkOwnRow(this.table, row, this.#ports.format);
+    if (this.table.family === undefined) return;
+    checkOwnRow(this.table, row, this.#ports.format, this.#ports.shapes?.[command]);
+  }
+
+  #rowDetail(row: Row, command: keyof RowShapes): string | undefined {
+    return rowDetail(this.table, row, this.#ports.format, this.#ports.shapes?.[command]);
   }
 
   /**
@@ -279,8 +282,8 @@ export class TableWriter {
 
   /** Replaces a row; `key` is its key now. The caller has locked it. */
   *update(key: Key, before: Row, after: Row): Steps<void> {
-    if (this.#ports.checks.length === 0) this.checkRow(after);
-    else yield* evaluating(() => this.checkRow(after));
+    if (this.#ports.checks.length === 0) this.checkRow(after, 'update');
+    else yield* evaluating(() => this.checkRow(after, 'update'));
     const { txn } = this.#ports;
     const { codec } = this;
     const oldPieces = codec.piecesOfKey(key);
@@ -306,7 +309,7 @@ export class TableWriter {
 
   /** As `update`, where neither the key nor an index entry changes. */
   replace(key: Key, after: Row): MaybePromise<void> {
-    this.checkRow(after);
+    this.checkRow(after, 'update');
     return this.#ports.txn.put(key, this.codec.encodeValue(after), this.codec.fence);
   }
 

@@ -8,6 +8,7 @@ import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { ObjectNames, ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './socket-address.ts';
 import type { PartitionHooks } from './partition-functions.ts';
+import type { Rights } from '../catalog/roles/rights.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { RecordField } from '../types/sql-type.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
@@ -186,6 +187,8 @@ export interface EvalContext extends ReadContext {
   /** Of a function of server-sets.ts. */
   serverRows(name: string, args?: readonly Datum[]): readonly ArrayValue[];
   readonly currentUser: string;
+  /** The privileges of the user who began the statement, which limit what its errors show. Undefined for a superuser. */
+  readonly userRights: Rights | undefined;
   readonly sessionUser: string;
   readonly database: string;
   /** Those of the search path that exist. */

@@ -11,6 +11,7 @@ import type { CaseStep, CaseWork } from './merge-rows.ts';
 import { mergeRows } from './merge-rows.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import { compilePolicies } from './policy-checks.ts';
+import { rowShapesOf } from './row-shapes.ts';
 
 export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangeParts {
   const { scan, cases } = change;
@@ -32,11 +33,13 @@ export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangePar
 }
 
 function compileCase(
-  { scan }: MergeChange,
+  change: MergeChange,
   { isMatched, condition, action, policyChecks }: MergeRule,
   env: RowEnv,
   rowEnv: RowEnv,
 ): CaseWork {
+  const { scan } = change;
+  const shape = rowShapesOf(change)[action.kind === 'insert' ? 'insert' : 'update'];
   const ofNew = policyChecks.filter(({ subject }) => subject === 'new row');
   const ofTarget = policyChecks.filter(({ subject }) => subject !== 'new row');
   const step = ((): CaseStep => {
@@ -55,7 +58,7 @@ function compileCase(
     isMatched,
     condition: condition && env.compile(condition),
     step,
-    ofTarget: compilePolicies(ofTarget, rowEnv),
-    ofNew: compilePolicies(ofNew, rowEnv),
+    ofTarget: compilePolicies(ofTarget, rowEnv, shape),
+    ofNew: compilePolicies(ofNew, rowEnv, shape),
   };
 }

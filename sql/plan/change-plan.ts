@@ -38,6 +38,8 @@ import type { PlanNode } from './plan-node.ts';
 import type { PointProgram } from './point-plan.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
+import type { RowRules } from './change-writing.ts';
+import { rowShapesOf } from './row-shapes.ts';
 import { pointDelete, pointInsert, pointUpdate, pointUpsert } from './point-plan.ts';
 import { RowsOperator } from '../exec/operators/row-operators.ts';
 import { familyWriter, treeOfChange } from './family-writing.ts';
@@ -70,8 +72,9 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   const table = tableOf(change);
   const tree = treeOfChange(change);
   const ofViews = viewChecks(builder, change);
-  const checks = [...builder.checksOf(table), ...ofViews];
-  const { isLinked, write, ...node } = partsOf(builder, change, checks);
+  const shapes = rowShapesOf(change);
+  const rules = { checks: [...builder.checksOf(table), ...ofViews], shapes };
+  const { isLinked, write, ...node } = partsOf(builder, change, rules);
   const named = tableChangeOf(change);
   const runWith = (writerOf: WriterIn): ChangeNode['run'] => {
     const change = { named, writerOf, write };
@@ -83,17 +86,23 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   }
   if (tree !== undefined) {
     const isOnlyInserting = change.kind === 'insert' && change.onConflict?.update === undefined;
-    const family = { tree, isOnlyInserting, checksOf: builder.checksOf, viewChecks: ofViews };
+    const family = {
+      tree,
+      isOnlyInserting,
+      checksOf: builder.checksOf,
+      viewChecks: ofViews,
+      shapes,
+    };
     const run = runWith((frame, work) => wait(familyWriter(family, frame, work)));
     return { ...node, point: undefined, run };
   }
   if (!isLinked && table.triggers === undefined) {
     const run = (frame: Frame): Steps<Changed> =>
-      write(frame, writerFor(table, checks, frame, undefined));
+      write(frame, writerFor(table, rules, frame, undefined));
     return { ...node, run: (frame) => counted(run(frame), table, frame) };
   }
   const run = runWith(function* (frame, work): Steps<RowWriter> {
-    return writerFor(table, checks, frame, yield* work.changesOf(table));
+    return writerFor(table, rules, frame, yield* work.changesOf(table));
   });
   return { ...node, point: undefined, run: (frame) => counted(run(frame), table, frame) };
 }
@@ -104,14 +113,14 @@ function* counted(run: Steps<Changed>, { id }: TableDescriptor, frame: Frame): S
   return changed;
 }
 
-function partsOf(builder: PlanBuilder, change: Change, checks: readonly TableCheck[]): ChangeParts {
+function partsOf(builder: PlanBuilder, change: Change, rules: RowRules): ChangeParts {
   switch (change.kind) {
     case 'insert':
-      return buildInsert(builder, change, checks);
+      return buildInsert(builder, change, rules);
     case 'update':
-      return buildUpdate(builder, change, checks);
+      return buildUpdate(builder, change, rules);
     case 'delete':
-      return buildDelete(builder, change);
+      return buildDelete(builder, change, { ...rules, checks: [] });
     case 'merge':
       return buildMerge(builder, change);
   }
@@ -160,11 +169,7 @@ function viewChecks(builder: PlanBuilder, change: Change): readonly TableCheck[]
   });
 }
 
-function buildInsert(
-  builder: PlanBuilder,
-  change: InsertChange,
-  checks: readonly TableCheck[],
-): ChangeParts {
+function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules): ChangeParts {
   const { table, returning } = change;
   builder.feedsInsert = true;
   const source = builder.build(change.source);
@@ -177,7 +182,7 @@ function buildInsert(
         ? undefined
         : compileConflict(builder, change, change.onConflict),
     returning: returning?.map((item) => rowEnv.compile(item.expr)),
-    policies: compilePolicies(change.policyChecks, rowEnv),
+    policies: compilePolicies(change.policyChecks, rowEnv, rowShapesOf(change).insert),
     isSelfReading:
       change.policyChecks.some(({ condition }) => hasSubquery(condition)) ||
       relsIn(change.source).some((rel) => rel.kind === 'scan' && mayShareRows(rel.table, table)),
@@ -185,7 +190,7 @@ function buildInsert(
     isReading:
       change.onConflict === undefined && returning?.some(({ expr }) => hasSubquery(expr)) === true,
   };
-  const writerOf: WriterOf = (frame) => writerFor(table, checks, frame, undefined);
+  const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
   // What is inserted refers to others; what is updated instead may be referred to.
   const isLinked = work.conflict === undefined ? checksNewRows(table) : checksKeys(table);
   return {
@@ -238,7 +243,7 @@ function compileConflict(
   const env = builder.env(columns);
   const rowEnv = builder.env(change.columns.map((column) => column.id));
   const policiesWhere = (isMeant: (check: PolicyCheck) => boolean): CompiledPolicy[] =>
-    compilePolicies(update.policyChecks.filter(isMeant), rowEnv);
+    compilePolicies(update.policyChecks.filter(isMeant), rowEnv, rowShapesOf(change).update);
   return {
     arbiters,
     update: {
@@ -250,11 +255,7 @@ function compileConflict(
   };
 }
 
-function buildUpdate(
-  builder: PlanBuilder,
-  change: UpdateChange,
-  checks: readonly TableCheck[],
-): ChangeParts {
+function buildUpdate(builder: PlanBuilder, change: UpdateChange, rules: RowRules): ChangeParts {
   const { scan, returning } = change;
   // An update writes whole rows.
   const needed = new Set(scan.columns.map((column) => column.id));
@@ -266,6 +267,7 @@ function buildUpdate(
     policies: compilePolicies(
       change.policyChecks,
       builder.env(scan.columns.map((column) => column.id)),
+      rowShapesOf(change).update,
     ),
     isReading: [
       ...[...change.set, ...(returning ?? [])].map(({ expr }) => expr),
@@ -274,7 +276,7 @@ function buildUpdate(
     returning: returning?.map((item) => env.compile(item.expr)),
   };
   const { table } = scan;
-  const writerOf: WriterOf = (frame) => writerFor(table, checks, frame, undefined);
+  const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
   const isPlain =
     returning === undefined &&
     work.policies.length === 0 &&
@@ -295,7 +297,7 @@ function buildUpdate(
   };
 }
 
-function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeParts {
+function buildDelete(builder: PlanBuilder, change: DeleteChange, rules: RowRules): ChangeParts {
   const { scan, returning } = change;
   const { table } = scan;
   const isLinked = isReferredTo(table);
@@ -312,7 +314,7 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeParts {
     isReading: returning?.some(({ expr }) => hasSubquery(expr)) === true,
     returning: returning?.map((item) => env.compile(item.expr)),
   };
-  const writerOf: WriterOf = (frame) => writerFor(table, [], frame, undefined);
+  const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
   return {
     source,
     details: [],

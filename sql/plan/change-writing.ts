@@ -2,6 +2,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Assignment, Change } from '../algebra/change.ts';
+import { stepsOfChange } from '../algebra/change-parts.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
@@ -10,6 +11,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { txnOf } from '../compile/frame.ts';
 import type { RowEnv } from '../compile/row-env.ts';
+import type { RowShapes } from '../exec/constraint-details.ts';
 import { ReferentialWork } from '../exec/referential-work.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import type { CompiledCheck, RowWatcher, RowWriter } from '../exec/table-writer.ts';
@@ -59,8 +61,8 @@ function* written(
 /** As its triggers see it. */
 export function tableChangeOf(change: Change): TableChange {
   const { table, tree } = change.kind === 'insert' ? change : change.scan;
-  const steps = stepsOf(change);
-  const set = steps.flatMap((step) => step.set ?? []);
+  const steps = stepsOfChange(change);
+  const set = steps.flatMap((step) => (step.kind === 'update' ? step.set : []));
   return {
     table,
     tree,
@@ -70,12 +72,6 @@ export function tableChangeOf(change: Change): TableChange {
 }
 
 const EVENTS = ['insert', 'update', 'delete'] as const;
-
-function stepsOf(change: Change): readonly { kind: string; set?: readonly Assignment[] }[] {
-  if (change.kind === 'merge') return change.cases.map(({ action }) => action);
-  const set = change.kind === 'insert' ? change.onConflict?.update?.set : undefined;
-  return set === undefined ? [change] : [change, { kind: 'update', set }];
-}
 
 export function referentialWork(frame: Frame): ReferentialWork {
   const { execution } = frame;
@@ -145,9 +141,15 @@ const NO_CHECKS: readonly CompiledCheck[] = [];
 
 export type WriterOf = (frame: Frame) => TableWriter;
 
+/** What the rows of a change must satisfy, and how a row that fails is shown. */
+export interface RowRules {
+  readonly checks: readonly TableCheck[];
+  readonly shapes: RowShapes | undefined;
+}
+
 export function writerFor(
   table: TableDescriptor,
-  checks: readonly TableCheck[],
+  { checks, shapes }: RowRules,
   frame: Frame,
   watcher: RowWatcher | undefined,
 ): TableWriter {
@@ -156,6 +158,7 @@ export function writerFor(
     txn: txnOf(frame),
     lock: execution.lock,
     format: execution.evalContext,
+    shapes,
     isInBlock: execution.isInBlock,
     watcher,
     written: execution.together?.written,

@@ -4,6 +4,7 @@ import type { Change } from '../algebra/change.ts';
 import type { Member } from '../catalog/family-tree.ts';
 import type { Frame } from '../compile/frame.ts';
 import { txnOf } from '../compile/frame.ts';
+import type { RowShapes } from '../exec/constraint-details.ts';
 import { FamilyWriter } from '../exec/family-writer.ts';
 import { checksKeys, checksNewRows } from '../exec/referential-work.ts';
 import type { RowWriter, TableWriter } from '../exec/table-writer.ts';
@@ -22,10 +23,11 @@ export interface FamilyChange {
   readonly isOnlyInserting: boolean;
   readonly checksOf: PlanBuilder['checksOf'];
   readonly viewChecks: readonly TableCheck[];
+  readonly shapes: RowShapes;
 }
 
 export function familyWriter(
-  { tree, isOnlyInserting, checksOf, viewChecks }: FamilyChange,
+  { tree, isOnlyInserting, checksOf, viewChecks, shapes }: FamilyChange,
   frame: Frame,
   references: ReferentialWork,
 ): RowWriter {
@@ -34,6 +36,7 @@ export function familyWriter(
     txn: txnOf(frame),
     lock: execution.lock,
     format: execution.evalContext,
+    shapes,
     isInBlock: execution.isInBlock,
     checks: compiledChecks(viewChecks, frame),
     newRowId: () => execution.kv.uniqueInt(),
@@ -42,7 +45,7 @@ export function familyWriter(
       const isLinked = isOnlyInserting ? checksNewRows(table) : checksKeys(table);
       const isWatched = isLinked || references.triggers.watches(table);
       const watcher = isWatched ? yield* references.changesOf(table) : undefined;
-      return writerFor(table, checksOf(table), frame, watcher);
+      return writerFor(table, { checks: checksOf(table), shapes }, frame, watcher);
     },
   });
 }

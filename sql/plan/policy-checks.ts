@@ -7,16 +7,22 @@ import { SqlError, viewViolation } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
 import type { Row } from '../types/datum.ts';
+import type { RowShape } from '../exec/constraint-details.ts';
 import { rowDetail } from '../exec/constraint-details.ts';
 
 export interface CompiledPolicy {
   readonly check: PolicyCheck;
   readonly condition: Compiled;
+  readonly shape: RowShape;
 }
 
 /** `env`: of the table's columns. */
-export function compilePolicies(checks: readonly PolicyCheck[], env: RowEnv): CompiledPolicy[] {
-  return checks.map((check) => ({ check, condition: env.compile(check.condition) }));
+export function compilePolicies(
+  checks: readonly PolicyCheck[],
+  env: RowEnv,
+  shape: RowShape,
+): CompiledPolicy[] {
+  return checks.map((check) => ({ check, condition: env.compile(check.condition), shape }));
 }
 
 /** 42501 or 44000 for the first that the row violates. `row`: of the table, whole. */
@@ -25,10 +31,10 @@ export function* mustPass(
   row: Row,
   frame: Frame,
 ): Steps<void> {
-  for (const { check, condition } of policies) {
+  for (const { check, condition, shape } of policies) {
     if (yield* evaluating(() => condition(row, frame) === true)) continue;
-    if (check.viewOver === undefined) throw policyViolation(check);
-    throw viewViolation(check.table, rowDetail(check.viewOver, row, frame.ctx));
+    if (check.isOfView !== true) throw policyViolation(check);
+    throw viewViolation(check.table, rowDetail(shape.table, row, frame.ctx, shape));
   }
 }
 

@@ -2,7 +2,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { databaseWithOid } from '../catalog/roles/databases.ts';
 import type { RelationDescriptor, Ownable } from '../catalog/descriptors.ts';
-import { mustHave } from '../binder/access-log.ts';
+import { mustHave } from '../catalog/roles/relation-privileges.ts';
 import { notOwner, permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
 import { ownedObject, rightsOf } from '../catalog/roles/rights.ts';

@@ -25,7 +25,6 @@ export const NO_RELATED: RelatedTables = {
   countChanges: noSession,
   checksOf: noSession,
   defaultOf: noSession,
-  maySee: noSession,
   get triggers(): never {
     return noSession();
   },
@@ -66,6 +65,9 @@ export const NO_SESSION: EvalContext = {
     return noSession();
   },
   get currentUser(): string {
+    return noSession();
+  },
+  get userRights(): never {
     return noSession();
   },
   get sessionUser(): string {

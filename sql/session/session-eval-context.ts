@@ -41,6 +41,8 @@ import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../catalog/temporary/temporary-rows.ts';
 import { tableIdOf } from '../../src/kv/keyspace.ts';
 import type { KvReads } from '../../src/kv/kv-client.ts';
+import type { Rights } from '../catalog/roles/rights.ts';
+import { rightsOf } from '../catalog/roles/rights.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { QueryingWork } from '../functions/eval-context.ts';
 import { mustLetCall } from './statements/rights-checks.ts';
@@ -65,6 +67,8 @@ export class SessionEvalContext implements EvalContext {
   reads: KvReads | undefined;
   readonly #ctx: SessionContext;
   readonly #env: SessionEnv;
+  /** The role that began the statement, or undefined for a superuser. A referential action does not change it. */
+  #userOid: number | undefined;
   #statementMs = 0;
   #transactionMs = 0;
   #transactionMicros: bigint | undefined;
@@ -95,7 +99,9 @@ export class SessionEvalContext implements EvalContext {
 
   /** The next statement begins, where one context serves several. */
   beginStatement(): void {
-    const { block, time } = this.#ctx;
+    const { block, time, settings } = this.#ctx;
+    const { user } = settings.config;
+    this.#userOid = user.isSuperuser ? undefined : user.oid;
     this.#statementMs = time.statementMs;
     this.#transactionMs = block?.startMs ?? time.transactionMs;
     this.#transactionMicros = undefined;
@@ -154,6 +160,10 @@ export class SessionEvalContext implements EvalContext {
 
   get currentUser(): string {
     return this.#ctx.settings.config.user.name;
+  }
+
+  get userRights(): Rights | undefined {
+    return this.#userOid === undefined ? undefined : rightsOf(this.#ctx.roles, this.#userOid);
   }
 
   get sessionUser(): string {

@@ -51,7 +51,6 @@ import type {
   TransactionStatus,
 } from './session-api.ts';
 import type { SessionActivity, SessionContext } from './session-context.ts';
-import { withoutSecrets } from './statements/rights-checks.ts';
 import type { SequenceState } from './sequence-state.ts';
 import type { SessionTimer } from './session-env.ts';
 import { StatementRunner } from './statements/statement-runner.ts';
@@ -479,7 +478,7 @@ export class QuorateSession implements Session {
     const failure = isStackOverflow(error) ? statementTooComplex() : fromKv(error);
     const isCancelled = failure instanceof SqlError && failure.sqlState === SQLSTATE.QUERY_CANCELED;
     if (isCancelled && signal.aborted && signal.reason instanceof SqlError) return signal.reason;
-    return failure instanceof SqlError ? withoutSecrets(this.#ctx, failure) : failure;
+    return failure;
   }
 
   #onFailure(failure: unknown): void {

@@ -14,7 +14,7 @@ import { keyNameOf, typeKeyName } from '../catalog/descriptors.ts';
 import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
 import { CatalogMiss } from '../catalog/catalog-names.ts';
 import type { RightsPort } from '../binder/access-log.ts';
-import { mustHave } from '../binder/access-log.ts';
+import { mustHave } from '../catalog/roles/relation-privileges.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
 import { rightsOf } from '../catalog/roles/rights.ts';

@@ -11,8 +11,6 @@ import type { SessionContext } from '../session-context.ts';
 import { withCatalog } from '../table-lookup.ts';
 import { defaultSqlOf } from '../../catalog/held-types.ts';
 import { domainChecksOf } from '../../compile/domain-checks.ts';
-import { isHeldByPolicies } from '../../catalog/held-by-policies.ts';
-import { rightsOf } from '../../catalog/roles/rights.ts';
 
 export function relatedTables(ctx: SessionContext): RelatedTables {
   const { planner, catalogCache } = ctx.shared;
@@ -39,12 +37,6 @@ export function relatedTables(ctx: SessionContext): RelatedTables {
       const sql = defaultSqlOf(column);
       if (sql === undefined) return null;
       return planner.columnDefault(sql, column.type, column.defaultTypes)(evalContext);
-    },
-    maySee(table) {
-      const { oid, isSuperuser } = ctx.settings.config.user;
-      if (isSuperuser) return true;
-      const rights = rightsOf(ctx.roles, oid);
-      return rights.privileges('r', table).includes('r') && !isHeldByPolicies(table, rights);
     },
     get deferred(): DeferredConstraints {
       return must(ctx.block, 'rows are changed in a transaction').deferred;

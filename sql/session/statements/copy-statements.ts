@@ -181,7 +181,7 @@ function* copyIn(
   const ports = { ...execPorts(ctx), format: evalContext, warn };
   const change = { table, tree, events: ['insert'], columns: [] } as const;
   const count = yield* references.triggers.around(change, function* (): Steps<number> {
-    const writer = yield* writerInto(ctx, into, evalContext);
+    const writer = yield* writerInto(ctx, into, ordinals, evalContext);
     // NB: what the client sends comes once.
     mode.pin();
     const input = mode.sink.copyIn(format.format, ordinals.length);
@@ -196,10 +196,13 @@ function* copyIn(
 function* writerInto(
   ctx: SessionContext,
   { table, tree, references }: CopyInto,
+  ordinals: readonly number[],
   format: SessionEvalContext,
 ): Steps<RowWriter> {
   const { txn, isExplicit: isInBlock, changes } = must(ctx.block);
-  const ports = { txn, lock: lockOptions(ctx), format, isInBlock };
+  const shape = { table, supplied: ordinals.map((ordinal) => must(table.columns[ordinal]).name) };
+  const shapes = { insert: shape, update: shape };
+  const ports = { txn, lock: lockOptions(ctx), format, shapes, isInBlock };
   const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {
     const checks = relatedTables(ctx).checksOf(each, format);
     const isWatched = checksNewRows(each) || references.triggers.watches(each);

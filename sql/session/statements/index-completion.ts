@@ -10,6 +10,7 @@ import { fillIndex } from '../../exec/index-filler.ts';
 import type { IndexCodec } from '../../exec/table-codec.ts';
 import { execPorts } from '../run/execution.ts';
 import type { SessionContext } from '../session-context.ts';
+import { SessionEvalContext } from '../session-eval-context.ts';
 import type { RunMode } from './statement-runner.ts';
 import { commitBlock } from './transaction-statements.ts';
 
@@ -34,7 +35,7 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild, mode: Run
     mode.pin();
     // NB: what has only just come to be nobody takes for left behind.
     yield* wait(hold.renew());
-    const { format } = ctx.settings.config;
+    const format = new SessionEvalContext(ctx);
     const { clock } = ctx.shared.env;
     let renewedMs = clock.monotonicMs();
     const pause = (): Promise<void> => {

@@ -1,17 +1,16 @@
 /** 42501 for statements that are not planned: COPY, LOCK TABLE, maintenance, ranges. */
-import { has, mustHave, relationPrivileges } from '../../binder/access-log.ts';
 import type { RelationDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { notOwner, permissionDenied } from '../../catalog/roles/denials.ts';
+import { mustHave, relationPrivileges } from '../../catalog/roles/relation-privileges.ts';
 import type { Rights } from '../../catalog/roles/rights.ts';
 import { ownedObject, rightsOf } from '../../catalog/roles/rights.ts';
 import { CHECKPOINT } from '../../catalog/roles/roles-descriptor.ts';
-import { isHeldByPolicies, showsSome } from '../../catalog/held-by-policies.ts';
+import { showsSome } from '../../catalog/held-by-policies.ts';
 import { functionOf } from '../../catalog/system/function-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { SessionContext } from '../session-context.ts';
-import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 
 /** Of a user who may not do everything. */
 function limitedRights({ settings, roles }: SessionContext): Rights | undefined {
@@ -88,23 +87,4 @@ export function mustRuleRanges(ctx: SessionContext): void {
 
 function mustBeSuperuser(why: string): SqlError {
   return new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, `must be superuser ${why}`);
-}
-
-/** An error does not tell values of rows that the user may not read. */
-export function withoutSecrets(ctx: SessionContext, error: SqlError): SqlError {
-  const { schema = '', table: name = '', detail = '' } = error;
-  if (!/^(Failing row contains|Key) \(/.test(detail)) return error;
-  const rights = limitedRights(ctx);
-  const isOwn = schema === TEMPORARY_SCHEMA;
-  const table = isOwn ? ctx.temporary.byName(name) : ctx.shared.catalogCache.byName(schema, name);
-  if (rights === undefined) return error;
-  // NB: through a view that checks its rows the table is not named.
-  if (table?.kind === 'table') {
-    const key = /^Key \((.*?)\)=/.exec(detail)?.[1]?.split(', ');
-    const read = key ?? table.columns.map((column) => column.name);
-    if (has(rights, table, 'r', read) && !isHeldByPolicies(table, rights)) return error;
-  }
-  // Of a foreign key it is told which table has no such row, or has one.
-  const relation = / is (?:not present in|still referenced from) table .*$/.exec(detail)?.[0];
-  return error.with({ detail: relation && `Key${relation}` });
 }

@@ -1,0 +1,27 @@
+/** Which columns of a failing row an error may show because the statement itself has supplied their values. */
+import type { Change } from '../algebra/change.ts';
+import { stepsOfChange } from '../algebra/change-parts.ts';
+import type { RowShape, RowShapes } from '../exec/constraint-details.ts';
+
+/**
+ * A column counts only if every step of that kind sets all of it. Otherwise a MERGE action that never runs, or an
+ * assignment to one array element, would reveal the stored value.
+ */
+export function rowShapesOf(change: Change): RowShapes {
+  const { table } = change.kind === 'insert' ? change : change.scan;
+  const inserts: (readonly number[])[] = [];
+  const updates: (readonly number[])[] = [];
+  for (const step of stepsOfChange(change)) {
+    if (step.kind === 'insert') inserts.push(step.listed);
+    if (step.kind !== 'update') continue;
+    updates.push(step.set.flatMap(({ ordinal, origin }) => (origin === undefined ? ordinal : [])));
+  }
+  const shapeOf = (steps: readonly (readonly number[])[]): RowShape => {
+    const columns = table.columns.filter(({ generatedSql }, ordinal) => {
+      const isSet = steps.length > 0 && steps.every((step) => step.includes(ordinal));
+      return isSet && generatedSql === undefined;
+    });
+    return { table, supplied: columns.map(({ name }) => name) };
+  };
+  return { insert: shapeOf(inserts), update: shapeOf(updates) };
+}
