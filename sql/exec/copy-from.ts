@@ -19,6 +19,7 @@ import type { RowWriter } from './table-writer.ts';
 import { emptyRow } from './table-writer.ts';
 import type { TriggerHost } from './triggers/trigger-host.ts';
 import { holdingRows } from './triggers/trigger-host.ts';
+import { BatchMeter, WRITE_BATCH } from './batch-meter.ts';
 
 export interface CopyTarget {
   readonly writer: RowWriter;
@@ -29,8 +30,6 @@ export interface CopyTarget {
   readonly where: Predicate | undefined;
   readonly triggers: Pick<TriggerHost, 'unwritten'>;
 }
-
-const BATCH_ROWS = 500;
 
 interface CopyPorts extends ExecPorts {
   readonly format: ReadContext;
@@ -77,6 +76,7 @@ class Inserter {
   readonly #target: CopyTarget;
   readonly #input: CopyInput;
   readonly #empty: readonly Datum[];
+  readonly #meter = new BatchMeter({}, WRITE_BATCH);
   #rows: Datum[][] = [];
   #lines: number[] = [];
   count = 0;
@@ -89,10 +89,10 @@ class Inserter {
 
   /** Takes rows from the input until the batch is full; false: it has none left for the moment. */
   fill(): boolean {
-    while (this.#rows.length < BATCH_ROWS) {
+    while (!this.#meter.isFull) {
       const read = this.#input.next();
       if (read === undefined) return false;
-      this.#rows.push(this.#rowOf(read));
+      this.#rows.push(this.#meter.add(this.#rowOf(read)));
       this.#lines.push(read.line);
     }
     return true;
@@ -109,6 +109,7 @@ class Inserter {
   *flush(): Steps<void> {
     const read = this.#rows;
     const lines = this.#lines;
+    this.#meter.reset();
     this.#rows = [];
     this.#lines = [];
     const { defaults, where, writer, triggers } = this.#target;
@@ -179,7 +180,7 @@ function* insertRows(inserter: Inserter, breather: Breather): Steps<void> {
   try {
     while (inserter.fill()) {
       yield* inserter.flush();
-      yield* breather.after(BATCH_ROWS);
+      yield* breather.after(WRITE_BATCH.rows);
     }
   } catch (error) {
     // Rows before this one may have an error too: the first is told.

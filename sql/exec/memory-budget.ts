@@ -3,12 +3,16 @@
  * and a hint that names the operator. Sizes are estimates, cheap to make: the operator's is of its values, that of the node
  * has what keeps them, too, which for narrow rows is more.
  */
+import { must } from '../../src/base/assert.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Datum, Row } from '../types/datum.ts';
+import type { Row } from '../types/datum.ts';
+import { rowBytes } from '../types/datum-size.ts';
 import type { StatementMemory } from './node-memory.ts';
+import { nodeIsFull } from './node-memory.ts';
 
-const ROW_BYTES = 48;
+export { datumBytes, rowBytes } from '../types/datum-size.ts';
+
 /** What an operator has for a row beside its values, as measured: an entry in a table, a key, arrays. */
 const KEEPING_BYTES = 128;
 /** So much nobody asks the node for: most statements hold less. */
@@ -62,8 +66,9 @@ export class MemoryBudget {
     return this.tryAdd(size, rows.length);
   }
 
+  /** For callers that can spill instead. */
   tryAdd(bytes: number, count = 1): boolean {
-    if (this.#isBeyond(bytes, count) || !this.#hasRoom(bytes, count)) return false;
+    if (this.#isBeyond(bytes, count) || !this.#hasRoom(bytes, count, true)) return false;
     this.#bytes += bytes;
     this.#count += count;
     return true;
@@ -71,7 +76,8 @@ export class MemoryBudget {
 
   add(bytes: number, count = 1): void {
     if (this.#isBeyond(bytes, count)) throw this.#tooMuch();
-    if (!this.#hasRoom(bytes, count)) throw this.#nodeIsFull();
+    if (!this.#hasRoom(bytes, count, false))
+      throw nodeIsFull(must(this.#memory).node, this.#operator);
     this.#bytes += bytes;
     this.#count += count;
   }
@@ -91,10 +97,11 @@ export class MemoryBudget {
     return this.#bytes + bytes > this.#bytesMax && (this.#bytes > 0 || count > 1);
   }
 
-  #hasRoom(addedBytes: number, count: number): boolean {
+  #hasRoom(addedBytes: number, count: number, canSpill: boolean): boolean {
     const bytes = this.#bytes + addedBytes + (this.#count + count) * KEEPING_BYTES;
     if (bytes <= this.#grantedBytes || this.#memory === undefined) return true;
     const more = Math.ceil((bytes - this.#grantedBytes) / STEP_BYTES) * STEP_BYTES;
+    if (canSpill && this.#memory.node.shouldSpill(more)) return false;
     if (!this.#memory.take(more)) return false;
     this.#grantedBytes += more;
     return true;
@@ -104,14 +111,6 @@ export class MemoryBudget {
     return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
       detail: `${this.#operator} needs more than ${this.#bytesMax} bytes.`,
       hint: `Raise work_mem, or make the input of the ${this.#operator} smaller.`,
-    });
-  }
-
-  #nodeIsFull(): SqlError {
-    const bytesMax = this.#memory?.node.bytesMax;
-    return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
-      detail: `The statements of this node may hold ${bytesMax} bytes together, and the ${this.#operator} needs more.`,
-      hint: 'Run it again when others have ended, or give the node more memory.',
     });
   }
 
@@ -156,26 +155,5 @@ export class HighWaterMark {
     if (this.#isList) this.#budget.addListed(bytes - this.#bytes);
     else this.#budget.add(bytes - this.#bytes);
     this.#bytes = bytes;
-  }
-}
-
-export function rowBytes(row: Row): number {
-  let size = ROW_BYTES;
-  for (const datum of row) size += datumBytes(datum);
-  return size;
-}
-
-export function datumBytes(datum: Datum): number {
-  switch (typeof datum) {
-    case 'string':
-      return 24 + datum.length;
-    case 'bigint':
-      return 24;
-    case 'object':
-      if (datum === null) return 8;
-      if (datum instanceof Uint8Array) return 96 + datum.length;
-      return 'elements' in datum ? rowBytes(datum.elements) + 128 : 64;
-    default:
-      return 8;
   }
 }

@@ -1,16 +1,31 @@
 /**
- * What the statements of a node hold together, so that many that are each within `work_mem` do not end the process. An
- * operator asks for room as it grows and gives it back when it is closed; what it has forgotten goes back with the statement.
+ * The node's one budget for what SQL keeps in memory. It has three kinds of users:
+ *
+ *   statements   operators and their batches; what an operator does not release is released with its statement
+ *   sessions     what a connection keeps between statements (session-memory.ts)
+ *   caches       parsed statements and plans (cache-memory.ts)
+ *
+ * Sessions, caches and operators that can spill each stop short of the whole budget, so that none of them can keep other
+ * statements from running.
  */
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 
 /** From here on statements hold many rows, until they hold less than half of it. */
 const MANY_BYTES = 2 << 20;
+/** Operators spill when the budget is this full. */
+const SPILL_FRACTION = 7 / 8;
+/** The limit for all sessions together. */
+const SESSIONS_FRACTION = 5 / 8;
 
 export class NodeMemory {
   readonly bytesMax: number;
   readonly #onMany: (holdsMany: boolean) => void;
   #heldBytes = 0;
+  #sessionBytes = 0;
   #holdsMany = false;
+  /** Caches evict entries instead of asking for room. */
+  cacheBytes = 0;
 
   /** `onMany` is told when statements begin to hold many rows, and when that is over. */
   constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
@@ -18,18 +33,43 @@ export class NodeMemory {
     this.#onMany = onMany;
   }
 
+  /** Held by statements. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
 
-  /** For a statement that begins, or for what a session keeps. */
+  get sessionBytes(): number {
+    return this.#sessionBytes;
+  }
+
+  get #usedBytes(): number {
+    return this.#heldBytes + this.#sessionBytes + this.cacheBytes;
+  }
+
+  shouldSpill(bytes: number): boolean {
+    return this.#usedBytes + bytes > this.bytesMax * SPILL_FRACTION;
+  }
+
+  /** False: there is no room. */
+  takeForSession(bytes: number): boolean {
+    if (this.#sessionBytes + bytes > this.bytesMax * SESSIONS_FRACTION) return false;
+    if (this.#usedBytes + bytes > this.bytesMax) return false;
+    this.#sessionBytes += bytes;
+    return true;
+  }
+
+  giveBackFromSession(bytes: number): void {
+    this.#sessionBytes -= bytes;
+  }
+
+  /** For a statement that begins. */
   share(): StatementMemory {
     return new StatementMemory(this);
   }
 
   /** False: there is no room. */
   take(bytes: number): boolean {
-    if (this.#heldBytes + bytes > this.bytesMax) return false;
+    if (this.#usedBytes + bytes > this.bytesMax) return false;
     this.#heldBytes += bytes;
     if (this.#heldBytes >= MANY_BYTES) this.#noteMany(true);
     return true;
@@ -45,6 +85,13 @@ export class NodeMemory {
     this.#holdsMany = holdsMany;
     this.#onMany(holdsMany);
   }
+}
+
+export function nodeIsFull({ bytesMax }: NodeMemory, what: string): SqlError {
+  return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+    detail: `The statements of this node may hold ${bytesMax} bytes together, and the ${what} needs more.`,
+    hint: 'Run it again when others have ended, or give the node more memory.',
+  });
 }
 
 interface Closable {

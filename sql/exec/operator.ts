@@ -50,7 +50,9 @@ export type Evaluate = (row: Row) => Datum;
 /** NULL counts as false. */
 export type Predicate = (row: Row) => boolean;
 
+/** A batch ends at either limit; see `BatchMeter`. */
 export const BATCH_ROWS = 1000;
+export const BATCH_BYTES = 256 << 10;
 
 /** What execution needs of its surroundings. */
 export interface ExecPorts extends MemoryPorts {

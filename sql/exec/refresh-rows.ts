@@ -23,8 +23,7 @@ import { eachPart } from './packed-parts.ts';
 import { RowStore } from './spill/row-store.ts';
 import { IndexCodec } from './table-codec.ts';
 import type { TableWriter } from './table-writer.ts';
-
-const BATCH_ROWS = 500;
+import { BatchMeter, WRITE_BATCH } from './batch-meter.ts';
 
 export interface RefreshPorts extends ExecPorts {
   readonly txn: KvTxn;
@@ -70,11 +69,12 @@ export function* changeRows(next: NextRow, ports: RefreshPorts): Steps<number> {
     });
     const gone = yield* removeOthers(staying, ports);
     const breather = new Breather(ports, ROWS_PER_WRITE);
-    for (let from = 0; from < coming.count; from += BATCH_ROWS) {
+    const meter = new BatchMeter(ports, WRITE_BATCH);
+    for (let at = 0; at < coming.count; ) {
       const rows: Row[] = [];
-      const to = Math.min(from + BATCH_ROWS, coming.count);
-      for (let i = from; i < to; i++) rows.push(yield* coming.get(i));
+      while (at < coming.count && !meter.isFull) rows.push(meter.add(yield* coming.get(at++)));
       yield* ports.writer.insert(rows, false);
+      meter.reset();
       yield* breather.after(rows.length);
     }
     return gone + coming.count;
@@ -91,13 +91,15 @@ function* eachBatch(
 ): Steps<void> {
   const hidden = ports.writer.table.columns.findIndex(({ isHidden }) => isHidden);
   const breather = new Breather(ports, ROWS_PER_WRITE);
+  const meter = new BatchMeter(ports, WRITE_BATCH);
   let rows: Row[] = [];
   for (let row = yield* next(); row !== undefined; row = yield* next()) {
-    rows.push(row.toSpliced(hidden, 0, ports.newRowId()));
-    if (rows.length < BATCH_ROWS) continue;
+    rows.push(meter.add(row.toSpliced(hidden, 0, ports.newRowId())));
+    if (!meter.isFull) continue;
     yield* visit(rows);
     yield* breather.after(rows.length);
     rows = [];
+    meter.reset();
   }
   if (rows.length > 0) yield* visit(rows);
 }

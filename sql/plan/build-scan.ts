@@ -45,6 +45,7 @@ import { showScalar, showSortKey } from './show-scalar.ts';
 import { InvertedScan } from '../exec/operators/inverted-scan.ts';
 import { chooseInverted } from '../optimize/inverted-path.ts';
 import { buildInverted, sorterFor } from './build-inverted.ts';
+import { keysPerRequest } from '../exec/operators/key-chunks.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -314,9 +315,10 @@ function* lookUpPoints(
   frames: readonly Frame[],
 ): Steps<readonly (() => readonly Row[])[]> {
   const keys: (readonly Key[])[] = [];
+  const most = Math.min(LOOKUP_KEYS_MAX, keysPerRequest(spec.codec, frames.length));
   let count = 0;
   for (const frame of frames) {
-    if (count >= LOOKUP_KEYS_MAX) break;
+    if (count >= most) break;
     const found = access(frame);
     if (found.kind !== 'points') throw internalError('a point that is none');
     keys.push(found.keys);

@@ -24,6 +24,7 @@ import { RowStore } from '../exec/spill/row-store.ts';
 import { KeySet } from '../exec/key-map.ts';
 import { RowChanger } from '../exec/triggers/row-changer.ts';
 import { holdingRows } from '../exec/triggers/trigger-host.ts';
+import { BatchMeter, WRITE_BATCH } from '../exec/batch-meter.ts';
 
 /** A change that is done. */
 export interface Changed {
@@ -98,9 +99,6 @@ export interface SetWork {
   readonly value: Compiled;
 }
 
-/** Rows are written in batches; one alone is locked, so that a rival for its key is waited for. */
-const BATCH_ROWS = 500;
-
 export function insertRows(
   source: Operator,
   work: InsertWork,
@@ -153,6 +151,8 @@ class Inserter {
   readonly #frame: Frame;
   readonly #txn: KvTxn;
   readonly #returned: Returned;
+  readonly #meter: BatchMeter;
+  /** Rows are written in batches; one alone is locked, so that a rival for its key is waited for. */
   #batch: Row[] = [];
   #count = 0;
   /** Rows that this statement has inserted or updated: ON CONFLICT DO UPDATE must not meet them again. */
@@ -162,6 +162,7 @@ class Inserter {
     this.#work = work;
     this.#writer = writer;
     this.#frame = frame;
+    this.#meter = new BatchMeter(frame.execution, WRITE_BATCH);
     this.#txn = transactionOf(frame);
     this.#touched = frame.execution.together?.written ?? new Set();
     this.#returned = new Returned(work.returning, frame);
@@ -194,18 +195,19 @@ class Inserter {
       yield* this.#insertOr(row, this.#work.conflict);
       return;
     }
-    this.#batch.push(row);
-    if (this.#batch.length >= BATCH_ROWS) yield* this.flush();
+    this.#batch.push(this.#meter.add(row));
+    if (this.#meter.isFull) yield* this.flush();
   }
 
   *flush(): Steps<void> {
     const rows = this.#batch;
     if (rows.length === 0) return;
+    const { isFull } = this.#meter;
+    this.#meter.reset();
     this.#batch = [];
     const { isOneOfMany, hold } = this.#frame.execution;
     const isAlone = rows.length === 1 && this.#count === 0 && !isOneOfMany;
-    if (hold !== undefined && rows.length < BATCH_ROWS && this.#count === 0)
-      hold(this.#writer, rows);
+    if (hold !== undefined && !isFull && this.#count === 0) hold(this.#writer, rows);
     else yield* this.#writer.insert(rows, isAlone);
     this.#count += rows.length;
     const { returning, isReading } = this.#work;

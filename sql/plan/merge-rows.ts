@@ -22,6 +22,7 @@ import { mustPass } from './policy-checks.ts';
 import type { CodecAt } from '../exec/operators/scan-operators.ts';
 import type { RowChanger } from '../exec/triggers/row-changer.ts';
 import { holdingRows } from '../exec/triggers/trigger-host.ts';
+import { BatchMeter, WRITE_BATCH } from '../exec/batch-meter.ts';
 
 export interface MergeWork {
   /** In rows without a match the key is NULL. */
@@ -44,7 +45,7 @@ export type CaseStep =
   | { readonly kind: 'update'; readonly set: readonly SetWork[]; readonly isMoving: boolean }
   | { readonly kind: 'insert'; readonly values: InsertWork['values'] };
 
-/** Rows are locked, and new ones written, so many at a time. */
+/** Rows are locked so many at a time. */
 const BATCH_ROWS = 500;
 
 export function mergeRows(
@@ -84,6 +85,7 @@ class Merger {
   readonly #writer: RowWriter;
   readonly #frame: Frame;
   readonly #changer: RowChanger;
+  readonly #meter: BatchMeter;
   #inserted: Row[] = [];
   count = 0;
 
@@ -91,6 +93,7 @@ class Merger {
     this.#work = work;
     this.#writer = writer;
     this.#frame = frame;
+    this.#meter = new BatchMeter(frame.execution, WRITE_BATCH);
     this.#changer = changerOf(writer, frame);
   }
 
@@ -114,6 +117,7 @@ class Merger {
     const rows = this.#inserted;
     if (rows.length === 0) return;
     this.#inserted = [];
+    this.#meter.reset();
     yield* this.#writer.insert(rows, rows.length === 1 && this.count === 1);
   }
 
@@ -152,8 +156,8 @@ class Merger {
       if (approved === undefined) return false;
       const made = this.#writer.completed(approved);
       yield* mustPass(ofNew, made, frame);
-      this.#inserted.push(made);
-      if (this.#inserted.length >= BATCH_ROWS) yield* this.flush();
+      this.#inserted.push(this.#meter.add(made));
+      if (this.#meter.isFull) yield* this.flush();
       return true;
     }
     const key = this.#keyOf(row);

@@ -18,6 +18,7 @@ import type { KvCursor, KvRow, ScanOptions } from '../../../src/kv/kv-client.ts'
 /** What an entry takes beside its key and value. */
 const ENTRY_BYTES = 64;
 const BATCH_ROWS = 500;
+const BATCH_BYTES = 1 << 20;
 
 /** By the prefix of each index that has had entries. */
 export type RowsState = ReadonlyMap<
@@ -102,10 +103,11 @@ export function scanIn(
   if (reverse) move(entries, position);
   const next = (): readonly KvRow[] | undefined => {
     const rows: KvRow[] = [];
-    while (rows.length < Math.min(limit, BATCH_ROWS)) {
+    for (let bytes = 0; rows.length < Math.min(limit, BATCH_ROWS) && bytes < BATCH_BYTES;) {
       const entry = entryAt(entries, position);
       if (entry === undefined || entry[0] < start || entry[0] >= end) break;
       rows.push({ key: entry[0] as Key, value: Buffer.from(entry[1], 'latin1') });
+      bytes += entry[1].length;
       move(entries, position);
     }
     return rows.length === 0 ? undefined : rows;

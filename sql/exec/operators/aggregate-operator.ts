@@ -18,7 +18,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
 import type { Batch, Evaluate, ExecPorts, Operator, Predicate } from '../operator.ts';
-import { BATCH_ROWS, Breather, visitRows } from '../operator.ts';
+import { Breather, visitRows } from '../operator.ts';
 import type { RowKeyOf } from '../row-keys.ts';
 import { LaterOrder } from '../spill/later-order.ts';
 import { LaterValues } from '../spill/later-values.ts';
@@ -31,6 +31,7 @@ import type { GroupColumns } from '../vectors/selected-groups.ts';
 import { SelectedGroups } from '../vectors/selected-groups.ts';
 import type { Narrow, Selection } from '../vectors/selection.ts';
 import { SELECTION_ROWS } from '../vectors/selection.ts';
+import { BatchMeter } from '../batch-meter.ts';
 
 export interface AggregateCall {
   readonly aggregate: Omit<ResolvedAggregate, 'final'> & { final(state: unknown): Datum };
@@ -90,6 +91,7 @@ export class AggregateOperator implements Operator {
   readonly #lists: MemoryBudget;
   readonly #hasFinish: boolean;
   readonly #breather: Breather;
+  readonly #meter: BatchMeter;
   readonly #aside: PartedRows;
   readonly #later: LaterValues<CallState> | undefined;
   /** By call, of those with an order. */
@@ -132,17 +134,19 @@ export class AggregateOperator implements Operator {
       });
     });
     this.#breather = new Breather(ports);
+    this.#meter = new BatchMeter(ports);
   }
 
   *next(): Steps<Batch | undefined> {
     this.#result ??= (yield* this.#aggregate())[Symbol.iterator]();
     const batch: Batch = [];
-    while (batch.length < BATCH_ROWS) {
+    this.#meter.reset();
+    while (!this.#meter.isFull) {
       const group = this.#result.next();
       if (group.done === true) break;
       if (this.#hasOrder) yield* this.#sortHeld(group.value);
       const made = this.#hasFinish ? yield* this.#finishLong(group.value) : undefined;
-      batch.push(this.#finish(group.value, made));
+      batch.push(this.#meter.add(this.#finish(group.value, made)));
       if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
     if (batch.length > 0) return batch;
@@ -153,6 +157,7 @@ export class AggregateOperator implements Operator {
   }
 
   close(): void {
+    this.#meter.reset();
     this.#input.close();
     this.#aside.close();
     this.#later?.close();

@@ -6,8 +6,9 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { ScanPieces } from '../../../src/kv/scan-programs.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
-import { BATCH_ROWS, Breather } from '../operator.ts';
+import { Breather } from '../operator.ts';
 import { readRow } from '../spill/datum-codec.ts';
+import { BatchMeter } from '../batch-meter.ts';
 
 export interface GatherParts {
   readonly title: string;
@@ -21,6 +22,7 @@ export class GatherOperator implements Operator {
   readonly atLeaders: string;
   readonly #parts: GatherParts;
   readonly #breather: Breather;
+  readonly #meter: BatchMeter;
   #pieces: ScanPieces | undefined;
   /** The piece at hand is one of these. */
   #answer: ByteReader | undefined;
@@ -30,6 +32,7 @@ export class GatherOperator implements Operator {
     this.atLeaders = parts.title;
     this.#parts = parts;
     this.#breather = new Breather(ports);
+    this.#meter = new BatchMeter(ports);
   }
 
   *next(): Steps<Batch | undefined> {
@@ -48,6 +51,7 @@ export class GatherOperator implements Operator {
   }
 
   close(): void {
+    this.#meter.reset();
     this.#pieces?.close();
     this.#here?.close();
   }
@@ -56,7 +60,9 @@ export class GatherOperator implements Operator {
     const answer = this.#answer;
     if (answer === undefined || answer.remaining === 0) return undefined;
     const batch: Batch = [];
-    while (answer.remaining > 0 && batch.length < BATCH_ROWS) batch.push(readRow(answer));
+    const meter = this.#meter;
+    meter.reset();
+    while (answer.remaining > 0 && !meter.isFull) batch.push(meter.add(readRow(answer)));
     return batch;
   }
 }

@@ -60,7 +60,8 @@ export class HashJoinOperator extends JoinBase {
     else yield* visitBatches(this, visit, this.breather);
   }
 
-  close(): void {
+  override close(): void {
+    super.close();
     this.left.close();
     this.#right.close();
     this.#table = new JoinTable();

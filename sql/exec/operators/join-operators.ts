@@ -12,6 +12,7 @@ import type { Batch, ExecPorts, Operator, Predicate, Visit } from '../operator.t
 import { BATCH_ROWS, Breather, visitRows } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import { BatchMeter } from '../batch-meter.ts';
 
 export type JoinKind =
   'inner' | 'left' | 'right' | 'full' | 'semi' | 'anti' | 'right semi' | 'right anti';
@@ -55,6 +56,7 @@ export abstract class JoinBase implements Operator {
   protected readonly shape: JoinShape;
   protected readonly left: Operator;
   protected readonly breather: Breather;
+  readonly #meter: BatchMeter;
   /** A row of both sides, which is written over. */
   readonly #pair: Datum[];
   readonly #needsRight: boolean;
@@ -69,6 +71,7 @@ export abstract class JoinBase implements Operator {
     this.left = left;
     this.shape = shape;
     this.breather = new Breather(ports);
+    this.#meter = new BatchMeter(ports);
     this.#needsRight = NEEDS_RIGHT.has(shape.kind);
     this.#marksRight = shape.kind === 'full' || shape.kind.startsWith('right');
     this.#pair = nulls(shape.leftSlots.length + shape.rightSlots.length);
@@ -88,14 +91,19 @@ export abstract class JoinBase implements Operator {
   protected rightRows?(): Iterator<RightRow>;
   /** Whether it is known that there is no right row at all. */
   protected abstract hasNoRight(): boolean;
-  abstract close(): void;
+
+  close(): void {
+    this.#meter.reset();
+  }
 
   *next(): Steps<Batch | undefined> {
     const { limit = BATCH_ROWS } = this.shape;
     const out: Batch = [];
+    const meter = this.#meter;
+    meter.reset();
     yield* this.#join(
-      (row) => out.push(row.slice()),
-      () => out.length < Math.min(BATCH_ROWS, limit),
+      (row) => out.push(meter.add(row.slice())),
+      () => out.length < limit && !meter.isFull,
     );
     return out.length === 0 ? undefined : out;
   }

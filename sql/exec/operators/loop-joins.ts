@@ -34,7 +34,8 @@ export class LoopJoinOperator extends JoinBase {
     yield* visitBatches(this, visit, this.breather);
   }
 
-  close(): void {
+  override close(): void {
+    super.close();
     this.left.close();
     this.#kept.close();
   }
@@ -95,7 +96,8 @@ export class LookupJoinOperator extends JoinBase {
     this.#lookUp = lookUp;
   }
 
-  close(): void {
+  override close(): void {
+    super.close();
     this.left.close();
     this.#ready = [];
   }

@@ -36,7 +36,8 @@ export class MergeJoinOperator extends JoinBase {
     this.#keys = keys;
   }
 
-  close(): void {
+  override close(): void {
+    super.close();
     this.left.close();
     this.#right.close();
     this.#batch = undefined;

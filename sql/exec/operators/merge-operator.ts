@@ -5,7 +5,8 @@ import type { Datum, Row } from '../../types/datum.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
 import type { Batch, Breather, Operator } from '../operator.ts';
-import { BATCH_ROWS } from '../operator.ts';
+import { BATCH_BYTES, BATCH_ROWS } from '../operator.ts';
+import { rowBytes } from '../../types/datum-size.ts';
 
 interface Source {
   readonly input: Operator;
@@ -32,10 +33,12 @@ export class MergeOperator implements Operator {
   *next(): Steps<Batch | undefined> {
     const heap = (this.#heap ??= yield* this.#open());
     const out: Batch = [];
-    while (out.length < BATCH_ROWS) {
+    for (let bytes = 0; out.length < BATCH_ROWS && bytes < BATCH_BYTES;) {
       const [source] = heap;
       if (source === undefined) break;
-      out.push(must(source.batch[source.at]));
+      const row = must(source.batch[source.at]);
+      out.push(row);
+      bytes += rowBytes(row);
       if (!(yield* this.#advance(source))) {
         const last = must(heap.pop());
         if (last === source) break;

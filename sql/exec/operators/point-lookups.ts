@@ -13,6 +13,7 @@ import type { Predicate } from '../operator.ts';
 import { IndexCodec } from '../table-codec.ts';
 import type { RowSource, ScanSpec } from './scan-operators.ts';
 import { decodeRow } from './scan-operators.ts';
+import { noteFetchedRows } from './key-chunks.ts';
 
 /** For each lookup what its keys hold, in their order. `keys` are of the scan's index, one list for each lookup. */
 export function* fetchPoints(
@@ -24,11 +25,15 @@ export function* fetchPoints(
   const entries = yield* fetchDistinct(keys.flat(), source, spec);
   const ordered = isReverse ? keys.map((each) => each.toReversed()) : keys;
   const found = ordered.map((each) => each.flatMap((key) => entries.get(key) ?? []));
-  if (isPrimary) return found;
+  if (isPrimary) {
+    noteFetchedRows(codec, entries.values());
+    return found;
+  }
   const primary = found.map((each) =>
     each.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry))),
   );
   const rows = yield* fetchDistinct(primary.flat(), source, spec);
+  noteFetchedRows(codec, rows.values());
   return primary.map((each) =>
     each.map((key) => {
       const row = rows.get(key);

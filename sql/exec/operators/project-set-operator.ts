@@ -6,7 +6,8 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Evaluate, ExecPorts, Operator } from '../operator.ts';
-import { BATCH_ROWS, Breather } from '../operator.ts';
+import { Breather } from '../operator.ts';
+import { BatchMeter } from '../batch-meter.ts';
 
 export interface SetCall {
   readonly args: readonly Evaluate[];
@@ -20,6 +21,7 @@ export class ProjectSetOperator implements Operator {
   readonly #calls: readonly SetCall[];
   readonly #hasBeside: boolean;
   readonly #breather: Breather;
+  readonly #meter: BatchMeter;
   #batch: Batch | undefined = [];
   /** In `#batch`, the row whose functions run or come next. */
   #at = 0;
@@ -31,11 +33,13 @@ export class ProjectSetOperator implements Operator {
     this.#calls = calls;
     this.#hasBeside = calls.some(({ isBeside }) => isBeside);
     this.#breather = new Breather(ports);
+    this.#meter = new BatchMeter(ports);
   }
 
   *next(): Steps<Batch | undefined> {
     const out: Batch = [];
-    while (out.length < BATCH_ROWS && this.#batch !== undefined) {
+    this.#meter.reset();
+    while (!this.#meter.isFull && this.#batch !== undefined) {
       const row = this.#batch[this.#at];
       if (row === undefined) {
         // NB: rows that are there are given before more are asked for.
@@ -49,7 +53,7 @@ export class ProjectSetOperator implements Operator {
       const values = advance(this.#running);
       if (this.#hasBeside) yield* evaluating(() => this.#computeBeside(row, values ?? []));
       if (values !== undefined) {
-        out.push([...row, ...values]);
+        out.push([...row, ...this.#meter.add(values)]);
         // NB: a limit above is to spare their effects.
         if (this.#hasBeside) break;
         continue;
@@ -61,6 +65,7 @@ export class ProjectSetOperator implements Operator {
   }
 
   close(): void {
+    this.#meter.reset();
     this.#input.close();
     this.#batch = undefined;
     this.#running = undefined;

@@ -3,10 +3,12 @@ import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
+import { rowBytes } from '../../types/datum-size.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Evaluate, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
-import { BATCH_ROWS, Breather } from '../operator.ts';
+import { BATCH_BYTES, BATCH_ROWS, Breather } from '../operator.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import { BatchMeter } from '../batch-meter.ts';
 
 export interface FilterOptions {
   /** The condition may ask to wait: then rows are looked at one at a time. */
@@ -111,6 +113,9 @@ export class ProjectOperator implements Operator {
   readonly #mayWait: boolean;
   /** Undefined: the expressions only pick columns. */
   readonly #breather: Breather | undefined;
+  readonly #meter: BatchMeter | undefined;
+  /** Input rows that did not fit into the last batch. */
+  #rest: Batch | undefined;
   readonly visit?: (visit: Visit) => Steps<void>;
 
   constructor(
@@ -120,6 +125,7 @@ export class ProjectOperator implements Operator {
     ports?: ExecPorts,
   ) {
     this.#breather = ports && new Breather(ports);
+    this.#meter = ports && new BatchMeter(ports);
     this.#input = input;
     this.#expressions = expressions;
     this.#mayWait = mayWait;
@@ -127,13 +133,22 @@ export class ProjectOperator implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    const batch = yield* this.#input.next();
+    const meter = this.#meter;
+    meter?.reset();
+    const batch = this.#rest ?? (yield* this.#input.next());
+    this.#rest = undefined;
     if (batch === undefined) return undefined;
     for (let i = 0; i < batch.length; i++) {
+      if (meter?.isFull === true) {
+        this.#rest = batch.splice(i);
+        break;
+      }
       const row = batch[i] ?? [];
-      batch[i] = this.#mayWait
+      const projected = this.#mayWait
         ? yield* evaluating(() => this.#project(row), batch.length - i)
         : this.#project(row);
+      batch[i] = projected;
+      meter?.add(projected);
       if (this.#breather?.isDue() === true) yield* this.#breather.giveWay();
     }
     return batch;
@@ -141,11 +156,14 @@ export class ProjectOperator implements Operator {
 
   close(): void {
     this.#input.close();
+    this.#rest = undefined;
+    this.#meter?.reset();
   }
 
-  #visit(visit: Visit): Steps<void> {
+  *#visit(visit: Visit): Steps<void> {
+    while (this.#rest !== undefined) for (const row of must(yield* this.next())) visit(row);
     const out = this.#expressions.map((): Datum => null);
-    return must(this.#input.visit?.((row) => visit(this.#project(row, out))));
+    yield* must(this.#input.visit?.((row) => visit(this.#project(row, out))));
   }
 
   #project(row: Row, out = new Array<Datum>(this.#expressions.length)): Row {
@@ -240,31 +258,35 @@ export class AppendOperator implements Operator {
 export class IterableOperator implements Operator {
   readonly #iterator: Iterator<Row>;
   readonly #breather: Breather;
+  readonly #meter: BatchMeter;
   readonly #batchRows: number;
   #isDone = false;
 
   constructor(rows: Iterable<Row>, ports: ExecPorts, batchRows = BATCH_ROWS) {
     this.#batchRows = batchRows;
+    this.#meter = new BatchMeter(ports);
     this.#iterator = rows[Symbol.iterator]();
     this.#breather = new Breather(ports);
   }
 
   *next(): Steps<Batch | undefined> {
+    this.#meter.reset();
     if (this.#isDone) return undefined;
     const batch: Batch = [];
-    while (batch.length < this.#batchRows) {
+    while (batch.length < this.#batchRows && !this.#meter.isFull) {
       const result = yield* evaluating(() => this.#iterator.next());
       if (result.done === true) {
         this.#isDone = true;
         break;
       }
-      batch.push(result.value);
+      batch.push(this.#meter.add(result.value));
       if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
     return batch.length === 0 ? undefined : batch;
   }
 
   close(): void {
+    this.#meter.reset();
     if (this.#isDone) return;
     this.#isDone = true;
     this.#iterator.return?.();
@@ -309,9 +331,12 @@ export class RowsOperator implements Operator {
 
   *next(): Steps<Batch | undefined> {
     if (this.#at >= this.#rows.length) return undefined;
-    const batch = this.#rows.slice(this.#at, this.#at + BATCH_ROWS);
-    this.#at += batch.length;
-    return batch;
+    const from = this.#at;
+    const to = Math.min(from + BATCH_ROWS, this.#rows.length);
+    for (let bytes = 0; this.#at < to && bytes < BATCH_BYTES; this.#at++) {
+      bytes += rowBytes(must(this.#rows[this.#at]));
+    }
+    return this.#rows.slice(from, this.#at);
   }
 
   close(): void {

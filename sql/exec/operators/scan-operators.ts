@@ -21,6 +21,8 @@ import type { ScanColumns } from '../vectors/scan-columns.ts';
 import type { Narrow } from '../vectors/selection.ts';
 import { SELECTION_ROWS, Selection } from '../vectors/selection.ts';
 import { must } from '../../../src/base/assert.ts';
+import { BatchMeter } from '../batch-meter.ts';
+import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 
 /** What of a transaction reading needs; also what stands for it in a latest read. */
 export type RowSource = Pick<KvTxn, 'get' | 'getMany' | 'scan'>;
@@ -65,15 +67,17 @@ export interface ScanLength {
 /** Where so many are expected they are taken packed from the first on. */
 const PACKED_ROWS_MIN = 256;
 const ENTRIES_AT_ONCE = 500;
-const POINTS_AT_ONCE = 1000;
 
 export class ScanOperator implements Operator {
   readonly #spec: ScanSpec;
   readonly #input: ScanInput;
   readonly #breather: Breather;
+  readonly #meter: BatchMeter;
   #access: ScanAccess | undefined;
   #nextSpan = 0;
   #nextEntry = 0;
+  /** Entries of a secondary index whose rows are still to be fetched. */
+  #unfetched: readonly KvRow[] | undefined;
   #cursor: KvCursor | undefined;
   /** The cursor has given rows, and may have many more. */
   #isLong = false;
@@ -89,18 +93,21 @@ export class ScanOperator implements Operator {
     this.#spec = spec;
     this.#input = input;
     this.#breather = new Breather(ports);
+    this.#meter = new BatchMeter(ports);
   }
 
   *next(): Steps<Batch | undefined> {
+    const meter = this.#meter;
+    meter.reset();
     for (;;) {
       const batch: Batch = [];
       const part = yield* this.#nextPacked();
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return undefined;
-        yield* this.#visitRows(rows, (row) => batch.push(row));
+        yield* this.#visitRows(rows, (row) => batch.push(meter.add(row)));
       } else {
-        yield* this.#visitInParts(part, (row) => batch.push(row.slice()));
+        yield* this.#visitInParts(part, (row) => batch.push(meter.add(row.slice())));
       }
       if (batch.length > 0) return batch;
     }
@@ -120,8 +127,10 @@ export class ScanOperator implements Operator {
   }
 
   close(): void {
+    this.#meter.reset();
     this.#isDone = true;
     this.#parts = [];
+    this.#unfetched = undefined;
     this.#cursor?.close();
     this.#cursor = undefined;
   }
@@ -140,10 +149,11 @@ export class ScanOperator implements Operator {
   }
 
   *#nextRows(): Steps<readonly KvRow[] | undefined> {
-    if (this.#isDone) return undefined;
-    const entries = yield* this.#entries();
+    const entries = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#entries());
     if (entries === undefined || this.#spec.isPrimary) return entries;
-    return yield* this.#rowsOf(entries);
+    const count = keysPerRequest(this.#spec.codec, entries.length);
+    this.#unfetched = entries.length > count ? entries.slice(count) : undefined;
+    return yield* this.#rowsOf(entries.length > count ? entries.slice(0, count) : entries);
   }
 
   *#entries(): Steps<readonly KvRow[] | undefined> {
@@ -152,7 +162,8 @@ export class ScanOperator implements Operator {
     if (this.#access.kind === 'points') {
       const { keys } = this.#access;
       const from = this.#nextEntry;
-      const to = (this.#nextEntry = Math.min(from + POINTS_AT_ONCE, keys.length));
+      const count = keysPerRequest(this.#spec.codec, keys.length);
+      const to = (this.#nextEntry = Math.min(from + count, keys.length));
       this.#isDone = to === keys.length;
       if (from > 0) yield* this.#breather.after(to - from);
       if (!this.#spec.isReverse) return yield* this.#points(keys.slice(from, to));
@@ -176,7 +187,9 @@ export class ScanOperator implements Operator {
       return value === undefined ? [] : [{ key: only, value }];
     }
     if (keys.length === 0) return [];
-    return presentRows(keys, yield* wait(source.getMany(keys, fence)));
+    const rows = presentRows(keys, yield* wait(source.getMany(keys, fence)));
+    if (this.#spec.isPrimary) noteFetchedRows(this.#spec.codec, rows);
+    return rows;
   }
 
   *#nextOfSpans(spans: readonly Span[]): Steps<readonly KvRow[] | undefined> {
@@ -217,6 +230,7 @@ export class ScanOperator implements Operator {
     const values = yield* wait(this.#input.source.getMany(keys, codec.fence));
     const rows = presentRows(keys, values);
     if (rows.length < keys.length) throw internalError('an index entry has no row');
+    noteFetchedRows(codec, rows);
     return rows;
   }
 

@@ -33,6 +33,8 @@ interface Run {
 const TOP_ROWS_MIN = 1000;
 /** So many runs of one level become one of the next: each takes a file, and a block of memory while it is read. */
 const MERGED_RUNS = 64;
+/** Fewer runs are merged at a time if one row of each would exceed this. */
+const MERGE_BYTES = 4 << 20;
 
 export class SortOperator implements Operator {
   readonly #input: Operator;
@@ -47,6 +49,7 @@ export class SortOperator implements Operator {
   /** None behind this one is wanted. */
   #last: Entry | undefined;
   #sorted: Operator | undefined;
+  #widestBytes = 0;
 
   constructor(input: Operator, keys: readonly SortKey[], ports: ExecPorts, limit = Infinity) {
     this.#input = input;
@@ -142,6 +145,7 @@ export class SortOperator implements Operator {
       this.#runs.push({ file, level: 0 });
       for (const { row } of this.#entries) {
         file.add(row);
+        this.#widestBytes = Math.max(this.#widestBytes, rowBytes(row));
         yield 1;
       }
       this.#entries = [];
@@ -153,12 +157,13 @@ export class SortOperator implements Operator {
 
   *#mergeRuns(): Steps<void> {
     const runs = this.#runs;
-    for (let level = 0; runs.at(-MERGED_RUNS)?.level === level; level++) {
-      const merged = this.#merged(runs.slice(-MERGED_RUNS));
+    const count = Math.max(2, Math.min(MERGED_RUNS, Math.floor(MERGE_BYTES / this.#widestBytes)));
+    for (let level = 0; runs.at(-count)?.level === level; level++) {
+      const merged = this.#merged(runs.slice(-count));
       const file = new RowFile(must(this.#scratch));
       runs.push({ file, level: level + 1 });
       yield* visitRows(merged, (row) => file.add(row), this.#breather);
-      for (const run of runs.splice(-MERGED_RUNS - 1, MERGED_RUNS)) run.file.close();
+      for (const run of runs.splice(-count - 1, count)) run.file.close();
     }
   }
 

@@ -8,7 +8,7 @@ import type { ResolvedWindowFunction, WindowView } from '../../functions/window-
 import type { Datum, Row } from '../../types/datum.ts';
 import { EvaluationWait, evaluating } from '../evaluation-wait.ts';
 import type { Batch, Evaluate, ExecPorts, Operator } from '../operator.ts';
-import { BATCH_ROWS, Breather } from '../operator.ts';
+import { Breather } from '../operator.ts';
 import { Frame } from '../windows/frame.ts';
 import type { FrameShape } from '../windows/frame.ts';
 import { FrameAggregate } from '../windows/frame-aggregate.ts';
@@ -16,6 +16,7 @@ import { Partition } from '../windows/partition.ts';
 import type { AggregateCall } from './aggregate-operator.ts';
 import { compareKeys } from '../key-order.ts';
 import type { SortKey } from '../key-order.ts';
+import { BatchMeter } from '../batch-meter.ts';
 
 export type WindowCall =
   | { readonly kind: 'aggregate'; readonly call: AggregateCall; readonly shape: number }
@@ -50,6 +51,7 @@ export class WindowOperator implements Operator {
   readonly #looksBack: ReadonlySet<number>;
   readonly #shapesOf: () => readonly FrameShape[];
   readonly #breather: Breather;
+  readonly #meter: BatchMeter;
   #shapes: readonly FrameShape[] | undefined;
   /** Rows that have been read, and belong to later partitions, from `#at` on. */
   #batch: Batch = [];
@@ -85,6 +87,7 @@ export class WindowOperator implements Operator {
     this.#looksBack = new Set(ofFrames.map(({ shape }) => shape));
     this.#shapesOf = calls.shapes;
     this.#breather = new Breather(ports);
+    this.#meter = new BatchMeter(ports);
     this.#partition = new Partition(ports, this.#breather, calls.calls.length);
   }
 
@@ -94,6 +97,7 @@ export class WindowOperator implements Operator {
       this.#begin();
     }
     const out: Batch = [];
+    this.#meter.reset();
     this.#partition.work = 0;
     for (;;) {
       try {
@@ -114,6 +118,7 @@ export class WindowOperator implements Operator {
   }
 
   close(): void {
+    this.#meter.reset();
     this.#input.close();
     this.#isAtEnd = true;
     this.#batch = [];
@@ -123,8 +128,8 @@ export class WindowOperator implements Operator {
   /** Until there are enough rows, or all that has been read is used up. */
   #fill(out: Batch): void {
     const partition = this.#partition;
-    while (out.length === 0 || (out.length < BATCH_ROWS && partition.work < WORK_MAX)) {
-      if (this.#isReady()) out.push(this.#evaluate());
+    while (out.length === 0 || (!this.#meter.isFull && partition.work < WORK_MAX)) {
+      if (this.#isReady()) out.push(this.#meter.add(this.#evaluate()));
       else if (this.#at < this.#batch.length) this.#take();
       else return;
       partition.spend(1);

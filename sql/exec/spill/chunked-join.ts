@@ -10,10 +10,11 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
-import { BATCH_ROWS, Breather } from '../operator.ts';
+import { Breather } from '../operator.ts';
 import type { JoinKeys, JoinShape, RightRow } from '../operators/join-operators.ts';
 import type { RowKey } from '../row-keys.ts';
 import { RowFile } from './row-file.ts';
+import { BatchMeter } from '../batch-meter.ts';
 
 interface Kept extends RightRow {
   readonly key: RowKey | undefined;
@@ -23,6 +24,8 @@ export class ChunkedJoin {
   readonly #shape: JoinShape;
   readonly #keys: JoinKeys | undefined;
   readonly #budget: MemoryBudget;
+  /** Only ends batches: their rows refer to the chunk, which is counted already. */
+  readonly #meter = new BatchMeter({});
   readonly #breather: Breather;
   readonly #left: RowFile;
   readonly #right: RowFile;
@@ -64,7 +67,8 @@ export class ChunkedJoin {
 
   /** When both sides are there. */
   *next(): Steps<Batch | undefined> {
-    while (this.#out.length < BATCH_ROWS) {
+    this.#meter.reset();
+    while (!this.#meter.isFull) {
       const left = this.#pending.pop();
       if (left !== undefined) {
         yield* this.#pass(left);
@@ -126,8 +130,8 @@ export class ChunkedJoin {
     for (const { row, isMatched } of this.#chunk) {
       if (this.#breather.isDue()) yield* this.#breather.giveWay();
       if (isMatched) continue;
-      if (kind === 'right anti') this.#out.push(row);
-      else if (kind === 'right' || kind === 'full') this.#out.push(this.#pair(undefined, row));
+      if (kind === 'right anti') this.#emit(row);
+      else if (kind === 'right' || kind === 'full') this.#emit(this.#pair(undefined, row));
     }
     this.#chunk = [];
     this.#budget.reset();
@@ -139,8 +143,8 @@ export class ChunkedJoin {
     const found = must(this.#hasPartner);
     if (this.#isLastPass) {
       if (found[place] === 1) return;
-      if (kind === 'anti') this.#out.push(left);
-      else if (kind === 'left' || kind === 'full') this.#out.push(this.#pair(left, undefined));
+      if (kind === 'anti') this.#emit(left);
+      else if (kind === 'left' || kind === 'full') this.#emit(this.#pair(left, undefined));
       return;
     }
     const isTest = kind === 'semi' || kind === 'anti';
@@ -153,11 +157,15 @@ export class ChunkedJoin {
       if (condition !== undefined && !(yield* evaluating(() => condition(pair)))) continue;
       found[place] = 1;
       if (isTest) break;
-      if (kind === 'right semi' && !right.isMatched) this.#out.push(right.row);
+      if (kind === 'right semi' && !right.isMatched) this.#emit(right.row);
       right.isMatched = true;
-      if (kind !== 'right semi' && kind !== 'right anti') this.#out.push(pair);
+      if (kind !== 'right semi' && kind !== 'right anti') this.#emit(pair);
     }
-    if (kind === 'semi' && found[place] === 1) this.#out.push(left);
+    if (kind === 'semi' && found[place] === 1) this.#emit(left);
+  }
+
+  #emit(row: Row): void {
+    this.#out.push(this.#meter.add(row));
   }
 
   #pair(left: Row | undefined, right: Row | undefined): Datum[] {

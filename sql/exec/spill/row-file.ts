@@ -19,7 +19,7 @@ export class RowFile {
   readonly #scratch: ScratchFiles;
   /** Opened with the first block. */
   #file: ScratchFile | undefined;
-  readonly #block = new ByteWriter(1 << 10);
+  #block = new ByteWriter(1 << 10);
   /** Where each block ends. */
   readonly #ends: number[] = [];
   count = 0;
@@ -74,7 +74,9 @@ export class RowFile {
     this.#file ??= this.#scratch.open();
     this.#file.append(this.#block.copy());
     this.#ends.push((this.#ends.at(-1) ?? 0) + this.#block.length);
-    this.#block.reset();
+    // A buffer that grew for a wide row is dropped: an operator may have many files open.
+    if (this.#block.length > 2 * BLOCK_BYTES) this.#block = new ByteWriter(1 << 10);
+    else this.#block.reset();
   }
 }
 

@@ -1,0 +1,20 @@
+/** Error 53200 for a heap that is really full, and the check that precedes a large allocation. */
+import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
+import { SqlError } from './sql-error.ts';
+import { SQLSTATE } from './sqlstate.ts';
+
+/** Call before a step that allocates about `bytes` without yielding: V8 ends the process if an allocation fails. */
+export function requireHeap(bytes: number): void {
+  if (heapHasRoomFor(bytes)) return;
+  throw new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+    detail: `Failed on request of size ${Math.ceil(bytes)}.`,
+    hint: 'Use smaller values or a shorter statement, or give the node more memory with --memory.',
+  });
+}
+
+export function heapExhausted(): SqlError {
+  return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+    detail: "The node's heap is nearly full.",
+    hint: 'Run the statement again when others have ended, or give the node more memory with --memory.',
+  });
+}

@@ -1,0 +1,60 @@
+/**
+ * Limits the batches of one operator in rows and in bytes, and counts the current batch against the node's memory. When
+ * the node is short of memory, batches end early; a statement fails only if even a short batch does not fit.
+ */
+import type { Row } from '../types/datum.ts';
+import { rowBytes } from '../types/datum-size.ts';
+import type { MemoryPorts } from './memory-budget.ts';
+import type { StatementMemory } from './node-memory.ts';
+import { nodeIsFull } from './node-memory.ts';
+import { BATCH_BYTES, BATCH_ROWS } from './operator.ts';
+
+/** Memory is taken in steps of this size. The first step is free, so that small statements run on a full node. */
+const STEP_BYTES = 32 << 10;
+
+const READ_BATCH = { rows: BATCH_ROWS, bytes: BATCH_BYTES };
+/** For rows that are written together. */
+export const WRITE_BATCH = { rows: 500, bytes: 1 << 20 };
+
+export class BatchMeter {
+  readonly #limits: typeof READ_BATCH;
+  readonly #memory: StatementMemory | undefined;
+  #rows = 0;
+  #bytes = 0;
+  #grantedBytes = STEP_BYTES;
+
+  constructor({ memory }: Pick<MemoryPorts, 'memory'>, limits = READ_BATCH) {
+    this.#limits = limits;
+    this.#memory = memory;
+  }
+
+  /** The batch should end. It always has room for one row. */
+  get isFull(): boolean {
+    const { rows, bytes } = this.#limits;
+    return this.#rows >= rows || this.#bytes >= bytes || this.#bytes > this.#grantedBytes;
+  }
+
+  /** Counts a row of the batch, and returns it. */
+  add<T extends Row>(row: T): T {
+    this.#rows++;
+    this.#bytes += rowBytes(row);
+    if (this.#bytes > this.#grantedBytes) this.#takeMemory();
+    return row;
+  }
+
+  /** Called before each batch and when the operator closes. */
+  reset(): void {
+    this.#rows = 0;
+    this.#bytes = 0;
+    if (this.#grantedBytes === STEP_BYTES) return;
+    this.#memory?.giveBack(this.#grantedBytes - STEP_BYTES);
+    this.#grantedBytes = STEP_BYTES;
+  }
+
+  #takeMemory(): void {
+    const missing = this.#bytes - this.#grantedBytes;
+    const more = Math.ceil(missing / STEP_BYTES) * STEP_BYTES;
+    if (this.#memory === undefined || this.#memory.take(more)) this.#grantedBytes += more;
+    else if (missing > STEP_BYTES) throw nodeIsFull(this.#memory.node, 'batch of rows');
+  }
+}

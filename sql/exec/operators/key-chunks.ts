@@ -1,0 +1,29 @@
+/**
+ * How many rows of a table to fetch by key in one request. A request cannot be cut short, so its size is chosen from the
+ * widest row that recent requests returned. This is a guess about speed and memory; results do not depend on it.
+ */
+import type { KvRow } from '../../../src/kv/kv-client.ts';
+import type { TableCodec } from '../table-codec.ts';
+import { isVariableSize } from '../../types/datum-size.ts';
+
+const REQUEST_BYTES = 4 << 20;
+const KEYS_MAX = 1000;
+/** For the first request to a table whose rows may be wide. */
+const FIRST_KEYS = 32;
+
+const rowWidths = new WeakMap<TableCodec, number>();
+
+/** At least 1. */
+export function keysPerRequest(codec: TableCodec, wanted: number): number {
+  if (wanted <= 1) return 1;
+  const width = rowWidths.get(codec);
+  if (width !== undefined) return Math.min(KEYS_MAX, Math.ceil(REQUEST_BYTES / width));
+  return codec.table.columns.some(({ type }) => isVariableSize(type)) ? FIRST_KEYS : KEYS_MAX;
+}
+
+export function noteFetchedRows(codec: TableCodec, rows: Iterable<KvRow>): void {
+  // An old maximum fades, so that one wide row does not keep requests small.
+  let width = (rowWidths.get(codec) ?? 0) / 2;
+  for (const { value } of rows) width = Math.max(width, value.length + 1);
+  if (width > 0) rowWidths.set(codec, Math.max(1, width));
+}

@@ -1,0 +1,63 @@
+/** Estimates of the memory that values take. A value that is referenced several times counts each time. */
+import type { Datum, Row } from './datum.ts';
+import type { Decimal } from './decimal.ts';
+import type { SqlType } from './sql-type.ts';
+
+const ROW_BYTES = 48;
+/** The size of a longer array is remembered, because a join or a loop may ask for it once per row. */
+const SHORT_ARRAY_LENGTH = 256;
+
+const SHORT_NUMBER_MAX = 10n ** 64n;
+const SHORT_NUMBER_MIN = -SHORT_NUMBER_MAX;
+
+const arraySizes = new WeakMap<Row, { readonly length: number; readonly bytes: number }>();
+
+const FIXED_SIZE_TYPES: ReadonlySet<string> = new Set(
+  'bool int2 int4 int8 oid float4 float8 date time timetz timestamp timestamptz interval uuid name'.split(
+    ' ',
+  ),
+);
+
+/** Whether values of the type may be large. */
+export function isVariableSize({ name }: SqlType): boolean {
+  return !FIXED_SIZE_TYPES.has(name);
+}
+
+export function rowBytes(row: Row): number {
+  let size = ROW_BYTES;
+  for (const datum of row) size += datumBytes(datum);
+  return size;
+}
+
+export function datumBytes(datum: Datum): number {
+  switch (typeof datum) {
+    case 'string':
+      return 24 + datum.length;
+    case 'bigint':
+      return 24;
+    case 'object':
+      if (datum === null) return 8;
+      if (datum instanceof Uint8Array) return 96 + datum.length;
+      if ('elements' in datum) return elementsBytes(datum.elements) + 128;
+      return 'unscaled' in datum ? 64 + extraDigits(datum) : 64;
+    default:
+      return 8;
+  }
+}
+
+/** Of a numeric value that is longer than usual. */
+function extraDigits({ unscaled, scale }: Decimal): number {
+  const isShort = unscaled < SHORT_NUMBER_MAX && unscaled > SHORT_NUMBER_MIN;
+  return (isShort ? 0 : unscaled.toString(16).length) + (scale > 64 ? scale : 0);
+}
+
+function elementsBytes(elements: Row): number {
+  const { length } = elements;
+  if (length <= SHORT_ARRAY_LENGTH) return rowBytes(elements);
+  const known = arraySizes.get(elements);
+  // PL/pgSQL appends to its arrays in place.
+  if (known?.length === length) return known.bytes;
+  const bytes = rowBytes(elements);
+  arraySizes.set(elements, { length, bytes });
+  return bytes;
+}
