@@ -42,10 +42,10 @@ export interface ViewCheck {
   readonly condition: Scalar;
 }
 
-/** Of row security, or of a view WITH CHECK OPTION. */
+/** A condition of row security or of a view, which a row must meet to be written. */
 export interface PolicyCheck {
   readonly table: string;
-  /** `table` names a view, and this is its check option. */
+  /** `table` names a view, and this is its check option or, for a row in conflict, its condition. */
   readonly isOfView?: boolean;
   /** Undefined: none lets the row pass. */
   readonly policy: string | undefined;

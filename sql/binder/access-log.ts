@@ -1,11 +1,12 @@
 /**
- * What a statement does with relations, and with whose rights: noted while its names are bound, and compared with what
- * was granted when all of them are. Within a view these are the rights of its owner. Of superusers nothing is noted.
+ * The relations that a statement names, each with the role whose privileges apply: the user, or within a view its owner.
+ * The binder records them as it resolves names. access-control.ts decides what the statement needs on each.
  */
+import type { RelColumn } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
-import { mustHave } from '../catalog/roles/relation-privileges.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
+import type { TablePolicies } from './row-security.ts';
 
 /** The rights that roles have now; whoever keeps a plan that was made by them has to see that they stay so. */
 export interface RightsPort {
@@ -16,69 +17,24 @@ export interface RightsPort {
   rightsOf(role: number): Rights;
 }
 
-/** SELECT of the columns that turn out to be used. */
-export interface ReadAccess {
+/** One mention of a relation. */
+export interface RelationAccess {
   readonly relation: RelationDescriptor;
-  /** Undefined: all may be done. */
+  /** Undefined for a superuser. */
   readonly rights: Rights | undefined;
-  /** Of the text that names it: a view has its own. */
-  readonly used: ReadonlySet<ColumnId>;
-  /** It is there to be changed: reading is asked for only if it is read. */
+  /**
+   * The columns that the surrounding text names; a view has its own set. As in PostgreSQL, a name needs its privilege
+   * even if the binder leaves it out of the tree, as in `pg_typeof(a)`.
+   */
+  readonly named: ReadonlySet<ColumnId>;
+  /** The relation is there to be changed, so SELECT is needed only if the statement reads it. */
   readonly isTarget: boolean;
-  /** The view that leads to it. */
-  readonly through: ReadAccess | undefined;
-  /** That of a table's rows. */
-  keyColumn?: ColumnId | undefined;
-  columns: readonly { readonly name: string; readonly column: { readonly id: ColumnId } }[];
-}
-
-export interface Asked {
-  readonly relation: RelationDescriptor;
-  readonly rights: Rights | undefined;
-  /** Of the privilege that is needed. */
-  readonly letter: 'a' | 'r' | 'w' | 'd';
-  /** Empty: any column will do. */
-  readonly names: readonly string[];
-}
-
-export class AccessLog {
-  readonly #accesses: (ReadAccess | Asked)[] = [];
-
-  add(access: ReadAccess | Asked): void {
-    this.#accesses.push(access);
-  }
-
-  /** 42501 for the first relation that something is missing on. */
-  check(): void {
-    for (const access of this.#accesses) {
-      const { relation, rights } = access;
-      if (rights === undefined) continue;
-      if ('letter' in access) mustHave(rights, relation, access.letter, access.names);
-      else if (isRead(access)) mustHave(rights, relation, 'r', usedNames(access));
-    }
-  }
-
-  /** Rows of a table are locked: UPDATE of any column, also on the views on the way to it. */
-  lock(keyColumn: ColumnId): void {
-    const isLocked = (each: ReadAccess | Asked): each is ReadAccess =>
-      !('letter' in each) && each.keyColumn === keyColumn;
-    const asked: Asked[] = [];
-    let access = this.#accesses.find(isLocked);
-    for (; access !== undefined; access = access.through) {
-      const { relation, rights } = access;
-      asked.unshift({ relation, rights, letter: 'w', names: [] });
-    }
-    this.#accesses.push(...asked);
-  }
-}
-
-/** Whether columns are used, and with them SELECT is asked for. */
-export function isRead(access: ReadAccess): boolean {
-  const { isTarget, through } = access;
-  if (!isTarget) return true;
-  return through === undefined ? usedNames(access).length > 0 : isRead(through);
-}
-
-function usedNames({ columns, used }: ReadAccess): readonly string[] {
-  return columns.filter(({ column }) => used.has(column.id)).map(({ name }) => name);
+  /** The view that leads to the relation. */
+  readonly through: RelationAccess | undefined;
+  /** With `tableoid`, where the statement may name it. */
+  columns: readonly { readonly name: string; readonly column: RelColumn }[];
+  /** The scan of a table, by its key column and its columns. */
+  scan?: { readonly keyColumn: RelColumn; readonly columns: readonly RelColumn[] };
+  /** Set if row security applies to the role. */
+  policies?: TablePolicies | undefined;
 }

@@ -16,14 +16,13 @@ import type { EvalContext } from '../functions/eval-context.ts';
 import type { Change } from '../algebra/change.ts';
 import type { RowStatement } from '../parser/ast-change.ts';
 import type { QualifiedName, Query, WithClause } from '../parser/ast.ts';
-import type { ColumnScalar, ColumnId } from '../algebra/scalar.ts';
+import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { Rel, RelColumn } from '../algebra/rel.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { ParameterTypes } from './parameters.ts';
-import type { Asked, ReadAccess, RightsPort } from './access-log.ts';
-import { AccessLog } from './access-log.ts';
+import type { RelationAccess, RightsPort } from './access-log.ts';
+import { addScalarReads, implicit } from './column-reads.ts';
 import type { QueryNotes } from './query-notes.ts';
-import type { TablePolicies } from './row-security.ts';
 import type { Scope } from './scope.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
@@ -88,9 +87,7 @@ interface Statement {
   asOf: number | undefined;
   readonly views: Set<ViewDescriptor>;
   readonly pastViews: { readonly asOf: number; readonly view: ViewDescriptor }[];
-  readonly accesses: AccessLog;
-  /** Of tables whose policies hold the user, by the keys of their scans. */
-  readonly policies: Map<ColumnId, TablePolicies>;
+  readonly accesses: RelationAccess[];
 }
 
 /** Of the routines that a statement runs, those that may do the most. */
@@ -105,7 +102,7 @@ interface Within {
   readonly statement: Statement;
   readonly rights: Rights | undefined;
   /** How the view itself is read, or changed. */
-  readonly through: ReadAccess | undefined;
+  readonly through: RelationAccess | undefined;
   readonly policyTables: readonly number[];
   readonly inlined?: readonly RoutineDescriptor[];
 }
@@ -139,7 +136,7 @@ export class BindContext {
   readonly #bindQuery: BindOptions['bindQuery'];
   readonly #statement: Statement;
   readonly #port: RightsPort | undefined;
-  readonly #through: ReadAccess | undefined;
+  readonly #through: RelationAccess | undefined;
   /** Columns that this text names. */
   readonly #used = new Set<ColumnId>();
   /** Whose they are here; undefined: all may be done. */
@@ -164,8 +161,7 @@ export class BindContext {
       asOf: undefined,
       views: new Set(),
       pastViews: [],
-      accesses: new AccessLog(),
-      policies: new Map(),
+      accesses: [],
     };
     this.#statement = statement;
     this.checkerOf = options.checkerOf;
@@ -227,7 +223,7 @@ export class BindContext {
   inView(
     view: ViewDescriptor,
     catalog: CatalogNames,
-    through: ReadAccess | undefined,
+    through: RelationAccess | undefined,
   ): BindContext {
     const { parameters, evalContext } = this;
     const bindQuery = this.#bindQuery;
@@ -312,23 +308,26 @@ export class BindContext {
     else pastViews.push({ asOf, view });
   }
 
-  /** A view reads with the rights of its owner, unless it was made to do so with the user's. */
+  /** A view reads with the rights of its owner, unless it was made to do so with the user's, even within another view. */
   #rightsIn(view: ViewDescriptor): Rights | undefined {
     const { owner } = view;
-    if (hasOption(view, 'security_invoker')) return this.rights;
+    if (hasOption(view, 'security_invoker')) return this.#port?.user;
     const rights = owner === undefined ? undefined : this.#port?.rightsOf(owner);
     return rights?.isSuperuser === false ? rights : undefined;
   }
 
-  /** The relation is read, or is there to be changed. What is used of its columns `uses` says. */
-  reads(relation: RelationDescriptor, isTarget = false): ReadAccess | undefined {
-    const rights = this.rights;
-    const through = this.#through;
-    if (rights === undefined && through === undefined) return undefined;
-    const used = this.#used;
-    const access: ReadAccess = { relation, rights, through, isTarget, used, columns: [] };
-    this.#statement.accesses.add(access);
+  /** Records that this text names the relation, to read it or, if `isTarget`, to change it. */
+  reads(relation: RelationDescriptor, isTarget = false): RelationAccess {
+    const { rights } = this;
+    const [through, named] = [this.#through, this.#used];
+    const access: RelationAccess = { relation, rights, through, isTarget, named, columns: [] };
+    this.#statement.accesses.push(access);
     return access;
+  }
+
+  /** All relations that the statement names, in the order in which they were bound. */
+  get accesses(): readonly RelationAccess[] {
+    return this.#statement.accesses;
   }
 
   /** Likewise for a condition of the table's policies, which has the rights of who meets it. */
@@ -351,31 +350,9 @@ export class BindContext {
     return this.#port?.isRowSecurityOn !== false;
   }
 
-  notePolicies(keyColumn: ColumnId, policies: TablePolicies): void {
-    this.#statement.policies.set(keyColumn, policies);
-  }
-
-  /** Those that hold the user, of the table that a scan reads. */
-  policiesOf(keyColumn: ColumnId): TablePolicies | undefined {
-    return this.#statement.policies.get(keyColumn);
-  }
-
-  /** Whether rows are shown, or written, by who asks. */
+  /** Whether row security applies to a table of the statement. */
   get hasPolicies(): boolean {
-    return this.#statement.policies.size > 0;
-  }
-
-  /** A privilege on these columns; empty: on any. */
-  asksFor(relation: RelationDescriptor, letter: Asked['letter'], names: readonly string[]): void {
-    const rights = this.rights;
-    if (rights !== undefined) {
-      this.#statement.accesses.add({ relation, rights, letter, names });
-    }
-  }
-
-  /** Rows of a table of FROM, or of what it reads, are locked. */
-  locks(keyColumn: ColumnId): void {
-    this.#statement.accesses.lock(keyColumn);
+    return this.accesses.some(({ policies }) => policies !== undefined);
   }
 
   /** 42501 for a function that the user may not call, himself or by reading a view. */
@@ -392,9 +369,17 @@ export class BindContext {
     this.notes?.needs(column);
   }
 
-  /** Once all names are bound. */
-  checkRights(): void {
-    this.#statement.accesses.check();
+  namesColumnsIn(scalar: Scalar): void {
+    addScalarReads(scalar, this.#used);
+  }
+
+  /**
+   * For an expression of a view that becomes part of a change through the view. The columns in it are read with the
+   * view's rights, not with the statement's. `column`: the column of the view that the expression computes.
+   */
+  asPartOfView(scalar: Scalar, column?: RelColumn): Scalar {
+    this.namesColumnsIn(scalar);
+    return implicit(scalar, column);
   }
 
   /** The same at other times, by the index of the clause. */

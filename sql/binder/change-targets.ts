@@ -4,19 +4,22 @@
  * show are out of reach.
  */
 import type { ViewCheck } from '../algebra/change.ts';
+import type { Rel } from '../algebra/rel.ts';
+import { outputColumns } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type {
   RelationDescriptor,
   TableDescriptor,
   ViewDescriptor,
 } from '../catalog/descriptors.ts';
+import { hasOption } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { TargetColumn } from '../parser/ast-change.ts';
 import type { QualifiedName, Select } from '../parser/ast.ts';
-import type { Asked } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
+import { columnScalar } from './bind-context.ts';
 import { constant, finishUnknown } from './coerce.ts';
 import { ExpressionBinder } from './expression-binder.ts';
 import type { Target } from './from.ts';
@@ -41,31 +44,17 @@ export interface ChangeTarget extends Target {
   readonly name: string;
   readonly kind: ChangeKind;
   readonly isView: boolean;
-  /** Of the views: only such rows are there. */
-  readonly conditions: readonly Scalar[];
+  /** The conditions of all views, the innermost first. `rel` gives only the rows that meet them. */
+  readonly conditions: readonly ViewCheck[];
   readonly checks: readonly ViewCheck[];
   /** From the relation that the statement names down to the table. */
   readonly levels: readonly Level[];
 }
 
-/** A relation that rows are changed in, and whose rights count for it. */
+/** A relation that rows are changed in. */
 interface Level {
-  readonly ctx: BindContext;
   readonly relation: RelationDescriptor;
   readonly columns: readonly ScopeColumn[];
-}
-
-/** A privilege on the table, and on each view on the way to it; without columns on any. */
-export function asksToChange(
-  { levels, scan }: ChangeTarget,
-  letter: Asked['letter'],
-  ordinals: readonly number[],
-): void {
-  const ids = new Set(ordinals.map((ordinal) => scan.columns[ordinal]?.id));
-  for (const { ctx, relation, columns } of levels) {
-    const names = columns.filter(({ column }) => ids.has(column.id)).map(({ name }) => name);
-    ctx.asksFor(relation, letter, names);
-  }
 }
 
 export function bindChangeTarget(
@@ -90,13 +79,14 @@ function tableTarget(
 ): ChangeTarget {
   // New rows go down to partitions, and never to other children.
   const target = bindTarget(ctx, table, alias, kind === 'insert' ? !isPartitioned(table) : only);
-  const levels = [{ ctx, relation: table, columns: target.columns }];
+  const levels = [{ relation: table, columns: target.columns }];
   for (const { triggers, checks } of tablesOf(target.scan)) {
     if (triggers !== undefined) ctx.runs('volatile');
     const called = routinesAmong(checks.flatMap(({ types = [] }) => types));
     for (const { volatility } of called) ctx.runs(volatility);
   }
   const hidden = hiddenOfTarget(ctx, target);
+  target.access.columns = [...target.columns, ...hidden];
   const tables = target.tables.map((each) => ({ ...each, hidden }));
   return {
     ...target,
@@ -126,7 +116,7 @@ function viewTarget(
   if (hasInsteadOf(view, kind)) {
     ctx.runs('volatile');
     const target = insteadTarget(ctx, view, alias);
-    const levels = [{ ctx, relation: view, columns: target.columns }];
+    const levels = [{ relation: view, columns: target.columns }];
     return { ...target, kind, name: view.name, isView: true, conditions: [], checks: [], levels };
   }
   const access = ctx.reads(view, true);
@@ -145,13 +135,16 @@ function viewTarget(
   const scope = new Scope({ tables, columns: given });
   const conditions = [...base.conditions];
   const checks = [...base.checks];
+  let { rel } = base;
   if (select.where !== undefined) {
-    const condition = new ExpressionBinder(own, scope.in('WHERE')).condition(select.where, 'WHERE');
-    conditions.push(condition);
+    const binder = new ExpressionBinder(own, scope.in('WHERE'));
+    const condition = own.asPartOfView(binder.condition(select.where, 'WHERE'));
+    rel = { kind: 'filter', input: rel, condition };
+    conditions.push({ view: view.name, condition });
     if (isCascaded || view.checkOption !== undefined) checks.push({ view: view.name, condition });
   }
   const columns = columnsOf(own, view, select, scope);
-  if (access !== undefined) access.columns = columns;
+  access.columns = columns;
   const schema = alias === undefined ? view.schema : undefined;
   return {
     kind,
@@ -160,13 +153,17 @@ function viewTarget(
     conditions,
     checks,
     columns,
-    rel: base.rel,
+    rel: hasOption(view, 'security_barrier') ? behindBarrier(rel) : rel,
     scan: base.scan,
-    policies: base.policies,
     access: base.access,
-    levels: [{ ctx, relation: view, columns }, ...base.levels],
+    levels: [{ relation: view, columns }, ...base.levels],
     tables: [{ alias: alias ?? view.name, schema, relation: view, columns }],
   };
+}
+
+function behindBarrier(input: Rel): Rel {
+  const items = outputColumns(input).map((column) => ({ column, expr: columnScalar(column) }));
+  return { kind: 'project', input, items, isBarrier: true };
 }
 
 /** A column of the table stays that column; what is computed of some is computed wherever it is named. */
@@ -188,8 +185,9 @@ function columnsOf(
   return view.columns.map(({ name, type }, i): ScopeColumn => {
     const place = { name, tableId: view.id, columnNumber: i + 1 };
     const value = values.get(name) ?? constant(type, null);
-    if (value.kind === 'column') return { ...place, column: { ...value, name } };
-    return { ...place, column: ctx.newColumn(name, value.type), value };
+    const column = value.kind === 'column' ? { ...value, name } : ctx.newColumn(name, value.type);
+    const computed = ctx.asPartOfView(value, column);
+    return value.kind === 'column' ? { ...place, column } : { ...place, column, value: computed };
   });
 }
 

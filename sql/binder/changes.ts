@@ -10,11 +10,11 @@ import type { Delete, SetItem, TargetColumn, Update } from '../parser/ast-change
 import type { SelectItem } from '../parser/ast.ts';
 import { withPartWritten } from './written-parts.ts';
 import { checkedAs } from './domain-values.ts';
-import { isRead } from './access-log.ts';
+import { implicit } from './column-reads.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
-import { asksToChange, bindChangeTarget } from './change-targets.ts';
+import { bindChangeTarget } from './change-targets.ts';
 import type { Placed } from './coerce.ts';
 import { finishUnknown } from './coerce.ts';
 import { isCurrentRow } from './current-rows.ts';
@@ -22,7 +22,6 @@ import { ExpressionBinder } from './expression-binder.ts';
 import type { BoundFrom } from './from.ts';
 import { bindFrom } from './from.ts';
 import { outputName } from './output-name.ts';
-import { withGuard } from './row-security.ts';
 import { expandedFields } from './rows.ts';
 import type { ScopeColumn } from './scope.ts';
 import { Scope, valueOf } from './scope.ts';
@@ -62,18 +61,17 @@ export function bindUpdate(
   const source = matching(ctx, { from, scope, target }, statement);
   const returning = bindReturning(ctx, scope, statement.returning);
   const set = bindSet(ctx, binder, target, statement.set);
-  const visible = visibleTargets(source, target, 'update');
   const { table, tree } = target.scan;
   // Tables below have keys of their own, and a row may leave its partition.
   const strength = tree !== undefined || changesKey(table, set) ? 'update' : 'no key update';
-  const targets = visible.targets.map((each) => ({ ...each, strength }) as const);
+  const targets = source.targets.map((each) => ({ ...each, strength }) as const);
   const change: UpdateChange = {
     kind: 'update',
     scan: target.scan,
     set,
     viewChecks: writersChecks(target),
-    policyChecks: policyChecks(target, 'update'),
-    source: withQueries(statement.with, outer, lockedRows(target, { ...visible, targets })),
+    policyChecks: planChecks(target),
+    source: withQueries(statement.with, outer, lockedRows(target, { ...source, targets })),
     returning: returning?.items,
   };
   return { change, returning };
@@ -87,7 +85,6 @@ function bindChanged(
     alias: table.alias?.name,
     only: table.only,
   });
-  if (kind === 'delete') asksToChange(target, 'd', []);
   if (!target.isView || whereCurrentOf === undefined) return target;
   throw notSupported('WHERE CURRENT OF on a view is not implemented');
 }
@@ -107,11 +104,7 @@ export function bindDelete(
   const change: DeleteChange = {
     kind: 'delete',
     scan: target.scan,
-    source: withQueries(
-      statement.with,
-      outer,
-      lockedRows(target, visibleTargets(source, target, 'delete')),
-    ),
+    source: withQueries(statement.with, outer, lockedRows(target, source)),
     returning: returning?.items,
   };
   return { change, returning };
@@ -126,30 +119,18 @@ export function scopeOf(from: BoundFrom, outer: Scope): Scope {
   return new Scope({ parent: outer, tables, columns });
 }
 
-/** Only rows that the policies show are there to be changed. To be asked for when all names are bound. */
-function visibleTargets(
-  source: LockRel,
-  { policies, access, scan }: ChangeTarget,
-  command: 'update' | 'delete',
-): LockRel {
-  if (policies === undefined) return source;
-  const isReading = access !== undefined && isRead(access);
-  const guard = policies.visibleTo(isReading ? [command, 'select'] : [command]);
-  return { ...source, input: withGuard(source.input, scan.keyColumn.id, () => guard) };
+/** The check options of views that the table's writer cannot check. */
+export function planChecks(target: ChangeTarget): readonly PolicyCheck[] {
+  return areForWriter(target) ? [] : checksOfViews(target.checks, 'new row');
 }
 
-/** Of the rows that are written. Likewise. */
-export function policyChecks(
-  target: ChangeTarget,
-  command: 'insert' | 'update',
-  isReading = target.access !== undefined && isRead(target.access),
+export function checksOfViews(
+  checks: readonly ViewCheck[],
+  subject: PolicyCheck['subject'],
 ): readonly PolicyCheck[] {
-  const ofPolicies = target.policies?.checksOf(command, isReading) ?? [];
-  if (areForWriter(target)) return ofPolicies;
-  const ofViews = target.checks.map(({ view, condition }): PolicyCheck => {
-    return { table: view, policy: undefined, subject: 'new row', condition, isOfView: true };
+  return checks.map(({ view, condition }) => {
+    return { table: view, policy: undefined, subject, condition, isOfView: true };
   });
-  return [...ofPolicies, ...ofViews];
 }
 
 /** The conditions of views that are checked with the constraints of the table. Others are checked as policies are. */
@@ -180,10 +161,7 @@ function matching(
 ): LockRel {
   const { from, scope, target } = parts;
   const { table, tree, keyColumn } = target.scan;
-  let input = target.conditions.reduce<Rel>(
-    (rel, condition) => ({ kind: 'filter', input: rel, condition }),
-    from.rel,
-  );
+  let input = from.rel;
   if (where !== undefined) {
     const condition = new ExpressionBinder(ctx, scope.in('WHERE')).condition(where, 'WHERE');
     input = { kind: 'filter', input, condition };
@@ -225,11 +203,10 @@ export function bindSet(
       });
     }
     const given = targetValue(ctx, target, value);
-    const whole = before?.expr ?? columnScalar(must(columns[ordinal]));
+    const whole = before?.expr ?? implicit(columnScalar(must(columns[ordinal])));
     const expr = isPart ? withPartWritten(binder, whole, written, given) : given;
     assignments.set(ordinal, { ordinal, expr, isPart });
   }
-  asksToChange(changed, 'w', [...assignments.keys()]);
   const set = [...assignments.values()].map(({ ordinal, expr, isPart }): Assignment => {
     if (!isPart) return { ordinal, expr };
     return { ordinal, expr: checkedAs(ctx, expr, must(columns[ordinal]).type), origin: 'part' };

@@ -11,6 +11,7 @@ import { resolveBinary } from '../functions/operators.ts';
 import { BOOL, INT4, TEXT } from '../types/sql-type.ts';
 import { columnScalar } from './bind-context.ts';
 import { constant } from './coerce.ts';
+import { implicit } from './column-reads.ts';
 import { notSupported } from '../errors/sql-error.ts';
 
 /** A row of a table behind each row of a query; `columns` are its key. */
@@ -111,5 +112,5 @@ export function isCurrentRow(scan: ScanRel, cursor: string): Scalar {
     const operator = resolveBinary('=', type, type);
     return { kind: 'binary', type: BOOL, operator, left: columnScalar(column), right: value };
   });
-  return { kind: 'and', type: BOOL, operands };
+  return implicit({ kind: 'and', type: BOOL, operands });
 }

@@ -11,6 +11,7 @@ import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { callOf } from './call-of.ts';
 import { constant } from './coerce.ts';
+import { implicit } from './column-reads.ts';
 import { keyOfColumn } from '../catalog/index-parts.ts';
 import { partitionMapOf } from '../catalog/partition-map.ts';
 import { parseExpression } from '../parser/parse.ts';
@@ -39,11 +40,15 @@ export function hiddenOfTarget(
   { scan, tables, columns }: Target,
 ): readonly ScopeColumn[] {
   if (!/tableoid/i.test(ctx.text)) return [];
-  const binder = new ExpressionBinder(ctx, new Scope({ tables, columns }).in('partition keys'));
+  const scope = new Scope({ tables, columns }).in('partition keys');
+  // The statement does not name the partition key, and needs no privilege on it.
+  const binder = new ExpressionBinder(ctx.inText(ctx.text), scope);
   const { table, tree } = scan;
   const value = tree && isPartitioned(table) ? routedOid(binder, tree) : tableOidOf(scan);
   const column = ctx.newColumn('tableoid', OID);
-  return [{ name: 'tableoid', column, tableId: 0, columnNumber: 0, value }];
+  return [
+    { name: 'tableoid', column, tableId: 0, columnNumber: 0, value: implicit(value, column) },
+  ];
 }
 
 /** A row that is written has no key yet: it is in the partition that its values lead to. */

@@ -1,6 +1,6 @@
 /** FROM: tables, subqueries, functions and joins, and the names that they bring. */
 import { must, unreachable } from '../../src/base/assert.ts';
-import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
+import type { ColumnScalar, Scalar } from '../algebra/scalar.ts';
 import type { JoinRel, ProjectItem, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import { relsIn } from '../algebra/walk.ts';
@@ -24,7 +24,7 @@ import type {
 import { parseExpression } from '../parser/parse.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
 import { BYTEA, OID } from '../types/sql-type.ts';
-import type { ReadAccess } from './access-log.ts';
+import type { RelationAccess } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { coerceTo, commonTypeOf } from './coerce.ts';
@@ -32,8 +32,7 @@ import { bindOperator } from './expr-binder.ts';
 import { ExpressionBinder } from './expression-binder.ts';
 import { bindFunctions } from './from-functions.ts';
 import { and } from './predicates.ts';
-import type { TablePolicies } from './row-security.ts';
-import { NOTHING, policiesOn } from './row-security.ts';
+import { NOT_YET_CHECKED, policiesOn } from './row-security.ts';
 import type { ScopeColumn, ScopeTable } from './scope.ts';
 import { Scope } from './scope.ts';
 import { noSample, withSample } from './table-sample.ts';
@@ -78,18 +77,15 @@ export function bindTarget(
   only = true,
 ): Target {
   const shown = alias ?? table.name;
-  const all = scanOf(ctx, table, shown, only);
-  const policies = policiesOn(ctx, all);
-  const scan = policies === undefined ? all : { ...all, guard: NOTHING };
-  const columns = tableColumns(scan);
   const access = ctx.reads(table, true);
-  if (access !== undefined) access.columns = columns;
+  const scan = scanOf(ctx, table, { alias: shown, only }, access);
+  const columns = tableColumns(scan);
+  access.columns = columns;
   const schema = alias === undefined ? table.schema : undefined;
   return {
     rel: scan,
     scan,
     columns,
-    policies,
     access,
     tables: [{ alias: shown, schema, relation: table, columns }],
   };
@@ -97,9 +93,7 @@ export function bindTarget(
 
 export interface Target extends BoundFrom {
   readonly scan: ScanRel;
-  /** Those that hold the user. */
-  readonly policies: TablePolicies | undefined;
-  readonly access: ReadAccess | undefined;
+  readonly access: RelationAccess;
 }
 
 /** Two sides beside each other, not yet joined by a condition. */
@@ -201,12 +195,8 @@ function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Sc
       rel,
       hidden,
       columns: own,
-      keyColumn,
     } = bindRelation(ctx, table, { alias: shown, only: item.only }, access);
-    if (access !== undefined) {
-      access.columns = own;
-      access.keyColumn = keyColumn;
-    }
+    access.columns = [...own, ...(hidden ?? [])];
     ctx.notes?.relation(
       item,
       table,
@@ -236,10 +226,9 @@ function bindRelation(
   ctx: BindContext,
   relation: RelationDescriptor,
   { alias, only }: { readonly alias: string; readonly only: boolean },
-  access: ReadAccess | undefined,
+  access: RelationAccess,
 ): {
   readonly rel: Rel;
-  readonly keyColumn?: ColumnId;
   readonly columns: readonly ScopeColumn[];
   readonly hidden?: readonly ScopeColumn[];
 } {
@@ -264,11 +253,8 @@ function bindRelation(
       };
     }
     case 'table': {
-      const all = scanOf(ctx, relation, alias, only);
-      const policies = policiesOn(ctx, all);
-      const scan = policies === undefined ? all : { ...all, guard: policies.visibleTo(['select']) };
-      const keyColumn = scan.keyColumn.id;
-      return { ...withTableId(ctx, scan), columns: tableColumns(scan), keyColumn };
+      const scan = scanOf(ctx, relation, { alias, only }, access);
+      return { ...withTableId(ctx, scan), columns: tableColumns(scan) };
     }
   }
 }
@@ -330,9 +316,14 @@ function sequenceState(ctx: BindContext, sequence: SequenceDescriptor): Rel {
   };
 }
 
-/** All rows, whoever asks. */
-function scanOf(ctx: BindContext, table: TableDescriptor, alias: string, only: boolean): ScanRel {
-  const scan: ScanRel = {
+/** Every scan of a table is made here, and entered in the access log. */
+function scanOf(
+  ctx: BindContext,
+  table: TableDescriptor,
+  { alias, only }: { readonly alias: string; readonly only: boolean },
+  access: RelationAccess,
+): ScanRel {
+  const own: ScanRel = {
     kind: 'scan',
     table,
     alias,
@@ -340,7 +331,10 @@ function scanOf(ctx: BindContext, table: TableDescriptor, alias: string, only: b
     columns: table.columns.map((column) => ctx.newColumn(column.name, column.type)),
     keyColumn: ctx.newColumn('(key)', BYTEA),
   };
-  return only ? scan : withTree(ctx, scan);
+  const scan = only ? own : withTree(ctx, own);
+  access.scan = scan;
+  access.policies = policiesOn(ctx, scan);
+  return access.policies === undefined ? scan : { ...scan, guard: NOT_YET_CHECKED };
 }
 
 /** The columns that a table's name brings: hidden ones are not among them. */

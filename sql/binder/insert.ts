@@ -14,9 +14,9 @@ import { checkedAs } from './domain-values.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
-import { asksToChange, bindChangeTarget, writtenColumn, writtenOrdinal } from './change-targets.ts';
+import { bindChangeTarget, writtenColumn, writtenOrdinal } from './change-targets.ts';
 import type { Bound } from './changes.ts';
-import { bindReturning, bindSet, policyChecks, writersChecks } from './changes.ts';
+import { bindReturning, bindSet, checksOfViews, planChecks, writersChecks } from './changes.ts';
 import { constant, wrongValueType } from './coerce.ts';
 import { bindDefault } from './defaults.ts';
 import { ExpressionBinder } from './expression-binder.ts';
@@ -56,7 +56,6 @@ export function bindInsert(
   const inner = new Scope({ parent: outer, hidden });
   const { rel, columns } = bindSource(ctx, { statement, inner, outer, changed: target, targets });
   const written = targets.slice(0, columns.length).map(({ ordinal }) => ordinal);
-  asksToChange(target, 'a', written);
   const binder = new ExpressionBinder(ctx, inner.in('INSERT'));
   const source = { changed: target, statement, targets };
   const values = wholeRow(binder, source, columns.map(columnScalar));
@@ -73,8 +72,7 @@ export function bindInsert(
     columns: target.scan.columns,
     onConflict,
     viewChecks: writersChecks(target),
-    // An index that is to find the row in the way is read, too.
-    policyChecks: policyChecks(target, 'insert', statement.onConflict?.target && true),
+    policyChecks: planChecks(target),
     source: withQueries(statement.with, outer, rel),
     returning: returning?.items,
   };
@@ -97,7 +95,6 @@ export function bindMergedRow(
   if (body !== undefined) checkCount(ctx, source, placed.length, body.position, row);
   const values = rowValues(ctx, source, placed);
   const written = targets.slice(0, placed.length).map(({ ordinal }) => ordinal);
-  asksToChange(changed, 'a', written);
   return { values: wholeRow(binder, source, values), listed: written };
 }
 
@@ -320,10 +317,7 @@ function bindConflict(
     set: bindSet(ctx, binder, target, clause.set),
     where: clause.where === undefined ? undefined : binder.condition(clause.where, 'WHERE'),
     excluded: excluded.scan.columns,
-    policyChecks: [
-      ...(target.policies?.checksOfOld ?? []),
-      ...policyChecks(target, 'update', true),
-    ],
+    policyChecks: [...checksOfViews(target.conditions, 'row in conflict'), ...planChecks(target)],
   };
   return { arbiters: findArbiters(), update };
 }
@@ -350,10 +344,6 @@ function arbitersOf(
   { target, action }: OnConflict,
 ): () => ReadonlySet<number> | undefined {
   const { table } = changed.scan;
-  const reads = (isRead: (column: ColumnDescriptor) => boolean): void => {
-    const ordinals = table.columns.flatMap((column, ordinal) => (isRead(column) ? [ordinal] : []));
-    asksToChange(changed, 'r', ordinals);
-  };
   const deferrable = table.indexes.filter(({ timing }) => timing !== undefined);
   if (target === undefined) {
     return () => {
@@ -372,8 +362,6 @@ function arbitersOf(
         const message = 'ON CONFLICT DO UPDATE not supported with exclusion constraints';
         throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
       }
-      const ids = new Set(found.columns.map(({ columnId }) => columnId));
-      reads(({ id }) => ids.has(id));
       return () => new Set([found.id]);
     }
     const message = `constraint "${target.name}" for table "${table.name}" does not exist`;
@@ -384,8 +372,6 @@ function arbitersOf(
   const elements = target.columns
     .map(withCollateOutside)
     .map((element) => ({ ...element, expr: element.expr && asKept(element.expr) }));
-  const named = elements.map(nameOfElement);
-  reads(({ name }) => named.includes(name));
   const wanted = new Set(elements.map((element) => conflictKey(ctx, table, element)));
   const given = new Set(target.where === undefined ? [] : conditionsOf(asKept(target.where)));
   return () => {

@@ -34,7 +34,8 @@ export function insteadTarget(
   const columns = visible.map((column, i) => {
     return { name: column.name, column, tableId: view.id, columnNumber: i + 1 };
   });
-  if (access !== undefined) access.columns = columns;
+  access.columns = columns;
+  access.scan = scan;
   const query = bindView(ctx, view, access);
   const items = own.map((column) => {
     const at = visible.indexOf(column);
@@ -46,7 +47,6 @@ export function insteadTarget(
     rel: { kind: 'project', input: query.rel, items },
     scan,
     columns,
-    policies: undefined,
     access,
     tables: [{ alias: shown, schema, relation: view, columns }],
   };

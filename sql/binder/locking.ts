@@ -10,7 +10,6 @@ import type { LockingClause } from '../parser/ast.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { BoundFrom } from './from.ts';
-import { withGuard } from './row-security.ts';
 import type { ScopeTable } from './scope.ts';
 
 export function lockTargets(
@@ -42,7 +41,6 @@ export function lockTargets(
           hint: 'A SELECT that locks rows reads the newest: leave out AS OF SYSTEM TIME.',
         });
       }
-      ctx.locks(scan.keyColumn.id);
       const known = targets.get(scan.keyColumn.id);
       const isKnownStronger = includes(known?.strength, clause.strength);
       const strength = isKnownStronger && known !== undefined ? known.strength : clause.strength;
@@ -145,16 +143,6 @@ function chosenScans(
         : `${what} cannot be applied to ${unlocked}`;
     throw ctx.refused(message, position);
   });
-}
-
-/** Rows that policies do not let the user update are left out, as if they were not there. */
-export function withLockablesOnly(ctx: BindContext, rel: Rel, targets: readonly LockTarget[]): Rel {
-  return targets.reduce((all, { keyColumn: { id } }) => {
-    const policies = ctx.policiesOf(id);
-    return policies === undefined
-      ? all
-      : withGuard(all, id, () => policies.visibleTo(['update', 'select']));
-  }, rel);
 }
 
 function phraseOf(clause: LockingClause): string {

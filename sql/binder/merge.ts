@@ -2,23 +2,20 @@
  * MERGE: the rows of a relation beside those of a table that fit them, and what is done with each. As in PostgreSQL 15 it
  * changes tables only, and has no RETURNING.
  */
-import type { MergeChange, MergeRule } from '../algebra/change.ts';
-import type { JoinRel, Rel } from '../algebra/rel.ts';
+import type { MergeChange, MergeRule, MergeStep } from '../algebra/change.ts';
+import type { JoinRel } from '../algebra/rel.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { SqlError, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Merge, MergeCase } from '../parser/ast-change.ts';
-import { isRead } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
-import { asksToChange, bindChangeTarget } from './change-targets.ts';
+import { bindChangeTarget } from './change-targets.ts';
 import type { Bound } from './changes.ts';
-import { bindSet, policyChecks, scopeOf } from './changes.ts';
-import { TRUE } from './coerce.ts';
+import { bindSet, scopeOf } from './changes.ts';
 import { ExpressionBinder } from './expression-binder.ts';
 import { bindFrom } from './from.ts';
 import { bindMergedRow } from './insert.ts';
-import { withGuard } from './row-security.ts';
 import { Scope } from './scope.ts';
 import { bindWith, withQueries } from './with-queries.ts';
 
@@ -73,9 +70,8 @@ export function bindMerge(ctx: BindContext, statement: Merge): Bound<MergeChange
   const change: MergeChange = {
     kind: 'merge',
     scan: target.scan,
-    // NB: when all names are bound, as what the policies ask for depends on what is read.
-    source: withQueries(statement.with, outer, visible(joined, target)),
-    cases: rules.map(({ rule, checks }) => ({ ...rule, policyChecks: checks() })),
+    source: withQueries(statement.with, outer, joined),
+    cases: rules,
     returning: undefined,
   };
   return { change, returning: undefined };
@@ -100,54 +96,32 @@ function checkNames({ tables: [own] }: ChangeTarget, others: Scope['tables']): v
   });
 }
 
-function visible(joined: JoinRel, { policies, access, scan }: ChangeTarget): Rel {
-  if (policies === undefined) return joined;
-  const isReading = access !== undefined && isRead(access);
-  const guard = isReading ? policies.visibleTo(['select']) : TRUE;
-  return withGuard(joined, scan.keyColumn.id, () => guard);
-}
-
-interface BoundCase {
-  readonly rule: Omit<MergeRule, 'policyChecks'>;
-  /** To be asked for when all names are bound. */
-  readonly checks: () => MergeRule['policyChecks'];
-}
-
 function bindCase(
   ctx: BindContext,
   target: ChangeTarget,
   { isMatched, condition: written, action }: MergeCase,
   scope: Scope,
-): BoundCase {
+): MergeRule {
   const conditions = new ExpressionBinder(ctx, scope.in('MERGE WHEN conditions'));
   const condition = written && conditions.condition(written, 'WHEN');
-  const { policies } = target;
+  return { isMatched, condition, action: bindStep(ctx, target, action, scope), policyChecks: [] };
+}
+
+function bindStep(
+  ctx: BindContext,
+  target: ChangeTarget,
+  action: MergeCase['action'],
+  scope: Scope,
+): MergeStep {
   switch (action.kind) {
     case 'nothing':
-      ctx.asksFor(target.scan.table, 'r', []);
-      return { rule: { isMatched, condition, action }, checks: () => [] };
     case 'delete':
-      asksToChange(target, 'd', []);
-      return {
-        rule: { isMatched, condition, action },
-        checks: () => policies?.checksOfTarget('delete') ?? [],
-      };
+      return action;
     case 'update': {
-      const set = bindSet(ctx, new ExpressionBinder(ctx, scope.in('UPDATE')), target, action.set);
-      return {
-        rule: { isMatched, condition, action: { kind: 'update', set } },
-        checks: () => [
-          ...(policies?.checksOfTarget('update') ?? []),
-          ...policyChecks(target, 'update'),
-        ],
-      };
+      const binder = new ExpressionBinder(ctx, scope.in('UPDATE'));
+      return { kind: 'update', set: bindSet(ctx, binder, target, action.set) };
     }
-    case 'insert': {
-      const row = bindMergedRow(ctx, target, action, scope);
-      return {
-        rule: { isMatched, condition, action: { kind: 'insert', ...row } },
-        checks: () => policyChecks(target, 'insert'),
-      };
-    }
+    case 'insert':
+      return { kind: 'insert', ...bindMergedRow(ctx, target, action, scope) };
   }
 }

@@ -1,17 +1,12 @@
 /**
- * Row security: the policies of a table for a user whom they hold. Where the binder resolves the table for him they become
- * the guard of its scan, so that whatever reads rows reads those that they show, and checks of the rows that he writes.
- * Which of them count is that of the user, or of the owner of a view; `current_user` in them is the user all the same.
- *
- * Rows to be changed are there for him as far as the policies of the command show them, and those of SELECT where the
- * statement reads a column of the table as well. That is known when all names are bound: until then the scan of what is
- * to be changed has no rows (`NOTHING`).
+ * Row security: binds the policies of a table for one role, as conditions over a scan of the table. The role is the user,
+ * or the owner of a view; `current_user` in a policy is always the user. access-control.ts decides which of them a
+ * statement needs, and puts them into its tree.
  */
 import type { PolicyCheck } from '../algebra/change.ts';
-import type { Rel, ScanRel } from '../algebra/rel.ts';
+import type { ScanRel } from '../algebra/rel.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
-import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import { mapInputs } from '../algebra/walk.ts';
+import type { Scalar } from '../algebra/scalar.ts';
 import type { PolicyCondition, PolicyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { PUBLIC } from '../catalog/roles/acl.ts';
 import { showsSome } from '../catalog/held-by-policies.ts';
@@ -22,22 +17,21 @@ import type { Expr } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { BindContext } from './bind-context.ts';
 import { FALSE } from './coerce.ts';
+import { implicit } from './column-reads.ts';
 import { ExpressionBinder } from './expression-binder.ts';
 import { and, or } from './predicates.ts';
 import type { ScopeColumn } from './scope.ts';
 import { Scope } from './scope.ts';
 import { NamesThen } from './views.ts';
 
-type Command = Exclude<PolicyCommand, 'all'>;
+export type Command = Exclude<PolicyCommand, 'all'>;
 
-export const NOTHING: Scalar = FALSE;
+/** The guard of a scan whose policies are not in place yet. It is recognized by its identity. */
+export const NOT_YET_CHECKED: Scalar = { ...FALSE };
 
 /** Undefined: the user sees and writes all rows. 42501 where he has asked for an error instead of some of them. */
 export function policiesOn(ctx: BindContext, scan: ScanRel): TablePolicies | undefined {
-  if (!showsSome(scan.table, ctx.rights, ctx)) return undefined;
-  const policies = new TablePolicies(ctx, scan);
-  ctx.notePolicies(scan.keyColumn.id, policies);
-  return policies;
+  return showsSome(scan.table, ctx.rights, ctx) ? new TablePolicies(ctx, scan) : undefined;
 }
 
 export class TablePolicies {
@@ -91,11 +85,12 @@ export class TablePolicies {
     for (const policy of this.#applying(command)) {
       const condition = conditionOf(policy);
       if (condition === undefined) continue;
-      const scalar = bindCondition(this.#ctx, this.#scan, condition);
+      const bind = (): Scalar => bindCondition(this.#ctx, this.#scan, condition);
+      const scalar = implicit(this.#ctx.readingAsOf(this.#scan.asOf, bind));
       if (policy.isPermissive) permitting.push(scalar);
       else restricting.push({ policy: policy.name, scalar });
     }
-    const scalar = permitting.length === 0 ? NOTHING : or(permitting);
+    const scalar = permitting.length === 0 ? FALSE : or(permitting);
     return [{ policy: undefined, scalar }, ...restricting];
   }
 
@@ -124,12 +119,6 @@ interface Rule {
 function distinct(rules: readonly Rule[]): readonly Rule[] {
   const byKey = new Map(rules.map((rule) => [`${rule.policy} ${scalarKey(rule.scalar)}`, rule]));
   return [...byKey.values()];
-}
-
-/** The same relation, where the scan shows only what the policies do. */
-export function withGuard(rel: Rel, keyColumn: ColumnId, guard: (scan: ScanRel) => Scalar): Rel {
-  if (rel.kind !== 'scan') return mapInputs(rel, (input) => withGuard(input, keyColumn, guard));
-  return rel.keyColumn.id === keyColumn ? { ...rel, guard: guard(rel) } : rel;
 }
 
 interface Parsed {

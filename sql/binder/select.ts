@@ -19,7 +19,7 @@ import { groupRows } from './grouping.ts';
 import type { GroupingSet } from './grouping-sets.ts';
 import { groupingSets } from './grouping-sets.ts';
 import type { LockableFrom } from './locking.ts';
-import { lockTargets, withLockablesOnly, withRowKeys } from './locking.ts';
+import { lockTargets, withRowKeys } from './locking.ts';
 import type { Place } from './item-places.ts';
 import { missingItem, placeOf } from './item-places.ts';
 import { outputName } from './output-name.ts';
@@ -376,8 +376,7 @@ class SelectBinder {
       rel = { kind: 'distinct', input: rel, on: top.distinctOn };
     }
     if (top.targets.length > 0) {
-      const input = withLockablesOnly(this.#ctx, rel, top.targets);
-      rel = { kind: 'lock', input, targets: top.targets };
+      rel = { kind: 'lock', input: rel, targets: top.targets };
     }
     if (isLate) rel = this.#setCalls.expand(rel, exprs);
     if (!this.#clauses.withTies) {

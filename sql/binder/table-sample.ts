@@ -19,6 +19,7 @@ import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { callOf } from './call-of.ts';
 import { tryCoerce } from './coerce.ts';
+import { implicit } from './column-reads.ts';
 import { ExpressionBinder } from './expression-binder.ts';
 import { and } from './predicates.ts';
 import type { Scope } from './scope.ts';
@@ -45,7 +46,7 @@ export function withSample(ctx: BindContext, rel: Rel, item: TableRef, scope: Sc
     throw ctx.refused(message, item.position, 'Use WHERE random() < share.');
   }
   const conditions = conditionsOf(ctx, rel, sample, scope);
-  return { ...rel, guard: and([...conditions, ...(rel.guard === undefined ? [] : [rel.guard])]) };
+  return { ...rel, guard: and([...(rel.guard === undefined ? [] : [rel.guard]), ...conditions]) };
 }
 
 function conditionsOf(
@@ -87,7 +88,7 @@ function conditionsOf(
   };
   return [
     callOf('valid sample', BOOL, seed === undefined ? [percent] : [percent, from], checked, false),
-    callOf(method.name, BOOL, [percent, from, ...keys], isIn, false),
+    callOf(method.name, BOOL, [percent, from, ...keys.map((key) => implicit(key))], isIn, false),
   ];
 }
 

@@ -13,7 +13,7 @@ import { asRelation, hasOption, typeKeyName } from '../catalog/descriptors.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { Query } from '../parser/ast.ts';
 import { parseStatements } from '../parser/parse.ts';
-import type { ReadAccess } from './access-log.ts';
+import type { RelationAccess } from './access-log.ts';
 import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { constant, tryCoerce } from './coerce.ts';
@@ -31,7 +31,7 @@ const queries = new WeakMap<ViewDescriptor, Query>();
 export function inView(
   ctx: BindContext,
   view: ViewDescriptor,
-  access: ReadAccess | undefined,
+  access: RelationAccess,
 ): BindContext {
   const { uses } = view;
   const catalog = uses === undefined ? ctx.catalog : new NamesThen(ctx.catalog, uses);
@@ -41,7 +41,7 @@ export function inView(
 export function bindView(
   ctx: BindContext,
   view: ViewDescriptor,
-  access: ReadAccess | undefined,
+  access: RelationAccess,
 ): BoundQuery {
   const own = inView(ctx, view, access);
   const bound = own.bindQuery(queryOf(view), new Scope());

@@ -12,6 +12,7 @@ import type { Change } from '../algebra/change.ts';
 import type { ChangeRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import { asksForNames, mayWait, relsIn, someInRel, writesState } from '../algebra/walk.ts';
+import { withAccessControl } from '../binder/access-control.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import type { Bound, BoundReturning } from '../binder/changes.ts';
 import { bindDelete, bindUpdate } from '../binder/changes.ts';
@@ -134,9 +135,9 @@ function* planQuery(
   },
   { isCursor = false, values, statisticsOf }: PlanRequest,
 ): Work<Plan> {
-  ctx.checkRights();
+  const bound = withAccessControl(ctx, query.rel);
   const parameterTypes = ctx.parameters.finish();
-  const { rel: whole, behind } = isCursor ? withRowKeys(query.rel) : { rel: query.rel, behind: [] };
+  const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
   yield STAGE_ROWS;
   const rel = optimize(known ?? whole, ctx.evalContext, statisticsOf);
@@ -150,13 +151,13 @@ function* planQuery(
   yield STAGE_ROWS;
   const project = projection(builder, node, ids);
   const { scans, subplans, shared, keyed } = builder.found;
-  const read = scansIn(query.rel);
+  const read = scansIn(bound);
   const opened = shared.size + keyed === 0 ? node : closingKept(node);
   const locks = relsIn(rel).some((part) => part.kind === 'lock');
   const isWaiting = someInRel(rel, mayWait);
   const needsNames = someInRel(rel, asksForNames);
   const { views } = ctx;
-  const tables = tablesIn(query.rel);
+  const tables = tablesIn(bound);
   const isPlain =
     !needsNames && ctx.isWithoutRoutines && views.length === 0 && !tables.some(isTemporary);
   const isSingle =
@@ -366,9 +367,9 @@ function* planChange(
   { change: bound, returning }: Bound<Change>,
   { statisticsOf }: PlanRequest,
 ): Work<Plan> {
-  ctx.checkRights();
+  const secured = withAccessControl(ctx, { kind: 'change', change: bound });
   yield STAGE_ROWS;
-  const rel = optimize({ kind: 'change', change: bound }, ctx.evalContext, statisticsOf);
+  const rel = optimize(secured, ctx.evalContext, statisticsOf);
   yield STAGE_ROWS;
   const { change } = rel as ChangeRel;
   const table = tableOf(change);

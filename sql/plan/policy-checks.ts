@@ -25,7 +25,7 @@ export function compilePolicies(
   return checks.map((check) => ({ check, condition: env.compile(check.condition), shape }));
 }
 
-/** 42501 or 44000 for the first that the row violates. `row`: of the table, whole. */
+/** 42501, 44000 or 55000 for the first that the row violates. `row`: of the table, whole. */
 export function* mustPass(
   policies: readonly CompiledPolicy[],
   row: Row,
@@ -34,8 +34,14 @@ export function* mustPass(
   for (const { check, condition, shape } of policies) {
     if (yield* evaluating(() => condition(row, frame) === true)) continue;
     if (check.isOfView !== true) throw policyViolation(check);
+    if (check.subject === 'row in conflict') throw notVisible(check.table);
     throw viewViolation(check.table, rowDetail(shape.table, row, frame.ctx, shape));
   }
+}
+
+function notVisible(view: string): SqlError {
+  const message = `conflicting row is not visible through view "${view}"`;
+  return new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message);
 }
 
 function policyViolation({ table, policy, subject }: PolicyCheck): SqlError {
