@@ -60,7 +60,9 @@ export const SECTIONS: Readonly<Record<string, string>> = {
   import   loads a file into a table, which it creates if there is none: FILE  --into [SCHEMA.]TABLE (the file's name)
              CSV and its kin, JSON Lines, xlsx (--sheet NAME, else the first); what it understands is shown first
              --dry-run: only that  --url ... as for sql
-             --dates dmy|mdy  --decimal .|,: where dates or numbers can be read in two ways
+             --dates dmy|mdy|ymd  --decimal .|,: where dates or numbers can be read in several ways
+             --text COLUMN: keeps a column of a new table as text; may be repeated
+             --quotes csv|none: whether quotes enclose values, or are ordinary characters
              --encoding NAME  --separator CHARACTER|tab|none  --header LINE|none: if they are not found
              --all-rows: totals and notes below the table, too
              --skip-unknown: without columns that the table does not have

@@ -1,6 +1,7 @@
 /** `quorate import FILE`: loads a file of rows as people and spreadsheets save it into a table (src/import). */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { DATE_ORDERS } from '../import/dates.ts';
 import type { ImportOptions } from '../import/import-file.ts';
 import { importFile } from '../import/import-file.ts';
 import { printable } from '../import/printable.ts';
@@ -14,6 +15,8 @@ const FLAGS = {
   'dry-run': { type: 'boolean', default: false },
   encoding: { type: 'string' },
   separator: { type: 'string' },
+  quotes: { type: 'string' },
+  text: { type: 'string', multiple: true },
   header: { type: 'string' },
   sheet: { type: 'string' },
   dates: { type: 'string' },
@@ -38,9 +41,11 @@ export async function runImport(args: readonly string[]): Promise<number> {
     isDryRun: values['dry-run'],
     encoding: values.encoding,
     separator: values.separator,
+    quotes: choiceOf('quotes', values.quotes, ['csv', 'none']),
+    textColumns: values.text,
     sheet: values.sheet,
     header: headerOf(values.header),
-    dates: choiceOf('dates', values.dates, ['dmy', 'mdy']),
+    dates: choiceOf('dates', values.dates, DATE_ORDERS),
     decimal: choiceOf('decimal', values.decimal, ['.', ',']),
     areAllRows: values['all-rows'],
     skipsUnknown: values['skip-unknown'],

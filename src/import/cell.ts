@@ -8,11 +8,14 @@
  */
 export type Cell = string | TypedCell | undefined;
 
-/** Of a format that tells numbers from texts: written as SQL does, whatever the language of the file is. */
+/** A value whose type the format states. A number is written as in SQL, whatever the language of the file is. */
 export interface TypedCell {
-  readonly kind: 'number' | 'json';
+  readonly kind: 'number' | 'json' | 'text';
   readonly text: string;
 }
+
+/** The most columns that a table can have. */
+export const COLUMNS_MAX = 1600;
 
 export interface Row {
   /** Where it begins, counted from 1 as editors and spreadsheets do. */
@@ -31,8 +34,15 @@ export interface RowSource {
    * where numbers become texts by accident.
    */
   readonly tellsTexts?: boolean;
+  /** Set for delimited text only. Empty if the file has a single column. */
+  readonly separator?: string;
   /** In pieces, as they come. */
   rows(): AsyncIterable<readonly Row[]>;
+}
+
+/** A string that the file has in quotes. Without quotes, `\N` means NULL. */
+export function quotedCell(text: string): Cell {
+  return text === '\\N' ? { kind: 'text', text } : text;
 }
 
 export function textOf(cell: Cell): string {
@@ -41,4 +51,9 @@ export function textOf(cell: Cell): string {
 
 export function isFilled(cell: Cell): boolean {
   return cell !== undefined && cell !== '';
+}
+
+/** The number of cells up to the last one that is filled. */
+export function widthOf(cells: readonly Cell[]): number {
+  return cells.findLastIndex(isFilled) + 1;
 }

@@ -1,11 +1,13 @@
 /** What all rows of a file say about one of its columns: enough to choose a type, and how its texts are to be read. */
 import type { Cell } from './cell.ts';
+import { textOf } from './cell.ts';
 import type { DateOrder } from './dates.ts';
-import { readMoment } from './dates.ts';
+import { hasShortYear, readMoment } from './dates.ts';
 import { Evidence } from './evidence.ts';
 import type { Place } from './import-error.ts';
+import { LookAlikes } from './look-alikes.ts';
 import type { DecimalMark } from './numbers.ts';
-import { currencyOf, isCode, isWhole, readNumber } from './numbers.ts';
+import { currencyOf, fitsDouble, fitsNumeric, isCode, isWhole, readNumber } from './numbers.ts';
 import { isMissing, readBoolean } from './words.ts';
 
 /** What the user has said of all columns. */
@@ -25,6 +27,10 @@ const SPACED = /^\d{1,3}(?: \d{3})+$/;
 export class ColumnProfile {
   readonly numbers: Evidence<DecimalMark>;
   readonly moments: Evidence<DateOrder>;
+  /** Undefined if a flag says how numbers, or dates, are written. */
+  readonly numberLookAlikes: LookAlikes | undefined;
+  readonly momentLookAlikes: LookAlikes | undefined;
+  hasShortYears = false;
   /** Numbers that the format says to be some. */
   knownNumberCount = 0;
   booleanCount = 0;
@@ -46,14 +52,17 @@ export class ColumnProfile {
   /** The first that is filled is a word for nothing. */
   isFirstMissing = false;
 
-  constructor({ decimal, dates }: Notation) {
+  /** `separator`: see `RowSource`. */
+  constructor({ decimal, dates }: Notation, separator: string | undefined) {
+    this.numberLookAlikes = decimal === undefined ? LookAlikes.ofNumbers(separator) : undefined;
+    this.momentLookAlikes = dates === undefined ? LookAlikes.ofMoments() : undefined;
     this.numbers = new Evidence(
       decimal === undefined ? ['.', ','] : [decimal],
       readNumber,
       shapeOfNumber,
     );
     this.moments = new Evidence(
-      dates === undefined ? ['dmy', 'mdy'] : [dates],
+      dates === undefined ? ['dmy', 'american', 'ymd'] : [dates],
       readMoment,
       shapeOfMoment,
     );
@@ -63,7 +72,7 @@ export class ColumnProfile {
     if (cell === undefined || cell === '') return;
     this.filledCount++;
     this.firstLine ??= line;
-    if (typeof cell === 'object') {
+    if (typeof cell === 'object' && cell.kind !== 'text') {
       this.example ??= cell.text;
       if (cell.kind === 'json') {
         this.structureCount++;
@@ -73,14 +82,14 @@ export class ColumnProfile {
       }
       return;
     }
-    const text = cell.trim();
+    const text = textOf(cell).trim();
     if (isMissing(text)) {
       this.missingCount++;
       this.isFirstMissing ||= line === this.firstLine;
       if (this.missingWords.size < MISSING_NAMED_MAX) this.missingWords.add(text);
       return;
     }
-    this.example ??= cell;
+    this.example ??= textOf(cell);
     if (readBoolean(text) !== undefined) this.booleanCount++;
     if (isCode(text)) this.firstCode ??= { line, value: text };
     if (SPACED.test(text)) this.firstSpaced ??= { line, value: text };
@@ -90,6 +99,11 @@ export class ColumnProfile {
       this.otherCurrency ??= { line, value: text };
     this.numbers.add(text, line);
     this.moments.add(text, line);
+    if (this.numbers.missCount === 0) this.numberLookAlikes?.add(text, line);
+    if (this.moments.missCount === 0) {
+      this.momentLookAlikes?.add(text, line);
+      this.hasShortYears ||= hasShortYear(text);
+    }
   }
 
   /** Values that are more than a word for nothing. */
@@ -98,14 +112,18 @@ export class ColumnProfile {
   }
 }
 
+/** `long` numbers have digits or an exponent that `double precision` would lose. */
 function shapeOfNumber(value: string): string {
   if (/^(?:NaN|-?Infinity)$/.test(value)) return 'no finite';
-  if (value.includes('e')) return 'exponent';
-  if (!isWhole(value)) return 'fraction';
-  return value.length > BIGINT_DIGITS_MAX ? 'big' : 'whole';
+  if (!fitsNumeric(value)) return 'out of range';
+  const length = fitsDouble(value) ? '' : 'long ';
+  if (value.includes('e')) return `${length}exponent`;
+  if (!isWhole(value)) return `${length}fraction`;
+  return length + (value.length > BIGINT_DIGITS_MAX ? 'big' : 'whole');
 }
 
 function shapeOfMoment(value: string): string {
+  if (/\.\d{6}0*[1-9]/.test(value)) return 'nanoseconds';
   const hasDate = /^\d{4,}-/.test(value);
   const hasTime = value.includes(':');
   if (!hasDate) return /[-+]/.test(value) ? 'time with zone' : 'time';

@@ -1,5 +1,6 @@
 /** The type that a new table's column gets: the narrowest that holds each of its values as it is written. */
 import type { ColumnProfile } from './column-profile.ts';
+import { FIRST_PARTS } from './dates.ts';
 import { ImportError } from './import-error.ts';
 import type { Place } from './import-error.ts';
 import { shown } from './printable.ts';
@@ -17,7 +18,9 @@ const TEXT = 'text';
 export function findType(profile: ColumnProfile, column: string, tellsTexts: boolean): FoundType {
   const { valueCount, numbers, moments } = profile;
   if (valueCount === 0) return { type: TEXT, note: 'no values' };
-  if (profile.structureCount === valueCount) return { type: 'jsonb' };
+  if (profile.structureCount === profile.filledCount) return { type: 'jsonb' };
+  if (profile.structureCount > 0)
+    return { type: TEXT, note: 'only some values are objects or lists' };
   if (profile.booleanCount === valueCount) return { type: 'boolean' };
   if (numbers.hitCount === valueCount) return numberType(profile, column, tellsTexts);
   if (moments.hitCount === valueCount) return momentType(profile, column);
@@ -42,8 +45,12 @@ export function checkMeaning(profile: ColumnProfile, column: string): void {
     );
   }
   if (moments.torn !== undefined && moments.hitCount >= numbers.hitCount) {
+    const isDotted = /^\d+\./.test(moments.torn.value ?? '');
+    const orders = moments.possibleWays.filter((order) => order !== 'american' || !isDotted);
+    const [first, ...others] = orders.map((order) => FIRST_PARTS[order]);
+    const flags = orders.map((order) => `--dates ${order === 'american' ? 'mdy' : order}`);
     throw new ImportError(
-      'does the day come first, or the month? Say it with --dates dmy or --dates mdy',
+      `does the ${first} come first, or the ${others.join(', or the ')}? Say it with ${flags.join(' or ')}`,
       { ...moments.torn, column },
     );
   }
@@ -59,12 +66,21 @@ function numberType(profile: ColumnProfile, column: string, tellsTexts: boolean)
   if (numbers.isContradictory) {
     return { type: TEXT, note: 'some numbers have a decimal point, and some a comma' };
   }
+  const doubt = profile.numberLookAlikes?.doubt;
+  if (doubt !== undefined) {
+    const flag = `--decimal ${numbers.way}`;
+    return { type: TEXT, note: `${describe(doubt)} may not be a number; if it is, say ${flag}` };
+  }
   checkMeaning(profile, column);
-  const { shapes } = numbers;
-  const isFinite = [...shapes].some((shape) => shape !== 'no finite');
-  if (!isFinite) return { type: TEXT };
+  const all = [...numbers.shapes];
+  const shapes = new Set(all.map((shape) => shape.replace('long ', '')));
+  if (all.every((shape) => shape === 'no finite')) return { type: TEXT };
+  if (shapes.has('out of range'))
+    return { type: TEXT, note: 'a number is out of range for numeric' };
   if (currency !== undefined) return { type: 'numeric', note: `in ${currency}` };
-  if (shapes.has('exponent') || shapes.has('no finite')) return { type: 'double precision' };
+  if (shapes.has('exponent') || shapes.has('no finite')) {
+    return { type: all.some((shape) => shape.startsWith('long')) ? 'numeric' : 'double precision' };
+  }
   if (shapes.has('fraction')) return { type: 'numeric' };
   if (firstSpaced !== undefined) return { type: TEXT, note: `because of ${describe(firstSpaced)}` };
   return { type: shapes.has('big') ? 'numeric' : 'bigint' };
@@ -72,20 +88,29 @@ function numberType(profile: ColumnProfile, column: string, tellsTexts: boolean)
 
 function momentType(profile: ColumnProfile, column: string): FoundType {
   const { moments } = profile;
-  if (moments.isContradictory) {
-    return { type: TEXT, note: 'some dates have the day first, and some the month' };
+  const doubt = profile.momentLookAlikes?.doubt;
+  if (doubt !== undefined) {
+    const note = `${describe(doubt)} may not be a date or time; if it is, say --dates dmy, mdy or ymd`;
+    return { type: TEXT, note };
   }
+  if (moments.isContradictory) {
+    return { type: TEXT, note: 'the dates have day, month and year in different orders' };
+  }
+  if (moments.shapes.has('nanoseconds')) {
+    return { type: TEXT, note: 'timestamps keep only six decimals of a second' };
+  }
+  const note = profile.hasShortYears ? 'years of two digits are taken as 1969 to 2029' : undefined;
   checkMeaning(profile, column);
   const shapes = [...moments.shapes].sort().join(', ');
   switch (shapes) {
     case 'date':
     case 'time':
     case 'timestamp':
-      return { type: shapes };
+      return { type: shapes, note };
     case 'date, timestamp':
-      return { type: 'timestamp' };
+      return { type: 'timestamp', note };
     case 'timestamp with zone':
-      return { type: 'timestamptz' };
+      return { type: 'timestamptz', note };
     default:
       return { type: TEXT, note: `it has ${shapes.replace(', ', ' and ')}` };
   }

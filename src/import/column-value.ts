@@ -2,7 +2,7 @@
 import type { Cell } from './cell.ts';
 import { textOf } from './cell.ts';
 import type { DateOrder } from './dates.ts';
-import { readMoment } from './dates.ts';
+import { DATE_ORDERS, FIRST_PARTS, readMoment } from './dates.ts';
 import type { DecimalMark } from './numbers.ts';
 import { isWhole, readNumber } from './numbers.ts';
 import { isMissing, readAnswer } from './words.ts';
@@ -76,7 +76,7 @@ function valueConverter(convert: Conversion): Converter {
 /** What a type like `uuid` takes the database knows best. */
 function otherConverter(cell: Cell): string | null {
   const text = textOf(cell).trim();
-  return text === '' || text === '\\N' ? null : text;
+  return text === '' || cell === '\\N' ? null : text;
 }
 
 /** A text stays as it is. `lengthMax`: in characters. */
@@ -89,12 +89,14 @@ function textConverter(lengthMax = Infinity): Converter {
       throw new ValueFault(`the text is longer than the ${lengthMax} characters of its column`);
     }
     if (text.includes('\0')) throw new ValueFault('a text cannot have a NUL character');
+    if (/\p{Surrogate}/u.test(text)) throw new ValueFault('the text has half of a surrogate pair');
     return text;
   };
 }
 
 function numberIn(text: string, cell: Cell, decimal: DecimalMark): string {
-  const number = typeof cell === 'object' ? text : readNumber(text, decimal);
+  const number =
+    typeof cell === 'object' && cell.kind === 'number' ? text : readNumber(text, decimal);
   if (number !== undefined) return number;
   const other = decimal === '.' ? ',' : '.';
   throw new ValueFault(
@@ -163,10 +165,8 @@ function moments(type: string, order: DateOrder): Conversion {
 }
 
 function hintFor(text: string, order: DateOrder): string {
-  const other = order === 'dmy' ? 'mdy' : 'dmy';
-  if (readMoment(text, other) !== undefined) {
-    const [first, second] = order === 'dmy' ? ['day', 'month'] : ['month', 'day'];
-    return ` with the ${first} before the ${second}, as in other values`;
+  if (DATE_ORDERS.some((other) => readMoment(text, other) !== undefined)) {
+    return ` with the ${FIRST_PARTS[order]} first, as in other values`;
   }
   return /^\d{5}(\.\d+)?$/.test(text) ? '; has a spreadsheet saved it as a number?' : '';
 }

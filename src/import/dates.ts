@@ -1,9 +1,20 @@
 /**
- * Dates and times as people write them. What `01/02/2024` means depends on whether days come first; who calls knows it,
- * or asks for both.
+ * Dates and times as people write them. What `01/02/24` means depends on the order of day, month and year. The caller
+ * knows the order, or tries each.
  */
 
-export type DateOrder = 'dmy' | 'mdy';
+/** The values of `--dates`. */
+export const DATE_ORDERS = ['dmy', 'mdy', 'ymd'] as const;
+
+/** `american` is `mdy` for dates with slashes or dashes. Dates with points then have the day first, as is usual. */
+export type DateOrder = (typeof DATE_ORDERS)[number] | 'american';
+
+export const FIRST_PARTS: Readonly<Record<DateOrder, string>> = {
+  dmy: 'day',
+  mdy: 'month',
+  american: 'month',
+  ymd: 'year',
+};
 
 /** The languages whose names of months are known. */
 const LANGUAGES = ['en', 'de', 'fr', 'es', 'it', 'pt', 'nl', 'sv', 'da', 'pl'];
@@ -28,20 +39,30 @@ function namesOfMonths(): ReadonlyMap<string, number> {
   return names;
 }
 
+const WEEKDAYS: ReadonlySet<string> = new Set(
+  LANGUAGES.flatMap((language) =>
+    (['long', 'short'] as const).flatMap((weekday) => {
+      const format = new Intl.DateTimeFormat(language, { weekday, timeZone: 'UTC' });
+      return Array.from({ length: 7 }, (_, i) =>
+        plainName(format.format(Date.UTC(2024, 0, i + 1))),
+      );
+    }),
+  ).concat(['tues', 'thur', 'thurs']),
+);
+
 function plainName(name: string): string {
   return name.toLowerCase().replace(/\.$/, '');
 }
 
 const YEAR_FIRST = /^(\d{4})([-/.])(\d{1,2})\2(\d{1,2})$/;
 const YEAR_LAST = /^(\d{1,2})([-/.])(\d{1,2})\2(\d{4}|\d{2})$/;
-/** A day of the week may stand before them. */
+const FIRST_WORD = /^(\p{L}{2,}\.?),? +/u;
 const DAY_NAMED_MONTH =
-  /^(?:\p{L}{2,}\.?,? +)?(\d{1,2})(?:\.|st|nd|rd|th)?[ -]*(?:de )?(\p{L}{3,}\.?)(?: de)?[ ,-]*(\d{4}|\d{2})$/u;
-const NAMED_MONTH_DAY =
-  /^(?:\p{L}{2,}\.?, +)?(\p{L}{3,}\.?) +(\d{1,2})(?:st|nd|rd|th)?,? +(\d{4})$/u;
+  /^(\d{1,2})(?:\.|st|nd|rd|th)?[ -]*(?:de )?(\p{L}{3,}\.?)(?: de)?[ ,-]*(\d{4}|\d{2})$/u;
+const NAMED_MONTH_DAY = /^(\p{L}{3,}\.?) +(\d{1,2})(?:st|nd|rd|th)?,? +(\d{4})$/u;
 
 const TIME =
-  /^(\d{1,2}):(\d{2})(?::(\d{2})(?:[.,](\d+))?)?(?: ?([ap])\.?m\.?)?(?: ?(Z|UTC|GMT|[-+\u2212]\d{2}(?::?\d{2})?))?$/i;
+  /^(\d{1,2}):(\d{2})(?::(\d{2})(?:[.,](\d+))?)?(?: ?([ap])\.?m\.?)?(?: ?(Z|UTC|GMT|[-+\u2212](?:0\d|1[0-5])(?::?[0-5]\d)?))?$/i;
 /** Where a date ends and its time begins. */
 const DATE_AND_TIME = /^(.*?\d)(?:T|,? +)(\d{1,2}:\d{2}.*)$/;
 
@@ -59,20 +80,35 @@ export function readMoment(text: string, order: DateOrder): string | undefined {
   return date === undefined || time === undefined ? undefined : `${date} ${time}`;
 }
 
+/** Whether the year of a date has only two digits, so that its century is assumed. */
+export function hasShortYear(text: string): boolean {
+  return (
+    /^[^:]*\d[-/. ]+(?:\d+|\p{L}+\.?)[-/. ]+\d\d(?:$|[ ,T])/u.test(text) && !/\d{4}/.test(text)
+  );
+}
+
 function readDate(text: string, order: DateOrder): string | undefined {
   const [, year = '', , month = '', day = ''] = YEAR_FIRST.exec(text) ?? [];
   if (year !== '') return dateOf(year, Number(month), day);
   const last = YEAR_LAST.exec(text);
   if (last !== null) {
     const [, first = '', mark, second = '', lastYear = ''] = last;
-    // 24-01-15: the year is as likely to be in front.
-    if (mark === '-' && lastYear.length === 2) return undefined;
-    // Nobody writes the month first with points.
-    const isDayFirst = mark === '.' || order === 'dmy';
+    if (order === 'ymd') {
+      const isShort = first.length === 2 && lastYear.length === 2;
+      return isShort ? dateOf(first, Number(second), lastYear) : undefined;
+    }
+    const isDayFirst = order === 'dmy' || (order === 'american' && mark === '.');
     return isDayFirst
       ? dateOf(lastYear, Number(second), first)
       : dateOf(lastYear, Number(first), second);
   }
+  // Some words name both a weekday and a month, such as "mar".
+  const [start = '', word = ''] = FIRST_WORD.exec(text) ?? [];
+  const isWeekday = WEEKDAYS.has(plainName(word));
+  return readNamedMonth(text) ?? (isWeekday ? readNamedMonth(text.slice(start.length)) : undefined);
+}
+
+function readNamedMonth(text: string): string | undefined {
   const [, dayBefore = '', name = '', yearBehind = ''] = DAY_NAMED_MONTH.exec(text) ?? [];
   if (name !== '') return dateOf(yearBehind, MONTHS.get(plainName(name)), dayBefore);
   const [, nameFirst = '', dayBehind = '', yearLast = ''] = NAMED_MONTH_DAY.exec(text) ?? [];

@@ -4,21 +4,31 @@
  * within a text become `\n`.
  */
 import type { Cell, Row } from './cell.ts';
+import { quotedCell } from './cell.ts';
 import { ImportError } from './import-error.ts';
+import { looksLikeRows } from './stray-quotes.ts';
 
 /** A row that is longer has a quote too few. */
 const ROW_CHARS_MAX = 16 * 1024 * 1024;
 
+const NO_QUOTES = 'if quotes are ordinary characters in this file, say --quotes none';
+
+export interface Dialect {
+  readonly separator: string;
+  /** Undefined is like `csv`, except that a quoted text which seems to contain whole rows is an error. */
+  readonly quotes: 'csv' | 'none' | undefined;
+}
+
 export class DelimitedText {
-  readonly #separator: string;
+  readonly #dialect: Dialect;
   /** From the beginning of a row that has not ended yet. */
   #text = '';
   #line: number;
   /** So much text has to be there before it is worth to look again: a long row would be read over and over. */
   #wantedChars = 0;
 
-  constructor(separator: string, firstLine = 1) {
-    this.#separator = separator;
+  constructor(dialect: Dialect, firstLine = 1) {
+    this.#dialect = dialect;
     this.#line = firstLine;
   }
 
@@ -29,9 +39,12 @@ export class DelimitedText {
     const rows = this.#takeRows(false);
     this.#wantedChars = 2 * this.#text.length;
     if (this.#text.length > ROW_CHARS_MAX) {
-      throw new ImportError('the row does not end; is there a quote too many?', {
-        line: this.#line,
-      });
+      throw new ImportError(
+        `the row does not end, perhaps because of a stray quote; ${NO_QUOTES}`,
+        {
+          line: this.#line,
+        },
+      );
     }
     return rows;
   }
@@ -43,18 +56,30 @@ export class DelimitedText {
 
   #takeRows(isEnd: boolean): readonly Row[] {
     const rows: Row[] = [];
-    const scan = new RowScan(this.#text, this.#separator, isEnd);
+    const scan = new RowScan(this.#text, this.#dialect, isEnd);
     for (let from = 0; from < this.#text.length; from = scan.position) {
       const cells = scan.row(this.#line);
       if (cells === undefined) {
         this.#text = this.#text.slice(from);
         return rows;
       }
+      if (scan.lineCount > 1)
+        this.#checkQuotes(this.#text.slice(from, scan.position), scan.lineCount);
       rows.push({ line: this.#line, cells });
       this.#line += scan.lineCount;
     }
     this.#text = '';
     return rows;
+  }
+
+  #checkQuotes(row: string, lineCount: number): void {
+    const { separator, quotes } = this.#dialect;
+    if (quotes !== undefined || !looksLikeRows(row, separator)) return;
+    throw new ImportError(
+      `quotes join ${lineCount} lines that each look like a row; ${NO_QUOTES}, ` +
+        'and if the lines are one row, --quotes csv',
+      { line: this.#line },
+    );
   }
 }
 
@@ -65,9 +90,11 @@ class RowScan {
   lineCount = 0;
   readonly #text: string;
   readonly #separator: string;
+  readonly #hasQuotes: boolean;
   readonly #isEnd: boolean;
 
-  constructor(text: string, separator: string, isEnd: boolean) {
+  constructor(text: string, { separator, quotes }: Dialect, isEnd: boolean) {
+    this.#hasQuotes = quotes !== 'none';
     this.#text = text;
     this.#separator = separator;
     this.#isEnd = isEnd;
@@ -79,10 +106,11 @@ class RowScan {
     this.lineCount = 1;
     for (;;) {
       this.#skipBlanks();
-      const isQuoted = this.#text[this.position] === '"';
+      const isQuoted = this.#hasQuotes && this.#text[this.position] === '"';
       const cell = isQuoted ? this.#quoted(line) : this.#plain();
       if (cell === undefined) return undefined;
-      cells.push(isQuoted || cell !== '' ? cell : undefined);
+      if (isQuoted) cells.push(quotedCell(cell));
+      else cells.push(cell === '' ? undefined : cell);
       const next = this.#text[this.position];
       if (next === undefined && !this.#isEnd) return undefined;
       this.position++;
@@ -111,7 +139,9 @@ class RowScan {
       const end = this.#text.indexOf('"', this.position + 1);
       if (end === -1) {
         if (!this.#isEnd) return undefined;
-        throw new ImportError('a text begins with a quote and has none at its end', { line });
+        throw new ImportError(`a text begins with a quote and has none at its end; ${NO_QUOTES}`, {
+          line,
+        });
       }
       value += this.#text.slice(from, end);
       this.position = end + 1;
@@ -124,10 +154,13 @@ class RowScan {
     }
     this.#skipBlanks();
     if (this.position < this.#text.length && !this.#isCellEnd()) {
-      throw new ImportError('there is text behind the closing quote; a quote inside is doubled', {
-        line,
-        value: this.#text.slice(start, start + 100).split(/[\r\n]/, 1)[0],
-      });
+      throw new ImportError(
+        `there is text behind the closing quote; double the quotes inside a text, or ${NO_QUOTES}`,
+        {
+          line,
+          value: this.#text.slice(start, start + 100).split(/[\r\n]/, 1)[0],
+        },
+      );
     }
     return value;
   }

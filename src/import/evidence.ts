@@ -1,6 +1,6 @@
 /**
- * How the texts of a column are to be read where there are two ways: with a decimal point or comma, days or months first.
- * Each text votes for the ways in which it has a meaning. Nothing is decided by what is more usual.
+ * How the texts of a column are to be read where there are several ways: with a decimal point or comma; with the day, the
+ * month or the year first. A way is possible if it reads every text. Nothing is decided by what is more usual.
  */
 import type { Place } from './import-error.ts';
 
@@ -11,15 +11,15 @@ export class Evidence<Way extends string> {
   readonly #ways: readonly Way[];
   readonly #read: (text: string, way: Way) => string | undefined;
   readonly #shapeOf: (value: string) => string;
-  /** Texts that only this way reads, by way. */
-  readonly #only = new Map<Way, number>();
+  /** How many texts each way reads, in the order of the ways. */
+  readonly #readCounts: number[];
   readonly #shapes = new Map<Way, Set<string>>();
   hitCount = 0;
   missCount = 0;
   /** The first text that no way reads. */
   firstMiss: Place | undefined;
-  /** The first text that has another meaning in each way. */
-  #firstTorn: Place | undefined;
+  /** For each pair of ways that has one, the first text that has a different meaning in the two. */
+  readonly #differences: { first: number; second: number; place: Place }[] = [];
 
   constructor(
     ways: readonly Way[],
@@ -28,56 +28,65 @@ export class Evidence<Way extends string> {
   ) {
     this.#ways = ways;
     this.#read = read;
+    this.#readCounts = ways.map(() => 0);
     this.#shapeOf = shapeOf;
     for (const way of ways) this.#shapes.set(way, new Set());
   }
 
   add(text: string, line: number): void {
     if (this.missCount > MISSES_MAX && this.missCount > this.hitCount) return;
-    let only: Way | undefined;
-    let readCount = 0;
-    let value: string | undefined;
-    let isTorn = false;
-    for (const way of this.#ways) {
-      const read = this.#read(text, way);
-      if (read === undefined) continue;
-      isTorn ||= value !== undefined && value !== read;
-      value = read;
-      only = way;
-      readCount++;
-      this.#shapes.get(way)?.add(this.#shapeOf(read));
-    }
-    if (only === undefined) {
+    const values = this.#ways.map((way) => this.#read(text, way));
+    if (values.every((value) => value === undefined)) {
       this.missCount++;
       this.firstMiss ??= { line, value: text };
       return;
     }
-    this.hitCount++;
-    if (readCount < this.#ways.length) this.#only.set(only, (this.#only.get(only) ?? 0) + 1);
-    if (isTorn) this.#firstTorn ??= { line, value: text };
+    this.#count(values);
+    values.forEach((value, second) => {
+      for (let first = 0; first < second && value !== undefined; first++) {
+        if (values[first] === undefined || values[first] === value) continue;
+        if (this.#differences.some((each) => each.first === first && each.second === second))
+          continue;
+        this.#differences.push({ first, second, place: { line, value: text } });
+      }
+    });
   }
 
   /** A value of a format that leaves no choice. */
   addKnown(value: string): void {
+    this.#count(this.#ways.map(() => value));
+  }
+
+  #count(values: readonly (string | undefined)[]): void {
     this.hitCount++;
-    for (const shapes of this.#shapes.values()) shapes.add(this.#shapeOf(value));
+    this.#ways.forEach((way, i) => {
+      const value = values[i];
+      if (value === undefined) return;
+      this.#readCounts[i] = (this.#readCounts[i] ?? 0) + 1;
+      this.#shapes.get(way)?.add(this.#shapeOf(value));
+    });
   }
 
-  /** The way that reads all texts; if several do, the first: they mean the same then, or `torn` has one that does not. */
+  /** The first of the ways that read the most texts. */
   get way(): Way {
-    const [first, ...others] = this.#ways;
-    const count = (way: Way): number => this.#only.get(way) ?? 0;
-    return others.reduce((best, way) => (count(way) > count(best) ? way : best), first as Way);
+    return this.#ways[this.#readCounts.indexOf(Math.max(...this.#readCounts))] as Way;
   }
 
-  /** Some texts can be read in one way only, others in another only. */
+  /** The ways that read all texts. */
+  get possibleWays(): readonly Way[] {
+    return this.#ways.filter((_, i) => this.#readCounts[i] === this.hitCount);
+  }
+
+  /** No single way reads all texts. */
   get isContradictory(): boolean {
-    return this.#only.size > 1;
+    return this.possibleWays.length === 0;
   }
 
-  /** A text on which the ways differ, when nothing decides between them. */
+  /** A text on which two possible ways differ. */
   get torn(): Place | undefined {
-    return this.#only.size === 0 ? this.#firstTorn : undefined;
+    const isPossible = (i: number): boolean => this.#readCounts[i] === this.hitCount;
+    return this.#differences.find(({ first, second }) => isPossible(first) && isPossible(second))
+      ?.place;
   }
 
   /** Of what there is, read in the way that is right. */

@@ -1,10 +1,8 @@
 /** Where the columns of a file have their names, and what stands above them: a title, or when it was exported. */
-import type { Cell, Row } from './cell.ts';
-import { isFilled, textOf } from './cell.ts';
-import { readMoment } from './dates.ts';
+import type { Row } from './cell.ts';
+import { COLUMNS_MAX, isFilled, textOf, widthOf } from './cell.ts';
+import { findHeaderLine } from './header-line.ts';
 import { ImportError } from './import-error.ts';
-import { readNumber } from './numbers.ts';
-import { shown } from './printable.ts';
 
 export interface Column {
   /** Its place in the rows, from 0. */
@@ -17,7 +15,7 @@ export interface Column {
 
 export interface SkippedRow {
   readonly line: number;
-  readonly why: 'above the names' | 'units' | 'a total' | 'a note';
+  readonly why: 'above the names' | 'the names again' | 'units' | 'a total' | 'a note';
   readonly text: string;
 }
 
@@ -26,6 +24,8 @@ export interface Header {
   readonly isThere: boolean;
   /** The rows of the table are behind this line. */
   readonly line: number;
+  /** The line that has the names, or 0. A line of units may follow it. */
+  readonly namesLine: number;
   readonly columns: readonly Column[];
   readonly skipped: readonly SkippedRow[];
 }
@@ -33,20 +33,28 @@ export interface Header {
 /** The longest that PostgreSQL's names can be. */
 const NAME_BYTES_MAX = 63;
 
-/** `rows`: the first of the file. `chosen`: the line that the user says, 0 for none. */
-export function findHeader(rows: readonly Row[], chosen?: number): Header {
+/** `rows`: the first of the file. `chosen`: the line that the user says, 0 for none. `isText`: the file is delimited text. */
+export function findHeader(
+  rows: readonly Row[],
+  chosen: number | undefined,
+  isText: boolean,
+): Header {
   const filled = rows.filter(({ cells }) => cells.some(isFilled));
   const width = Math.max(0, ...filled.map(({ cells }) => widthOf(cells)));
   if (filled.length === 0) throw new ImportError('the file is empty');
-  if (chosen === 0) {
-    return { isThere: false, line: 0, columns: columnsNamed([], width), skipped: [] };
+  if (width > COLUMNS_MAX) {
+    throw new ImportError(`the file has ${width} columns, and a table at most ${COLUMNS_MAX}`);
   }
-  const header = chosen === undefined ? likelyHeader(filled) : rowAt(filled, chosen);
+  if (chosen === 0) {
+    return { isThere: false, line: 0, namesLine: 0, columns: columnsNamed([], width), skipped: [] };
+  }
+  const header = chosen === undefined ? findHeaderLine(filled, isText) : rowAt(filled, chosen);
   const above = filled.slice(0, filled.indexOf(header));
   return {
     isThere: true,
     line: header.line,
-    columns: columnsNamed(header.cells.map(textOf), widthOf(header.cells)),
+    namesLine: header.line,
+    columns: columnsNamed(header.cells.slice(0, COLUMNS_MAX).map(textOf), widthOf(header.cells)),
     skipped: above.map((row) => skippedRow(row, 'above the names')),
   };
 }
@@ -75,61 +83,15 @@ export function fitName(text: string): string {
 }
 
 function cut(name: string, ending = ''): string {
-  let kept = name;
+  let kept = name.slice(0, NAME_BYTES_MAX + 1);
   while (Buffer.byteLength(kept + ending) > NAME_BYTES_MAX) {
     kept = Array.from(kept).slice(0, -1).join('');
   }
   return kept + ending;
 }
 
-/**
- * The first row that is about as wide as most, and has names only. What is above it is narrower; else these are values, and
- * the file has no names at all.
- */
-function likelyHeader(filled: readonly Row[]): Row {
-  const counts = filled.map(({ cells }) => cells.filter(isFilled).length);
-  const usual = usualCount(counts);
-  for (const [i, row] of filled.entries()) {
-    const count = counts[i] ?? 0;
-    const names = row.cells.filter(isFilled);
-    if (count * 2 > usual && names.every(isLabel)) return row;
-    if (count >= usual) {
-      const value = names.find((cell) => !isLabel(cell));
-      throw new ImportError(
-        `${shown(textOf(value))} is no name of a column; say where the names are with --header LINE, ` +
-          'or --header none if there are none',
-        { line: row.line },
-      );
-    }
-  }
-  throw new ImportError('no row has names of columns; say which with --header LINE, or none');
-}
-
-/** The median of the rows that are more than a title. */
-function usualCount(counts: readonly number[]): number {
-  const several = counts.filter((count) => count > 1).sort((a, b) => a - b);
-  return several[several.length >> 1] ?? 1;
-}
-
-/** Years are names of columns, too. */
-function isLabel(cell: Cell): boolean {
-  const text = textOf(cell).trim();
-  if (/^(19|20)\d\d$/.test(text)) return true;
-  if (typeof cell === 'object') return false;
-  return (
-    readNumber(text, '.') === undefined &&
-    readNumber(text, ',') === undefined &&
-    readMoment(text, 'dmy') === undefined &&
-    readMoment(text, 'mdy') === undefined
-  );
-}
-
 function rowAt(filled: readonly Row[], line: number): Row {
   const row = filled.find((each) => each.line === line);
   if (row === undefined) throw new ImportError(`line ${line} has no names of columns`);
   return row;
-}
-
-function widthOf(cells: readonly Cell[]): number {
-  return cells.findLastIndex(isFilled) + 1;
 }

@@ -27,6 +27,8 @@ import { writeRows } from './write-rows.ts';
 export interface ImportOptions extends SourceOptions, TableOptions, Notation {
   /** Missing: the file's name is the table's. */
   readonly into?: string | undefined;
+  /** Columns of a new table that are to be text, whatever their values are. */
+  readonly textColumns?: readonly string[] | undefined;
   readonly isDryRun: boolean;
   /** Columns that the table does not have are left out, even if it has others that the file does not have. */
   readonly skipsUnknown: boolean;
@@ -74,7 +76,7 @@ async function planFor(
 ): Promise<ImportPlan> {
   const table = await findTable(client, wanted);
   return table === undefined
-    ? planNewTable(await completeName(client, wanted), survey)
+    ? planNewTable(await completeName(client, wanted), survey, options.textColumns)
     : planExisting(table, survey, options.skipsUnknown);
 }
 

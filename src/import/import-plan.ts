@@ -2,6 +2,7 @@
 import { quoteIdentifier } from '../../sql/parser/print.ts';
 import type { Cell, Row } from './cell.ts';
 import { textOf } from './cell.ts';
+import type { FoundType } from './column-type.ts';
 import { checkMeaning, findType } from './column-type.ts';
 import type { Converter, Reading } from './column-value.ts';
 import { ValueFault, converterTo } from './column-value.ts';
@@ -30,24 +31,45 @@ export interface ImportPlan {
   readonly missing: readonly string[];
 }
 
-export function planNewTable(table: TableName, survey: Survey): ImportPlan {
+/** Every table has system columns of these names. */
+const SYSTEM_COLUMNS = ['tableoid', 'ctid', 'xmin', 'xmax', 'cmin', 'cmax'];
+
+/** `textColumns`: the names of the columns that are to be text, whatever their values are. */
+export function planNewTable(
+  table: TableName,
+  survey: Survey,
+  textColumns: readonly string[] = [],
+): ImportPlan {
   const { columns, tellsTexts, rowCount } = survey;
   if (rowCount === 0) {
     throw new ImportError(
       'there are no rows, so nothing says which types the columns of a new table have',
     );
   }
+  const unknown = textColumns.find((name) => !columns.some((column) => column.name === name));
+  if (unknown !== undefined)
+    throw new ImportError(`--text: the file has no column ${shown(unknown)}`);
+  const taken = new Set([...SYSTEM_COLUMNS, ...columns.map(({ name }) => name)]);
   return {
     table,
     isNew: true,
     columns: columns.map((source) => {
-      const { type, note } = findType(source.profile, source.name, tellsTexts);
+      const { type, note }: FoundType = textColumns.includes(source.name)
+        ? { type: 'text' }
+        : findType(source.profile, source.name, tellsTexts);
+      const convert = converterTo(type, readingOf(source));
+      if (!SYSTEM_COLUMNS.includes(source.name))
+        return { source, name: source.name, type, note, convert };
+      // The name still matches the file's when the same file is imported into this table again.
+      let name = source.name;
+      while (taken.has(name)) name += '_';
+      const renamed = `${source.name} is the name of a system column`;
       return {
         source,
-        name: source.name,
+        name,
         type,
-        note,
-        convert: converterTo(type, readingOf(source)),
+        note: note === undefined ? renamed : `${note}; ${renamed}`,
+        convert,
       };
     }),
     unknown: [],

@@ -9,6 +9,7 @@ import type { TableName } from './target-table.ts';
 import { printTableName } from './target-table.ts';
 
 const RECORDS = 'quorate_imports';
+const UNDEFINED_TABLE = '42P01';
 
 export interface Progress {
   readonly rowCount: number;
@@ -31,11 +32,9 @@ export class ImportRecord {
 
   /** Undefined: nothing was begun. */
   async read(client: WireClient): Promise<Progress | undefined> {
-    const [known] = await client.query(`SELECT to_regclass(${quoteLiteral(this.#records)})`);
-    if (known?.rows[0]?.[0] === null) return undefined;
-    const [found] = await client.query(
-      `SELECT row_count, digest FROM ${this.#records} WHERE ${this.#condition}`,
-    );
+    const [found] = await client
+      .query(`SELECT row_count, digest FROM ${this.#records} WHERE ${this.#condition}`)
+      .catch(ifTableIsMissing);
     const [rowCount, digest] = found?.rows[0] ?? [];
     if (rowCount === undefined) return undefined;
     return { rowCount: Number(rowCount), digest: digest ?? '' };
@@ -64,10 +63,18 @@ export class ImportRecord {
 
   async forget(client: WireClient): Promise<void> {
     await client.query('BEGIN');
-    const results = await client.query(
-      `DELETE FROM ${this.#records} WHERE ${this.#condition}; SELECT count(*) FROM ${this.#records}`,
-    );
+    const results = await client
+      .query(
+        `DELETE FROM ${this.#records} WHERE ${this.#condition}; SELECT count(*) FROM ${this.#records}`,
+      )
+      .catch(ifTableIsMissing);
     const isLast = results.at(-1)?.rows[0]?.[0] === '0';
     await client.query(isLast ? `DROP TABLE ${this.#records}; COMMIT` : 'COMMIT');
   }
+}
+
+/** Another import may drop the table at any time, unless it has an entry. */
+function ifTableIsMissing(error: unknown): readonly never[] {
+  if ((error as { code?: string }).code === UNDEFINED_TABLE) return [];
+  throw error;
 }

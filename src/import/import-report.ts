@@ -11,8 +11,8 @@ const SKIPPED_SHOWN_MAX = 10;
 
 /** How the file is written: its encoding or sheet, where the names are, and which rows are none of the table. */
 export function describeFile(file: string, source: RowSource, survey: Survey): string {
-  const { header, skipped } = survey;
-  const names = header.line === 0 ? '' : `, names in line ${header.line}`;
+  const { header, skipped, warnings } = survey;
+  const names = header.namesLine === 0 ? '' : `, names in line ${header.namesLine}`;
   const more = skipped.length - SKIPPED_SHOWN_MAX;
   return [
     `${printable(path.basename(file))}: ${source.description}${names}`,
@@ -20,6 +20,10 @@ export function describeFile(file: string, source: RowSource, survey: Survey): s
       .slice(0, SKIPPED_SHOWN_MAX)
       .map(({ line, why, text }) => `  line ${line} is skipped, ${why}: ${shown(text)}`),
     ...(more > 0 ? [`  and ${more} more`] : []),
+    ...warnings.map(({ what, line, count }) => {
+      const others = count > 1 ? ` (and ${countOf(count - 1, 'more row')})` : '';
+      return `  warning: line ${line} is imported, but ${what}${others}`;
+    }),
     '',
   ].join('\n');
 }

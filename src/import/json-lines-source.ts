@@ -1,17 +1,22 @@
 /** JSON Lines: an object on each line. Its keys name the columns, so all lines are read once to know them. */
 import type { Cell, Row, RowSource } from './cell.ts';
+import { COLUMNS_MAX, quotedCell } from './cell.ts';
 import { ImportError } from './import-error.ts';
+import type { Place } from './import-error.ts';
 import { decodedText, detectEncoding } from './text-encoding.ts';
 
 const LINE_CHARS_MAX = 16 * 1024 * 1024;
-/** Tables have no more columns. */
-const KEYS_MAX = 1600;
 
 /** Digits that a number of JavaScript keeps. */
 const DIGITS = 15;
-/** Stands before numbers that have more: they go through `JSON.parse` as texts. No text of a database has it. */
+/** Stands before numbers that have more, or an exponent: they go through `JSON.parse` as texts. No text of a database has it. */
 const LONG = '\0';
-const TEXT_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?/g;
+/** Python writes `NaN` and `Infinity`, which JSON does not have. An open string matches too, to keep the search linear. */
+const TEXT_OR_NUMBER =
+  /"[^"\\]*(?:\\.[^"\\]*)*"?|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][-+]?\d+)?|NaN|-?Infinity/g;
+const NEEDS_SCAN = /\d[\d.]{15}|\d[eE]|NaN|Infinity|\\u0000/;
+/** A last CR waits for the next piece, which may begin with its LF. */
+const LINE_END = /\r?\n|\r(?!$)/;
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -20,8 +25,8 @@ export async function openJsonLines(file: string, chosen?: string): Promise<RowS
   const names = new Set<string>();
   for await (const { value, line } of objectsOf(file, encoding)) {
     for (const name of Object.keys(value)) names.add(name);
-    if (names.size > KEYS_MAX) {
-      throw new ImportError(`the objects have more than ${KEYS_MAX} different keys`, { line });
+    if (names.size > COLUMNS_MAX) {
+      throw new ImportError(`the objects have more than ${COLUMNS_MAX} different keys`, { line });
     }
   }
   return {
@@ -31,7 +36,7 @@ export async function openJsonLines(file: string, chosen?: string): Promise<RowS
     async *rows() {
       let rows: Row[] = [];
       for await (const { value, line } of objectsOf(file, encoding)) {
-        rows.push({ line, cells: Array.from(names, (name) => cellAt(value, name)) });
+        rows.push({ line, cells: Array.from(names, (name) => cellAt(value, name, line)) });
         if (rows.length < 1000) continue;
         yield rows;
         rows = [];
@@ -48,7 +53,7 @@ async function* objectsOf(
   let rest = '';
   let line = 0;
   for await (const piece of decodedText(file, encoding)) {
-    const lines = (rest + piece).split('\n');
+    const lines = (rest + piece).split(LINE_END);
     rest = lines.pop() ?? '';
     if (rest.length > LINE_CHARS_MAX) {
       throw new ImportError('the line does not end', { line: line + lines.length + 1 });
@@ -63,8 +68,9 @@ async function* objectsOf(
 
 function objectIn(text: string, line: number): JsonObject {
   let value: unknown;
+  const prepared = withLongNumbers(text, line);
   try {
-    value = JSON.parse(withLongNumbers(text));
+    value = JSON.parse(prepared);
   } catch (error) {
     throw new ImportError(`this is no JSON: ${(error as Error).message}`, { line, value: text });
   }
@@ -73,25 +79,43 @@ function objectIn(text: string, line: number): JsonObject {
   throw new ImportError('JSON Lines have an object on each line', { line, value: text });
 }
 
-function withLongNumbers(text: string): string {
-  if (!/\d[\d.]{15}/.test(text)) return text;
-  return text.replace(TEXT_OR_NUMBER, (part) =>
-    part.startsWith('"') || part.length <= DIGITS ? part : `"\\u0000${part}"`,
-  );
+function withLongNumbers(text: string, line: number): string {
+  if (!NEEDS_SCAN.test(text)) return text;
+  return text.replace(TEXT_OR_NUMBER, (part) => {
+    if (!part.startsWith('"')) {
+      const isExact = part.length <= DIGITS && /^[-\d.]+$/.test(part);
+      return isExact ? part : `"\\u0000${part.replace('E', 'e')}"`;
+    }
+    if (!part.replaceAll('\\\\', '').includes('\\u0000')) return part;
+    throw new ImportError('a text cannot have a NUL character', { line, value: part });
+  });
 }
 
-function cellAt(object: JsonObject, name: string): Cell {
+function jsonText(value: object, place: Place): string {
+  let text: string;
+  try {
+    text = JSON.stringify(value);
+  } catch {
+    throw new ImportError('the value is nested too deeply', place);
+  }
+  return text.replace(/"\\u0000([^"]*)"/g, (_, number: string) => {
+    if (/\d/.test(number)) return number;
+    throw new ImportError(`jsonb cannot hold ${number}; write null or a string instead`, place);
+  });
+}
+
+function cellAt(object: JsonObject, name: string, line: number): Cell {
   const value = Object.hasOwn(object, name) ? object[name] : null;
   switch (typeof value) {
     case 'string':
-      return value.startsWith(LONG) ? { kind: 'number', text: value.slice(1) } : value;
+      return value.startsWith(LONG) ? { kind: 'number', text: value.slice(1) } : quotedCell(value);
     case 'number':
       return { kind: 'number', text: String(value) };
     case 'boolean':
       return String(value);
     case 'object':
       if (value === null) return undefined;
-      return { kind: 'json', text: JSON.stringify(value).replace(/"\\u0000([^"]*)"/g, '$1') };
+      return { kind: 'json', text: jsonText(value, { line, column: name }) };
     default:
       return undefined;
   }

@@ -73,3 +73,31 @@ export function isCode(text: string): boolean {
 export function isWhole(number: string): boolean {
   return /^-?\d+(?:\.0*)?$/.test(number);
 }
+
+/** A `double precision` keeps any number with this many digits. */
+const DOUBLE_DIGITS = 15;
+const NUMERIC_WHOLE_DIGITS_MAX = 131_072;
+const NUMERIC_SCALE_MAX = 16_383;
+
+/** Whether a finite number, written as in SQL, has the same value after a round trip through `double precision`. */
+export function fitsDouble(number: string): boolean {
+  if (number.length <= DOUBLE_DIGITS && !number.includes('e')) return true;
+  const double = Number(number);
+  return Number.isFinite(double) && significantDigits(String(double)) === significantDigits(number);
+}
+
+export function fitsNumeric(number: string): boolean {
+  if (number.length < NUMERIC_SCALE_MAX && !number.includes('e')) return true;
+  const [, whole = '', fraction = '', exponent = '0'] =
+    /^-?(\d*)\.?(\d*)(?:e(.+))?$/.exec(number) ?? [];
+  return (
+    whole.length + Number(exponent) <= NUMERIC_WHOLE_DIGITS_MAX &&
+    fraction.length - Number(exponent) <= NUMERIC_SCALE_MAX
+  );
+}
+
+/** The digits without zeros at either end: `-0.0120e5` has `12`. */
+export function significantDigits(number: string): string {
+  const digits = number.replace(/e.*|\D/g, '');
+  return /[1-9](?:\d*[1-9])?/.exec(digits)?.[0] ?? '';
+}

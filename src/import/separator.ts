@@ -1,7 +1,9 @@
 /** What separates the cells of a text file: said by its first line, or that which gives most rows the same width. */
 import type { Row } from './cell.ts';
 import { isFilled } from './cell.ts';
+import type { Dialect } from './delimited-text.ts';
 import { DelimitedText } from './delimited-text.ts';
+import { namesColumnsOf } from './header-line.ts';
 import { ImportError } from './import-error.ts';
 
 /** The names that the user and the report have for them. */
@@ -22,8 +24,18 @@ export interface Separator {
   readonly skippedChars: number;
 }
 
+interface SeparatorOptions {
+  readonly separator?: string | undefined;
+  readonly quotes?: Dialect['quotes'];
+  readonly header?: number | undefined;
+}
+
 /** `sample`: what the file begins with, and whether that is all of it. */
-export function detectSeparator(sample: string, isWhole: boolean, chosen?: string): Separator {
+export function detectSeparator(
+  sample: string,
+  isWhole: boolean,
+  { separator: chosen, quotes = 'csv', header }: SeparatorOptions,
+): Separator {
   const said = SAID.exec(sample);
   const skippedChars = said?.[0].length ?? 0;
   if (chosen !== undefined) return { character: separatorNamed(chosen), skippedChars };
@@ -33,7 +45,9 @@ export function detectSeparator(sample: string, isWhole: boolean, chosen?: strin
   const candidates = [...NAMES.keys()].filter((character) => sample.includes(character));
   for (const character of candidates) {
     try {
-      const rowCount = rowsAlike(rowsOf(sample, isWhole, character));
+      const rows = rowsOf(sample, isWhole, { separator: character, quotes });
+      if (isListOfTexts(sample, rows, header)) continue;
+      const rowCount = rowsAlike(rows);
       if (rowCount > best.rowCount) best = { character, rowCount };
     } catch (error) {
       // Quotes are in wrong places if this separates nothing.
@@ -56,10 +70,22 @@ function separatorNamed(chosen: string): string {
   throw new ImportError('--separator takes one character, tab, or none');
 }
 
-function rowsOf(sample: string, isWhole: boolean, character: string): readonly Row[] {
-  const text = new DelimitedText(character);
+function rowsOf(sample: string, isWhole: boolean, dialect: Dialect): readonly Row[] {
+  const text = new DelimitedText(dialect);
   const rows = text.push(sample);
   return isWhole ? [...rows, ...text.end()] : rows;
+}
+
+/**
+ * Whether the file is one column whose values have punctuation in them, such as `name` above `Stone, Ada`. The first line
+ * then has no separator, and the second does not look like names.
+ */
+function isListOfTexts(sample: string, rows: readonly Row[], header: number | undefined): boolean {
+  const [first, second, ...others] = rows;
+  if (first?.cells.length !== 1 || !isFilled(first.cells[0]) || second === undefined) return false;
+  if (header !== undefined) return header === 1;
+  const isProse = /[,;] /.test(sample) && !/[,;|]\S|\t/.test(sample);
+  return isProse && second.cells.some(isFilled) && !namesColumnsOf(second, others);
 }
 
 /** The rows of the most frequent width; none if most of those behind the first of them have another. */

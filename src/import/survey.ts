@@ -3,6 +3,8 @@ import type { RowSource } from './cell.ts';
 import type { Notation } from './column-profile.ts';
 import { ColumnProfile } from './column-profile.ts';
 import type { Column, Header, SkippedRow } from './header.ts';
+import type { RowWarning } from './row-warnings.ts';
+import { RowWarnings } from './row-warnings.ts';
 import type { TableOptions } from './table-rows.ts';
 import { TableRows, readHeader } from './table-rows.ts';
 
@@ -19,6 +21,7 @@ export interface Survey {
   readonly rows: TableRows;
   readonly rowCount: number;
   readonly skipped: readonly SkippedRow[];
+  readonly warnings: readonly RowWarning[];
 }
 
 /** `onRows` hears how many rows there have been. */
@@ -48,12 +51,15 @@ async function surveyRows(
   const rows = new TableRows(source, header, options);
   const columns = header.columns.map((column) => ({
     ...column,
-    profile: new ColumnProfile(options),
+    profile: new ColumnProfile(options, source.separator),
   }));
+  const namedCount = columns.findLastIndex(({ isNamed }) => isNamed) + 1;
+  const warnings = new RowWarnings(namedCount || columns.length, source.separator !== undefined);
   let rowCount = 0;
   for await (const some of rows.read()) {
-    for (const { line, cells } of some) {
-      for (const { index, profile } of columns) profile.add(cells[index], line);
+    for (const row of some) {
+      for (const { index, profile } of columns) profile.add(row.cells[index], row.line);
+      warnings.add(row);
     }
     rowCount += some.length;
     onRows(rowCount);
@@ -66,6 +72,7 @@ async function surveyRows(
     rows,
     rowCount,
     skipped: [...header.skipped, ...rows.below],
+    warnings: source.names === undefined ? warnings.finish() : [],
   };
 }
 

@@ -2,20 +2,18 @@
  * The rows of a file that are rows of its table: those between the names of the columns and what people write below, a
  * total or a note. Whether a row is the last one shows only when the file ends, so a few are held back.
  */
-import type { Cell, Row, RowSource } from './cell.ts';
+import type { Row, RowSource } from './cell.ts';
 import { isFilled, textOf } from './cell.ts';
 import type { Column, Header, SkippedRow } from './header.ts';
 import { columnsNamed, findHeader, skippedRow } from './header.ts';
+import { hasSameTexts } from './header-line.ts';
 import { ImportError } from './import-error.ts';
-import { readNumber } from './numbers.ts';
+import { isTotal } from './totals.ts';
 
 /** Titles and their like are not longer. */
 const HEADER_ROWS_MAX = 100;
 /** What stands below a table is not longer. */
 const HELD_ROWS_MAX = 20;
-
-const TOTALS =
-  /^(?:(?:grand |sub-?)?totals?|sum|summe|zwischensumme|gesamt(?:summe)?|insgesamt|totaux|somme|totale|suma|razem|totaal|itogo|итого|合計|合计|总计)\s*:?$/iu;
 
 export interface TableOptions {
   readonly header?: number | undefined;
@@ -25,21 +23,27 @@ export interface TableOptions {
 
 export async function readHeader(source: RowSource, options: TableOptions): Promise<Header> {
   if (source.names !== undefined) {
-    return { isThere: true, line: 0, columns: columnsNamed(source.names, 0), skipped: [] };
+    return {
+      isThere: true,
+      line: 0,
+      namesLine: 0,
+      columns: columnsNamed(source.names, 0),
+      skipped: [],
+    };
   }
   const first: Row[] = [];
   for await (const rows of source.rows()) {
     first.push(...rows.slice(0, HEADER_ROWS_MAX));
     if (first.length >= HEADER_ROWS_MAX) break;
   }
-  return findHeader(first, options.header);
+  return findHeader(first, options.header, source.separator !== undefined);
 }
 
 export class TableRows {
   readonly #source: RowSource;
   readonly #header: Header;
   readonly #areAllRows: boolean;
-  /** What stands below the table; known once all rows have been read. */
+  /** The rows below the names that are not rows of the table. Complete once all rows have been read. */
   readonly below: SkippedRow[] = [];
 
   constructor(source: RowSource, header: Header, options: TableOptions) {
@@ -52,52 +56,54 @@ export class TableRows {
   async *read(): AsyncIterable<readonly Row[]> {
     this.below.length = 0;
     const { columns, line: headerLine } = this.#header;
+    const { separator } = this.#source;
+    let names: Row | undefined;
     let held: Row[] = [];
     let isBehindGap = false;
     for await (const rows of this.#source.rows()) {
       const ready: Row[] = [];
       for (const row of rows) {
+        if (row.line === this.#header.namesLine) names = row;
         if (row.line <= headerLine) continue;
         if (!row.cells.some(isFilled)) {
           isBehindGap = true;
           continue;
         }
+        if (
+          !this.#areAllRows &&
+          names !== undefined &&
+          columns.length > 1 &&
+          hasSameTexts(row, names)
+        ) {
+          this.below.push(skippedRow(row, 'the names again'));
+          continue;
+        }
         const isHeld =
           !this.#areAllRows &&
           held.length < HELD_ROWS_MAX &&
-          (isTotal(row, columns) ||
+          (isTotal(row, columns.length) ||
             isFence(row) ||
             ((isBehindGap || held.length > 0) && isNote(row, columns)));
         if (isHeld) {
           held.push(row);
           continue;
         }
-        for (const each of held) ready.push(checked(each, columns));
-        ready.push(checked(row, columns));
+        for (const each of held) ready.push(checked(each, columns, separator));
+        ready.push(checked(row, columns, separator));
         held = [];
         isBehindGap = false;
       }
       if (ready.length > 0) yield ready;
     }
     this.below.push(
-      ...held.map((row) => skippedRow(row, isTotal(row, columns) ? 'a total' : 'a note')),
+      ...held.map((row) => skippedRow(row, isTotal(row, columns.length) ? 'a total' : 'a note')),
     );
   }
 }
 
-/** The word alone, or numbers beside it. */
-function isTotal({ cells }: Row, columns: readonly Column[]): boolean {
-  if (columns.length < 2) return false;
-  const [label, ...others] = cells.filter(isFilled);
-  if (typeof label !== 'string' || !TOTALS.test(label.trim())) return false;
-  const isNumber = (cell: Cell): boolean =>
-    (['.', ','] as const).some((mark) => readNumber(textOf(cell), mark) !== undefined);
-  return others.every(isNumber);
-}
-
 /** A single text where the table has several columns. */
 function isNote({ cells }: Row, columns: readonly Column[]): boolean {
-  return columns.length > 2 && isFilled(cells[0]) && !cells.slice(1).some(isFilled);
+  return columns.length > 2 && /\p{L}/u.test(textOf(cells[0])) && !cells.slice(1).some(isFilled);
 }
 
 /** What is left of Markdown around a table that was copied from a chat. */
@@ -105,13 +111,17 @@ function isFence({ cells }: Row): boolean {
   return cells[0] === '```' && !cells.slice(1).some(isFilled);
 }
 
-function checked(row: Row, columns: readonly Column[]): Row {
+function checked(row: Row, columns: readonly Column[], separator: string | undefined): Row {
   const { line, cells } = row;
   const extra = cells.findIndex((cell, i) => i >= columns.length && isFilled(cell));
   if (extra === -1) return row;
+  const cause =
+    separator === undefined
+      ? 'give the column a name'
+      : 'a separator in a text needs quotes around it';
   throw new ImportError(
     `the row has a value in column ${extra + 1}, but there are names for ${columns.length}; ` +
-      'a separator in a text needs quotes around it',
+      `${cause}, or if the names are in another line, say --header LINE`,
     { line, value: textOf(cells[extra]) },
   );
 }

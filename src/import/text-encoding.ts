@@ -5,10 +5,16 @@
 import { isAscii, isUtf8 } from 'node:buffer';
 import fs from 'node:fs';
 import { ImportError } from './import-error.ts';
+import { findOddText } from './western-text.ts';
 
 const PIECE_BYTES = 256 * 1024;
 /** A character of UTF-8 has at most so many bytes behind its first. */
 const TAIL_BYTES = 3;
+/** Longer words are checked in parts. */
+const WORD_CHARS_MAX = 200;
+const WESTERN = 'windows-1252';
+/** The UTF-8 bytes of an accented Latin letter, or of typographic punctuation. */
+const UTF8_LETTER = /[\xc3-\xc5][\x80-\xbf]|\xe2\x80[\x80-\xbf]/;
 
 const MARKS: readonly (readonly [encoding: string, bytes: readonly number[]])[] = [
   ['utf-8', [0xef, 0xbb, 0xbf]],
@@ -25,24 +31,47 @@ export async function detectEncoding(file: string, chosen?: string): Promise<str
   for await (const piece of pieces(file)) {
     if (beginning === undefined) {
       beginning = piece;
+      if (/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/.test(piece.toString('latin1', 0, 4))) {
+        throw new ImportError('the file is in UTF-32, which is not supported; save it as UTF-8');
+      }
       const wide = markedEncoding(piece) ?? unmarkedUtf16(piece);
       if (wide !== undefined) return wide;
     }
     const bytes = Buffer.concat([tail, piece]);
     const whole = wholeCharacters(bytes);
-    if (!isUtf8(bytes.subarray(0, whole))) return oneByteEncoding(bytes, before);
+    if (!isUtf8(bytes.subarray(0, whole))) return oneByteEncoding(file, bytes, before);
     tail = bytes.subarray(whole);
     before.lineCount += count(bytes.subarray(0, whole), 0x0a);
     before.hasUtf8 ||= !isAscii(piece);
   }
-  return tail.length === 0 ? 'utf-8' : oneByteEncoding(tail, before);
+  return tail.length === 0 ? 'utf-8' : oneByteEncoding(file, tail, before);
 }
 
-/** The text, without a byte order mark, in pieces. */
+/** The text, without a byte order mark, in pieces. Bytes that are not valid in the encoding are an error. */
 export async function* decodedText(file: string, encoding: string): AsyncIterable<string> {
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  try {
+    for await (const piece of pieces(file)) yield decoder.decode(piece, { stream: true });
+    yield decoder.decode();
+  } catch (error) {
+    if ((error as { code?: string }).code !== 'ERR_ENCODING_INVALID_ENCODED_DATA') throw error;
+    throw new ImportError(
+      `the text is not valid ${encoding}; correct the line, or name the file's encoding with --encoding`,
+      { line: await firstInvalidLine(file, encoding) },
+    );
+  }
+}
+
+async function firstInvalidLine(file: string, encoding: string): Promise<number> {
   const decoder = new TextDecoder(encoding);
-  for await (const piece of pieces(file)) yield decoder.decode(piece, { stream: true });
-  yield decoder.decode();
+  let line = 1;
+  for await (const piece of pieces(file)) {
+    const text = decoder.decode(piece, { stream: true });
+    const at = text.indexOf('\ufffd');
+    line += lineEndsIn(at === -1 ? text : text.slice(0, at));
+    if (at !== -1) break;
+  }
+  return line;
 }
 
 function pieces(file: string): AsyncIterable<Buffer> {
@@ -83,25 +112,47 @@ function wholeCharacters(bytes: Buffer): number {
   return bytes.length;
 }
 
-/**
- * Windows' Western European is what a file without UTF-8 most often has. It gives a text for nearly all bytes, so others
- * are told by what that text would look like.
- */
-function oneByteEncoding(
+/** A file that is not UTF-8 is taken for windows-1252 only if all of it reads like a Western European language. */
+async function oneByteEncoding(
+  file: string,
   bytes: Buffer,
   before: { readonly lineCount: number; readonly hasUtf8: boolean },
-): string {
-  const text = bytes.toString('latin1');
-  const hasUtf8 = before.hasUtf8 || /[\xc3-\xc5][\x80-\xbf]|\xe2\x80[\x80-\xbf]/.test(text);
-  const isForeign = /[\x81\x8d\x8f\x90\x9d]|[\xc0-\xff]{4}/.test(text);
-  if (!hasUtf8 && !isForeign) return 'windows-1252';
-  const [asUtf8 = ''] = bytes.toString('utf8').split('\ufffd', 1);
+): Promise<string> {
+  if (before.hasUtf8 || UTF8_LETTER.test(bytes.toString('latin1'))) {
+    const [asUtf8 = ''] = bytes.toString('utf8').split('\ufffd', 1);
+    throw new ImportError(
+      'some of the text is UTF-8, and some is not; save the file in one encoding, ' +
+        'or name the one that all of it has with --encoding',
+      { line: before.lineCount + asUtf8.split('\n').length },
+    );
+  }
+  let line = 1;
+  let rest = '';
+  for await (const piece of decodedText(file, WESTERN)) {
+    const text = rest + piece;
+    // A word that the piece cuts off is checked with the next piece. The last piece is empty.
+    const tail = piece === '' ? '' : text.slice(-WORD_CHARS_MAX);
+    rest = /[^\s,;]*$/.exec(tail)?.[0] ?? '';
+    checkWestern(text.slice(0, text.length - rest.length), line);
+    line += lineEndsIn(text);
+  }
+  return WESTERN;
+}
+
+function checkWestern(text: string, firstLine: number): void {
+  const at = findOddText(text);
+  if (at === -1) return;
+  const start = /[^\s,;]*$/.exec(text.slice(Math.max(0, at - WORD_CHARS_MAX), at))?.[0] ?? '';
+  const end = /^[^\s,;]*/.exec(text.slice(at, at + WORD_CHARS_MAX))?.[0] ?? '';
   throw new ImportError(
-    hasUtf8
-      ? 'some of the text is UTF-8, and some is not; say which it is to be with --encoding utf-8 or windows-1252'
-      : 'the text is neither UTF-8 nor Western European; say what it is, for example --encoding windows-1251',
-    { line: before.lineCount + asUtf8.split('\n').length },
+    'the text is neither UTF-8 nor Western European, as it seems; name its encoding, for example --encoding ' +
+      'windows-1250 (Central European), windows-1251 (Cyrillic), macintosh, or windows-1252 if this value is right',
+    { line: firstLine + lineEndsIn(text.slice(0, at)), value: start + end },
   );
+}
+
+function lineEndsIn(text: string): number {
+  return text.match(/\r\n?|\n/g)?.length ?? 0;
 }
 
 function count(bytes: Buffer, wanted: number): number {

@@ -1,5 +1,6 @@
 /** A text file whose rows are lines: CSV, TSV and what else people and spreadsheets call so. */
 import type { RowSource } from './cell.ts';
+import type { Dialect } from './delimited-text.ts';
 import { DelimitedText } from './delimited-text.ts';
 import { describeSeparator, detectSeparator } from './separator.ts';
 import { decodedText, detectEncoding } from './text-encoding.ts';
@@ -10,17 +11,20 @@ const SAMPLE_CHARS = 256 * 1024;
 export interface TextOptions {
   readonly encoding?: string | undefined;
   readonly separator?: string | undefined;
+  readonly quotes?: Dialect['quotes'];
 }
 
 export async function openText(file: string, options: TextOptions): Promise<RowSource> {
   const encoding = await detectEncoding(file, options.encoding);
   const { sample, isWhole } = await beginningOf(file, encoding);
-  const separator = detectSeparator(sample, isWhole, options.separator);
+  const separator = detectSeparator(sample, isWhole, options);
+  const dialect = { separator: separator.character, quotes: options.quotes };
   return {
     description: `${encoding}, ${describeSeparator(separator)}`,
+    separator: separator.character,
     async *rows() {
       const isSaid = separator.skippedChars > 0;
-      const text = new DelimitedText(separator.character, isSaid ? 2 : 1);
+      const text = new DelimitedText(dialect, isSaid ? 2 : 1);
       let skippedChars = separator.skippedChars;
       for await (const piece of decodedText(file, encoding)) {
         yield text.push(piece.slice(skippedChars));

@@ -23,15 +23,16 @@ export interface Understood {
   readonly columns: readonly string[];
   readonly rows: readonly (readonly (string | null)[])[];
   readonly skipped: readonly string[];
+  readonly warnings: readonly string[];
   readonly notes: readonly string[];
 }
 
 export async function understand(
   file: string,
-  options: SourceOptions & TableOptions & Notation = {},
+  options: SourceOptions & TableOptions & Notation & { textColumns?: string[] } = {},
 ): Promise<Understood> {
   const survey = await surveyFile(await openSource(file, options), options, () => undefined);
-  const plan = planNewTable({ name: 'samples' }, survey);
+  const plan = planNewTable({ name: 'samples' }, survey, options.textColumns);
   const rows: (string | null)[][] = [];
   for await (const some of survey.rows.read()) {
     rows.push(...some.map((row) => convertRow(plan, row)));
@@ -40,6 +41,7 @@ export async function understand(
     columns: plan.columns.map(({ name, type }) => `${name} ${type}`),
     rows,
     skipped: survey.skipped.map(({ line, why }) => `${line} ${why}`),
+    warnings: survey.warnings.map(({ line, what }) => `${line} ${what}`),
     notes: plan.columns.flatMap(({ name, note }) =>
       note === undefined ? [] : [`${name}: ${note}`],
     ),

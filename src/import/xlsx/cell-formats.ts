@@ -1,12 +1,14 @@
 /**
- * Dates as workbooks keep them: numbers that a cell's format shows as dates. A number is one of days, since the end of
- * 1899 or the beginning of 1904.
+ * What a cell's format makes of its number: a date, a time, or a code with leading zeros. A date is a number of days since
+ * the end of 1899 or the beginning of 1904.
  */
 
-/** What a format shows of a number. */
-export type Shown = 'number' | 'date' | 'time' | 'date and time';
+type Moment = 'date' | 'time' | 'duration' | 'date and time';
 
-/** The formats that every workbook has. */
+/** What a format shows of a number. In a mask, such as `00000-0000`, each zero stands for a digit. */
+export type Shown = 'number' | Moment | { readonly mask: string };
+
+/** The formats that every workbook has. 34, 35, 55 and 56 are times in Chinese, and dates in Japanese and Korean. */
 const BUILT_IN: readonly (readonly [from: number, to: number, shown: Shown])[] = [
   [14, 17, 'date'],
   [18, 21, 'time'],
@@ -14,12 +16,25 @@ const BUILT_IN: readonly (readonly [from: number, to: number, shown: Shown])[] =
   [27, 31, 'date'],
   [32, 35, 'time'],
   [36, 36, 'date'],
-  [45, 47, 'time'],
+  [45, 45, 'time'],
+  [46, 46, 'duration'],
+  [47, 47, 'time'],
   [50, 54, 'date'],
   [55, 56, 'time'],
   [57, 58, 'date'],
+  [71, 74, 'date'],
+  [75, 76, 'time'],
+  [77, 77, 'date and time'],
+  [78, 78, 'time'],
+  [79, 79, 'duration'],
+  [80, 80, 'time'],
+  [81, 81, 'date'],
 ];
 
+/** A cell that shows only a time and has more days than this is a date. With fewer it is a sum of hours. */
+const DURATION_DAYS_MAX = 1000;
+/** Excel takes no longer format. */
+const CODE_CHARS_MAX = 255;
 const DAY_MS = 24 * 60 * 60 * 1000;
 const EPOCH_1900 = Date.UTC(1899, 11, 30);
 const EPOCH_1904 = Date.UTC(1904, 0, 1);
@@ -35,25 +50,45 @@ export function shownBy(formatId: number, code: string | undefined): Shown {
 
 /** `yyyy-mm-dd hh:mm`, among texts in quotes, colours and languages in brackets, and escaped characters. */
 function shownByCode(code: string): Shown {
-  const [first = ''] = code.split(';', 1);
+  const first = /^(?:"[^"]*"|\\.|[^;])*/.exec(code.slice(0, CODE_CHARS_MAX))?.[0] ?? '';
   const bare = first.replace(/"[^"]*"|\\.|[_*].|\[(?!(?:h+|m+|s+)\])[^\]]*\]/gi, '').toLowerCase();
+  if (/^[-() ]*0[-() ]*0[-() 0]*$/.test(bare)) return { mask: maskOf(first, bare) };
+  if (/[0#?]|general|standard/.test(bare.replace(/s\]?[.,]0+/, 's'))) return 'number';
+  if (bare.includes('[')) return 'duration';
   const hasTime = /[hs]|am\/pm|a\/p/.test(bare);
   const hasDate = /[yd]/.test(bare) || (bare.includes('m') && !hasTime);
   if (hasDate) return hasTime ? 'date and time' : 'date';
   return hasTime ? 'time' : 'number';
 }
 
-/** As SQL writes it; undefined: no date is so far away. A date may have a time that its format does not show. */
-export function momentOf(days: number, shown: Shown, is1904: boolean): string | undefined {
+/** Punctuation between the digits belongs to the code. Words around them, such as units, do not. */
+function maskOf(code: string, bare: string): string {
+  const shown = code.replace(/["\\]/g, '');
+  const zeros = bare.replace(/[^0]/g, '');
+  return /^[-()./ 0]+$/.test(shown) && shown.replace(/[^0]/g, '') === zeros ? shown.trim() : zeros;
+}
+
+/** The number as its mask shows it; undefined if it is not a whole number that fits. */
+export function maskedText(number: string, mask: string): string | undefined {
+  const length = mask.replace(/[^0]/g, '').length;
+  if (!/^\d+$/.test(number) || number.length > length) return undefined;
+  const digits = number.padStart(length, '0');
+  let next = 0;
+  return mask.replace(/0/g, () => digits.charAt(next++));
+}
+
+/** As SQL writes it; undefined if there is no such date. A format may hide the time of a date, or the date of a time. */
+export function momentOf(days: number, shown: Moment, is1904: boolean): string | undefined {
   if (!(days >= 0 && days < DAYS_MAX)) return undefined;
   const timeMs = Math.round(days * DAY_MS);
-  if (shown === 'time') return timeText(timeMs);
+  if (shown === 'duration' || (shown === 'time' && days <= DURATION_DAYS_MAX))
+    return timeText(timeMs);
   const isEarly = !is1904 && days >= 1 && days < FALSE_DAY;
   const epochMs = (is1904 ? EPOCH_1904 : EPOCH_1900) + (isEarly ? DAY_MS : 0);
   const date = new Date(epochMs + timeMs).toISOString();
   const dayMs = timeMs % DAY_MS;
   const day = date.slice(0, date.indexOf('T'));
-  return shown === 'date' && dayMs === 0 ? day : `${day} ${timeText(dayMs)}`;
+  return shown !== 'date and time' && dayMs === 0 ? day : `${day} ${timeText(dayMs)}`;
 }
 
 /** Of a duration, too: it may have more than 24 hours. */

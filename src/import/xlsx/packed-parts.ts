@@ -37,7 +37,7 @@ export class PackedParts {
       const zip = await openPromise(file, { lazyEntries: true, autoClose: false });
       const entries = new Map<string, Entry>();
       if (zip.entryCount > PARTS_MAX) throw new Error(`it has ${zip.entryCount} parts`);
-      for await (const entry of zip.eachEntry()) entries.set(entry.fileName, entry);
+      for await (const entry of zip.eachEntry()) entries.set(keyOf(entry.fileName), entry);
       return new PackedParts(zip, entries);
     } catch (error) {
       throw new ImportError(`the workbook cannot be opened: ${(error as Error).message}`);
@@ -45,7 +45,7 @@ export class PackedParts {
   }
 
   has(name: string): boolean {
-    return this.#entries.has(name);
+    return this.#entries.has(keyOf(name));
   }
 
   /** Yields the listener after each piece that it has heard. `bytesMax`: of the part when it is unpacked. */
@@ -54,7 +54,7 @@ export class PackedParts {
     listener: L,
     bytesMax: number,
   ): AsyncIterable<L> {
-    const entry = this.#entries.get(name);
+    const entry = this.#entries.get(keyOf(name));
     if (entry === undefined) throw new ImportError(`the workbook lacks its part ${shown(name)}`);
     checkSize(entry, bytesMax);
     const parser = parserFor(listener);
@@ -86,6 +86,11 @@ export class PackedParts {
   close(): void {
     this.#zip.close();
   }
+}
+
+/** Part names are case-insensitive. */
+function keyOf(name: string): string {
+  return name.toLowerCase();
 }
 
 function checkSize({ fileName, uncompressedSize, compressedSize }: Entry, bytesMax: number): void {

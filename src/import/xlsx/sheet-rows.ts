@@ -1,15 +1,17 @@
 /** The rows of a sheet, cell by cell: values as they are kept, also of formulas, and dates as their formats show them. */
 import type { Cell, Row } from '../cell.ts';
+import { COLUMNS_MAX } from '../cell.ts';
 import { ImportError } from '../import-error.ts';
-import { momentOf } from './cell-formats.ts';
+import { significantDigits } from '../numbers.ts';
+import { maskedText, momentOf } from './cell-formats.ts';
 import type { XmlListener } from './packed-parts.ts';
 import { TextCollector, plainText } from './text-collector.ts';
 import type { Workbook } from './workbook.ts';
 
-/** Tables have no more. */
-const COLUMNS_MAX = 1600;
-/** Digits that a number of Excel has; behind them is what computing has left. */
+/** Excel shows this many digits. */
 const DIGITS = 15;
+/** A number that is this short after rounding had only a rounding error in its last digits: 0.30000000000000004. */
+const ROUND_DIGITS_MAX = 12;
 
 export class SheetRows implements XmlListener {
   readonly #workbook: Workbook;
@@ -23,6 +25,7 @@ export class SheetRows implements XmlListener {
   #style = 0;
   #value = '';
   #isValue = false;
+  #hasValue = false;
   #hasFormula = false;
 
   constructor(workbook: Workbook) {
@@ -47,6 +50,8 @@ export class SheetRows implements XmlListener {
     this.#type = type;
     this.#style = Number(style);
     this.#value = '';
+    this.#hasValue = false;
+    this.#hasFormula = false;
   }
 
   text(text: string): void {
@@ -64,6 +69,11 @@ export class SheetRows implements XmlListener {
   #beginRow(place: string | undefined): void {
     const next = this.#line + 1;
     this.#line = place === undefined ? next : Number(place);
+    if (!Number.isSafeInteger(this.#line) || this.#line < next) {
+      throw new ImportError('the rows of the sheet are out of order; the workbook is damaged', {
+        line: next,
+      });
+    }
     // Empty rows are left out in the file.
     if (this.#line > next) this.#rows.push({ line: next, cells: [] });
     this.#cells = [];
@@ -72,11 +82,18 @@ export class SheetRows implements XmlListener {
 
   #beginValue(): void {
     this.#isValue = true;
-    this.#hasFormula = false;
+    this.#hasValue = true;
+  }
+
+  /** Libraries that write formulas leave out the value, leave it empty, or write 0 and ask for a calculation. */
+  #isComputed(): boolean {
+    if (this.#type === 'inlineStr') return true;
+    if (this.#type === 'str') return this.#hasValue;
+    return this.#value !== '' && !(this.#value === '0' && this.#workbook.needsCalculation);
   }
 
   #endCell(): void {
-    if (this.#hasFormula) {
+    if (this.#hasFormula && !this.#isComputed()) {
       throw new ImportError(
         `the formula in column ${this.#column + 1} was never computed; open the workbook in a spreadsheet and save it`,
         { line: this.#line },
@@ -84,6 +101,7 @@ export class SheetRows implements XmlListener {
     }
     const cell = this.#cell(this.#inline.take());
     if (cell === undefined) return;
+    if (this.#column < 0) throw this.#damaged();
     if (this.#column >= COLUMNS_MAX) {
       throw new ImportError(`the row has a value beyond column ${COLUMNS_MAX}`, {
         line: this.#line,
@@ -99,22 +117,50 @@ export class SheetRows implements XmlListener {
       case 'inlineStr':
         return filled(inline);
       case 's':
-        return filled(this.#workbook.texts[Number(value)] ?? '');
+        return value === '' ? undefined : this.#sharedText(Number(value));
       case 'n':
-        return value === '' ? undefined : this.#number(Number(value));
+        return value === '' ? undefined : this.#number(value.trim());
       case 'b':
-        return value === '1' ? 'true' : 'false';
+        return value === '' ? undefined : String(value === '1' || value === 'true');
       default:
         // The text of a formula, an error such as #N/A, or a date in ISO's form.
         return filled(plainText(value));
     }
   }
 
-  #number(value: number): Cell {
-    const shown = this.#workbook.styles[this.#style] ?? 'number';
-    const moment = shown === 'number' ? undefined : momentOf(value, shown, this.#workbook.is1904);
-    return moment ?? { kind: 'number', text: String(Number(value.toPrecision(DIGITS))) };
+  #sharedText(index: number): Cell {
+    const text = this.#workbook.texts[index];
+    if (text === undefined) throw this.#damaged();
+    return filled(text);
   }
+
+  #number(written: string): Cell {
+    const value = Number(written);
+    if (!Number.isFinite(value)) throw this.#damaged();
+    const text = numberText(written, value);
+    const shown = this.#workbook.styles[this.#style] ?? 'number';
+    if (shown === 'number') return { kind: 'number', text };
+    const formatted =
+      typeof shown === 'object'
+        ? maskedText(text, shown.mask)
+        : momentOf(value, shown, this.#workbook.is1904);
+    return formatted ?? { kind: 'number', text };
+  }
+
+  #damaged(): ImportError {
+    return new ImportError(
+      `the cell in column ${this.#column + 1} cannot be read; the workbook is damaged`,
+      { line: this.#line, value: this.#value },
+    );
+  }
+}
+
+/** Integers keep all their digits, because programs write ids that are longer than Excel's own numbers. */
+function numberText(written: string, value: number): string {
+  if (/^-?[1-9]\d*(?:\.0+)?$/.test(written)) return written.replace(/\..*/, '');
+  if (Number.isSafeInteger(value)) return String(value);
+  const rounded = String(Number(value.toPrecision(DIGITS)));
+  return significantDigits(rounded).length <= ROUND_DIGITS_MAX ? rounded : String(value);
 }
 
 /** Nobody sees the blanks around a text in a cell. */
@@ -126,6 +172,7 @@ function filled(text: string): Cell {
 /** `AB12` is in column 27, counted from 0. */
 function columnOf(place: string): number {
   let column = 0;
-  for (const letter of place.replace(/\d+$/, '')) column = column * 26 + letter.charCodeAt(0) - 64;
+  for (const letter of /^\D{0,4}/.exec(place)?.[0].toUpperCase() ?? '')
+    column = column * 26 + letter.charCodeAt(0) - 64;
   return column - 1;
 }

@@ -16,6 +16,8 @@ export interface Sheet {
 export interface Workbook {
   readonly sheets: readonly Sheet[];
   readonly is1904: boolean;
+  /** The program that wrote the workbook asks for all formulas to be computed when it is opened. */
+  readonly needsCalculation: boolean;
   /** By the number that a cell has for its text. */
   readonly texts: readonly string[];
   /** By the number that a cell has for its style. */
@@ -40,10 +42,8 @@ export async function readWorkbook(parts: PackedParts): Promise<Workbook> {
   const relations = await relationsOf(parts, main.part);
   const partOf = (wanted: string): string | undefined =>
     relations.find(({ type }) => type === wanted)?.part;
-  const { sheets, is1904 } = await readSheets(parts, main.part, relations);
   return {
-    sheets,
-    is1904,
+    ...(await readSheets(parts, main.part, relations)),
     texts: await readTexts(parts, partOf('sharedStrings')),
     styles: await readStyles(parts, partOf('styles')),
   };
@@ -68,11 +68,15 @@ async function readSheets(
   parts: PackedParts,
   part: string,
   relations: readonly Relation[],
-): Promise<Pick<Workbook, 'sheets' | 'is1904'>> {
+): Promise<Pick<Workbook, 'sheets' | 'is1904' | 'needsCalculation'>> {
   const sheets: Sheet[] = [];
   let is1904 = false;
+  let needsCalculation = false;
   const open = (tag: string, attributes: Readonly<Record<string, string>>): void => {
-    if (tag === 'workbookPr') is1904 = /^(?:1|true)$/.test(attributes['date1904'] ?? '');
+    const isSet = (name: string): boolean => /^(?:1|true)$/.test(attributes[name] ?? '');
+    // Extensions have a second `workbookPr`, without this attribute.
+    if (tag === 'workbookPr') is1904 ||= isSet('date1904');
+    if (tag === 'calcPr') needsCalculation = isSet('fullCalcOnLoad');
     if (tag !== 'sheet') return;
     // Its prefix is `r` by custom only.
     const [, id] = Object.entries(attributes).find(([name]) => name.endsWith(':id')) ?? [];
@@ -82,7 +86,7 @@ async function readSheets(
     sheets.push({ name: attributes['name'] ?? '', part: relation.part, isHidden });
   };
   await parts.readAll(part, { open }, SMALL_PART_BYTES);
-  return { sheets, is1904 };
+  return { sheets, is1904, needsCalculation };
 }
 
 async function readTexts(parts: PackedParts, part?: string): Promise<readonly string[]> {

@@ -1,5 +1,6 @@
 /** A sheet of a workbook as a source of rows. */
 import type { RowSource } from '../cell.ts';
+import { isFilled } from '../cell.ts';
 import { ImportError } from '../import-error.ts';
 import { shown } from '../printable.ts';
 import { PackedParts } from './packed-parts.ts';
@@ -9,12 +10,16 @@ import { readWorkbook } from './workbook.ts';
 
 /** Of a sheet of a million rows and dozens of columns. */
 const SHEET_BYTES_MAX = 8 * 1024 * 1024 * 1024;
+/** A sheet with more rows is not a cover. */
+const COVER_ROWS_MAX = 10;
 
-/** `sheetName`: missing for the first that is not hidden. */
+/** `sheetName`: missing for the first that is neither hidden nor empty. */
 export async function openXlsx(file: string, sheetName?: string): Promise<RowSource> {
   const parts = await PackedParts.open(file);
   const workbook = await readWorkbook(parts).finally(() => parts.close());
-  const sheet = chooseSheet(workbook, sheetName);
+  if (workbook.sheets.length === 0) throw new ImportError('the workbook has no sheets with cells');
+  const sheet =
+    sheetName === undefined ? await firstSheet(file, workbook) : sheetNamed(workbook, sheetName);
   const others = workbook.sheets.filter((each) => each !== sheet).map(({ name }) => shown(name));
   return {
     description: `sheet ${shown(sheet.name)}${others.length === 0 ? '' : `, not ${others.join(', ')}`}`,
@@ -22,13 +27,43 @@ export async function openXlsx(file: string, sheetName?: string): Promise<RowSou
   };
 }
 
-function chooseSheet({ sheets }: Workbook, wanted?: string): Sheet {
-  const visible = sheets.find(({ isHidden }) => !isHidden) ?? sheets[0];
-  const sheet = wanted === undefined ? visible : sheets.find(({ name }) => name === wanted);
+function sheetNamed({ sheets }: Workbook, wanted: string): Sheet {
+  const sheet = sheets.find(({ name }) => name === wanted);
   if (sheet !== undefined) return sheet;
-  if (sheets.length === 0) throw new ImportError('the workbook has no sheets with cells');
   const names = sheets.map(({ name }) => shown(name)).join(', ');
-  throw new ImportError(`there is no sheet ${shown(wanted ?? '')}; the workbook has ${names}`);
+  throw new ImportError(`there is no sheet ${shown(wanted)}; the workbook has ${names}`);
+}
+
+/** Asks for `--sheet` if the first sheet with cells may be a cover in front of the table. */
+async function firstSheet(file: string, workbook: Workbook): Promise<Sheet> {
+  const visible = workbook.sheets.filter(({ isHidden }) => !isHidden);
+  let cover: Sheet | undefined;
+  for (const sheet of visible) {
+    const counts = await cellCounts(file, workbook, sheet);
+    const isTable = counts.filter((count) => count > 1).length > 1;
+    if (cover === undefined) {
+      if (isTable || counts.length > COVER_ROWS_MAX) return sheet;
+      if (counts.length > 0) cover = sheet;
+    } else if (isTable) {
+      throw new ImportError(
+        `the sheet ${shown(cover.name)} looks like a cover, and ${shown(sheet.name)} like a table; ` +
+          'say which to import with --sheet NAME',
+      );
+    }
+  }
+  return cover ?? visible[0] ?? (workbook.sheets[0] as Sheet);
+}
+
+/** How many cells are filled in each of the first rows that are not empty. */
+async function cellCounts(file: string, workbook: Workbook, sheet: Sheet): Promise<number[]> {
+  const counts: number[] = [];
+  for await (const rows of rowsOf(file, workbook, sheet)) {
+    for (const { cells } of rows) {
+      if (cells.some(isFilled)) counts.push(cells.filter(isFilled).length);
+    }
+    if (counts.length > COVER_ROWS_MAX) break;
+  }
+  return counts;
 }
 
 async function* rowsOf(

@@ -16,7 +16,12 @@ it.each([
   same('31.01.24', '2024-01-31'),
   same('31.01.99', '1999-01-31'),
   ['31.01.45', undefined, undefined],
-  ['24-01-15', undefined, undefined],
+  ['24-01-15', '2015-01-24', undefined],
+  ['Room 12 May 2024', undefined, undefined],
+  ['before 3 May 2024', undefined, undefined],
+  same('Mar 5, 2024', '2024-03-05'),
+  same('mar. 5 mars 2024', '2024-03-05'),
+  ['2024-01-31 10:30-18:00', undefined, undefined],
   ['30.02.2024', undefined, undefined],
   same('29.02.2024', '2024-02-29'),
   same('31 Jan 2024', '2024-01-31'),
@@ -39,5 +44,11 @@ it.each([
   ['3 Birnen 2024', undefined, undefined],
   ['1.2.3', undefined, undefined],
 ])('%j is %j with the day first, %j with the month first', (text, dayFirst, monthFirst) => {
-  expect([readMoment(text, 'dmy'), readMoment(text, 'mdy')]).toEqual([dayFirst, monthFirst]);
+  expect([readMoment(text, 'dmy'), readMoment(text, 'american')]).toEqual([dayFirst, monthFirst]);
+});
+
+it('follows an order that the user names, also for dates with points', () => {
+  expect(readMoment('01.02.2024', 'mdy')).toBe('2024-01-02');
+  expect(readMoment('24/01/15', 'ymd')).toBe('2024-01-15');
+  expect(readMoment('24/01/2015', 'ymd')).toBeUndefined();
 });

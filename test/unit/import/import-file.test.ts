@@ -3,6 +3,7 @@ import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { WireClient } from '../../../src/client/wire-client.ts';
 import type { ImportOptions, Surroundings } from '../../../src/import/import-file.ts';
 import { importFile } from '../../../src/import/import-file.ts';
+import { ImportRecord } from '../../../src/import/import-record.ts';
 import { ProgressLine } from '../../../src/import/progress-line.ts';
 import { sampleFile } from '../../support/import-samples.ts';
 import type { LocalServer } from '../../support/local-server.ts';
@@ -75,6 +76,7 @@ it('makes a table with the name of the file, and shows it before', async () => {
   expect(await load(file, { isDryRun: true })).toBe(
     [
       'Sales 2024.csv: utf-8, separated by comma, names in line 1',
+      '  warning: line 3 is imported, but spans several lines',
       '2 rows into the new table public."Sales 2024":',
       '  id          bigint   "1"',
       '  Unit Price  numeric  "2.5"',
@@ -221,4 +223,27 @@ it('begins anew where the user says so', async () => {
   await expect(load(file)).rejects.toThrow('import it with --restart');
   await load(file, { restarts: true });
   expect(await rowsOf('SELECT n FROM anew')).toEqual([['1'], ['2'], ['3']]);
+});
+
+it('renames a column that has the name of a system column, and finds it again', async () => {
+  const file = sampleFile('boxes.csv', 'xmin,xmax\n1,2\n');
+  expect(await load(file)).toContain('xmin is the name of a system column');
+  await load(file);
+  expect(await rowsOf('SELECT sum(xmin_), sum(xmax_) FROM boxes')).toEqual([['2', '4']]);
+});
+
+it('stores numbers with all their digits', async () => {
+  await load(sampleFile('exact.csv', 'n\n18014398509481985\nNaN\n1.5e3\n'));
+  expect(await rowsOf('SELECT n FROM exact ORDER BY n')).toEqual([
+    ['1500'],
+    ['18014398509481985'],
+    ['NaN'],
+  ]);
+});
+
+it('tolerates that another import has dropped the table of records', async () => {
+  const record = new ImportRecord({ name: 'absent' }, 'absent.csv');
+  expect(await record.read(client)).toBeUndefined();
+  await record.forget(client);
+  expect(await records()).toEqual(NO_RECORDS);
 });

@@ -47,3 +47,32 @@ it.each([
 ])('refuses %j', async (text, message) => {
   await expect(understand(sampleFile('wrong.jsonl', text))).rejects.toThrow(message);
 });
+
+it('loses nothing of numbers and strings', async () => {
+  const lines = [
+    '{"o": {"n": 1e400}, "n": 1E400, "f": NaN, "s": "\\\\N", "m": {}, "v": "1.2.10"}',
+    '{"o": [1e-400], "n": 2, "f": -Infinity, "s": "NaN", "m": "none", "v": "2.11.12"}',
+    '{"f": 1.5}',
+  ];
+  const { columns, rows } = await understand(sampleFile('exact.jsonl', lines.join('\r')));
+  expect(columns).toEqual([
+    'o jsonb',
+    'n numeric',
+    'f double precision',
+    's text',
+    'm text',
+    'v text',
+  ]);
+  expect(rows.slice(0, 2)).toEqual([
+    ['{"n":1e400}', '1e400', 'NaN', '\\N', '{}', '1.2.10'],
+    ['[1e-400]', '2', '-Infinity', 'NaN', 'none', '2.11.12'],
+  ]);
+});
+
+it.each([
+  ['{"a": [NaN]}', 'line 1, column "a": jsonb cannot hold NaN'],
+  ['{"a": "\\u00005"}', 'a text cannot have a NUL character'],
+  ['{"a": "\\ud800"}', 'half of a surrogate pair'],
+])('refuses the value in %s', async (text, message) => {
+  await expect(understand(sampleFile('wrong.jsonl', text))).rejects.toThrow(message);
+});

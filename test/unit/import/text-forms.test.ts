@@ -161,7 +161,7 @@ it.each<[what: string, content: string | Buffer, message: string]>([
   [
     'Russian without UTF-8',
     Buffer.from([0x61, 0x0a, 0xcf, 0xf0, 0xe8, 0xe2, 0xe5, 0xf2, 0x0a]),
-    'line 2: the text is neither UTF-8 nor Western European',
+    'line 2, value "Ïðèâåò": the text is neither UTF-8 nor Western European',
   ],
   [
     'two encodings',

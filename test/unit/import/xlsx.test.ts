@@ -14,11 +14,13 @@ interface Book {
   readonly hidden?: string;
 }
 
-/** Style 1 shows dates, 2 dates with times, 3 times. */
+/** Style 1 shows dates, 2 dates with times, 3 times, 4 and 5 Japanese and Thai dates, 6 and 7 postal codes, 8 durations. */
 const STYLES =
-  '<styleSheet><numFmts><numFmt numFmtId="164" formatCode="dd/mm/yyyy\\ hh:mm"/></numFmts>' +
+  '<styleSheet><numFmts><numFmt numFmtId="164" formatCode="dd/mm/yyyy\\ hh:mm"/>' +
+  '<numFmt numFmtId="165" formatCode="00000"/><numFmt numFmtId="166" formatCode="000\\-0000"/></numFmts>' +
   '<cellStyleXfs><xf numFmtId="14"/></cellStyleXfs>' +
-  '<cellXfs><xf numFmtId="0"/><xf numFmtId="14"/><xf numFmtId="164"/><xf numFmtId="21"/></cellXfs></styleSheet>';
+  '<cellXfs><xf numFmtId="0"/><xf numFmtId="14"/><xf numFmtId="164"/><xf numFmtId="21"/>' +
+  '<xf numFmtId="56"/><xf numFmtId="71"/><xf numFmtId="165"/><xf numFmtId="166"/><xf numFmtId="46"/></cellXfs></styleSheet>';
 
 function workbook({ sheets, properties = '', texts = '', hidden }: Book): Record<string, string> {
   const names = Object.keys(sheets);
@@ -125,7 +127,9 @@ it.each([
   ['[$-407]d. mmmm yyyy', 'date'],
   ['mmm', 'date'],
   ['mm:ss', 'time'],
-  ['[h]:mm', 'time'],
+  ['[h]:mm', 'duration'],
+  ['mm:ss.000', 'time'],
+  ['0.0 m', 'number'],
   ['yyyy-mm-dd hh:mm', 'date and time'],
 ])('the format %s shows a %s', (code, shown) => {
   expect(shownBy(164, code)).toBe(shown);
@@ -153,4 +157,68 @@ it.each([
   ],
 ])('refuses what it cannot read: %#', async (content, message) => {
   await expect(understand(sampleFile('wrong.xlsx', content))).rejects.toThrow(message);
+});
+
+const oneCell = (cell: string, properties?: string): string =>
+  sampleFile(
+    'cell.xlsx',
+    zipFile(workbook({ sheets: { A: row(inline('v')) + row(cell) }, properties })),
+  );
+
+it.each([
+  ['a Japanese date', '<c s="4"><v>45400</v></c>', '2024-04-18'],
+  ['a Thai date', '<c s="5"><v>45400</v></c>', '2024-04-18'],
+  ['a date that shows only its time', '<c s="3"><v>45400.75</v></c>', '2024-04-18 18:00:00'],
+  ['a duration', '<c s="8"><v>1200.5</v></c>', '28812:00:00'],
+  ['a postal code', '<c s="6"><v>501</v></c>', '00501'],
+  ['a postal code in two parts', '<c s="7"><v>600042</v></c>', '060-0042'],
+  ['a number that its mask does not fit', '<c s="6"><v>1.5</v></c>', '1.5'],
+  ['a long id', '<c><v>9007199254740993</v></c>', '9007199254740993'],
+  ['a long id with an exponent', '<c><v>4.000000000000001E+15</v></c>', '4000000000000001'],
+  ['all digits of a fraction', '<c><v>2.718281828459045</v></c>', '2.718281828459045'],
+  ['a formula whose value is zero', '<c><f>1-1</f><v>0</v></c>', '0'],
+])('keeps %s', async (_, cell, value) => {
+  expect((await understand(oneCell(cell))).rows).toEqual([[value]]);
+});
+
+it.each([
+  ['<c><f>1+1</f><v/></c>', '', 'was never computed'],
+  ['<c><f>1+1</f><v>0</v></c>', '<calcPr fullCalcOnLoad="1"/>', 'was never computed'],
+  ['<c t="s"><v>7</v></c>', '', 'the workbook is damaged'],
+  ['<c><v>seven</v></c>', '', 'the workbook is damaged'],
+])('refuses the cell %s', async (cell, properties, message) => {
+  await expect(understand(oneCell(cell, properties))).rejects.toThrow(message);
+});
+
+it('keeps the 1904 date system when an extension has workbook properties of its own', async () => {
+  const properties = '<workbookPr date1904="true"/><x15:workbookPr xmlns:x15="x"/>';
+  const { rows } = await understand(oneCell('<c s="1"><v>43860</v></c>', properties));
+  expect(rows).toEqual([['2024-01-31']]);
+});
+
+it('skips empty sheets, and asks whether the first sheet is a cover', async () => {
+  const table = row(inline('a'), inline('b')) + row(inline('x'), inline('y'));
+  const file = (first: string): string =>
+    sampleFile('cover.xlsx', zipFile(workbook({ sheets: { First: first, Data: table } })));
+  expect((await understand(file(''))).rows).toEqual([['x', 'y']]);
+  await expect(understand(file(row(inline('Report')) + row(inline('Draft'))))).rejects.toThrow(
+    'the sheet "First" looks like a cover, and "Data" like a table; say which to import with --sheet',
+  );
+});
+
+it('finds parts whose names differ in case', async () => {
+  const parts = Object.entries(workbook({ sheets: { A: row(inline('a')) + row(inline('x')) } }));
+  const upper = Object.fromEntries(parts.map(([name, text]) => [name.toUpperCase(), text]));
+  expect((await understand(sampleFile('upper.xlsx', zipFile(upper)))).rows).toEqual([['x']]);
+});
+
+it('gives no advice about quotes for a cell without a name', async () => {
+  const rows = [
+    ['a', 'b'],
+    ['x', 'y'],
+    ['x', 'y'],
+    ['x', 'y', 'z'],
+  ].map((texts) => row(...texts.map(inline)));
+  const file = sampleFile('beyond.xlsx', zipFile(workbook({ sheets: { A: rows.join('') } })));
+  await expect(understand(file)).rejects.toThrow('there are names for 2; give the column a name');
 });

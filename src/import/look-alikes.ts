@@ -1,0 +1,67 @@
+/**
+ * Finds columns whose values all read as numbers or dates, but are as likely to be something else: IP addresses, versions,
+ * part numbers. Such a column stays text unless a flag says how to read it.
+ */
+import type { Place } from './import-error.ts';
+
+/** `isDoubtful` must hold for every value of the column, or for some value with `inAny`. */
+interface Pattern {
+  readonly isDoubtful: RegExp;
+  readonly inAny?: true;
+  /** A value that removes the doubt about the whole column. */
+  readonly isProof?: RegExp;
+}
+
+const BYTE = '(?:25[0-5]|2[0-4]\\d|1?\\d?\\d)';
+const DECIMAL_COMMA = /,\d|\p{Sc}/u;
+
+const NUMBERS: readonly Pattern[] = [
+  // IP addresses.
+  { isDoubtful: new RegExp(`^${BYTE}(?:\\.${BYTE}){3}$`) },
+  // Lists of ids, and phone numbers.
+  { isDoubtful: /^\d{3}(?:\D\d{3}){2,}$/ },
+];
+
+/** Outside of files with semicolons, points rarely separate thousands. */
+const POINTS: Pattern = { isDoubtful: /^\d+(?:\.\d+){2,}$/, inAny: true, isProof: DECIMAL_COMMA };
+
+const MOMENTS: readonly Pattern[] = [
+  // Versions. They have no leading zeros.
+  { isDoubtful: /^(?:\d\d?\.\d\d?\.\d\d|\d{4}\.\d\d?\.\d\d?)$/, isProof: /(?:^|\.)0\d/ },
+  { isDoubtful: /^(?:\d\.\d\d?|\d\d\.\d)\.\d\d$/, inAny: true },
+  // Part numbers and bank codes.
+  { isDoubtful: /^\d\d?-\d\d?-\d\d$/, inAny: true },
+  // Ratios, scores, and minutes with seconds.
+  { isDoubtful: /^\d:\d\d$/ },
+];
+
+export class LookAlikes {
+  /** The patterns that no value has ruled out, each with the first value that matches it. */
+  readonly #open: Map<Pattern, Place | undefined>;
+
+  private constructor(patterns: readonly Pattern[]) {
+    this.#open = new Map(patterns.map((pattern) => [pattern, undefined]));
+  }
+
+  static ofNumbers(separator: string | undefined): LookAlikes {
+    return new LookAlikes(separator === ';' ? NUMBERS : [...NUMBERS, POINTS]);
+  }
+
+  static ofMoments(): LookAlikes {
+    return new LookAlikes(MOMENTS);
+  }
+
+  add(text: string, line: number): void {
+    for (const [pattern, first] of this.#open) {
+      const isDoubtful = pattern.isDoubtful.test(text);
+      const isRuledOut = (!isDoubtful && !pattern.inAny) || pattern.isProof?.test(text) === true;
+      if (isRuledOut) this.#open.delete(pattern);
+      else if (isDoubtful && first === undefined) this.#open.set(pattern, { line, value: text });
+    }
+  }
+
+  /** A value that makes the column doubtful. */
+  get doubt(): Place | undefined {
+    return [...this.#open.values()].find((place) => place !== undefined);
+  }
+}

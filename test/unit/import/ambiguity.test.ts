@@ -1,0 +1,218 @@
+/** Files that can be misread: each gives the right table, keeps a column as text and says so, or stops with a question. */
+import { describe, expect, it } from 'vitest';
+import { sampleFile, understand } from '../../support/import-samples.ts';
+
+const read = (content, options = {}) => understand(sampleFile('doubt.csv', content), options);
+const column = (values, separator = ',') =>
+  ['id', ...values.map((_, i) => i)]
+    .map((id, i) => `${id}${separator}"${['v', ...values][i]}"\n`)
+    .join('');
+
+describe('types', () => {
+  it.each([
+    [['18014398509481985', 'NaN'], 'numeric'],
+    [['0.12345678901234567891', '1.5e-3'], 'numeric'],
+    [['1.0e400', '1.5'], 'numeric'],
+    [['1.0e-400', '1.5'], 'numeric'],
+    [['0.30000000000000004', '1.5e-3', 'NaN'], 'double precision'],
+    [['1,234,567', '12,345'], 'bigint'],
+    [['1.234.567', '2,50'], 'numeric'],
+    [['31.01.24', '01.02.24'], 'date'],
+    [['1/31/24', '2/1/24'], 'date'],
+    [['9:30', '10:15'], 'time'],
+  ])('%j is %s', async (values, type) => {
+    expect((await read(column(values))).columns[1]).toBe(`v ${type}`);
+  });
+
+  it.each([
+    [['4.1.16', '10.12.13'], '--dates'],
+    [['10.11.12', '11.10.15'], '--dates'],
+    [['2023.7.22', '2024.2.2'], '--dates'],
+    [['20-11-12', '20-10-11'], '--dates'],
+    [['1:25', '1:50'], '--dates'],
+    [['10.200.100.250', '172.100.100.101'], '--decimal ,'],
+    [['1.100.200', '2.300'], '--decimal ,'],
+    [['101,102,103', '204,205,206'], '--decimal .'],
+    [['2024-01-31 10:00:00.123456789'], 'six decimals'],
+    [['1.0e999999', '1.5'], 'out of range'],
+  ])('%j stays text', async (values, note) => {
+    const { columns, rows, notes } = await read(column(values));
+    expect(columns[1]).toBe('v text');
+    expect(rows.map((row) => row[1])).toEqual(values);
+    expect(notes.join()).toContain(note);
+  });
+
+  it('takes points for thousands in a file with semicolons, but not in addresses', async () => {
+    expect((await read(column(['1.100.200', '83.200.000'], ';'))).columns[1]).toBe('v bigint');
+    expect((await read(column(['10.100.200.250'], ';'))).columns[1]).toBe('v text');
+  });
+
+  it('follows the flags', async () => {
+    const value = async (text, options) => (await read(column([text]), options)).rows[0][1];
+    expect(await value('4.1.16', { dates: 'dmy' })).toBe('2016-01-04');
+    expect(await value('22/03/14', { dates: 'ymd' })).toBe('2022-03-14');
+    expect(await value('10.200.100.250', { decimal: ',' })).toBe('10200100250');
+    expect(await value('22.04.01', { textColumns: ['v'] })).toBe('22.04.01');
+    await expect(value('1', { textColumns: ['w'] })).rejects.toThrow('the file has no column "w"');
+  });
+
+  it.each([
+    [
+      ['22/03/14', '23/11/20'],
+      'the day come first, or the year? Say it with --dates dmy or --dates ymd',
+    ],
+    [['22.03.14'], '--dates dmy or --dates ymd'],
+    [['01/02/03'], '--dates dmy or --dates mdy or --dates ymd'],
+  ])('asks about %j', async (values, message) => {
+    await expect(read(column(values))).rejects.toThrow(message);
+  });
+
+  it('keeps \\N in quotes', async () => {
+    expect((await read('a,b\n\\N,"\\N"\nx,y\n')).rows[0]).toEqual([null, '\\N']);
+  });
+});
+
+describe('encodings', () => {
+  function encoded(text, encoding) {
+    const all = Uint8Array.from({ length: 256 }, (_, i) => i);
+    const characters = new TextDecoder(encoding).decode(all, { stream: true });
+    return Buffer.from(Array.from(text, (character) => characters.indexOf(character)));
+  }
+
+  it.each([
+    'Müller-Lüdenscheid',
+    'l’été à Nîmes',
+    '¿Señor?',
+    'São João',
+    'Søren Kjær',
+    '“5 €”',
+    '20 °C/m²',
+    'Škoda',
+  ])('reads %s in windows-1252', async (text) => {
+    expect((await read(encoded(`id,name\n1,${text}\n`, 'windows-1252'))).rows).toEqual([
+      ['1', text],
+    ]);
+  });
+
+  it.each([
+    ['Wrocław', 'windows-1250'],
+    ['Gdańsk', 'windows-1250'],
+    ['Częstochowa', 'windows-1250'],
+    ['Dvořák', 'windows-1250'],
+    ['Győr', 'windows-1250'],
+    ['Petrović', 'windows-1250'],
+    ['Braşov', 'windows-1250'],
+    ['Diyarbakır', 'windows-1254'],
+    ['Уфа', 'windows-1251'],
+    ['Κως', 'windows-1253'],
+    ['Köln', 'macintosh'],
+  ])('asks about %s in %s, however late it comes', async (text, encoding) => {
+    const bytes = Buffer.concat([
+      Buffer.from('id,name\n1,Jürgen\n', 'latin1'),
+      encoded(`2,${'x'.repeat(300_000)}\n3,${text}\n`, encoding),
+    ]);
+    const outcome = await read(bytes).then(
+      () => 'imported',
+      (error) => error.message,
+    );
+    expect(outcome).toMatch(/^line 4, value .*--encoding/);
+    expect((await read(bytes, { encoding })).rows[2]).toEqual(['3', text]);
+  });
+
+  it('refuses bytes that the named encoding does not have', async () => {
+    const bytes = Buffer.from('name\nAnna\nJürgen\n', 'latin1');
+    const message = 'line 3: the text is not valid utf-8';
+    await expect(read(bytes, { encoding: 'utf-8' })).rejects.toThrow(message);
+    await expect(read(Buffer.concat([Buffer.from('\ufeff'), bytes]))).rejects.toThrow(message);
+  });
+});
+
+describe('totals', () => {
+  const TABLE = 'city,visits,share\nOslo,2,40%\nRome,3,60%\n';
+
+  it.each([
+    'Total,5,100%',
+    'Total 2024,5 visits,-',
+    'Summe:,"5,00 €",100 %',
+    'Grand Total,EUR 5,n/a',
+  ])('skips %s', async (total) => {
+    expect(await read(`${TABLE}${total}\n`)).toMatchObject({
+      rows: { length: 2 },
+      skipped: ['4 a total'],
+    });
+  });
+
+  it.each(['Subtotal,5,100%\nBern,1,0%', 'Total visits,5,100%', ',5,100%'])(
+    'warns of %j',
+    async (rows) => {
+      expect((await read(`${TABLE}${rows}\n`)).warnings).toEqual(['4 looks like a total']);
+    },
+  );
+
+  it('skips names that are repeated', async () => {
+    expect(await read(TABLE + TABLE)).toMatchObject({
+      rows: { length: 4 },
+      skipped: ['4 the names again'],
+    });
+  });
+});
+
+describe('quotes', () => {
+  it.each([
+    'n\tpart\tcount\n1\t"washer\t3\n2\tnut\t4\n3\tbolt 2"\t5\n',
+    'part,count,size\n"washer,3,small\nnut,4,small\nbolt,5,2"\n',
+  ])('asks whether quotes that join rows are stray: %j', async (text) => {
+    await expect(read(text)).rejects.toThrow(/^line 2: quotes join 3 lines .*--quotes none/);
+    expect((await read(text, { quotes: 'none' })).rows).toHaveLength(3);
+    expect((await read(text, { quotes: 'csv' })).rows).toHaveLength(1);
+  });
+
+  it.each(['1,"Main St\nBern, CH"', 'Ada,"Main St\nBern, CH"', '1,"a,b\nc,d,e"'])(
+    'takes %j for one row, and says so',
+    async (row) => {
+      expect(await read(`who,address\n${row}\n`)).toMatchObject({
+        rows: { length: 1 },
+        warnings: ['2 spans several lines'],
+      });
+    },
+  );
+
+  it('warns of a row with too few values', async () => {
+    const { warnings } = await read('a;b;c\n1;"x;2"\n3;y;4\n');
+    expect(warnings).toEqual(['2 has fewer values than there are names']);
+  });
+});
+
+describe('the line of the names', () => {
+  const TABLE = 'date,payee,sum\n2024-03-01,Bakery,-4.20\n2024-03-02,Salary,100.00\n';
+
+  it.each([
+    'Bank,Northern\nHolder,Kim Lee\n\n',
+    'Bank,Northern\nHolder,Kim Lee\n',
+    'Bank,Northern,\nHolder,Kim Lee,\n,,\n',
+    'Bank,Northern\nHolder,Kim Lee\nFrom,2024-03-01\nTo,2024-03-31\nBalance,95.80\n\n',
+  ])('is found below %j', async (above) => {
+    expect((await read(above + TABLE)).columns).toEqual(['date date', 'payee text', 'sum numeric']);
+  });
+
+  it('is the first of one column whose values have commas', async () => {
+    const { columns, rows } = await read('place\nBern, CH\nSalem, OR, US\nGraz, AT\n');
+    expect(columns).toEqual(['place text']);
+    expect(rows).toHaveLength(3);
+  });
+
+  it.each([
+    ['place\nBern,CH\nGraz,AT\n', 'Say --header 2 for a title, else --separator none'],
+    ['price\n1,5\n2,5\n', '--separator none'],
+    [
+      'Bank,Northern\nHolder,Kim\n\ndate,sum\n2024-03-01,4\n',
+      'both this line and line 1 look like names',
+    ],
+    ['Kim,kim@example.org\nLee,lee@example.org\n', '--header none'],
+    ['Kim,Bern\nLee,Graz\nMax,Bern\n', '--header none'],
+    ['A-100,bolt\nA-101,nut\n', '--header none'],
+    ['2021,low\n2022,high\n', '--header none'],
+  ])('is asked for in %j', async (text, message) => {
+    await expect(read(text)).rejects.toThrow(message);
+  });
+});
