@@ -8,6 +8,7 @@ import type { ConstraintTiming } from '../catalog/descriptors.ts';
 import type { Row } from '../types/datum.ts';
 import type { GoneRow } from './referential-changes.ts';
 import type { Firing } from './triggers/trigger-host.ts';
+import { rowBytes } from '../types/datum-size.ts';
 
 /** A constraint as far as its time is concerned. */
 export interface TimedConstraint {
@@ -40,12 +41,28 @@ interface Setting {
 export interface DeferredMark {
   readonly unchecked: readonly Unchecked[];
   readonly count: number;
+  readonly bytes: number;
   readonly settings: readonly Setting[];
 }
 
+/** Where the session's memory is counted. */
+interface Memory {
+  take(bytes: number): boolean;
+  mustTake(bytes: number, what: string): void;
+  giveBack(bytes: number): void;
+}
+
+const ENTRY_BYTES = 64;
+
 export class DeferredConstraints {
+  readonly #memory: Memory;
+  #bytes = 0;
   #unchecked: Unchecked[] = [];
   #settings: readonly Setting[] = [];
+
+  constructor(memory: Memory) {
+    this.#memory = memory;
+  }
 
   get isEmpty(): boolean {
     return this.#unchecked.length === 0;
@@ -75,6 +92,9 @@ export class DeferredConstraints {
   }
 
   add(unchecked: Unchecked): void {
+    const bytes = bytesOf(unchecked);
+    this.#memory.mustTake(bytes, 'a deferred check');
+    this.#bytes += bytes;
     this.#unchecked.push(unchecked);
   }
 
@@ -89,16 +109,48 @@ export class DeferredConstraints {
       isCommitting || !this.isDeferred(constraint);
     const due = this.#unchecked.filter(isDue);
     if (due.length > 0) this.#unchecked = this.#unchecked.filter((each) => !isDue(each));
+    this.#resize(due.reduce((bytes, each) => bytes - bytesOf(each), this.#bytes));
     return due;
   }
 
   mark(): DeferredMark {
     const { length: count } = this.#unchecked;
-    return { unchecked: this.#unchecked, count, settings: this.#settings };
+    return { unchecked: this.#unchecked, count, bytes: this.#bytes, settings: this.#settings };
   }
 
-  rollbackTo({ unchecked, count, settings }: DeferredMark): void {
+  rollbackTo({ unchecked, count, bytes, settings }: DeferredMark): void {
     this.#unchecked = unchecked.slice(0, count);
     this.#settings = settings;
+    this.#resize(bytes);
   }
+
+  /** The transaction has ended. */
+  clear(): void {
+    this.#unchecked = [];
+    this.#resize(0);
+  }
+
+  /** Never fails: checks that a rollback brings back stay uncounted if there is no room for them. */
+  #resize(bytes: number): void {
+    const more = Math.max(0, bytes) - this.#bytes;
+    if (more < 0) this.#memory.giveBack(-more);
+    if (more < 0 || this.#memory.take(more)) this.#bytes += more;
+  }
+}
+
+function bytesOf(unchecked: Unchecked): number {
+  switch (unchecked.kind) {
+    case 'key':
+      return entryBytes(unchecked.row);
+    case 'trigger':
+      return entryBytes(unchecked.firing.old, unchecked.firing.new);
+    case 'gone':
+      return entryBytes(unchecked.row.before, unchecked.row.after);
+    case 'reference':
+      return entryBytes(unchecked.rowKeys);
+  }
+}
+
+function entryBytes(first: Row = [], second: Row = []): number {
+  return ENTRY_BYTES + rowBytes(first) + rowBytes(second);
 }

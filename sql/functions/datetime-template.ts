@@ -2,6 +2,7 @@
  * Templates of dates and times, `FMDD Month YYYY HH24:MI:SS.US`, as chapter 9.8 of Postgres' manual has them: patterns
  * with what stands before and behind them, quoted text, and everything else as it is written.
  */
+import { PatternCache } from './pattern-cache.ts';
 
 /** In each group longer patterns come before those that they begin with. Lower case stands for itself where names are. */
 const PATTERNS = [
@@ -100,16 +101,10 @@ export interface TemplateText {
 
 export type TemplatePart = TemplateField | TemplateText;
 
-const CACHED_MAX = 100;
-const cache = new Map<string, readonly TemplatePart[]>();
+const cache = new PatternCache<readonly TemplatePart[]>();
 
 export function parseTemplate(template: string): readonly TemplatePart[] {
-  const known = cache.get(template);
-  if (known !== undefined) return known;
-  const parts = readTemplate(template);
-  if (cache.size >= CACHED_MAX) cache.clear();
-  cache.set(template, parts);
-  return parts;
+  return cache.get(template) ?? cache.add(template, readTemplate(template));
 }
 
 function readTemplate(template: string): TemplatePart[] {

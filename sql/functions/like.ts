@@ -1,11 +1,10 @@
 /** LIKE and ILIKE: texts between `%` are looked for from left to right, each once, so the time is linear in the text. */
 import { SqlError } from '../errors/sql-error.ts';
+import { PatternCache } from './pattern-cache.ts';
 
 type Matcher = (text: string) => boolean;
 
-/** Patterns are few and repeat over rows. */
-const REMEMBERED_MAX = 512;
-const remembered = new Map<string, Matcher>();
+const remembered = new PatternCache<Matcher>();
 /** Of the row before, as a rule. */
 let latest = { pattern: '', isFolded: false, escape: '', matches: plainMatcher(['']) };
 
@@ -20,12 +19,7 @@ export function matchesLike(
     return latest.matches(text);
   }
   const key = `${isFolded ? 'i' : 'c'}${escape}\0${pattern}`;
-  let matcher = remembered.get(key);
-  if (matcher === undefined) {
-    matcher = compile(pattern, isFolded, escape);
-    if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-    remembered.set(key, matcher);
-  }
+  const matcher = remembered.get(key) ?? remembered.add(key, compile(pattern, isFolded, escape));
   latest = { pattern, isFolded, escape, matches: matcher };
   return matcher(text);
 }

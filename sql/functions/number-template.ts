@@ -3,6 +3,7 @@
  * Patterns are written in capitals or in small letters throughout; everything else, and what is quoted, is text.
  */
 import { SqlError } from '../errors/sql-error.ts';
+import { PatternCache } from './pattern-cache.ts';
 
 export interface NumberTemplate {
   readonly units: readonly Unit[];
@@ -43,17 +44,10 @@ const UNITS = new RegExp(
   'gu',
 );
 
-const REMEMBERED_MAX = 256;
-const remembered = new Map<string, NumberTemplate>();
+const remembered = new PatternCache<NumberTemplate>();
 
 export function numberTemplate(text: string): NumberTemplate {
-  let template = remembered.get(text);
-  if (template === undefined) {
-    template = parse(text);
-    if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-    remembered.set(text, template);
-  }
-  return template;
+  return remembered.get(text) ?? remembered.add(text, parse(text));
 }
 
 function unitsOf(text: string): readonly Unit[] {

@@ -10,20 +10,13 @@ import type { SqlType } from '../types/sql-type.ts';
 import { BOOL, INT4, TEXT } from '../types/sql-type.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
+import { PatternCache } from './pattern-cache.ts';
 
-/** Patterns are few and repeat over rows. */
-const REMEMBERED_MAX = 512;
-const remembered = new Map<string, Regex>();
+const remembered = new PatternCache<Regex>();
 
 export function regexOf(pattern: string, flags = ''): Regex {
   const key = `${flags}\0${pattern}`;
-  let regex = remembered.get(key);
-  if (regex === undefined) {
-    regex = new Regex(pattern, flags);
-    if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-    remembered.set(key, regex);
-  }
-  return regex;
+  return remembered.get(key) ?? remembered.add(key, new Regex(pattern, flags));
 }
 
 /** Where a function looks and which match it takes, as its optional arguments say. */

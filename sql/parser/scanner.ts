@@ -12,6 +12,8 @@ import { decodeUnicode } from './unicode-escapes.ts';
 import { decodeEscapes, unicodeError } from './string-escapes.ts';
 import * as T from './tokens.ts';
 import type { SqlToken } from './tokens.ts';
+import { noteBuilt } from './statement-size.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
 
 /** Identifiers are cut to this many bytes, as in Postgres (NAMEDATALEN - 1). */
 const IDENTIFIER_BYTES_MAX = 63;
@@ -20,6 +22,10 @@ const WHITESPACE = 1;
 const IDENTIFIER_START = 2;
 const DIGIT = 4;
 const OPERATOR = 8;
+
+/** For each token: what the syntax tree keeps, and what parsing and planning need at their peak. */
+const TREE_BYTES = 64;
+const PLANNING_BYTES = 200;
 
 /** Followed by the end of a word. */
 const UESCAPE = /^uescape(?![\w$\x80-\uffff])/i;
@@ -90,7 +96,8 @@ class Scanner {
   }
 
   run(): void {
-    while (this.#skipBlanks() && this.#next());
+    while (this.#skipBlanks() && this.#next()) noteBuilt(TREE_BYTES);
+    requireHeap(this.tokens.length * PLANNING_BYTES);
   }
 
   /** Whitespace and comments; false at the end of the text and after an unterminated comment. */

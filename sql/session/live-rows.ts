@@ -71,7 +71,7 @@ function contextOf({ name, fixed }: SettingDefinition): string {
 }
 
 function* preparedRows(ctx: SessionContext): Iterable<SystemRow> {
-  for (const [name, { text, source, description }] of ctx.prepared) {
+  for (const [name, { text, source, description }] of ctx.prepared.all()) {
     if (name === '') continue;
     const types = description?.parameterTypes ?? [];
     yield {

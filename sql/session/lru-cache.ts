@@ -14,7 +14,7 @@ export class LruCache<K, V> {
   get(key: K): V | undefined {
     const value = this.#entries.get(key);
     // Moving an entry costs more than looking it up: only a cache that may have to drop one keeps the order.
-    if (value !== undefined && this.#entries.size * 2 > this.#sizeMax) {
+    if (value !== undefined && this.mayEvict) {
       this.#entries.delete(key);
       this.#entries.set(key, value);
     }
@@ -22,18 +22,29 @@ export class LruCache<K, V> {
   }
 
   set(key: K, value: V): void {
-    this.#entries.delete(key);
+    this.delete(key);
     this.#entries.set(key, value);
-    if (this.#entries.size <= this.#sizeMax) return;
+    if (this.#entries.size > this.#sizeMax) this.evictOldest();
+  }
+
+  evictOldest(): void {
     const oldest = this.#entries.keys().next();
-    if (oldest.done !== true) this.#entries.delete(oldest.value);
+    if (oldest.done !== true) this.delete(oldest.value);
   }
 
   delete(key: K): void {
-    this.#entries.delete(key);
+    const value = this.#entries.get(key);
+    if (this.#entries.delete(key)) this.onRemoved?.(value as V);
   }
 
   clear(): void {
-    this.#entries.clear();
+    for (const key of this.#entries.keys()) this.delete(key);
+  }
+
+  protected onRemoved?(value: V): void;
+
+  /** Whether evictions are near enough to keep the entries in order of use. */
+  protected get mayEvict(): boolean {
+    return this.#entries.size * 2 > this.#sizeMax;
   }
 }

@@ -99,6 +99,7 @@ export class Notifications implements Listener, NotificationHooks {
       const message = 'too many notifications in one transaction';
       throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
     }
+    ctx.keptMemory.mustTake(bytesOf(action), 'a notification');
     this.#actionBytes = bytes;
     this.#actions.push(action);
   }
@@ -108,6 +109,7 @@ export class Notifications implements Listener, NotificationHooks {
     const taken = this.#actions.splice(count);
     for (const action of taken) {
       this.#actionBytes -= bytesOf(action);
+      this.#ctx.keptMemory.giveBack(bytesOf(action));
       if (action.kind === 'notify') this.#told.delete(samenessOf(action.notification));
     }
     return taken;

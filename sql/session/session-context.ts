@@ -22,7 +22,6 @@ import { ContentionRecord } from './run/contention-record.ts';
 import type { NotificationQueue } from './notification-queue.ts';
 import { Notifications } from './notifications.ts';
 import { SessionPortals } from './session-portals.ts';
-import type { PreparedStatement } from './run/prepared-statement.ts';
 import type { PlanCache } from './run/plan-cache.ts';
 import type { PointTexts } from './run/point-texts.ts';
 import { relatedTables } from './run/related-tables.ts';
@@ -63,6 +62,11 @@ import { temporaryPlans } from './run/temporary-plans.ts';
 import type { RoutineRunner } from './routines/routine-runner.ts';
 import { must } from '../../src/base/assert.ts';
 import { TriggerRunner } from './routines/trigger-runner.ts';
+import { isHeapExhausted } from '../../src/base/heap-gauge.ts';
+import { heapExhausted } from '../errors/out-of-memory.ts';
+import type { CacheMemory } from './run/cache-memory.ts';
+import { SessionMemory } from './session-memory.ts';
+import { SessionStatements } from './session-statements.ts';
 
 /** See `NodeDatabases`. */
 export interface KnownDatabases {
@@ -94,10 +98,8 @@ export interface SharedState {
   readonly systemCatalogs: SystemCatalogs;
   readonly clientRules: ClientRules | undefined;
   readonly scratch: ScratchFiles | undefined;
-  /** Of the operators of all statements. */
   readonly memory: NodeMemory;
-  /** Of the temporary tables of all sessions. */
-  readonly temporaryMemory: NodeMemory;
+  readonly cacheMemory: CacheMemory;
   /** By process id. */
   readonly sessions: Map<number, KnownSession>;
 }
@@ -167,8 +169,9 @@ export class SessionContext {
   readonly options: SessionOptions;
   readonly settings: Settings;
   readonly time: MessageTime;
-  readonly prepared = new Map<string, PreparedStatement>();
-  readonly portals = new SessionPortals();
+  readonly keptMemory: SessionMemory;
+  readonly prepared: SessionStatements;
+  readonly portals: SessionPortals;
   readonly sequences: SequenceState;
   readonly advisory: AdvisoryLocks;
   readonly notifications: Notifications;
@@ -193,9 +196,11 @@ export class SessionContext {
   readonly openSystemRows = (): RowSource => openSystemRows(this);
   /** For foreign keys. */
   readonly related: RelatedTables;
-  /** Lets the event loop turn. */
-  readonly pause = (): Promise<void> =>
-    new Promise((resolve) => this.shared.env.scheduler.defer(resolve));
+  /** Lets the event loop turn. Ends the statement if the heap is nearly full, whatever the budgets say. */
+  readonly pause = (): Promise<void> => {
+    if (isHeapExhausted()) this.abort(heapExhausted());
+    return new Promise((resolve) => this.shared.env.scheduler.defer(resolve));
+  };
   readonly slice: TimeSlice;
   /** The node's; behind a meter while a statement is measured. */
   scratch: ScratchFiles | undefined;
@@ -214,21 +219,32 @@ export class SessionContext {
     this.options = options;
     this.#roles = rolesIn(FIRST_ROLES, shared.catalogCache.database);
     const user = new SessionUser(options.user, () => this.roles);
-    this.settings = new Settings(options.user, serverSettings, user);
+    this.keptMemory = new SessionMemory(shared.memory);
+    this.prepared = new SessionStatements(this.keptMemory);
+    this.portals = new SessionPortals(this.keptMemory);
+    this.settings = new Settings(options.user, serverSettings, user, this.keptMemory);
     this.settings.onReported = (name, value) => this.sink?.parameter(name, value);
     this.time = new MessageTime(shared.env);
     this.slice = new TimeSlice(shared.env);
     this.scratch = shared.scratch;
     this.startedMs = this.time.statementMs;
     this.kept = shared;
-    this.temporary = new TemporaryStore(shared.temporaryMemory, () => {
-      this.kept = temporaryPlans(shared.catalogCache, this.temporary);
+    this.temporary = new TemporaryStore(this.keptMemory, () => {
+      this.kept = temporaryPlans(shared.catalogCache, this.temporary, shared.cacheMemory);
       this.settings.useTemporary();
     });
     this.sequences = new SequenceState((sequence) => this.allocatorOf(sequence));
     this.related = relatedTables(this);
     this.advisory = new AdvisoryLocks(this);
     this.notifications = new Notifications(this);
+  }
+
+  /** The session has ended. */
+  releaseMemory(): void {
+    this.prepared.clear();
+    this.temporary.close();
+    if (this.kept !== this.shared) this.kept.plans.clear();
+    this.keptMemory.end();
   }
 
   allocatorOf(sequence: SequenceDescriptor): SequenceAllocator {
@@ -294,6 +310,7 @@ export class SessionContext {
         advisory: this.advisory,
         portals: this.portals,
         notifications: this.notifications,
+        memory: this.keptMemory,
       },
       insteadOf?.settingsAtBegin ?? this.settings.mark(),
       { isExplicit, isReadOnly, asOf },

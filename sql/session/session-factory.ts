@@ -45,6 +45,7 @@ import { SystemTables } from '../introspection/system-catalog.ts';
 import { NodeDatabases } from './node-databases.ts';
 import { StatementCounts } from './counted/statement-counts.ts';
 import { Onlooker } from './onlooker.ts';
+import { CacheMemory } from './run/cache-memory.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -56,7 +57,7 @@ export interface SessionFactoryOptions {
   readonly clientRules?: ClientRules;
   /** For what statements cannot hold in memory. Missing: they fail then. */
   readonly scratch?: ScratchFiles;
-  /** What the operators of all statements may hold together; missing: `work_mem` is all that bounds them. */
+  /** What all statements and sessions may hold together; missing: `work_mem` is all that bounds them. */
   readonly memory?: NodeMemory;
   /** Settings whose value this node decides: how many connections it takes, its port. */
   readonly serverSettings?: ReadonlyMap<string, string>;
@@ -71,6 +72,8 @@ export class SqlSessionFactory implements SessionFactory {
   constructor(kv: KvClient, env: SessionEnv, options: SessionFactoryOptions) {
     this.#options = options;
     const reserves = new SequenceReserves(kv, env);
+    const memory = options.memory ?? new NodeMemory();
+    const cacheMemory = new CacheMemory(memory);
     const ofNode = {
       kv,
       env,
@@ -78,10 +81,10 @@ export class SqlSessionFactory implements SessionFactory {
       planner: options.planner,
       clientRules: options.clientRules,
       scratch: options.scratch,
-      memory: options.memory ?? new NodeMemory(),
-      temporaryMemory: new NodeMemory((options.memory?.bytesMax ?? Infinity) / 2),
+      memory,
+      cacheMemory,
       startedMs: env.clock.wallMs(),
-      statements: new StatementCache(),
+      statements: new StatementCache(cacheMemory),
       statementCounts: new StatementCounts(env.clock),
       leaderRuns: new LeaderRuns(),
       sessions: new Map<number, KnownSession>(),
@@ -94,7 +97,7 @@ export class SqlSessionFactory implements SessionFactory {
     this.#databases = new NodeDatabases((catalogCache, databases) => ({
       databases,
       catalogCache,
-      plans: new PlanCache(catalogCache),
+      plans: new PlanCache(catalogCache, cacheMemory),
       pointTexts: new PointTexts(),
       sequences: new SequenceAllocator({ kv, env, keys: catalogCache.keys, reserves }),
       systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache),

@@ -12,14 +12,23 @@ import type { Datum } from '../types/datum.ts';
 import type { MemoryPorts } from '../exec/memory-budget.ts';
 import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Portal } from './run/portal.ts';
+import { rowBytes } from '../types/datum-size.ts';
+import type { SessionMemory } from './session-memory.ts';
 
 const PORTALS_MAX = 1000;
+/** For its operators, which count their rows themselves. */
+const PORTAL_BYTES = 4096;
 
 export class SessionPortals {
   readonly #byName = new ChurnMap<string, Portal>();
   readonly #numbers = new Map<Portal, number>();
   #last = 0;
   #budget: MemoryBudget | undefined;
+  readonly #memory: SessionMemory;
+
+  constructor(memory: SessionMemory) {
+    this.#memory = memory;
+  }
 
   get size(): number {
     return this.#byName.size;
@@ -67,6 +76,7 @@ export class SessionPortals {
     const { name } = portal;
     if (name === '') this.close('');
     this.checkNew(name);
+    if (name !== '') this.#memory.mustTake(bytesOf(portal), 'a cursor');
     this.#byName.set(name, portal);
     if (portal.declared !== undefined) this.#numbers.set(portal, ++this.#last);
   }
@@ -84,6 +94,7 @@ export class SessionPortals {
     const portal = this.#byName.get(name);
     if (portal === undefined) return;
     portal.close();
+    if (name !== '') this.#memory.giveBack(bytesOf(portal));
     this.#byName.delete(name);
     this.#numbers.delete(portal);
   }
@@ -132,6 +143,10 @@ export class SessionPortals {
     if (this.#budget?.isEmpty !== false) this.#budget = new MemoryBudget('cursor', ports);
     return this.#budget;
   }
+}
+
+function bytesOf({ name, prepared, parameters }: Portal): number {
+  return PORTAL_BYTES + name.length + prepared.text.length + rowBytes(parameters);
 }
 
 function* none(): Steps<void> {

@@ -276,8 +276,7 @@ export class QuorateSession implements Session {
     this.#ctx.portals.closeAll();
     this.#ctx.advisory.dropSession();
     this.#ctx.notifications.close();
-    this.#ctx.prepared.clear();
-    this.#ctx.temporary.close();
+    this.#ctx.releaseMemory();
   }
 
   // -- messages -----------------------------------------------------------------------------------------------

@@ -24,10 +24,13 @@ import { ChangeCounts } from '../statistics/change-counts.ts';
 import type { TransactionModes } from '../parser/ast-statement.ts';
 import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import { TemporaryTxn } from './temporary-txn.ts';
+import type { SessionMemory } from './session-memory.ts';
+import { bytesSince } from './settings/settings.ts';
 
 interface SavepointRecord extends BlockMark {
   readonly name: string;
   readonly mark: KvMark;
+  readonly bytes: number;
 }
 
 /** What a block has done so far, beside reading and writing. */
@@ -52,6 +55,7 @@ export interface TableLock {
 }
 
 const SAVEPOINTS_MAX = 10000;
+const SAVEPOINT_BYTES = 512;
 const NO_LOCKS: readonly TableLock[] = [];
 
 export class TransactionBlock {
@@ -85,6 +89,7 @@ export class TransactionBlock {
   readonly #portals: SessionPortals;
   readonly #portalsAtBegin: number;
   readonly #notifications: Notifications;
+  readonly #memory: SessionMemory;
   #savepoints: SavepointRecord[] = [];
 
   constructor(
@@ -95,6 +100,7 @@ export class TransactionBlock {
       readonly advisory: AdvisoryLocks;
       readonly portals: SessionPortals;
       readonly notifications: Notifications;
+      readonly memory: SessionMemory;
     },
     settingsAtBegin: SettingsMark,
     modes: Pick<TransactionBlock, 'isExplicit' | 'isReadOnly' | 'asOf'>,
@@ -106,6 +112,7 @@ export class TransactionBlock {
     this.#portals = parts.portals;
     this.#portalsAtBegin = parts.portals.count;
     this.#notifications = parts.notifications;
+    this.#memory = parts.memory;
     this.settingsAtBegin = settingsAtBegin;
     this.isExplicit = modes.isExplicit;
     this.isReadOnly = modes.isReadOnly;
@@ -132,7 +139,7 @@ export class TransactionBlock {
 
   /** Constraints that are still to be checked. */
   get deferred(): DeferredConstraints {
-    this.#deferred ??= new DeferredConstraints();
+    this.#deferred ??= new DeferredConstraints(this.#memory);
     return this.#deferred;
   }
 
@@ -155,7 +162,10 @@ export class TransactionBlock {
         hint: 'Release savepoints that are no longer needed.',
       });
     }
-    this.#savepoints.push({ name, mark: this.txn.mark(), ...this.mark(settings) });
+    const earlier = this.#savepoints.at(-1)?.settings ?? this.settingsAtBegin;
+    const bytes = SAVEPOINT_BYTES + bytesSince(settings.mark(), earlier);
+    this.#memory.mustTake(bytes, 'a savepoint');
+    this.#savepoints.push({ name, bytes, mark: this.txn.mark(), ...this.mark(settings) });
   }
 
   mark(settings: Settings): BlockMark {
@@ -174,7 +184,7 @@ export class TransactionBlock {
   release(name: string, settings: Settings): void {
     const index = this.#mustFind(name);
     const savepoint = this.#savepoints[index];
-    this.#savepoints.length = index;
+    this.#dropSavepoints(index);
     // READ ONLY that was set behind a savepoint ends with it.
     if (savepoint === undefined || savepoint.isReadOnly === this.isReadOnly) return;
     this.isReadOnly = savepoint.isReadOnly;
@@ -187,7 +197,7 @@ export class TransactionBlock {
     if (savepoint === undefined) return;
     this.txn.rollbackTo(savepoint.mark);
     this.undoBesideWrites(savepoint, settings);
-    this.#savepoints.length = index + 1;
+    this.#dropSavepoints(index + 1);
     this.isFailed = false;
   }
 
@@ -237,6 +247,18 @@ export class TransactionBlock {
     this.#savepoints = from.#savepoints.map((savepoint) => {
       return { ...savepoint, mark, catalog, deferred };
     });
+    // The memory of the savepoints now belongs to this block.
+    from.#savepoints = from.#savepoints.map((savepoint) => ({ ...savepoint, bytes: 0 }));
+  }
+
+  /** The block has committed or rolled back. */
+  releaseMemory(): void {
+    if (this.#savepoints.length > 0) this.#dropSavepoints(0);
+    this.#deferred?.clear();
+  }
+
+  #dropSavepoints(from: number): void {
+    for (const { bytes } of this.#savepoints.splice(from)) this.#memory.giveBack(bytes);
   }
 
   #mustFind(name: string): number {

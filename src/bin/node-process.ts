@@ -33,7 +33,7 @@ import { clientSockets } from '../env/node/tcp-sockets.ts';
 import type { NodeConfig } from '../node/config.ts';
 import { ConfigError } from '../node/config.ts';
 import { listenAddressesOf } from '../node/listen-addresses.ts';
-import { formatSize, heapBytesOf, heapFlags } from '../node/memory-shares.ts';
+import { formatSize, heapBytesOf, heapFlags, heapLimitsOf } from '../node/memory-shares.ts';
 import { membersOf } from '../node/members.ts';
 import { networkWarnings } from '../node/network-trust.ts';
 import { NodePages } from '../node/node-pages.ts';
@@ -68,6 +68,8 @@ import { whyNoPrompt } from '../console/prompt/who-gets-none.ts';
 import { consoleFile } from './console-files.ts';
 import { DemoNode } from './demo-node.ts';
 import { makeReplay } from './replay-process.ts';
+import { installHeapGauge } from '../base/heap-gauge.ts';
+import { V8HeapGauge } from '../env/node/v8-heap-gauge.ts';
 
 /** Less than `docker stop` waits before it kills (10 s), with time left for the rest. */
 const DRAIN_MAX_MS = 7000;
@@ -90,6 +92,8 @@ export interface NodeProcess {
 export async function runNode(started: NodeProcess): Promise<number> {
   letHeapGrow();
   const { config, dir } = started;
+  const budgetBytes = config.settings.memoryBytes ?? config.settings.containerBytes;
+  installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes())));
   const counters = new Counters();
   const log = pinoLogger(path.join(dir, 'log'), { node: config.nodeId }, counters);
   warnOfHeap(config, log);

@@ -29,6 +29,7 @@ import {
 } from './node-file.ts';
 import { isForHost, runStartHost } from './start-host.ts';
 import { SETTING_FLAGS, settingsOf } from './setting-flags.ts';
+import { withContainerBudget } from './container-memory.ts';
 
 type Values = ReturnType<typeof parse>;
 
@@ -52,7 +53,10 @@ export async function runStart(args: readonly string[]): Promise<number> {
     throw new ConfigError(`"quorate recover" has broken off in ${dir}: run it again`);
   }
   // The process before may have heard of a newer roster since it was read.
-  const started = { ...config, roster: readConfig(dir)?.roster ?? config.roster };
+  const started = withContainerBudget({
+    ...config,
+    roster: readConfig(dir)?.roster ?? config.roster,
+  });
   saveConfig(dir, started);
   const { runNode } = await import('./node-process.ts');
   const exitCode = await runNode({ config: started, dir, lockedMs, rules, admission, join });

@@ -33,6 +33,7 @@ import { withPort } from '../base/ip-address.ts';
 import { ConfigError } from '../node/config.ts';
 import { addressOf } from '../node/members.ts';
 import { heapFlags } from '../node/memory-shares.ts';
+import { NODES_ON_HOST, containerBudget } from './container-memory.ts';
 
 export interface HostOptions {
   readonly dataDir: string;
@@ -245,11 +246,13 @@ class Supervisor {
     makeDataDirectory(dir);
     takeRebuilt(dir);
     const known = readConfig(dir);
+    const nodeCount = this.#options.nodes.length;
+    const env = { ...process.env, [NODES_ON_HOST]: String(nodeCount) };
     const output = fs.openSync(path.join(dir, 'stderr'), 'a');
     const child = spawn(
       process.execPath,
       [
-        ...heapFlags(memoryBytes ?? known?.settings.memoryBytes),
+        ...heapFlags(memoryBytes ?? known?.settings.memoryBytes ?? containerBudget(nodeCount)),
         // Later ones hold.
         ...process.execArgv,
         fileURLToPath(new URL('./quorate.js', import.meta.url)),
@@ -273,11 +276,11 @@ class Supervisor {
       ],
       // A group of its own: Ctrl-C in the terminal reaches the supervisor only, which stops the nodes in order.
       this.#console === undefined
-        ? { stdio: ['ignore', output, output], detached: true }
+        ? { stdio: ['ignore', output, output], detached: true, env }
         : {
             stdio: ['ignore', output, output, 'ipc'],
             detached: true,
-            env: { ...process.env, [IN_DEMO]: '1' },
+            env: { ...env, [IN_DEMO]: '1' },
           },
     );
     fs.closeSync(output);

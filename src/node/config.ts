@@ -39,8 +39,10 @@ export interface NodeConfig {
 
 /** The shares follow from the budget at every start; only the budget is written down. */
 export interface NodeSettings extends MemoryShares {
-  /** The budget of `--memory`; undefined: the default one, and V8's own bound of the heap. */
+  /** The budget of `--memory`; undefined: `containerBytes`, or else the default one and V8's own bound of the heap. */
   readonly memoryBytes?: number | undefined;
+  /** The budget that follows from the container's memory limit. Not saved. */
+  readonly containerBytes?: number | undefined;
   /** Entries in one append, and of a range in one sync of the log, at most; 1 switches batching off. */
   readonly raftBatch: number;
   /** Appends out to one follower; 1 switches pipelining off. */
@@ -132,8 +134,8 @@ export class ConfigError extends QuorateError<'config'> {
 }
 
 export function encodeConfig(config: NodeConfig): string {
-  const shares = new Set(Object.keys(sharesOf(DEFAULT_MEMORY_BYTES)));
-  const settings = Object.entries(config.settings).filter(([name]) => !shares.has(name));
+  const derived = new Set([...Object.keys(sharesOf(DEFAULT_MEMORY_BYTES)), 'containerBytes']);
+  const settings = Object.entries(config.settings).filter(([name]) => !derived.has(name));
   const format = config.roster === undefined ? FOUNDING_FORMAT : FORMAT;
   const written = { format, ...config, settings: Object.fromEntries(settings) };
   return encodeCheckedJson(written, 2);

@@ -39,7 +39,7 @@ export interface MemoryShares {
   readonly txnBytes: number;
   /** What one operator of a statement may hold, within the old space: the default of `work_mem`. */
   readonly workMemBytes: number;
-  /** The same for all operators of all statements together. */
+  /** What all statements and sessions hold together, with the caches of statements and plans. */
   readonly statementsBytes: number;
 }
 
@@ -83,6 +83,8 @@ export const DEFAULT_MEMORY_BYTES = 2048 * MIB;
 /** Below, V8 ends the process under a few dozen clients that load rows. */
 export const MIN_MEMORY_BYTES = 512 * MIB;
 const MAX_MEMORY_BYTES = 2 ** 40;
+/** The rest of a container is for the supervisor, the allocator's free lists and the kernel's file cache. */
+const CONTAINER_FRACTION = 0.8;
 
 /** Throws for a budget out of range. */
 export function sharesOf(budgetBytes: number): MemoryShares {
@@ -152,6 +154,36 @@ export function heapFlags(budgetBytes: number | undefined): readonly string[] {
 /** What V8 then has as the limit of its heap. */
 export function heapBytesOf({ oldSpaceBytes, semiSpaceBytes }: MemoryShares): number {
   return oldSpaceBytes + SHARES.semiSpaceBytes.times * semiSpaceBytes;
+}
+
+/**
+ * What the heap gauge holds a process to. `v8LimitBytes`: the limit that V8 has, nursery included. Where a budget is
+ * stated the old space's share holds even if the process was started without the flags for it.
+ */
+export function heapLimitsOf(
+  budgetBytes: number | undefined,
+  v8LimitBytes: number,
+): { readonly heapBytes: number; readonly totalBytes: number } {
+  const shares = sharesOf(budgetBytes ?? DEFAULT_MEMORY_BYTES);
+  const nurseryBytes = heapBytesOf(shares) - shares.oldSpaceBytes;
+  const ofV8 = Math.max(v8LimitBytes - nurseryBytes, v8LimitBytes / 2);
+  const heapBytes = budgetBytes === undefined ? ofV8 : Math.min(ofV8, shares.oldSpaceBytes);
+  const nativeBytes = PROCESS_BYTES + shares.blockCacheBytes + 2 * shares.writeBufferBytes;
+  const bufferBytes = sumOf(shares) - nativeBytes - heapBytesOf(shares);
+  return { heapBytes, totalBytes: heapBytes + bufferBytes };
+}
+
+/**
+ * The budget of each of `nodeCount` nodes that share a container's memory limit, where `--memory` is not stated.
+ * Undefined: there is no limit below the machine's memory.
+ */
+export function budgetWithin(
+  { limitBytes, machineBytes }: { readonly limitBytes: number; readonly machineBytes: number },
+  nodeCount: number,
+): number | undefined {
+  if (!(limitBytes > 0 && limitBytes < machineBytes)) return undefined;
+  const share = wholeMib((limitBytes * CONTAINER_FRACTION) / nodeCount);
+  return Math.min(Math.max(share, MIN_MEMORY_BYTES), MAX_MEMORY_BYTES);
 }
 
 /** `512MiB`, `1.5GiB`; undefined for anything else. */

@@ -129,7 +129,7 @@ function memoryStatus(
 ): MemoryStatus {
   const names = Object.keys(sharesOf(DEFAULT_MEMORY_BYTES)) as (keyof MemoryShares)[];
   const shares = Object.fromEntries(names.map((name) => [name, settings[name]]));
-  const { memoryBytes: budgetBytes = DEFAULT_MEMORY_BYTES } = settings;
+  const budgetBytes = settings.memoryBytes ?? settings.containerBytes ?? DEFAULT_MEMORY_BYTES;
   return { budgetBytes, shares, heapUsedBytes, heapLimitBytes, externalBytes };
 }
 

@@ -46,7 +46,7 @@ it('are undone with a transaction that loses at its commit', async () => {
 
 it('share a bound with those of other sessions, and give back what they held', async () => {
   const { kv, time } = makeHarness();
-  const harness = harnessOver(kv, time, new NodeMemory(2 << 20));
+  const harness = harnessOver(kv, time, new NodeMemory(1800 << 10));
   const [one, two] = [await harness.open(), await harness.open()];
   const fill = `CREATE TEMP TABLE t AS SELECT repeat('x', 1000) FROM generate_series(1, 600)`;
   const isFull = {

@@ -2,7 +2,7 @@
  * The temporary tables, views and sequences of one session: their catalog and their rows, in the memory of its node and
  * nowhere else. Changes are made in place; a transaction or savepoint undoes them by coming back to a mark.
  *
- * Bounded by the memory that all sessions of the node share for this. What a transaction writes counts in full until it
+ * Bounded by the memory that the session may keep. What a transaction writes counts in full until it
  * ends, since its marks may keep what it has replaced.
  */
 import type { Key } from '../../../src/base/span.ts';
@@ -197,7 +197,7 @@ export class TemporaryStore {
     if (bytes <= this.#bytes) this.#memory.giveBack(this.#bytes - bytes);
     else if (!this.#memory.take(bytes - this.#bytes)) {
       throw new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
-        detail: `The temporary tables of this node may hold ${this.#memory.bytesMax} bytes together.`,
+        detail: `A session may keep ${this.#memory.bytesMax} bytes with its temporary tables, and less if the node is short of memory.`,
         hint: 'Drop temporary tables, use a table that is not temporary, or give the node more memory.',
       });
     }

@@ -15,19 +15,12 @@ import type { SetEntry } from '../set-functions.ts';
 import { copyOf } from './jsonb-change.ts';
 import { PathEvaluator } from './path-evaluator.ts';
 import { PathFailure, asNode } from './path-values.ts';
+import { PatternCache } from '../pattern-cache.ts';
 
-/** Paths are few and repeat over rows. */
-const REMEMBERED_MAX = 512;
-const remembered = new Map<string, ParsedJsonPath>();
+const remembered = new PatternCache<ParsedJsonPath>();
 
 function pathOf(text: string): ParsedJsonPath {
-  let path = remembered.get(text);
-  if (path === undefined) {
-    path = parseJsonPath(text);
-    if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-    remembered.set(text, path);
-  }
-  return path;
+  return remembered.get(text) ?? remembered.add(text, parseJsonPath(text));
 }
 
 const NO_VARIABLES = parseJsonb('{}');

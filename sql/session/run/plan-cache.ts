@@ -1,18 +1,21 @@
 /**
  * Plans by statement and parameter types, shared by the sessions of a node. A plan is used as long as the tables and
  * views it was made with are the newest the node knows; a request that meets another version drops what is known, and
- * with it the plan. Bounded by count, and few of those whose texts are long: a plan takes many times its text.
+ * with it the plan. Bounded by count and bytes, with few places for those whose texts are long.
  */
 import type { CatalogCache } from '../../catalog/catalog-cache.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { typeOfOid, typeOid } from '../../types/sql-type.ts';
-import { LruCache } from '../lru-cache.ts';
+import type { CacheMemory } from './cache-memory.ts';
+import { SizedCache } from './cache-memory.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { TableStatistics } from '../../catalog/statistics.ts';
 
 const PLANS_MAX = 4096;
+/** What a plan takes beside its expressions, and what it takes for each table. */
+const PLAN_BYTES = 2048;
 const SHORT_TEXT_MAX = 2048;
 const LONG_PLANS_MAX = 32;
 const LONG_TEXT_MAX = 256 * 1024;
@@ -23,6 +26,7 @@ export type PlanBasis = Pick<CatalogCache, 'generation' | 'byId' | 'statisticsOf
 /** A plan that holds as long as all that it was made with is the newest that the node knows. */
 export class KnownPlan {
   readonly plan: Plan;
+  readonly bytes: number;
   readonly #catalog: PlanBasis;
   readonly #madeWith: readonly Descriptor[];
   /** Of its tables. */
@@ -30,8 +34,9 @@ export class KnownPlan {
   /** Of the catalog cache, when the plan was last seen to hold. */
   #generation: number | undefined;
 
-  constructor(plan: Plan, madeWith: readonly Descriptor[], catalog: PlanBasis) {
+  constructor(plan: Plan, madeWith: readonly Descriptor[], catalog: PlanBasis, bytes: number) {
     this.plan = plan;
+    this.bytes = bytes;
     this.#madeWith = madeWith;
     this.#catalog = catalog;
     // NB: one row is found by its key whatever they say, and other nodes count on the plans of row programs being here.
@@ -74,12 +79,13 @@ export interface PlanKey {
 }
 
 export class PlanCache {
-  readonly #short: LruCache<string, KnownPlan>;
-  readonly #long = new LruCache<string, KnownPlan>(LONG_PLANS_MAX);
+  readonly #short: SizedCache<KnownPlan>;
+  readonly #long: SizedCache<KnownPlan>;
   readonly #catalog: PlanBasis;
 
-  constructor(catalog: PlanBasis, plansMax = PLANS_MAX) {
-    this.#short = new LruCache(plansMax);
+  constructor(catalog: PlanBasis, memory: CacheMemory, plansMax = PLANS_MAX) {
+    this.#short = new SizedCache(plansMax, memory);
+    this.#long = new SizedCache(LONG_PLANS_MAX, memory);
     this.#catalog = catalog;
   }
 
@@ -91,17 +97,23 @@ export class PlanCache {
   }
 
   /** `others`: what else went into it: types that the statement names, and the roles where rights were asked for. */
-  set(key: string, plan: Plan, others: readonly Descriptor[]): void {
+  set(key: string, plan: Plan, others: readonly Descriptor[], builtBytes: number): void {
     if (key.length > LONG_TEXT_MAX) return;
     const madeWith = [...plan.tables, ...plan.views, ...others];
-    this.#cacheOf(key).set(key, new KnownPlan(plan, madeWith, this.#catalog));
+    const bytes = PLAN_BYTES * (1 + plan.tables.length) + key.length + builtBytes;
+    this.#cacheOf(key).set(key, new KnownPlan(plan, madeWith, this.#catalog, bytes));
   }
 
   delete(key: string): void {
     this.#cacheOf(key).delete(key);
   }
 
-  #cacheOf(key: string): LruCache<string, KnownPlan> {
+  clear(): void {
+    this.#short.clear();
+    this.#long.clear();
+  }
+
+  #cacheOf(key: string): SizedCache<KnownPlan> {
     return key.length <= SHORT_TEXT_MAX ? this.#short : this.#long;
   }
 }

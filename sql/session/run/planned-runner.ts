@@ -36,6 +36,7 @@ import { kindType, liftedValues } from './lifted-literals.ts';
 import type { Variables } from '../../binder/variables.ts';
 import { withNames } from './binding.ts';
 import { checkReadOnly, openPlan } from './open-plan.ts';
+import { sizedSteps } from '../../parser/statement-size.ts';
 
 /** A statement to plan. */
 export interface Source {
@@ -208,8 +209,9 @@ export class PlannedRunner {
       const work = shared.planner.plan({ ...request, parameterTypes, catalog, rights: catalog });
       return yield* inStages(ctx, text, work);
     };
-    const { value: plan, names } = yield* withNames(ctx, planning, then);
-    if (!isPrivate() && names.isCurrent) ctx.kept.plans.set(key, plan, names.others);
+    const planned = yield* sizedSteps(withNames(ctx, planning, then));
+    const { value: plan, names } = planned.value;
+    if (!isPrivate() && names.isCurrent) ctx.kept.plans.set(key, plan, names.others, planned.bytes);
     return plan;
   }
 

@@ -11,6 +11,8 @@ import type { SessionContext } from '../session-context.ts';
 
 const TEXTS_MAX = 1024;
 const TEXT_LENGTH_MAX = 2048;
+/** An entry keeps its plan alive after the plan cache has evicted it. */
+const PLAN_BYTES_MAX = 128 << 10;
 
 export class PointTexts {
   readonly #plans: LruCache<string, ReadyPlan>;
@@ -27,6 +29,7 @@ export class PointTexts {
   note(lifted: LiftedStatement, ready: ReadyPlan): void {
     const { pointRead, rowProgram } = ready.known.plan;
     if (pointRead === undefined && rowProgram === undefined) return;
+    if (ready.known.bytes > PLAN_BYTES_MAX) return;
     if (lifted.text.length <= TEXT_LENGTH_MAX) this.#plans.set(keyOf(lifted), ready);
   }
 }

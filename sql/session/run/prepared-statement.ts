@@ -15,6 +15,7 @@ import type { PlanKey, ReadyPlan } from './plan-cache.ts';
 import type { PreparedDescription, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { parsedText } from './long-texts.ts';
+import { sizedSteps } from '../../parser/statement-size.ts';
 
 /** Statements that a failed block still runs. */
 export const ALLOWED_IN_FAILED = new Set<Statement['kind']>([
@@ -54,19 +55,42 @@ export interface Describer {
   describe(prepared: PreparedStatement): Steps<PreparedDescription>;
 }
 
+interface ParseMessage {
+  readonly name: string;
+  readonly text: string;
+  readonly typeOids: readonly number[];
+  readonly sink: Pick<ResultSink, 'notice'> | undefined;
+}
+
 export function* prepareStatement(
   ctx: SessionContext,
   describer: Describer,
-  source: {
-    readonly name: string;
-    readonly text: string;
-    readonly typeOids: readonly number[];
-    readonly sink: Pick<ResultSink, 'notice'> | undefined;
-  },
+  source: ParseMessage,
 ): Steps<void> {
-  const { name, text } = source;
+  const preparing = preparedOf(ctx, describer, source);
+  if (source.name !== '') return yield* keepPrepared(ctx, source.name, preparing);
   // NB: also when this one fails.
-  if (name === '') ctx.prepared.delete('');
+  ctx.prepared.delete('');
+  ctx.prepared.add('', yield* preparing, 0);
+}
+
+/** Gives a name to the statement that the steps prepare. */
+export function* keepPrepared(
+  ctx: SessionContext,
+  name: string,
+  preparing: Steps<PreparedStatement>,
+): Steps<void> {
+  const { value, bytes } = yield* sizedSteps(preparing);
+  checkNewName(ctx, name);
+  ctx.prepared.add(name, value, bytes);
+}
+
+function* preparedOf(
+  ctx: SessionContext,
+  describer: Describer,
+  source: ParseMessage,
+): Steps<PreparedStatement> {
+  const { text } = source;
   const statements = parsedText(ctx, text);
   if (source.sink !== undefined) ctx.noteCutNames(source.sink, statements);
   if (statements.length > 1) {
@@ -88,8 +112,7 @@ export function* prepareStatement(
   const prepared = { text, parsed: statements[0], declaredTypes, description: undefined };
   // In a failed block nothing is planned: only what ends the block can be run anyway.
   if (ctx.block?.isFailed !== true) yield* describer.describe(prepared);
-  checkNewName(ctx, name);
-  ctx.prepared.set(name, prepared);
+  return prepared;
 }
 
 /** In a failed block only what ends it, or goes back in it, can be prepared, bound and described. */
@@ -100,9 +123,9 @@ export function checkFailed(ctx: SessionContext, parsed: ParsedStatement | undef
   }
 }
 
-export function checkNewName(ctx: SessionContext, name: string): void {
+function checkNewName(ctx: SessionContext, name: string): void {
   if (name === '') return;
-  if (ctx.prepared.has(name)) {
+  if (ctx.prepared.get(name) !== undefined) {
     throw new SqlError(
       SQLSTATE.DUPLICATE_PREPARED_STATEMENT,
       `prepared statement "${name}" already exists`,

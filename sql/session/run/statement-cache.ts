@@ -1,22 +1,31 @@
 /**
- * Parsed statements by their text, shared by the sessions of a node. Bounded by count, and texts that are too long to
+ * Parsed statements by their text, shared by the sessions of a node. Bounded by count and bytes. Texts that are too long to
  * come again (bulk inserts) are not kept. A syntax error is not cached: it is found again.
  */
 import type { ParsedStatement } from '../../parser/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
-import { LruCache } from '../lru-cache.ts';
+import type { Sized } from '../../parser/statement-size.ts';
+import { sized } from '../../parser/statement-size.ts';
+import type { CacheMemory } from './cache-memory.ts';
+import { SizedCache } from './cache-memory.ts';
 
 const STATEMENTS_MAX = 4096;
+const ENTRY_BYTES = 256;
 const TEXT_LENGTH_MAX = 16 * 1024;
 
 export class StatementCache {
-  readonly #parsed = new LruCache<string, readonly ParsedStatement[]>(STATEMENTS_MAX);
+  readonly #parsed: SizedCache<Sized<readonly ParsedStatement[]>>;
+
+  constructor(memory: CacheMemory) {
+    this.#parsed = new SizedCache(STATEMENTS_MAX, memory);
+  }
 
   parse(text: string): readonly ParsedStatement[] {
     const known = this.#parsed.get(text);
-    if (known !== undefined) return known;
-    const parsed = parseStatements(text);
-    if (text.length <= TEXT_LENGTH_MAX) this.#parsed.set(text, parsed);
-    return parsed;
+    if (known !== undefined) return known.value;
+    const { value, bytes } = sized(() => parseStatements(text));
+    if (text.length > TEXT_LENGTH_MAX) return value;
+    this.#parsed.set(text, { value, bytes: ENTRY_BYTES + text.length + bytes });
+    return value;
   }
 }

@@ -50,12 +50,14 @@ export class RetryUnit {
     ctx.contention.noteLost();
     const before = this.#block;
     if (before === undefined) {
+      ctx.block?.releaseMemory();
       ctx.block = undefined;
       return;
     }
     before.rollback();
     const block = ctx.newBlock(before.isExplicit, before);
     block.adopt(before);
+    ctx.block?.releaseMemory();
     ctx.block = block;
   }
 }

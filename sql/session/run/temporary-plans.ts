@@ -11,6 +11,7 @@ import type { PlanBasis } from './plan-cache.ts';
 import { PlanCache } from './plan-cache.ts';
 import { PointTexts } from './point-texts.ts';
 import { sharedTypeIds, withTypesNow } from '../../catalog/temporary/types-now.ts';
+import type { CacheMemory } from './cache-memory.ts';
 
 const PLANS_MAX = 256;
 
@@ -19,7 +20,11 @@ export interface KeptPlans {
   readonly pointTexts: PointTexts;
 }
 
-export function temporaryPlans(cache: CatalogCache, store: TemporaryStore): KeptPlans {
+export function temporaryPlans(
+  cache: CatalogCache,
+  store: TemporaryStore,
+  memory: CacheMemory,
+): KeptPlans {
   const basis: PlanBasis = {
     get generation(): number {
       return cache.generation + store.version;
@@ -31,7 +36,7 @@ export function temporaryPlans(cache: CatalogCache, store: TemporaryStore): Kept
       return known === undefined || store.byName(keyNameOf(known)) ? undefined : known;
     },
   };
-  return { plans: new PlanCache(basis, PLANS_MAX), pointTexts: new PointTexts(PLANS_MAX) };
+  return { plans: new PlanCache(basis, memory, PLANS_MAX), pointTexts: new PointTexts(PLANS_MAX) };
 }
 
 /** Not a table whose types another session may have changed. */

@@ -20,6 +20,7 @@ import { HIDDEN_SETTINGS, SUPERUSER_SETTINGS } from './superuser-settings.ts';
 import { timeFormat } from './time-settings.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import { parseSearchPath } from '../../parser/search-path.ts';
+import { SessionMemory } from '../session-memory.ts';
 
 type Values = ReadonlyMap<string, string>;
 
@@ -65,12 +66,17 @@ export interface SessionConfig {
 
 const CUSTOM_NAME = /^[a-z_][a-z0-9_$]*(\.[a-z_][a-z0-9_$]*)+$/;
 const CUSTOM_SETTINGS_MAX = 1000;
+const ENTRY_BYTES = 48;
+const NO_VALUES: Values = new Map();
 /** Of the transaction: what is not said of one is taken from `default_...`. */
 const BLOCK_SETTINGS = ['transaction_isolation', 'transaction_read_only', 'transaction_deferrable'];
 
 export class Settings {
   readonly #login: string;
   readonly #user: SessionUser;
+  readonly #memory: SessionMemory;
+  /** What is counted for the two maps. */
+  #bytes = 0;
   /** What the node says of itself. */
   readonly #ofServer: Values;
   #defaults: Values;
@@ -92,7 +98,13 @@ export class Settings {
   /** Told of every change of a reported setting. */
   onReported: (name: string, value: string) => void = () => undefined;
 
-  constructor(login: string, ofServer: Values = new Map(), user = new SessionUser(login)) {
+  constructor(
+    login: string,
+    ofServer: Values = new Map(),
+    user = new SessionUser(login),
+    memory = new SessionMemory(),
+  ) {
+    this.#memory = memory;
     this.#login = login;
     this.#defaults = new Map([['session_authorization', login]]);
     this.#user = user;
@@ -177,8 +189,15 @@ export class Settings {
       const next = changed(values, key, value);
       return key === 'session_authorization' ? changed(next, 'role', undefined) : next;
     };
-    this.#change(replaced(this.#current));
-    if (!isLocal) this.#session = replaced(this.#session);
+    const current = replaced(this.#current);
+    const session = isLocal ? this.#session : replaced(this.#session);
+    const more = bytesOf({ current, session }) - this.#bytes;
+    if (more > 0) {
+      this.#memory.mustTake(more, 'a setting');
+      this.#bytes += more;
+    }
+    this.#session = session;
+    this.#change(current);
   }
 
   /**
@@ -313,9 +332,8 @@ export class Settings {
     const definition = settingDefinition(key);
     if (definition === undefined) {
       if (!CUSTOM_NAME.test(key)) throw unrecognized(name);
-      if (text !== undefined) this.#customNames.add(key);
-      if (this.#customNames.size <= CUSTOM_SETTINGS_MAX) return text;
-      throw new SqlError(SQLSTATE.CONFIGURATION_LIMIT_EXCEEDED, 'too many settings');
+      if (text !== undefined && !this.#customNames.has(key)) this.#addCustomName(key);
+      return text;
     }
     if (definition.fixed !== undefined) {
       throw new SqlError(
@@ -328,9 +346,25 @@ export class Settings {
     return definition.parse(text, definition.name, this.show(definition.name));
   }
 
+  #addCustomName(name: string): void {
+    if (this.#customNames.size >= CUSTOM_SETTINGS_MAX) {
+      throw new SqlError(SQLSTATE.CONFIGURATION_LIMIT_EXCEEDED, 'too many settings');
+    }
+    this.#memory.mustTake(ENTRY_BYTES + name.length, 'a setting');
+    this.#customNames.add(name);
+  }
+
+  /** Never fails: values that a rollback brings back stay uncounted if there is no room for them. */
+  #recount(current: Values): void {
+    const more = bytesOf({ current, session: this.#session }) - this.#bytes;
+    if (more < 0) this.#memory.giveBack(-more);
+    if (more < 0 || this.#memory.take(more)) this.#bytes += more;
+  }
+
   #change(next: Values): void {
     const before = this.#current;
     if (before === next) return;
+    this.#recount(next);
     const beforeValues = new Map(this.reported());
     this.#current = next;
     this.#config = undefined;
@@ -403,6 +437,7 @@ export function rightsKey({ user, isRowSecurityOn }: Reader): string {
 }
 
 const SHARED_PATHS_MAX = 1000;
+const SHARED_PATH_LENGTH_MAX = 4096;
 const sharedPaths = new Map<string, readonly string[]>();
 
 /**
@@ -417,9 +452,29 @@ function sharedPath(
   const key = [rightsKey(reader), hasTemporary, ...path].join('\0');
   const known = sharedPaths.get(key);
   if (known !== undefined) return known;
+  if (key.length > SHARED_PATH_LENGTH_MAX) return path;
   if (sharedPaths.size >= SHARED_PATHS_MAX) sharedPaths.clear();
   sharedPaths.set(key, path);
   return path;
+}
+
+function bytesOf({ current, session }: SettingsMark): number {
+  return bytesBeyond(current, NO_VALUES) + bytesBeyond(session, current);
+}
+
+/** What a mark keeps alive that an earlier one does not. */
+export function bytesSince(mark: SettingsMark, earlier: SettingsMark): number {
+  return bytesBeyond(mark.current, earlier.current) + bytesBeyond(mark.session, earlier.session);
+}
+
+/** Of a map, without the values that it shares with another. */
+function bytesBeyond(values: Values, other: Values): number {
+  if (values === other) return 0;
+  let bytes = 0;
+  for (const [name, value] of values) {
+    bytes += ENTRY_BYTES + (other.get(name) === value ? 0 : value.length);
+  }
+  return bytes;
 }
 
 function changed(values: Values, key: string, value: string | undefined): Values {

@@ -42,7 +42,12 @@ export function* declareCursor(
   });
   portal.open(opened, cursorOf(ctx, opened, keepingOf(statement, opened.plan.isReversible)));
   portal.keys = opened.plan.cursorKeys;
-  ctx.portals.add(portal);
+  try {
+    ctx.portals.add(portal);
+  } catch (error) {
+    portal.close();
+    throw error;
+  }
   return 'DECLARE CURSOR';
 }
 

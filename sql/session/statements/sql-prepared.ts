@@ -10,7 +10,7 @@ import type { TypeName } from '../../parser/ast.ts';
 import { UNKNOWN } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
-import { checkNewName, mustPrepared } from '../run/prepared-statement.ts';
+import { keepPrepared, mustPrepared } from '../run/prepared-statement.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { typesFor } from '../table-lookup.ts';
@@ -31,6 +31,16 @@ export function* prepareFromSql(
   job: Job,
   statement: Prepare,
 ): Steps<string> {
+  yield* keepPrepared(ctx, statement.name, preparedOf(ctx, runner, job, statement));
+  return 'PREPARE';
+}
+
+function* preparedOf(
+  ctx: SessionContext,
+  runner: Runner,
+  job: Job,
+  statement: Prepare,
+): Steps<PreparedStatement> {
   const text = job.text.slice(statement.statementStart, statement.statementEnd);
   const [parsed] = ctx.shared.statements.parse(text);
   const declaredTypes: SqlType[] = [];
@@ -50,9 +60,7 @@ export function* prepareFromSql(
   } catch (error) {
     throw error instanceof SqlError ? error.within(job.text, statement.statementStart) : error;
   }
-  checkNewName(ctx, statement.name);
-  ctx.prepared.set(statement.name, prepared);
-  return 'PREPARE';
+  return prepared;
 }
 
 /** Parameters have no length or precision. */

@@ -190,6 +190,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
 export function endCommitted(ctx: SessionContext, block: TransactionBlock): void {
   block.catalog.onCommitted();
   block.changes.addTo(ctx.shared.changes);
+  block.releaseMemory();
   ctx.block = undefined;
   ctx.contention.noteCommitted();
   ctx.portals.onCommitted();
@@ -210,6 +211,7 @@ export function abandonBlock(ctx: SessionContext): void {
   if (block === undefined) return;
   ctx.block = undefined;
   block.rollback();
+  block.releaseMemory();
   ctx.portals.closeIdle((portal) => portal.isOfTransaction);
   ctx.settings.rollbackTo(block.settingsAtBegin);
   if (block.catalog.hasChanged) ctx.settings.renewUser();

@@ -1,0 +1,64 @@
+/**
+ * Counts what one session keeps between statements against the node's memory: prepared statements, portals, settings,
+ * savepoints, temporary tables, notifications and deferred checks. Everything is released when the session ends.
+ */
+import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { NodeMemory } from '../exec/node-memory.ts';
+
+/** Memory is taken in steps of this size. The first step is free, so that a client can work on a full node. */
+const STEP_BYTES = 32 << 10;
+/** Less than all sessions may keep, so that one session leaves room for the others. */
+const SESSION_FRACTION = 1 / 2;
+
+export class SessionMemory {
+  readonly #node: NodeMemory;
+  #bytes = 0;
+  #takenBytes = 0;
+  #hasEnded = false;
+
+  constructor(node = new NodeMemory()) {
+    this.#node = node;
+  }
+
+  get bytesMax(): number {
+    return this.#node.bytesMax * SESSION_FRACTION;
+  }
+
+  /** False: there is no room. */
+  take(bytes: number): boolean {
+    const missing = this.#bytes + bytes - STEP_BYTES - this.#takenBytes;
+    if (missing > 0 && !this.#hasEnded) {
+      const more = Math.ceil(missing / STEP_BYTES) * STEP_BYTES;
+      const fits = this.#takenBytes + more <= this.bytesMax && heapHasRoomFor(more);
+      if (!fits || !this.#node.takeForSession(more)) return false;
+      this.#takenBytes += more;
+    }
+    this.#bytes += bytes;
+    return true;
+  }
+
+  /** `what` completes "no room for ...". */
+  mustTake(bytes: number, what: string): void {
+    if (this.take(bytes)) return;
+    throw new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+      detail: `The node has no room for ${what} of ${bytes} bytes. This session keeps ${this.#bytes} bytes already.`,
+      hint: 'Release prepared statements, cursors, settings or temporary tables, or give the node more memory.',
+    });
+  }
+
+  giveBack(bytes: number): void {
+    this.#bytes -= bytes;
+    const needed = Math.max(0, Math.ceil(this.#bytes / STEP_BYTES) - 1) * STEP_BYTES;
+    if (needed >= this.#takenBytes) return;
+    this.#node.giveBackFromSession(this.#takenBytes - needed);
+    this.#takenBytes = needed;
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.#node.giveBackFromSession(this.#takenBytes);
+    this.#takenBytes = 0;
+  }
+}

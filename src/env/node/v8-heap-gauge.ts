@@ -1,0 +1,71 @@
+/**
+ * The heap gauge of a real process. V8 reports live objects and garbage as one number, so when that number is near the
+ * limit the gauge collects garbage and looks again. V8 collects by itself long before, so this happens only when the heap
+ * really is filling up.
+ */
+import { performance } from 'node:perf_hooks';
+import v8 from 'node:v8';
+import vm from 'node:vm';
+import type { HeapGauge } from '../../base/heap-gauge.ts';
+
+/** Fractions of the limit. The gap between the two keeps collections apart. */
+interface Thresholds {
+  readonly collectAbove: number;
+  readonly refuseAbove: number;
+}
+
+const FOR_ALLOCATIONS: Thresholds = { collectAbove: 0.8, refuseAbove: 0.72 };
+/** V8 may end the process when several collections in a row leave more than 80 %. */
+const FOR_RUNNING: Thresholds = { collectAbove: 0.86, refuseAbove: 0.78 };
+/** An exhausted heap stays so for this long, so that every statement that is filling it gets to see that. */
+const EXHAUSTED_MS = 20;
+
+export interface HeapLimits {
+  /** For V8's old space. */
+  readonly heapBytes: number;
+  /** For that and the buffers outside of the heap together. */
+  readonly totalBytes: number;
+}
+
+export class V8HeapGauge implements HeapGauge {
+  readonly #limits: HeapLimits;
+  #collect: (() => void) | undefined;
+  #exhaustedUntilMs = 0;
+
+  constructor(limits: HeapLimits) {
+    this.#limits = limits;
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    const isPossible = bytes <= this.#limits.heapBytes * FOR_ALLOCATIONS.refuseAbove;
+    return isPossible && this.#fits(bytes, FOR_ALLOCATIONS);
+  }
+
+  isExhausted(): boolean {
+    if (performance.now() < this.#exhaustedUntilMs) return true;
+    if (this.#fits(0, FOR_RUNNING)) return false;
+    this.#exhaustedUntilMs = performance.now() + EXHAUSTED_MS;
+    return true;
+  }
+
+  #fits(bytes: number, { collectAbove, refuseAbove }: Thresholds): boolean {
+    if (this.#fractionWith(bytes) <= collectAbove) return true;
+    this.#collect ??= garbageCollector();
+    this.#collect();
+    return this.#fractionWith(bytes) <= refuseAbove;
+  }
+
+  #fractionWith(bytes: number): number {
+    const { used_heap_size: used, external_memory: external } = v8.getHeapStatistics();
+    const { heapBytes, totalBytes } = this.#limits;
+    return Math.max((used + bytes) / heapBytes, (used + external + bytes) / totalBytes);
+  }
+}
+
+/** V8 gives `gc` only to contexts that are created while the flag is set. */
+function garbageCollector(): () => void {
+  v8.setFlagsFromString('--expose-gc');
+  // Buffers are freed within the collection, so that they are no longer counted right after it.
+  v8.setFlagsFromString('--no-concurrent-array-buffer-sweeping');
+  return vm.runInNewContext('gc') as () => void;
+}
