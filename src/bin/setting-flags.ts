@@ -30,6 +30,7 @@ export const SETTING_FLAGS = {
   locality: { type: 'string' },
   'auto-split': { type: 'string' },
   'range-size': { type: 'string' },
+  'merge-after': { type: 'string' },
   'dead-after': { type: 'string' },
 } as const;
 
@@ -74,6 +75,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
 function placementOf(values: SettingValues): Partial<NodeSettings> {
   const autoSplit = switchOf(values, 'auto-split');
   const deadAfterMs = millisecondsOf(values, 'dead-after', 1);
+  const mergeAfterMs = millisecondsOf(values, 'merge-after', 1);
   const { 'range-size': size } = values;
   const rangeBytes = size === undefined ? undefined : (parseSize(size) ?? 0);
   if (rangeBytes !== undefined && rangeBytes < RANGE_BYTES_MIN) {
@@ -82,13 +84,14 @@ function placementOf(values: SettingValues): Partial<NodeSettings> {
   return {
     ...(autoSplit === undefined ? {} : { autoSplit }),
     ...(rangeBytes === undefined ? {} : { rangeBytes }),
+    ...(mergeAfterMs === undefined ? {} : { mergeAfterMs }),
     ...(deadAfterMs === undefined ? {} : { deadAfterMs }),
   };
 }
 
 function millisecondsOf(
   values: SettingValues,
-  flag: 'retention' | 'history' | 'dead-after',
+  flag: 'retention' | 'history' | 'merge-after' | 'dead-after',
   min: number,
 ): number | undefined {
   const { [flag]: text } = values;

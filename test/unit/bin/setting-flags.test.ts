@@ -54,6 +54,11 @@ describe('the flags of settings', () => {
     expect(() => settingsOf({ 'dead-after': '0' })).toThrow('a number of seconds');
   });
 
+  it('say how long ranges are idle before they merge', () => {
+    expect(settingsOf({ 'merge-after': '2' })).toEqual({ mergeAfterMs: 2000 });
+    expect(() => settingsOf({ 'merge-after': '0' })).toThrow('--merge-after takes a number');
+  });
+
   it('switch deferred changes on or off', () => {
     const { deferAfterWaits } = DEFAULT_SETTINGS;
     expect(settingsOf({ 'defer-updates': 'on' })).toEqual({ deferAfterWaits });
