@@ -23,6 +23,7 @@ import type {
   FreeRowOptions,
   FreeRows,
   KvCursor,
+  KvKeySet,
   KvMark,
   KvReads,
   LeaderReads,
@@ -56,6 +57,7 @@ import { usesOf } from './table-uses.ts';
 import { revalidate } from './revalidation.ts';
 import { FollowerReads } from './reads/follower-reads.ts';
 import { SpreadScan, hasSeveralLeaders } from './reads/spread-scan.ts';
+import { SpilledKeys } from './spilled-keys.ts';
 import { TxnFences } from './txn-fences.ts';
 import { TxnCursor } from './reads/txn-cursor.ts';
 import type { TxnServices } from './txn-services.ts';
@@ -89,6 +91,7 @@ export class ClusterTxn implements SessionTxn {
   /** The read set at the last mark: what came after is the current statement's. */
   #markedReads = 0;
   readonly #snapshot: TxnSnapshot;
+  #keySets: KvKeySet[] | undefined;
   #outcome: TxnEnd = 'abandoned';
   #isEnded = false;
 
@@ -460,6 +463,13 @@ export class ClusterTxn implements SessionTxn {
     return unchanged.isAll;
   }
 
+  newKeySet(): KvKeySet {
+    this.#live();
+    const keys = new SpilledKeys(this.#services.writeRoom);
+    (this.#keySets ??= []).push(keys);
+    return keys;
+  }
+
   #beforeWrite(table: TableFence | undefined): void {
     this.#live();
     // The fence joins the read set; that the version is the one in force is left to the commit.
@@ -471,7 +481,7 @@ export class ClusterTxn implements SessionTxn {
   #checkSize(): void {
     if (this.#writes.sizeBytes > this.#options.txnMaxBytes) {
       const max = this.#options.txnMaxBytes;
-      throw new KvError('too_large', `a transaction writes at most ${max} bytes`);
+      throw new KvError('too_large', `Its writes exceed txn_max_bytes, which is ${max} bytes.`);
     }
   }
 
@@ -663,6 +673,7 @@ export class ClusterTxn implements SessionTxn {
     const { router, census, env } = this.#services;
     env.counters.txnsEnded++;
     this.#writes.close();
+    if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.#snapshot.close(this.#outcome);
     if (this.#grants.release(router, this.txnId, isAwaited)) census.leave(this.txnId);
   }

@@ -37,7 +37,6 @@ import { reached } from '../../src/base/probe.ts';
 import { tableSpan } from '../../src/kv/keyspace.ts';
 import { areStillUnchanged, areUnchanged, hasAllSince, raiseCeiling } from './eval-read.ts';
 import { moved, notLeader, whenApplied } from './replies.ts';
-import { LOCKS_PER_TXN_MAX } from './lock-table.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Holder } from './pending-writes.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -47,6 +46,12 @@ import type { Replica } from '../replica/replica.ts';
  * this arrives, and still be waiting: it asks again.
  */
 const GIVEN_UP: RangeReply = { kind: 'unavailable', reason: 'the request was given up' };
+
+/**
+ * Row locks of one transaction in a range. Gateways ask for span locks well below this. Only a gateway of an older release
+ * gets here, or a transaction whose keys alternate with those of another large one.
+ */
+const LOCKS_PER_TXN_MAX = 200_000;
 
 export function lockRows(
   replica: Replica,
@@ -83,7 +88,8 @@ function lockOrWait(
     return waitForSchema(replica, leader, request, { fence, cancellation });
   }
   const keys = lockKeys(replica, request);
-  if (leader.locks.heldCount(request.txnId) + keys.length > LOCKS_PER_TXN_MAX) {
+  const added = request.inSpans === true ? 0 : keys.length;
+  if (leader.locks.heldCount(request.txnId) + added > LOCKS_PER_TXN_MAX) {
     return { kind: 'lockRefused', reason: 'tooMany' };
   }
   const job: LockJob = {
@@ -156,10 +162,13 @@ interface LockJob {
 }
 
 function takeNow(job: LockJob, key: Key): boolean {
-  const { txnId, strength } = job.request;
-  const isHeld = job.leader.locks.holdsKey(key, txnId);
-  if (!job.leader.locks.tryAcquire(key, txnId, strength)) return false;
-  if (!isHeld) job.taken.push(key);
+  const { txnId, strength, inSpans } = job.request;
+  const { locks } = job.leader;
+  if (inSpans === true) return locks.tryAcquireInSpan(key, txnId, strength);
+  const isHeld = locks.holdsKey(key, txnId);
+  if (!locks.tryAcquire(key, txnId, strength)) return false;
+  if (isHeld) locks.noteRowKey(txnId, key);
+  else job.taken.push(key);
   return true;
 }
 
@@ -230,6 +239,7 @@ async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
     if (key === undefined || takeNow(job, key)) continue;
     const { txnId, strength } = request;
     const wanted = { key, txnId, strength };
+    const wasHeld = leader.locks.holdsKey(key, txnId);
     const outcome = await waitInQueue(replica, leader, wanted, deadline, job.cancellation);
     if (outcome === 'timeout') return { kind: 'lockRefused', reason: 'timeout' };
     if (outcome === 'cancelled') return GIVEN_UP;
@@ -237,6 +247,8 @@ async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
     // A split woke us, or has taken keys away that are still to come.
     const isSame = request.generation === replica.state.descriptor.generation;
     if (!isSame || !leader.locks.holdsKey(key, txnId)) return moved(replica);
+    if (request.inSpans !== true) leader.locks.noteRowKey(txnId, key);
+    else if (!wasHeld) leader.locks.noteSpanKey(txnId, key);
     job.taken.push(key);
   }
   // NB: what was granted since a split, a hand-over or a freeze was proposed has not gone along, and not to be told.
@@ -435,8 +447,9 @@ export function releaseLocks(leader: LeaderState, request: ReleaseRequest): Rang
 export function unlockKeys(
   replica: Replica,
   { locks }: LeaderState,
-  { txnId, keys, weakened, fences, generation }: UnlockRequest,
+  { txnId, keys, weakened, fences, endsSpans, generation }: UnlockRequest,
 ): RangeReply {
+  if (endsSpans === true) locks.unlockSpans(txnId);
   locks.unlock(txnId, [...keys, ...fences.map((id) => replica.fences.keyOf(id))]);
   for (const { key, strength } of weakened) locks.weaken(txnId, key, strength);
   const isAll = generation === 0 || generation === replica.state.descriptor.generation;
@@ -462,7 +475,11 @@ export function checkGrant(
 }
 
 export function blockersOf(leader: LeaderState, request: BlockersRequest): RangeReply {
-  const { txnId } = request;
-  const isWaiting = leader.lockJobs.has(txnId);
-  return { kind: 'blockers', isWaiting, blockers: leader.locks.blockersOf(txnId) };
+  const { txnId, all } = request;
+  const { locks, lockJobs } = leader;
+  const isWaiting = lockJobs.has(txnId);
+  const reply = { kind: 'blockers', isWaiting, blockers: locks.blockersOf(txnId) } as const;
+  if (all === undefined) return reply;
+  const unknown = all.filter((each) => !lockJobs.has(each));
+  return { ...reply, all: { waits: locks.waitsOf(all), unknown } };
 }

@@ -9,8 +9,11 @@
  *
  * Invariants: no holder of a lock excludes another (lock-strength.ts); a request is granted only when no earlier
  * request of another transaction waits for the same key, except that a holder may strengthen its own lock before the
- * queue. Synchronous; grants run their callback in the turn in which the lock became free. Bounded: a transaction holds
- * at most `LOCKS_PER_TXN_MAX` keys here, beyond which the request is refused.
+ * queue. Synchronous; grants run their callback in the turn in which the lock became free.
+ *
+ * A large transaction asks for span locks (span-locks.ts). When the first request has to wait for a key, each span lock
+ * on that key becomes a row lock of its owner. So all holders of a key with a queue are in its `Lock`, and span locks
+ * count only for keys without a queue.
  *
  * Whoever has locked rows of a table has a share in the lock of its schema fence, so that a schema change waits for it,
  * and it for schema changes that came first. These shares are written down only from when somebody asks for the fence
@@ -21,15 +24,22 @@ import { assert, must } from '../../src/base/assert.ts';
 import type { NodeId, TxnId } from '../../src/base/ids.ts';
 import { txnNode } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { spanContains } from '../../src/base/span.ts';
+import { spanContains, spansOverlap } from '../../src/base/span.ts';
 import { isFenceKey } from '../../src/kv/keyspace.ts';
 import type { LockQueue } from '../../src/kv/lock-queue.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import { excludes, includes } from '../../src/kv/lock-strength.ts';
-import type { EpochName, HandedLocks, HeldLocks, Place } from '../replica/handed-locks.ts';
+import type { LockWaits } from '../protocol/requests.ts';
+import type {
+  EpochName,
+  HandedLocks,
+  HeldLocks,
+  Place,
+  SpanLock,
+} from '../replica/handed-locks.ts';
 import { areSpread, isSameName, joinNames, newName, spreadOver } from './epoch-names.ts';
+import { SpanLocks, spansRightOf } from './span-locks.ts';
 
-export const LOCKS_PER_TXN_MAX = 100_000;
 /** To end them one by one holds the event loop. */
 const MANY_LOCKS = 1000;
 /** What is handed over, in bytes of keys: transactions beyond lose their locks, and are told at their COMMIT. */
@@ -53,6 +63,8 @@ interface LockEpoch {
   readonly keys: Set<Key>;
   /** Fences that it has asked for, and has not only a share in by its rows. */
   askedFences?: Set<Key>;
+  /** Row locks that stand in for span locks. The gateway does not know their keys, so they end with the spans. */
+  spanKeys?: Set<Key>;
 }
 
 interface Lock {
@@ -76,6 +88,7 @@ export interface Wait {
 
 export class LockTable {
   readonly #locks = new ChurnMap<Key, Lock>();
+  readonly #spans = new SpanLocks();
   /** Keys held, by transaction. A transaction without locks is absent. */
   readonly #txns = new ChurnMap<TxnId, LockEpoch>();
   /** Where a transaction waits: a request waits for one key after the other. */
@@ -94,7 +107,7 @@ export class LockTable {
   }
 
   get lockCount(): number {
-    return this.#locks.size;
+    return this.#locks.size + this.#spans.count;
   }
 
   get waitingCount(): number {
@@ -140,10 +153,15 @@ export class LockTable {
       if (!spanContains(span, key) || key === fence) continue;
       for (const txnId of holders.keys()) this.tryAcquire(fence, txnId, 'share');
     }
+    for (const held of this.#spans.all()) {
+      if (spansOverlap(span, held)) this.tryAcquire(fence, held.txnId, 'share');
+    }
   }
 
+  /** Row locks and span locks. */
   heldCount(txnId: TxnId): number {
-    return this.#txns.get(txnId)?.keys.size ?? 0;
+    const rows = this.#txns.get(txnId)?.keys.size ?? 0;
+    return this.#spans.isEmpty ? rows : rows + this.#spans.of(txnId).length;
   }
 
   /** What a grant says of the transaction's present epoch; number 0 when it has none. Once it has lost its locks it differs. */
@@ -159,18 +177,89 @@ export class LockTable {
   /** Would the transaction get the lock now? */
   isFree(key: Key, txnId: TxnId, strength: LockStrength): boolean {
     const lock = this.#locks.get(key);
-    if (lock === undefined) return true;
+    if (lock === undefined) return !this.#isInOthersSpan(key, txnId, strength);
     const held = lock.holders.get(txnId);
     if (includes(held, strength)) return true;
+    if (this.#isInOthersSpan(key, txnId, strength)) return false;
     const [first] = lock.queue;
     const isNext = held !== undefined || first === undefined || isPlaceOf(first, txnId);
     return isNext && compatible(lock, txnId, strength);
+  }
+
+  /** Does a span lock of another transaction exclude this lock? */
+  #isInOthersSpan(key: Key, txnId: TxnId, strength: LockStrength): boolean {
+    if (this.#spans.isEmpty) return false;
+    return this.#spanLocksOn(key).some(
+      (span) => span.txnId !== txnId && excludes(strength, span.strength),
+    );
+  }
+
+  /** A span that has grown over a conflicting row lock was not granted that key, and does not count for it. */
+  #spanLocksOn(key: Key): ReturnType<SpanLocks['at']> {
+    const lock = this.#locks.get(key);
+    if (lock === undefined) return this.#spans.at(key);
+    if (lock.queue.length > 0) return [];
+    return this.#spans.at(key).filter(({ txnId, strength }) => compatible(lock, txnId, strength));
+  }
+
+  /** As `tryAcquire`, but takes a span lock where that is possible. */
+  tryAcquireInSpan(key: Key, txnId: TxnId, strength: LockStrength): boolean {
+    if (!this.isFree(key, txnId, strength)) return false;
+    const lock = this.#locks.get(key);
+    const held = lock?.holders.get(txnId);
+    if (includes(held, strength)) return true;
+    const hasQueue = lock !== undefined && lock.queue.length > 0;
+    if (!hasQueue && this.#spans.tryCover(key, txnId, strength)) {
+      this.#epochOf(txnId);
+      return true;
+    }
+    this.tryAcquire(key, txnId, strength);
+    if (held === undefined) this.noteSpanKey(txnId, key);
+    return true;
+  }
+
+  /** The transaction has got a row lock where it asked for a span lock. */
+  noteSpanKey(txnId: TxnId, key: Key): void {
+    (this.#epochOf(txnId).spanKeys ??= new Set()).add(key);
+  }
+
+  /** Ends the span locks of a transaction that goes on. */
+  unlockSpans(txnId: TxnId): void {
+    const epoch = this.#txns.get(txnId);
+    if (epoch === undefined) return;
+    this.#spans.release(txnId);
+    const keys = [...(epoch.spanKeys ?? [])];
+    epoch.spanKeys?.clear();
+    this.unlock(txnId, keys);
+  }
+
+  /** The gateway has asked for this row lock by its key, so it does not end with the spans. */
+  noteRowKey(txnId: TxnId, key: Key): void {
+    this.#txns.get(txnId)?.spanKeys?.delete(key);
+  }
+
+  /** Turns the span locks on a key into row locks, so that a request can wait for their owners. */
+  #materialize(key: Key): void {
+    for (const { txnId, strength } of this.#spanLocksOn(key)) {
+      const { holders } = this.#lockOf(key);
+      const held = holders.get(txnId);
+      if (includes(held, strength)) continue;
+      holders.set(txnId, strength);
+      this.#noteHeld(key, txnId);
+      if (held === undefined) this.noteSpanKey(txnId, key);
+    }
+  }
+
+  #lockOf(key: Key): Lock {
+    if (!this.#locks.has(key)) this.#locks.set(key, { holders: new Map(), queue: [] });
+    return must(this.#locks.get(key));
   }
 
   /** Takes the lock if it is free for this transaction now. */
   tryAcquire(key: Key, txnId: TxnId, strength: LockStrength): boolean {
     const lock = this.#locks.get(key);
     if (lock === undefined) {
+      if (this.#isInOthersSpan(key, txnId, strength)) return false;
       this.#locks.set(key, { holders: new Map([[txnId, strength]]), queue: [] });
       this.#noteHeld(key, txnId);
       return true;
@@ -185,6 +274,7 @@ export class LockTable {
 
   /** Queues for a lock that `tryAcquire` did not give; `onGrant` runs when it is this request's turn. */
   wait(key: Key, txnId: TxnId, strength: LockStrength, onGrant: () => void): Wait {
+    if (!this.#spans.isEmpty) this.#materialize(key);
     const lock = this.#locks.get(key);
     assert(lock !== undefined, 'waiting for a free lock');
     const waiting: Waiting = { txnId, strength, grant: onGrant };
@@ -213,6 +303,7 @@ export class LockTable {
     const epoch = this.#txns.get(txnId);
     if (epoch === undefined) return;
     this.#txns.delete(txnId);
+    if (!this.#spans.isEmpty) this.#spans.release(txnId);
     if (epoch.keys.size >= MANY_LOCKS && this.#isNobodyElse()) {
       this.#locks.clear();
       return;
@@ -244,7 +335,8 @@ export class LockTable {
     this.unlock(txnId, keys);
     const epoch = this.#txns.get(txnId);
     // NB: a grant of before a split names the epoch, whatever is left of it here.
-    if (epoch?.keys.size === 0 && !areSpread(epoch.names)) this.#txns.delete(txnId);
+    if (epoch === undefined || areSpread(epoch.names)) return;
+    if (this.heldCount(txnId) === 0) this.#txns.delete(txnId);
   }
 
   /** The same for a transaction that goes on: its epoch does, too, also without a lock, until its release. */
@@ -264,7 +356,8 @@ export class LockTable {
       const isShare = this.#locks.get(fence)?.holders.get(txnId) === 'share';
       if (!isShare || epoch.askedFences?.has(fence) === true) continue;
       const hasRow = [...epoch.keys].some((key) => key !== fence && spanContains(span, key));
-      if (!hasRow) this.#end(fence, txnId, epoch);
+      const hasSpan = this.#spans.of(txnId).some((held) => spansOverlap(span, held));
+      if (!hasRow && !hasSpan) this.#end(fence, txnId, epoch);
     }
   }
 
@@ -305,11 +398,27 @@ export class LockTable {
 
   /**
    * Whom a transaction waits for here: the holders. Those queued before it wait for the same holders, so that a cycle
-   * through one of them is a cycle without it; following them too would multiply probes with every place in a queue.
+   * through one of them is a cycle without it; following them too would multiply edges with every place in a queue.
    */
   blockersOf(txnId: TxnId): TxnId[] {
     const lock = this.#waitingAt.get(txnId);
     return lock === undefined ? [] : [...lock.holders.keys()].filter((holder) => holder !== txnId);
+  }
+
+  /** The same for many transactions, by lock. */
+  waitsOf(txnIds: readonly TxnId[]): LockWaits[] {
+    const byLock = new Map<Lock, TxnId[]>();
+    for (const txnId of txnIds) {
+      const lock = this.#waitingAt.get(txnId);
+      if (lock === undefined) continue;
+      const others = byLock.get(lock);
+      if (others === undefined) byLock.set(lock, [txnId]);
+      else others.push(txnId);
+    }
+    return Array.from(byLock, ([lock, waiters]) => ({
+      waiters,
+      holders: [...lock.holders.keys()],
+    }));
   }
 
   /** Where somebody waits. `start`: of the range. */
@@ -337,24 +446,32 @@ export class LockTable {
    */
   handAll(ending: ReadonlySet<TxnId>, fence?: MovedFence): HandedLocks {
     const there = (key: Key): Key => (key === fence?.key ? fence.as : key);
-    return { held: this.#held(ending, there), places: this.#waiting(ending, there) };
+    const held = this.#held(ending, there, (txnId) => this.#spans.of(txnId));
+    return { held, places: this.#waiting(ending, there) };
   }
 
   /** The same for the right half of `range`. The holders of the fence get one there, too. */
   handFrom(at: Key, range: Span, ending: ReadonlySet<TxnId>, fence?: MovedFence): HandedLocks {
     const row = (key: Key): Key | undefined => (key >= at ? key : undefined);
     const there = (key: Key): Key | undefined => (key === fence?.key ? fence.as : row(key));
+    const spansThere = (txnId: TxnId): SpanLock[] => spansRightOf(at, this.#spans.of(txnId));
     const staying = new Set(ending);
     for (const [txnId, epoch] of this.#txns) {
       const isThere =
-        areSpread(epoch.names) || [...epoch.keys].some((key) => there(key) !== undefined);
+        areSpread(epoch.names) ||
+        spansThere(txnId).length > 0 ||
+        [...epoch.keys].some((key) => there(key) !== undefined);
       if (isThere) epoch.names = spreadOver(epoch.names, range);
       else staying.add(txnId);
     }
-    return { held: this.#held(staying, there), places: this.#waiting(ending, row) };
+    return { held: this.#held(staying, there, spansThere), places: this.#waiting(ending, row) };
   }
 
-  #held(but: ReadonlySet<TxnId>, there: (key: Key) => Key | undefined): HeldLocks[] {
+  #held(
+    but: ReadonlySet<TxnId>,
+    there: (key: Key) => Key | undefined,
+    spansThere: (txnId: TxnId) => readonly SpanLock[],
+  ): HeldLocks[] {
     const found: HeldLocks[] = [];
     let bytes = 0;
     for (const [txnId, { names, keys: all }] of this.#txns) {
@@ -368,7 +485,8 @@ export class LockTable {
         bytes += name.length;
       }
       if (bytes > HANDED_BYTES_MAX) break;
-      found.push({ txnId, names, keys });
+      const spans = spansThere(txnId);
+      found.push(spans.length === 0 ? { txnId, names, keys } : { txnId, names, keys, spans });
     }
     return found;
   }
@@ -411,10 +529,10 @@ export class LockTable {
       // A fence that somebody holds or waits for was claimed there.
       const table = tableOf(key);
       if (table !== undefined) this.#claimed.set(key, table);
-      if (!this.#locks.has(key)) this.#locks.set(key, { holders: new Map(), queue: [] });
-      return must(this.#locks.get(key));
+      return this.#lockOf(key);
     };
-    for (const { txnId, names, keys } of held) {
+    for (const { txnId, names, keys, spans = [] } of held) {
+      for (const span of spans) this.#spans.add(txnId, span);
       const epoch = this.#txns.get(txnId) ?? { number: ++this.#lastEpoch, names, keys: new Set() };
       this.#txns.set(txnId, epoch);
       for (const [key, strength] of keys) {
@@ -451,6 +569,7 @@ export class LockTable {
    * moved.
    */
   dropFrom(at: Key): void {
+    this.#spans.dropFrom(at);
     const woken: Waiting[] = [];
     for (const [key, lock] of this.#locks) {
       if (key < at) continue;
@@ -468,6 +587,7 @@ export class LockTable {
     const woken: Waiting[] = [];
     for (const lock of this.#locks.values()) woken.push(...lock.queue);
     this.#locks.clear();
+    this.#spans.clear();
     this.#claimed.clear();
     this.#txns.clear();
     this.#waitingAt.clear();
@@ -499,13 +619,18 @@ export class LockTable {
   }
 
   #noteHeld(key: Key, txnId: TxnId): void {
-    const epoch = this.#txns.get(txnId);
-    if (epoch !== undefined) epoch.keys.add(key);
-    else {
+    this.#epochOf(txnId).keys.add(key);
+  }
+
+  /** Begins one if the transaction has none. */
+  #epochOf(txnId: TxnId): LockEpoch {
+    let epoch = this.#txns.get(txnId);
+    if (epoch === undefined) {
       const number = ++this.#lastEpoch;
-      const names = [newName(this.#rangeId, this.#term, number)];
-      this.#txns.set(txnId, { number, names, keys: new Set([key]) });
+      epoch = { number, names: [newName(this.#rangeId, this.#term, number)], keys: new Set() };
+      this.#txns.set(txnId, epoch);
     }
+    return epoch;
   }
 }
 

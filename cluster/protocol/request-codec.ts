@@ -248,6 +248,8 @@ function writeLock(out: ByteWriter, request: LockRequest): void {
   writeFences(out, request.fences);
   writeNumbers(out, request.fenceLocks);
   writeKeys(out, request.alsoRead);
+  // At the end, where releases that do not know it do not look.
+  if (request.inSpans === true) out.u8(1);
 }
 
 function readLock(reader: ByteReader, rangeId: number, generation: number): LockRequest {
@@ -267,6 +269,7 @@ function readLock(reader: ByteReader, rangeId: number, generation: number): Lock
     fences: readFences(reader),
     fenceLocks: readNumbers(reader),
     alsoRead: readKeys(reader),
+    inSpans: reader.remaining === 0 ? undefined : reader.u8() === 1,
   };
 }
 

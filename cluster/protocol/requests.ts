@@ -79,6 +79,8 @@ export interface LockRequest extends Routed {
   readonly fenceLocks: readonly number[];
   /** Returned after the keys, and not locked. */
   readonly alsoRead: readonly Key[];
+  /** The transaction has very many row locks: the keys get span locks. Older releases take row locks all the same. */
+  readonly inSpans?: boolean | undefined;
 }
 
 /** Has anything in `spans` a version in (`fromTs`, `toTs`]? A snapshot read at `toTs` in all other respects. */
@@ -221,6 +223,8 @@ export interface UnlockRequest extends Routed {
   readonly weakened: readonly { readonly key: Key; readonly strength: LockStrength }[];
   /** Of these tables the locks on their schema fences. */
   readonly fences: readonly number[];
+  /** All span locks of the transaction end, too. */
+  readonly endsSpans?: boolean;
 }
 
 /** COMMIT of a transaction that locked and wrote nothing: do the grants still hold? One check under the lease. */
@@ -230,10 +234,12 @@ export interface CheckGrantRequest extends Routed {
   readonly grant: LockGrant;
 }
 
-/** Whom does this transaction wait for in this range? For deadlock probes. */
+/** Whom does this transaction wait for in this range? For deadlock detection. */
 export interface BlockersRequest extends Routed {
   readonly kind: 'blockers';
   readonly txnId: TxnId;
+  /** The same question for many transactions. Older releases ignore it. */
+  readonly all?: readonly TxnId[];
 }
 
 export interface SplitRequest extends Routed {
@@ -388,6 +394,13 @@ export interface BlockersReply {
   /** The transaction has a request here that waits. */
   readonly isWaiting: boolean;
   readonly blockers: readonly TxnId[];
+  /** For the request's `all`: those in the queue of a lock, and those that have no waiting request here. */
+  readonly all?: { readonly waits: readonly LockWaits[]; readonly unknown: readonly TxnId[] };
+}
+/** Transactions that wait for one lock, and its holders. A waiter that strengthens its lock is among the holders, too. */
+export interface LockWaits {
+  readonly waiters: readonly TxnId[];
+  readonly holders: readonly TxnId[];
 }
 export interface DescribeReply {
   readonly kind: 'described';

@@ -3,7 +3,8 @@
  * off the range that is to have them (TXN-6). What a transaction held keeps the names under which it was granted, and who
  * waited keeps its place.
  *
- * In the log a first part has the holders, each by one name. Releases that know no more stop there.
+ * In the log a first part has the holders, each by one name. Releases that know no more stop there. Transactions with
+ * span locks are only in the last part: a release that does not know span locks must not vouch for their grants.
  */
 import { must } from '../../src/base/assert.ts';
 import { ByteDecodeError } from '../../src/base/bytes.ts';
@@ -11,7 +12,7 @@ import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { readList, readSpans, writeSpans } from '../protocol/codec-parts.ts';
+import { readList, readSpan, readSpans, writeSpan, writeSpans } from '../protocol/codec-parts.ts';
 
 /** What grants call a lock epoch (epoch-names.ts). */
 export interface EpochName {
@@ -22,11 +23,18 @@ export interface EpochName {
   readonly reach: Span | undefined;
 }
 
+/** A lock on all keys of a span (span-locks.ts). */
+export interface SpanLock extends Span {
+  readonly strength: LockStrength;
+}
+
 export interface HeldLocks {
   readonly txnId: TxnId;
   /** One at least. */
   readonly names: readonly EpochName[];
   readonly keys: readonly (readonly [Key, LockStrength])[];
+  /** Absent where there are none. */
+  readonly spans?: readonly SpanLock[];
 }
 
 /** In the queue of a key. */
@@ -53,24 +61,39 @@ const STRENGTHS = [
 export const NO_LOCKS: HandedLocks = { held: [], places: [] };
 
 export function encodeHandedLocks(out: ByteWriter, { held, places }: HandedLocks): void {
-  out.varint(held.length);
-  for (const { txnId, names, keys } of held) {
-    const { term, epoch } = must(names[0]);
-    out.key(txnId);
-    out.varint(term);
-    out.varint(epoch);
-    out.varint(keys.length);
-    for (const [key, strength] of keys) {
-      out.key(key);
-      out.u8(STRENGTHS.indexOf(strength));
-    }
-  }
+  const plain = held.filter(({ spans }) => spans === undefined);
+  out.varint(plain.length);
+  for (const each of plain) writeHeld(out, each);
   if (held.length + places.length === 0) return;
-  for (const { names } of held) writeNames(out, names);
+  for (const { names } of plain) writeNames(out, names);
   out.varint(places.length);
   for (const { key, txnId, strength } of places) {
     out.key(key);
     out.key(txnId);
+    out.u8(STRENGTHS.indexOf(strength));
+  }
+  if (plain.length === held.length) return;
+  out.varint(held.length - plain.length);
+  for (const each of held) {
+    if (each.spans === undefined) continue;
+    writeHeld(out, each);
+    writeNames(out, each.names);
+    out.varint(each.spans.length);
+    for (const span of each.spans) {
+      writeSpan(out, span);
+      out.u8(STRENGTHS.indexOf(span.strength));
+    }
+  }
+}
+
+function writeHeld(out: ByteWriter, { txnId, names, keys }: HeldLocks): void {
+  const { term, epoch } = must(names[0]);
+  out.key(txnId);
+  out.varint(term);
+  out.varint(epoch);
+  out.varint(keys.length);
+  for (const [key, strength] of keys) {
+    out.key(key);
     out.u8(STRENGTHS.indexOf(strength));
   }
 }
@@ -88,9 +111,11 @@ function writeNames(out: ByteWriter, names: readonly EpochName[]): void {
 export function decodeHandedLocks(reader: ByteReader): HandedLocks {
   const first = hasMore(reader) ? readList(reader, readHeld) : [];
   if (!hasMore(reader)) return { held: first, places: [] };
-  const held = first.map((each) => ({ ...each, names: readList(reader, readName) }));
+  const held: HeldLocks[] = first.map((each) => ({ ...each, names: readList(reader, readName) }));
+  const places = readList(reader, readPlace);
+  if (hasMore(reader)) held.push(...readList(reader, readHeldWithSpans));
   if (held.some(({ names }) => names.length === 0)) throw new ByteDecodeError('locks without name');
-  return { held, places: readList(reader, readPlace) };
+  return { held, places };
 }
 
 function hasMore(reader: ByteReader): boolean {
@@ -102,6 +127,13 @@ function readHeld(reader: ByteReader): HeldLocks {
   const name = { term: reader.varint(), epoch: reader.varint(), reach: undefined };
   const keys = readList(reader, () => [reader.key(), readStrength(reader)] as const);
   return { txnId, names: [name], keys };
+}
+
+function readHeldWithSpans(reader: ByteReader): HeldLocks {
+  const { txnId, keys } = readHeld(reader);
+  const names = readList(reader, readName);
+  const spans = readList(reader, () => ({ ...readSpan(reader), strength: readStrength(reader) }));
+  return { txnId, names, keys, spans };
 }
 
 function readName(reader: ByteReader): EpochName {

@@ -76,8 +76,21 @@ function sqlErrorOf(error: KvError): SqlError {
     case 'too_large':
       return new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'the transaction is too large', {
         ...cause,
+        detail: error.message,
         hint: 'Write in several transactions, or raise txn_max_bytes.',
       });
+    case 'too_many_locks':
+      return new SqlError(
+        SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
+        'the transaction holds too many row locks in one range',
+        {
+          ...cause,
+          detail:
+            'The leader of the range runs an older release, or another large transaction ' +
+            'locks rows in between.',
+          hint: 'Lock fewer rows in one transaction, or run it again later.',
+        },
+      );
     case 'too_old':
       return new SqlError(SQLSTATE.SNAPSHOT_TOO_OLD, 'snapshot too old', {
         ...cause,

@@ -15,6 +15,7 @@ import type {
   FreeRowOptions,
   FreeRows,
   KvCursor,
+  KvKeySet,
   KvMark,
   KvReads,
   LeaderReads,
@@ -197,6 +198,10 @@ export class TemporaryTxn implements SessionTxn {
 
   putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean> {
     return this.#txn.putUnchanged(parts, table);
+  }
+
+  newKeySet(): KvKeySet | undefined {
+    return this.#txn.newKeySet?.();
   }
 
   mayDefer(table: TableFence): boolean {

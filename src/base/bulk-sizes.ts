@@ -21,6 +21,8 @@ export interface BulkSizes {
   readonly sortRunBytesMax: number;
   readonly sortBlockBytes: number;
   readonly sortedRows: number;
+  /** Row locks of a transaction. Further rows get span locks. */
+  readonly rowLocks: number;
 }
 
 export const bulkSizes: BulkSizes = {
@@ -36,4 +38,5 @@ export const bulkSizes: BulkSizes = {
   sortRunBytesMax: 1 << 30,
   sortBlockBytes: 16 << 10,
   sortedRows: 1000,
+  rowLocks: 100_000,
 };

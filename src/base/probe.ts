@@ -11,6 +11,7 @@ export const PROBES = [
   'bulk: an extent was written',
   'bulk: an extent was written beside heads',
   'bulk: blocks were scanned',
+  'bulk: rows got span locks',
   'bulk: writes went to a scratch file',
   'clock: a round met other acceptors',
   'clock: a round was spared',

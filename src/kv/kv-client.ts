@@ -103,6 +103,13 @@ export interface KvMark {
   readonly lockCount: number;
 }
 
+/** A set of very many keys, of which few are in memory. It ends with its transaction at the latest. */
+export interface KvKeySet {
+  has(k: Key): boolean;
+  add(k: Key): void;
+  close(): void;
+}
+
 /** What rows are read from. */
 export type KvReads = Pick<KvTxn, 'get' | 'getMany' | 'scan'>;
 
@@ -180,6 +187,8 @@ export interface KvTxn {
   delete(k: Key, table: TableFence | undefined): MaybePromise<void>;
   /** As `put` of each; the rows are of one index. Absent where few are written. */
   putPacked?(part: PackedPart, table: TableFence): MaybePromise<void>;
+  /** For a statement that has to remember its rows. Absent where few are written. */
+  newKeySet?(): KvKeySet | undefined;
   /**
    * Sets the schema version of a table in every range that overlaps it: waits for other changes of its schema and for
    * those who have locked rows of it, moves the snapshot behind them, then buffers the writes. Nobody else writes to the

@@ -22,6 +22,8 @@ export type KvErrorCode =
   | 'unavailable'
   /** The transaction's writes exceed `txn_max_bytes` (54000). */
   | 'too_large'
+  /** A leader holds no more row locks for the transaction (54000). */
+  | 'too_many_locks'
   /** Below the collected versions (snapshot too old, 72000). */
   | 'too_old'
   | 'cancelled';
@@ -58,6 +60,7 @@ const DEFAULT_FLAGS: Readonly<Record<KvErrorCode, Partial<ErrorFlags>>> = {
   schema_mismatch: { retry: 'statement' },
   unavailable: {},
   too_large: {},
+  too_many_locks: {},
   too_old: {},
   cancelled: {},
 };

@@ -26,8 +26,9 @@ import { RaftChecker } from './raft-checker.ts';
 import { Recorder } from './recorder.ts';
 import type { Reshape } from './reshaper.ts';
 import { RESHAPES, RESTLESS_PLACEMENT } from './reshaper.ts';
+import type { BulkSizes } from '../base/bulk-sizes.ts';
 import type { SmallBulk } from './small-bulk.ts';
-import { drawSmallBulk, withBulkSizes } from './small-bulk.ts';
+import { drawSmallBulk, fewRowLocks, withBulkSizes } from './small-bulk.ts';
 import type { Workload, WorkloadContext } from './workload.ts';
 import { Violation } from './workload.ts';
 import { WORKLOADS } from './workloads/index.ts';
@@ -45,6 +46,8 @@ export interface SimulationOptions {
   readonly thinkMs?: number | undefined;
   /** In place of those drawn. */
   readonly settings?: Partial<NodeSettings> | undefined;
+  /** Row locks of a transaction before it gets span locks, in place of what is drawn. */
+  readonly rowLocks?: number | undefined;
   /** Virtual minutes under faults. */
   readonly minutes: number;
   /** Is told what happens while it happens. */
@@ -114,6 +117,8 @@ const NEAR_HORIZON_SHARE = 0.4;
 const LATE_BIRTHS_SHARE = 0.4;
 /** By the seed, in turn: ranges go quiet as ever, or between two requests. */
 const QUIET_AFTER_MS = [DEFAULT_SETTINGS.quietAfterMs, 500, 100];
+/** Of the runs whose workloads are drawn, every so many have span locks in all workloads. */
+const SPAN_LOCKS_EVERY = 4;
 /** Clients that think no longer than this keep a cluster busy. */
 export const THINK_MIN_MS = 60;
 
@@ -134,6 +139,7 @@ class Simulation {
   readonly #also: readonly string[];
   readonly #setting: string;
   readonly #bulk: SmallBulk | undefined;
+  readonly #sizes: Partial<BulkSizes>;
   readonly #horizonMs: number | undefined;
   readonly #thinkMs: number;
   readonly #reached = new Set<Probe>();
@@ -161,7 +167,10 @@ class Simulation {
     const { kinds, reshapes } = drawTrouble(options, random, ownRandom);
     this.#workloads = options.workloads ?? drawWorkloads(random, options.seed);
     this.#thinkMs = options.thinkMs ?? pick(random, [THINK_MIN_MS, 300, 1500]);
-    this.#bulk = this.#workloads.some(({ isBulk }) => isBulk) ? drawSmallBulk(random) : undefined;
+    this.#bulk = this.#workloads.some(({ isBulk }) => isBulk)
+      ? drawSmallBulk(random, options.seed)
+      : undefined;
+    this.#sizes = { ...this.#bulk?.sizes, ...drawRowLocks(options) };
     this.#horizonMs = kinds.includes('near horizon')
       ? pick(ownRandom, NEAR_HORIZONS_MS)
       : undefined;
@@ -190,7 +199,7 @@ class Simulation {
       onStory: options.onStory,
     });
     this.#setting =
-      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}; ${JSON.stringify({ ...settings, ...this.#bulk?.sizes, horizonMs: this.#horizonMs })}; ` +
+      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}; ${JSON.stringify({ ...settings, ...this.#sizes, horizonMs: this.#horizonMs })}; ` +
       `clients think ${this.#thinkMs} ms at most; clocks ${skewMaxMs} ms apart, rates off by ${rateErrorMax}; faults: ${[...kinds, ...reshapes].join(', ') || 'none'}`;
   }
 
@@ -199,7 +208,7 @@ class Simulation {
     const onRejection = (error: unknown): void => this.#fail(error);
     process.on('unhandledRejection', onRejection);
     try {
-      await withProbes(this.#reached, () => withBulkSizes(this.#bulk?.sizes, () => this.#play()));
+      await withProbes(this.#reached, () => withBulkSizes(this.#sizes, () => this.#play()));
     } catch (error) {
       this.#fail(error);
     } finally {
@@ -478,6 +487,12 @@ function drawReshapes(seed: number): readonly Reshape[] {
   const random = seededRandom(seed + 1);
   if (random.next() >= RESHAPING_SHARE) return [];
   return RESHAPES.filter(() => random.next() < 0.8);
+}
+
+function drawRowLocks({ seed, workloads, rowLocks }: SimulationOptions): Partial<BulkSizes> {
+  if (rowLocks !== undefined) return { rowLocks };
+  const hasFew = workloads === undefined && seed % SPAN_LOCKS_EVERY === 2;
+  return hasFew ? { rowLocks: fewRowLocks(seed) } : {};
 }
 
 function drawWorkloads(random: Random, seed: number): Workload[] {

@@ -4,12 +4,15 @@ import { bulkSizes } from '../base/bulk-sizes.ts';
 import type { Random } from '../env/env.ts';
 import type { NodeSettings } from '../node/config.ts';
 
+const ROW_LOCKS = [0, 1, 2, 10, 30];
+
 export interface SmallBulk {
   readonly sizes: BulkSizes;
   readonly settings: Partial<NodeSettings>;
 }
 
-export function drawSmallBulk(random: Random): SmallBulk {
+/** `seed`: of the run. What it decides is not drawn from `random`, so that the other draws stay what they were. */
+export function drawSmallBulk(random: Random, seed: number): SmallBulk {
   const around = (least: number): number => least * 2 ** random.int(0, 2);
   const sizes = {
     partBytes: around(500),
@@ -23,6 +26,7 @@ export function drawSmallBulk(random: Random): SmallBulk {
     sortRunBytesMax: around(4000),
     sortBlockBytes: around(100),
     sortedRows: around(10),
+    rowLocks: fewRowLocks(seed),
   };
   const settings = {
     memoryTableBytes: around(20_000),
@@ -37,9 +41,14 @@ export function drawSmallBulk(random: Random): SmallBulk {
   return { sizes, settings };
 }
 
-/** Undefined: they stay as they are. */
+/** So few that most transactions get span locks, some from their first row on. */
+export function fewRowLocks(seed: number): number {
+  return ROW_LOCKS[seed % ROW_LOCKS.length] ?? 0;
+}
+
+/** Sizes that are not given stay as they are. */
 export async function withBulkSizes<T>(
-  sizes: BulkSizes | undefined,
+  sizes: Partial<BulkSizes>,
   run: () => Promise<T>,
 ): Promise<T> {
   const before = { ...bulkSizes };

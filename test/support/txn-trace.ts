@@ -4,6 +4,7 @@
  * public methods pass through it unchanged, and the logs are read after each event.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { WaitReport } from '../../cluster/gateway/locks/wait-graph.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import type { PrepareRequest, RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
 import { decodeCommand } from '../../cluster/replica/command.ts';
@@ -23,9 +24,9 @@ interface Entry {
   readonly command: Command;
 }
 
-/** Of a search for deadlocks: those who wait for each other, as far as it has come. */
-interface Probe {
-  readonly path: readonly string[];
+/** The message that confirms a deadlock: the part of the cycle that is still to be checked. */
+interface Confirmation {
+  readonly rest: readonly string[];
 }
 
 interface RangeLog {
@@ -48,7 +49,7 @@ export class TxnTrace {
   /** Attempts that have been sent: their locks end with them. */
   readonly #committing = new Set<string>();
   #waits = new Set<string>();
-  #probes = new Set<string>();
+  #reported = new Set<string>();
   #isLooking = false;
   lines: { readonly atMs: number; readonly text: string }[] = [];
 
@@ -79,7 +80,7 @@ export class TxnTrace {
   /** What is said from now on. */
   begin(): void {
     this.lines = [];
-    this.#probes = new Set();
+    this.#reported = new Set();
   }
 
   /** A node has been killed: nobody there waits any more. */
@@ -98,7 +99,8 @@ export class TxnTrace {
     const cast = transport.cast.bind(transport);
     transport.cast = (to, method, body) => {
       if (method === 'range') this.#ask(id, body as RangeRequest);
-      if (method === 'deadlock.probe') this.#sayProbe(id, to, (body as Probe).path);
+      if (method === 'deadlock.waits') this.#sayWaits(id, body as WaitReport);
+      if (method === 'deadlock.confirm') this.#sayConfirmation(id, to, body as Confirmation);
       cast(to, method, body);
     };
     const handle = store.handle.bind(store);
@@ -164,12 +166,24 @@ export class TxnTrace {
     });
   }
 
-  #sayProbe(from: number, to: number, path: readonly string[]): void {
-    const names = path.map((txnId) => this.#names.get(txnId) ?? '').join(' waits for ');
-    // It is asked again and again.
-    if (this.#probes.has(names)) return;
-    this.#probes.add(names);
-    this.say(`node ${from} -> node ${to}: ${names}, who waits for whom?`);
+  #sayWaits(from: number, { waits }: WaitReport): void {
+    for (const { waiters, holders } of waits) {
+      const [these, those] = [waiters, holders].map((ids) => this.#namesOf(ids).join(' and '));
+      const text = `node ${from} -> all nodes: ${these} waits for ${those}`;
+      // It is reported again and again.
+      if (!this.#reported.has(text)) this.say(text);
+      this.#reported.add(text);
+    }
+  }
+
+  #sayConfirmation(from: number, to: number, { rest }: Confirmation): void {
+    const names = this.#namesOf(rest).join(' waits for ');
+    const text = rest.length > 1 ? `check that ${names}` : `the cycle is real, abort ${names}`;
+    this.say(`node ${from} -> node ${to}: ${text}`);
+  }
+
+  #namesOf(txnIds: readonly string[]): string[] {
+    return txnIds.map((txnId) => this.#names.get(txnId) ?? '');
   }
 
   /** What a gateway has sent before it was killed. */

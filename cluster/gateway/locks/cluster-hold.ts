@@ -166,7 +166,7 @@ export class ClusterHold implements KvHold {
     await this.#forget('update');
     const { router } = this.#services;
     const weakened = [{ key: this.#key, strength: 'share' }] as const;
-    await unlock(router, this.#txnId, { keys: [], weakened, fences: [] });
+    await unlock(router, this.#txnId, { keys: [], weakened, fences: [], spans: [] });
   }
 
   async release(): Promise<void> {

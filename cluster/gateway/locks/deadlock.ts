@@ -1,181 +1,154 @@
 /**
- * Deadlocks, found by following edges (Chandy, Misra and Haas, 1983): a transaction that has waited a moment asks the
- * leader it waits at whom it waits for, and sends a probe to the gateways of those; a gateway whose transaction waits
- * too passes the probe on along its own edges. A probe that comes back to where it has been has found a cycle, and the
- * youngest transaction in it (ids order by time) is the victim: its gateway ends its wait with 40P01.
+ * Deadlock detection. While some of its transactions have waited for a moment, a gateway works in rounds:
  *
- * A session may hold some locks under one id and wait under another: its transaction's, and those of names it holds.
- * What they have in common is their group.
+ * 1. It asks the leaders whom its transactions wait for, with one request for each range (lock-waiters.ts).
+ * 2. It sends the answers to all other gateways, as one report.
+ * 3. It looks for cycles in the newest reports of all gateways (wait-graph.ts).
+ * 4. Reports are of different moments, so a cycle in them may never have existed. The gateway of the youngest transaction
+ *    sends one message round the cycle, and each edge is checked with its leader. If the message comes back, that
+ *    transaction is aborted with 40P01.
  *
- * Where a gateway is out of reach from another a third node passes on what the one has to say to the other.
- *
- * The same question finds waits that will never end: frames get lost, and a wait for a row has no time-out of its own.
- * A transaction of which the leader knows nothing, twice in a row, is told to ask for its lock again.
+ * So the messages of a round do not depend on the number of waiters, and a deadlock costs three more for each member.
  */
-import { ChurnMap } from '../../../src/base/churn-map.ts';
+import { must } from '../../../src/base/assert.ts';
 import type { NodeId, TxnId } from '../../../src/base/ids.ts';
 import { txnNode } from '../../../src/base/ids.ts';
 import { reached } from '../../../src/base/probe.ts';
 import type { Env } from '../../../src/env/env.ts';
-import type { LockGroup } from '../../../src/kv/kv-hold.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { RangeRouter } from '../routing/range-router.ts';
 import type { Transport } from '../../transport/transport.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
+import { GatewayCasts } from './gateway-casts.ts';
+import type { LockCensus } from './lock-census.ts';
+import type { Waiter } from './lock-waiters.ts';
+import { LockWaiters } from './lock-waiters.ts';
+import { serveOldProbes } from './old-probes.ts';
+import type { Cycle, WaitReport } from './wait-graph.ts';
+import { findCycles } from './wait-graph.ts';
 
-const FIRST_PROBE_MS = 100;
-const PROBE_AGAIN_MS = 500;
-/** All waits are looked at together: a timer for each would cost more than most of them. */
+/** All waits are looked at together, and a round begins at most this often. */
 const SWEEP_MS = 50;
-const PATH_MAX = 64;
-/** Once may be an answer that is on its way. */
-const UNKNOWN_MAX = 2;
+/** A gateway with waiters reports twice a second at least. The report of one that has fallen silent is dropped. */
+const REPORT_KEPT_MS = 5000;
+/** A confirmation that has not come back is started again after this long, and so much more for each member. */
+const CONFIRM_MS = 400;
+const CONFIRM_MEMBER_MS = 20;
 
-export type WaitEnd = 'deadlock' | 'lost';
-
-interface Waiting {
-  readonly descriptor: RangeDescriptor;
-  readonly end: (why: WaitEnd) => void;
-  nextProbeMs: number;
-  /** How many times in a row the leader knew nothing of it. */
-  unknown: number;
+/** These two are sent as they are, under these names. */
+interface SentReport extends WaitReport {
+  readonly from: NodeId;
 }
 
-interface Probe {
-  /** Transactions from the one that began to the one whose blockers are asked for now. */
-  readonly path: readonly string[];
+interface Confirmation {
+  /** What is left of the cycle: the first is to wait for the second, and so on. The last is the victim. */
+  readonly rest: readonly TxnId[];
+  readonly length: number;
+  /** The number of the victim's wait: a later wait of the same transaction is not ended. */
+  readonly wait: number;
 }
 
-interface Verdict {
-  readonly victim: string;
-}
-
-/** To be passed on to a gateway that its sender does not reach. Sent as it is, under these names. */
-interface Relayed {
-  readonly lockId: string;
-  readonly method: 'deadlock.probe' | 'deadlock.victim';
-  readonly body: object;
+interface DetectorPorts {
+  readonly env: Env;
+  readonly self: NodeId;
+  readonly router: RangeRouter;
+  readonly transport: Transport;
+  readonly census: LockCensus;
+  readonly peers: () => readonly NodeId[];
 }
 
 export class DeadlockDetector {
-  readonly #env: Env;
-  readonly #self: NodeId;
-  readonly #router: RangeRouter;
-  readonly #transport: Transport;
-  readonly #groupOf: (txnId: TxnId) => LockGroup | undefined;
-  readonly #waiting = new ChurnMap<TxnId, Waiting>();
+  readonly #ports: DetectorPorts;
+  readonly #casts: GatewayCasts;
+  readonly #waiters: LockWaiters;
+  /** The newest of each gateway that has waiters, this one included. */
+  readonly #reports = new Map<NodeId, { readonly report: WaitReport; readonly atMs: number }>();
   #isSweeping = false;
+  /** Leaders have answered since the last report. */
+  #hasNews = false;
 
-  constructor(ports: {
-    env: Env;
-    self: NodeId;
-    router: RangeRouter;
-    transport: Transport;
-    groupOf: (txnId: TxnId) => LockGroup | undefined;
-  }) {
-    this.#env = ports.env;
-    this.#self = ports.self;
-    this.#router = ports.router;
-    this.#transport = ports.transport;
-    this.#groupOf = ports.groupOf;
-    const { transport } = ports;
-    transport.register('deadlock.probe', (body) => this.#onProbe(body as Probe));
-    transport.register('deadlock.victim', (body) => this.#onVictim(body as Verdict));
-    transport.register('deadlock.relay', (body) => this.#onRelayed(body as Relayed));
+  constructor(ports: DetectorPorts) {
+    this.#ports = ports;
+    this.#casts = new GatewayCasts(ports.self, ports.transport);
+    this.#waiters = new LockWaiters(ports.env.clock, ports.router, ports.census);
+    this.#casts.on('deadlock.waits', (body) => this.#onReport(body as SentReport));
+    this.#casts.on('deadlock.confirm', (body) => void this.#confirm(body as Confirmation));
+    serveOldProbes(this.#casts, this.#waiters, (victim, length) => this.#abort(victim, length));
   }
 
   /** A transaction waits for a lock from now on; `end` is called to end its wait. Returns how to end the watch. */
-  watch(txnId: TxnId, descriptor: RangeDescriptor, end: Waiting['end']): () => void {
-    const nextProbeMs = this.#env.clock.monotonicMs() + FIRST_PROBE_MS;
-    const waiting: Waiting = { descriptor, end, nextProbeMs, unknown: 0 };
-    this.#waiting.set(txnId, waiting);
+  watch(txnId: TxnId, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
     this.#sweepLater();
-    return () => {
-      if (this.#waiting.get(txnId) === waiting) this.#waiting.delete(txnId);
-    };
+    return this.#waiters.add(txnId, descriptor, end);
   }
 
   #sweepLater(): void {
     if (this.#isSweeping) return;
     this.#isSweeping = true;
-    this.#env.scheduler.after(SWEEP_MS, () => this.#sweep());
+    this.#ports.env.scheduler.after(SWEEP_MS, () => this.#sweep());
   }
 
   #sweep(): void {
     this.#isSweeping = false;
-    const now = this.#env.clock.monotonicMs();
-    for (const [txnId, waiting] of [...this.#waiting]) {
-      if (waiting.nextProbeMs > now) continue;
-      waiting.nextProbeMs = now + PROBE_AGAIN_MS;
-      this.#onProbe({ path: [txnId] });
+    const waiters = this.#waiters;
+    // A leader that is slow to answer does not hold back what the others have said.
+    if (this.#hasNews || waiters.isEmpty) this.#report();
+    if (waiters.hasDue()) {
+      waiters.refresh(() => {
+        this.#hasNews = true;
+        if (!waiters.isAsking) this.#report();
+      });
     }
-    if (this.#waiting.size > 0) this.#sweepLater();
+    if (!waiters.isEmpty) this.#sweepLater();
   }
 
-  #onProbe(probe: Probe): void {
-    const last = probe.path.at(-1) as TxnId | undefined;
-    if (last === undefined || probe.path.length > PATH_MAX) return;
-    const waitingAs = this.#waitingAs(last);
-    const waiting = this.#waiting.get(waitingAs);
-    if (waiting !== undefined) void this.#follow(probe.path, waitingAs, waiting);
+  #report(): void {
+    const { self, peers } = this.#ports;
+    this.#hasNews = false;
+    if (this.#waiters.isEmpty && !this.#reports.has(self)) return;
+    const report: SentReport = { ...this.#waiters.report(), from: self };
+    if (report.waits.length === 0 && !this.#reports.has(self)) return;
+    for (const gateway of [...peers(), self]) this.#casts.send(gateway, 'deadlock.waits', report);
   }
 
-  /** The id under which the session of this one waits, if it does. */
-  #waitingAs(txnId: TxnId): TxnId {
-    if (this.#waiting.has(txnId)) return txnId;
-    return (this.#groupOf(txnId)?.waiting as TxnId | undefined) ?? txnId;
-  }
-
-  async #follow(path: readonly string[], last: TxnId, waiting: Waiting): Promise<void> {
-    const request = { kind: 'blockers', txnId: last } as const;
-    const asked = await this.#router.sendOnce(waiting.descriptor, request, { timeoutMs: 2000 });
-    if (asked.kind !== 'reply') return;
-    const isKnown = asked.reply.kind === 'blockers' && asked.reply.isWaiting;
-    if (path.length === 1) this.#noteKnown(waiting, isKnown);
-    if (asked.reply.kind !== 'blockers') return;
-    for (const blocker of asked.reply.blockers) {
-      const seen = path.indexOf(blocker);
-      if (seen >= 0) this.#condemn(path.slice(seen));
-      else this.#sendTo(blocker, 'deadlock.probe', { path: [...path, blocker] } satisfies Probe);
+  #onReport(report: SentReport): void {
+    const { env, self } = this.#ports;
+    const now = env.clock.monotonicMs();
+    if (report.waits.length === 0) this.#reports.delete(report.from);
+    else this.#reports.set(report.from, { report, atMs: now });
+    for (const [gateway, { atMs }] of this.#reports) {
+      if (gateway !== self && now - atMs > REPORT_KEPT_MS) this.#reports.delete(gateway);
+    }
+    if (!this.#reports.has(self)) return;
+    for (const cycle of findCycles(Array.from(this.#reports.values(), (each) => each.report))) {
+      this.#startConfirming(cycle, now);
     }
   }
 
-  #noteKnown(waiting: Waiting, isKnown: boolean): void {
-    waiting.unknown = isKnown ? 0 : waiting.unknown + 1;
-    if (waiting.unknown >= UNKNOWN_MAX) waiting.end('lost');
+  /** Only the victim's gateway knows it as a waiter. */
+  #startConfirming(cycle: Cycle, nowMs: number): void {
+    const victim = must(cycle[0]);
+    const waiter = this.#waiters.of(victim);
+    if (waiter === undefined || waiter.confirmingUntilMs > nowMs) return;
+    waiter.confirmingUntilMs = nowMs + CONFIRM_MS + cycle.length * CONFIRM_MEMBER_MS;
+    void this.#confirm({ rest: [...cycle, victim], length: cycle.length, wait: waiter.number });
   }
 
-  #condemn(cycle: readonly string[]): void {
-    const victim = cycle.reduce((youngest, each) => (each > youngest ? each : youngest));
-    this.#env.log.info({ length: cycle.length }, 'txn: deadlock');
+  async #confirm({ rest: [first, ...rest], length, wait }: Confirmation): Promise<void> {
+    const waiter = first === undefined ? undefined : this.#waiters.of(first);
+    if (waiter === undefined) return;
+    const [next] = rest;
+    if (next === undefined) {
+      if (waiter.number === wait) this.#abort(waiter, length);
+    } else if ((await this.#waiters.blockersOf(waiter)).includes(next)) {
+      const confirmation: Confirmation = { rest, length, wait };
+      this.#casts.send(txnNode(next), 'deadlock.confirm', confirmation);
+    }
+  }
+
+  #abort(victim: Waiter, length: number | undefined): void {
+    this.#waiters.remove(victim);
+    this.#ports.env.log.info({ length }, 'txn: deadlock');
     reached('deadlock: a victim was chosen');
-    this.#sendTo(victim, 'deadlock.victim', { victim } satisfies Verdict);
-  }
-
-  #onVictim(verdict: Verdict): void {
-    this.#waiting.get(this.#waitingAs(verdict.victim as TxnId))?.end('deadlock');
-  }
-
-  #sendTo(txnId: string, method: Relayed['method'], body: object): void {
-    const gateway = txnNode(txnId as TxnId);
-    if (gateway === this.#self) {
-      if (method === 'deadlock.probe') this.#onProbe(body as Probe);
-      else this.#onVictim(body as Verdict);
-      return;
-    }
-    const between = this.#transport.isUp(gateway) ? undefined : this.#transport.peersUp()[0];
-    if (between === undefined) this.#transport.cast(gateway, method, body);
-    else
-      this.#transport.cast(between, 'deadlock.relay', {
-        lockId: txnId,
-        method,
-        body,
-      } satisfies Relayed);
-  }
-
-  /** Once: what this node does not reach either is lost, and said again before long. */
-  #onRelayed({ lockId: txnId, method, body }: Relayed): void {
-    const gateway = txnNode(txnId as TxnId);
-    if (gateway === this.#self) this.#sendTo(txnId, method, body);
-    else this.#transport.cast(gateway, method, body);
+    victim.end('deadlock');
   }
 }

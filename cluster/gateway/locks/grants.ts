@@ -5,23 +5,38 @@
  * along when ranges split and merge, so each is noted with the grant that has first given it: that one has to vouch for
  * it wherever it is at COMMIT. A grant under which nothing is held there is not asked about.
  *
+ * Beyond `bulkSizes.rowLocks` keys, rows get span locks (leader/span-locks.ts), and only the lowest and highest key are
+ * noted. Span locks end all together: with the transaction, or with a rollback to before the first of them.
+ *
  * Allocates nothing for a transaction that locks nothing.
  */
 import { must } from '../../../src/base/assert.ts';
+import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { isPromise } from '../../../src/base/maybe-promise.ts';
+import { reached } from '../../../src/base/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
-import { intersectSpans, spanContains, spanCovers, spansOverlap } from '../../../src/base/span.ts';
+import {
+  intersectSpans,
+  keyAfter,
+  spanContains,
+  spanCovers,
+  spanHasAll,
+  spansOverlap,
+} from '../../../src/base/span.ts';
 import type { LockGroup } from '../../../src/kv/kv-hold.ts';
 import type { LockStrength } from '../../../src/kv/lock-strength.ts';
 import { includes } from '../../../src/kv/lock-strength.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
-import { tableSpan } from '../../../src/kv/keyspace.ts';
+import { TABLES_SPAN, tableSpan } from '../../../src/kv/keyspace.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
 import type { FenceLeft } from './unlock.ts';
 import { unlock } from './unlock.ts';
+
+/** Bytes of keys with row locks. It is less than what a leader hands over to the next one. */
+const KEY_BYTES_MAX = 3 << 20;
 
 type Weaker = UnlockRequest['weakened'][number];
 
@@ -44,6 +59,8 @@ interface Kept {
   /** What is held under it: how many keys, and the fences of which tables. */
   keyCount: number;
   fences: readonly number[];
+  /** From the lowest to the highest key with a span lock under it. */
+  spanned: Span | undefined;
 }
 
 /** What nothing has been put in yet; never changed. */
@@ -62,6 +79,9 @@ export class Grants {
   readonly #asked: Asked[] = [];
   #strengths: Map<Key, LockStrength> | undefined;
   #given: Map<Key, Kept> | undefined;
+  #keyBytes = 0;
+  /** The index in `#asked` of the first request for span locks, and the keys of all such requests, lowest to highest. */
+  #spans: { readonly since: number; keys: Span } | undefined;
   /** By the last request. */
   #wanted: Wanted | undefined;
   /** A request for locks ended without an answer. */
@@ -89,6 +109,7 @@ export class Grants {
     if (spanCovers(range, kept.origin)) return holdsAny(kept);
     const common = intersectSpans(kept.origin, range);
     if (common === undefined) return false;
+    if (kept.spanned !== undefined && spansOverlap(kept.spanned, common)) return true;
     if (kept.fences.some((tableId) => spansOverlap(tableSpan(tableId), common))) return true;
     for (const [key, by] of this.#given ?? []) {
       if (by === kept && spanContains(common, key)) return true;
@@ -101,9 +122,16 @@ export class Grants {
     return this.#asked.length;
   }
 
-  /** What is held, or may be. */
+  /** The row locks that are held, or may be. */
   get locks(): ReadonlyMap<Key, LockStrength> {
     return this.#strengths ?? NO_LOCKS;
+  }
+
+  /** Whether these keys are to get span locks. Only rows of tables do. */
+  needsSpans(keys: readonly Key[]): boolean {
+    const isFull = this.locks.size + keys.length > bulkSizes.rowLocks;
+    if (!isFull && this.#spans === undefined && this.#keyBytes <= KEY_BYTES_MAX) return false;
+    return keys.length > 0 && spanHasAll(TABLES_SPAN, keys);
   }
 
   /** A request is about to leave; true for the transaction's first. */
@@ -113,6 +141,10 @@ export class Grants {
     const isFirst = !this.#ranges.includes(rangeId);
     if (isVeryFirst) this.#ranges = [rangeId];
     else if (isFirst) this.#ranges.push(rangeId);
+    if (wanted.inSpans === true) {
+      this.#noteSpans(rangeId, wanted);
+      return isVeryFirst;
+    }
     const known = (this.#strengths ??= new Map());
     const fresh = known.size === 0 ? keys : keys.filter((key) => !known.has(key));
     const strengthened =
@@ -121,15 +153,29 @@ export class Grants {
         : keys.flatMap((key) => weaker(known, key, strength));
     if (!isFirst && fresh.length + strengthened.length + fenceLocks.length === 0) return false;
     this.#asked.push({ rangeId, isFirst, keys: fresh, strengthened, fences: fenceLocks, strength });
-    for (const key of fresh) known.set(key, strength);
+    for (const key of fresh) {
+      known.set(key, strength);
+      this.#keyBytes += key.length;
+    }
     for (const { key } of strengthened) known.set(key, strength);
     return isVeryFirst;
+  }
+
+  #noteSpans(rangeId: number, { keys, strength }: Wanted): void {
+    if (this.#spans !== undefined) {
+      this.#spans.keys = widened(this.#spans.keys, keys);
+      return;
+    }
+    reached('bulk: rows got span locks');
+    this.#spans = { since: this.#asked.length, keys: widened(undefined, keys) };
+    const nothing = { keys: [], strengthened: NONE_WEAKER, fences: NO_TABLES };
+    this.#asked.push({ rangeId, isFirst: false, strength, ...nothing });
   }
 
   /** Of the request just answered these were not given (SKIP LOCKED). */
   noteSkipped(skipped: ReadonlySet<Key>): void {
     const last = this.#asked.at(-1);
-    if (last === undefined || skipped.size === 0) return;
+    if (last === undefined || skipped.size === 0 || this.#wanted?.inSpans === true) return;
     this.#takeBack(last, skipped);
     // Its range holds nothing for the transaction, then: the next to be given something there is the first.
     if (last.isFirst && last.keys.length === 0) {
@@ -143,12 +189,12 @@ export class Grants {
     if (this.#ranges !== NO_RANGES && !this.#ranges.includes(rangeId)) this.#ranges.push(rangeId);
   }
 
-  /** Of the request just answered these are not wanted after all. */
+  /** Of the request just answered these are not wanted after all. A span lock keeps them. */
   giveBack(unwanted: readonly Key[], router: RangeRouter, txnId: TxnId): void {
     const last = this.#asked.at(-1);
-    if (last === undefined || unwanted.length === 0) return;
+    if (last === undefined || unwanted.length === 0 || this.#wanted?.inSpans === true) return;
     const taken = this.#takeBack(last, new Set(unwanted));
-    this.#noteUnlocking(unlock(router, txnId, { ...taken, fences: [] }));
+    this.#noteUnlocking(unlock(router, txnId, { ...taken, fences: [], spans: [] }));
   }
 
   /** These keys are as if they had not been asked for. */
@@ -177,11 +223,15 @@ export class Grants {
     }
     if (grant.epoch === 0) return;
     if (kept === undefined) {
-      kept = { grant, origin: range, keyCount: 0, fences: NO_TABLES };
+      kept = { grant, origin: range, keyCount: 0, fences: NO_TABLES, spanned: undefined };
       if (this.#grants === NO_GRANTS) this.#grants = [kept];
       else this.#grants.push(kept);
     }
-    const { keys, fenceLocks } = must(this.#wanted);
+    const { keys, fenceLocks, inSpans } = must(this.#wanted);
+    if (inSpans === true) {
+      kept.spanned = widened(kept.spanned, keys);
+      return;
+    }
     if (fenceLocks.length > 0) kept.fences = [...new Set([...kept.fences, ...fenceLocks])];
     const given = (this.#given ??= new Map());
     for (const key of keys) {
@@ -193,7 +243,7 @@ export class Grants {
   }
 
   #forget(key: Key): void {
-    this.#strengths?.delete(key);
+    if (this.#strengths?.delete(key) === true) this.#keyBytes -= key.length;
     const kept = this.#given?.get(key);
     if (kept === undefined) return;
     this.#given?.delete(key);
@@ -234,6 +284,7 @@ export class Grants {
     const weakened = since.flatMap((asked) => asked.strengthened);
     for (const { key, strength } of weakened) this.#strengths?.set(key, strength);
     for (const key of keys) this.#forget(key);
+    const spans = this.#forgetSpansSince(count);
     const before = fenceStrengths(this.#asked);
     const fences: FenceLeft[] = [];
     for (const [tableId, strength] of fenceStrengths(since)) {
@@ -243,7 +294,16 @@ export class Grants {
     for (const kept of fences.length > 0 ? this.#grants : []) {
       kept.fences = kept.fences.filter((tableId) => before.has(tableId));
     }
-    this.#noteUnlocking(unlock(router, txnId, { keys, weakened, fences }));
+    this.#noteUnlocking(unlock(router, txnId, { keys, weakened, fences, spans }));
+  }
+
+  /** Forgets the span locks if the first of them was asked for since the mark, and returns where they lie. */
+  #forgetSpansSince(count: number): readonly Span[] {
+    const spans = this.#spans;
+    if (spans === undefined || spans.since < count) return [];
+    this.#spans = undefined;
+    for (const kept of this.#grants) kept.spanned = undefined;
+    return [spans.keys];
   }
 
   /** Tells the ranges that the locks end; true when any was ever asked for. `isAwaited`: see `whenUnlocked`. */
@@ -258,6 +318,8 @@ export class Grants {
     this.#asked.length = 0;
     this.#strengths = undefined;
     this.#given = undefined;
+    this.#keyBytes = 0;
+    this.#spans = undefined;
     return true;
   }
 
@@ -280,7 +342,17 @@ function weaker(known: ReadonlyMap<Key, LockStrength>, key: Key, wanted: LockStr
   return strength === undefined || includes(strength, wanted) ? [] : [{ key, strength }];
 }
 
-type Wanted = Pick<LockRequest, 'keys' | 'strength' | 'fenceLocks'>;
+type Wanted = Pick<LockRequest, 'keys' | 'strength' | 'fenceLocks' | 'inSpans'>;
+
+/** The smallest span that has `span` and the keys, of which there is one at least. */
+function widened(span: Span | undefined, keys: readonly Key[]): Span {
+  let { start, end } = span ?? { start: must(keys[0]), end: must(keys[0]) };
+  for (const key of keys) {
+    if (key < start) start = key;
+    if (key >= end) end = keyAfter(key);
+  }
+  return { start, end };
+}
 
 /** By table: the strongest lock that was asked for. */
 function fenceStrengths(requests: readonly Asked[]): ReadonlyMap<number, LockStrength> {
@@ -292,8 +364,8 @@ function fenceStrengths(requests: readonly Asked[]): ReadonlyMap<number, LockStr
   return found;
 }
 
-function holdsAny({ keyCount, fences }: Kept): boolean {
-  return keyCount + fences.length > 0;
+function holdsAny({ keyCount, fences, spanned }: Kept): boolean {
+  return keyCount + fences.length > 0 || spanned !== undefined;
 }
 
 function lostLocks(): KvError {

@@ -13,7 +13,7 @@ import type { LockOptions, TableFence } from '../../../src/kv/kv-client.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockedReply, LockRequest, RangeReply, Unrouted } from '../../protocol/requests.ts';
-import type { WaitEnd } from './deadlock.ts';
+import type { WaitEnd } from './lock-waiters.ts';
 import type { Grants } from './grants.ts';
 import { shortened } from '../routing/range-router.ts';
 import type { TxnServices } from '../txn-services.ts';
@@ -82,6 +82,7 @@ export class LockAsker {
       readTs: opening ?? snapshot(),
       isOpening: opening !== undefined,
       revalidate: readsIn(descriptor),
+      inSpans: grants.needsSpans(keys),
     };
     const { clock } = this.#services.env;
     const waitedMs = this.#waitedMs;
@@ -164,6 +165,8 @@ function lockRefusal(reason: 'timeout' | 'notAvailable' | 'tooMany'): KvError {
   if (reason === 'timeout') {
     return new KvError('lock_timeout', 'canceling statement due to lock timeout');
   }
-  if (reason === 'tooMany') return new KvError('too_large', 'too many row locks');
+  if (reason === 'tooMany') {
+    return new KvError('too_many_locks', 'the leader of a range could not use span locks');
+  }
   return new KvError('lock_not_available', 'could not obtain lock on row');
 }

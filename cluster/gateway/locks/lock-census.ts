@@ -56,6 +56,16 @@ export class LockCensus {
     return owner instanceof Cancellation ? undefined : owner?.group;
   }
 
+  /** Ids that may hold locks, each with the other id under which its session waits now. */
+  waitingAliases(): [TxnId, TxnId][] {
+    const aliases: [TxnId, TxnId][] = [];
+    for (const txnId of this.#txns.keys()) {
+      const waitsAs = this.groupOf(txnId)?.waiting as TxnId | undefined;
+      if (waitsAs !== undefined && waitsAs !== txnId) aliases.push([txnId, waitsAs]);
+    }
+    return aliases;
+  }
+
   /** As `KvClient.txnIds`. */
   idsByOwner(): ReadonlyMap<unknown, readonly string[]> {
     const found = new Map<unknown, string[]>();

@@ -5,6 +5,8 @@
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { Span } from '../../../src/base/span.ts';
+import { intersectSpans } from '../../../src/base/span.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import { fenceKey, tableSpan } from '../../../src/kv/keyspace.ts';
 import type { LockStrength } from '../../../src/kv/lock-strength.ts';
@@ -24,6 +26,8 @@ export interface FenceLeft {
 
 export interface Unlocked extends Pick<UnlockRequest, 'keys' | 'weakened'> {
   readonly fences: readonly FenceLeft[];
+  /** Where the span locks lie, if they end. */
+  readonly spans: readonly Span[];
 }
 
 type Part = { -readonly [P in keyof Unlocked]: Unlocked[P][number][] };
@@ -52,7 +56,8 @@ function requestOf(txnId: TxnId, { start }: RangeDescriptor, part: Part): Unrout
     if (left === undefined) fences.push(tableId);
     else weakened.push({ key: fenceKey(tableId, start), strength: left });
   }
-  return { kind: 'unlock', txnId, keys: part.keys, weakened, fences };
+  const request = { kind: 'unlock', txnId, keys: part.keys, weakened, fences } as const;
+  return part.spans.length === 0 ? request : { ...request, endsSpans: true };
 }
 
 function passOver(error: unknown): void {
@@ -62,7 +67,7 @@ function passOver(error: unknown): void {
 function byRange(router: RangeRouter, unlocked: Unlocked): ReadonlyMap<RangeDescriptor, Part> {
   const parts = new Map<RangeDescriptor, Part>();
   const partOf = (range: RangeDescriptor): Part => {
-    const part = parts.get(range) ?? { keys: [], weakened: [], fences: [] };
+    const part = parts.get(range) ?? { keys: [], weakened: [], fences: [], spans: [] };
     parts.set(range, part);
     return part;
   };
@@ -70,6 +75,11 @@ function byRange(router: RangeRouter, unlocked: Unlocked): ReadonlyMap<RangeDesc
   for (const each of unlocked.weakened) partOf(router.find(each.key)).weakened.push(each);
   for (const fence of unlocked.fences) {
     for (const range of router.covering(tableSpan(fence.tableId))) partOf(range).fences.push(fence);
+  }
+  for (const span of unlocked.spans) {
+    for (const range of router.covering(span)) {
+      partOf(range).spans.push(intersectSpans(range, span) ?? span);
+    }
   }
   return parts;
 }

@@ -346,6 +346,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         fences: request.fences,
         fenceLocks: request.fenceLocks,
         alsoRead: request.alsoRead,
+        inSpans: request.inSpans,
       };
     case 'prepare':
       return {

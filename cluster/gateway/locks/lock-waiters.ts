@@ -1,0 +1,180 @@
+/**
+ * The transactions of this gateway that wait for a lock, and whom they wait for. One request to the leader of a range asks
+ * about all that wait there, and only one such request is under way at a time.
+ *
+ * The same request finds waits that would never end: frames get lost, and a wait for a row has no time-out of its own. A
+ * transaction that the leader does not know, twice in a row, is told to ask for its lock again.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { ChurnMap } from '../../../src/base/churn-map.ts';
+import type { TxnId } from '../../../src/base/ids.ts';
+import type { Clock } from '../../../src/env/env.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { BlockersReply, LockWaits } from '../../protocol/requests.ts';
+import type { Attempted, RangeRouter } from '../routing/range-router.ts';
+import type { LockCensus } from './lock-census.ts';
+import type { WaitReport } from './wait-graph.ts';
+
+/** Most waits end sooner, and cost no message. */
+const FIRST_CHECK_MS = 100;
+const CHECK_AGAIN_MS = 500;
+/** The first time, the answer to the lock request may be on its way. */
+const UNKNOWN_MAX = 2;
+const OPTIONS = { timeoutMs: 2000 };
+
+export type WaitEnd = 'deadlock' | 'lost';
+
+export interface Waiter {
+  readonly txnId: TxnId;
+  /** Waits are numbered as they begin. */
+  readonly number: number;
+  readonly descriptor: RangeDescriptor;
+  readonly end: (why: WaitEnd) => void;
+  /** When it is next checked that the leader knows of this wait. */
+  checkAtMs: number;
+  /** How many checks in a row have failed. */
+  unknown: number;
+  /** Of the lock that it waits for, as last heard. The waiters of one lock share the array. */
+  holders: readonly TxnId[] | undefined;
+  /** Until when a cycle with this victim is being confirmed. */
+  confirmingUntilMs: number;
+}
+
+export class LockWaiters {
+  readonly #clock: Clock;
+  readonly #router: RangeRouter;
+  readonly #census: LockCensus;
+  readonly #waiters = new ChurnMap<TxnId, Waiter>();
+  /** Ranges whose leaders have not answered yet. */
+  readonly #asking = new Set<number>();
+  #lastNumber = 0;
+
+  constructor(clock: Clock, router: RangeRouter, census: LockCensus) {
+    this.#clock = clock;
+    this.#router = router;
+    this.#census = census;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiters.size === 0;
+  }
+
+  get isAsking(): boolean {
+    return this.#asking.size > 0;
+  }
+
+  /** Returns how to remove it. */
+  add(txnId: TxnId, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
+    const checkAtMs = this.#clock.monotonicMs() + FIRST_CHECK_MS;
+    const waiter: Waiter = {
+      txnId,
+      number: ++this.#lastNumber,
+      descriptor,
+      end,
+      checkAtMs,
+      unknown: 0,
+      holders: undefined,
+      confirmingUntilMs: 0,
+    };
+    this.#waiters.set(txnId, waiter);
+    return () => this.remove(waiter);
+  }
+
+  remove(waiter: Waiter): void {
+    if (this.#waiters.get(waiter.txnId) === waiter) this.#waiters.delete(waiter.txnId);
+  }
+
+  /** The wait of the session that holds locks under this id. */
+  of(txnId: TxnId): Waiter | undefined {
+    const waitsAs = this.#census.groupOf(txnId)?.waiting as TxnId | undefined;
+    return this.#waiters.get(txnId) ?? this.#waiters.get(waitsAs ?? txnId);
+  }
+
+  /** Whether a wait is due for its check. */
+  hasDue(): boolean {
+    const now = this.#clock.monotonicMs();
+    for (const { checkAtMs } of this.#waiters.values()) if (checkAtMs <= now) return true;
+    return false;
+  }
+
+  /** Asks the leaders about all waiters. Calls back for each range that has answered, or failed to. */
+  refresh(onAnswer: () => void): void {
+    const byRange = new Map<number, Waiter[]>();
+    for (const waiter of this.#waiters.values()) {
+      const { rangeId } = waiter.descriptor;
+      if (this.#asking.has(rangeId)) continue;
+      const others = byRange.get(rangeId);
+      if (others === undefined) byRange.set(rangeId, [waiter]);
+      else others.push(waiter);
+    }
+    for (const [rangeId, waiters] of byRange) {
+      this.#asking.add(rangeId);
+      void this.#refreshRange(waiters).then(() => {
+        this.#asking.delete(rangeId);
+        onAnswer();
+      });
+    }
+  }
+
+  async #refreshRange(waiters: readonly Waiter[]): Promise<void> {
+    const now = this.#clock.monotonicMs();
+    const due = waiters.filter(({ checkAtMs }) => checkAtMs <= now);
+    for (const waiter of due) waiter.checkAtMs = now + CHECK_AGAIN_MS;
+    const all = waiters.map(({ txnId }) => txnId);
+    const asked = await this.#ask(must(waiters[0]), all);
+    if (asked.kind !== 'reply') return;
+    const reply = blockersIn(asked);
+    if (reply !== undefined && reply.all === undefined) {
+      // A leader of an older release answers for one transaction at a time.
+      await Promise.all(due.map((waiter) => this.#refreshOne(waiter)));
+      return;
+    }
+    const holders = new Map<TxnId, readonly TxnId[]>();
+    for (const lock of reply?.all?.waits ?? []) {
+      for (const txnId of lock.waiters) holders.set(txnId, lock.holders);
+    }
+    for (const waiter of waiters) waiter.holders = holders.get(waiter.txnId);
+    const unknown = new Set(reply?.all?.unknown ?? all);
+    for (const waiter of due) noteCheck(waiter, !unknown.has(waiter.txnId));
+  }
+
+  async #refreshOne(waiter: Waiter): Promise<void> {
+    const asked = await this.#ask(waiter);
+    if (asked.kind !== 'reply') return;
+    const reply = blockersIn(asked);
+    waiter.holders = reply?.blockers;
+    noteCheck(waiter, reply?.isWaiting === true);
+  }
+
+  /** Whom it waits for now, as its leader says. None where the leader does not answer. */
+  async blockersOf(waiter: Waiter): Promise<readonly TxnId[]> {
+    return blockersIn(await this.#ask(waiter))?.blockers ?? [];
+  }
+
+  async #ask({ descriptor, txnId }: Waiter, all?: readonly TxnId[]): Promise<Attempted> {
+    const request = { kind: 'blockers', txnId } as const;
+    return this.#router.sendOnce(descriptor, all ? { ...request, all } : request, OPTIONS);
+  }
+
+  /** What the leaders have said last. */
+  report(): WaitReport {
+    const byLock = new Map<readonly TxnId[], TxnId[]>();
+    for (const { txnId, holders } of this.#waiters.values()) {
+      if (holders === undefined || holders.length === 0) continue;
+      const others = byLock.get(holders);
+      if (others === undefined) byLock.set(holders, [txnId]);
+      else others.push(txnId);
+    }
+    const waits = Array.from(byLock, ([holders, waiters]): LockWaits => ({ holders, waiters }));
+    return { waits, aliases: waits.length === 0 ? [] : this.#census.waitingAliases() };
+  }
+}
+
+function blockersIn(asked: Attempted): BlockersReply | undefined {
+  return asked.kind === 'reply' && asked.reply.kind === 'blockers' ? asked.reply : undefined;
+}
+
+function noteCheck(waiter: Waiter, isKnown: boolean): void {
+  waiter.unknown = isKnown ? 0 : waiter.unknown + 1;
+  if (waiter.unknown >= UNKNOWN_MAX) waiter.end('lost');
+}

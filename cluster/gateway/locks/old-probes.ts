@@ -1,0 +1,51 @@
+/**
+ * Deadlock probes of the previous release, which are served during a rolling upgrade. Its gateways report no waits. Instead
+ * each of their waiters sends a probe along the edges of the waits-for graph. So they find every cycle that has one of
+ * their transactions, provided that newer gateways pass the probes on. This release starts no probe.
+ */
+import type { TxnId } from '../../../src/base/ids.ts';
+import { txnNode } from '../../../src/base/ids.ts';
+import type { GatewayCasts } from './gateway-casts.ts';
+import type { LockWaiters, Waiter } from './lock-waiters.ts';
+import { youngestOf } from './wait-graph.ts';
+
+const PATH_MAX = 64;
+
+interface Probe {
+  /** From the transaction that began to the one whose blockers are asked for now. */
+  readonly path: readonly TxnId[];
+}
+
+interface Verdict {
+  readonly victim: TxnId;
+  /** Of the cycle. The previous release does not send it. */
+  readonly length?: number;
+}
+
+export function serveOldProbes(
+  casts: GatewayCasts,
+  waiters: LockWaiters,
+  abort: (victim: Waiter, length: number | undefined) => void,
+): void {
+  const follow = async ({ path }: Probe): Promise<void> => {
+    const last = path.at(-1);
+    const waiter = last === undefined || path.length > PATH_MAX ? undefined : waiters.of(last);
+    if (waiter === undefined) return;
+    for (const blocker of await waiters.blockersOf(waiter)) {
+      const seen = path.indexOf(blocker);
+      if (seen < 0) {
+        const probe: Probe = { path: [...path, blocker] };
+        casts.send(txnNode(blocker), 'deadlock.probe', probe);
+        continue;
+      }
+      const verdict: Verdict = { victim: youngestOf(path.slice(seen)), length: path.length - seen };
+      casts.send(txnNode(verdict.victim), 'deadlock.victim', verdict);
+    }
+  };
+  casts.on('deadlock.probe', (body) => void follow(body as Probe));
+  casts.on('deadlock.victim', (body) => {
+    const { victim, length } = body as Verdict;
+    const waiter = waiters.of(victim);
+    if (waiter !== undefined) abort(waiter, length);
+  });
+}

@@ -1,0 +1,78 @@
+/** The waits-for graph that the reports of the gateways make up, and its cycles. Pure. */
+import { must } from '../../../src/base/assert.ts';
+import type { TxnId } from '../../../src/base/ids.ts';
+import type { LockWaits } from '../../protocol/requests.ts';
+
+/** What the transactions of one gateway wait for. It is sent as it is, under these names. */
+export interface WaitReport {
+  readonly waits: readonly LockWaits[];
+  /** A session may hold locks under one id (the first) and wait under another (the second). */
+  readonly aliases: readonly (readonly [TxnId, TxnId])[];
+}
+
+/** Each transaction waits for the next, and the last for the first. The first is the youngest, and so the victim. */
+export type Cycle = readonly TxnId[];
+
+interface Vertex {
+  /** The id under which it waits. If it holds that lock, too, it does not wait for itself. */
+  readonly waitsAs: TxnId;
+  readonly holders: readonly TxnId[];
+}
+
+/**
+ * Cycles whose victims together break all cycles. The same reports give the same cycles at every gateway, in whatever
+ * order they are passed.
+ */
+export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
+  const graph = graphOf(reports);
+  const cycles: Cycle[] = [];
+  // A depth-first search. A vertex leaves the graph when it is a victim, or when no cycle can be reached from it.
+  for (const root of [...graph.keys()].sort()) {
+    const path: { readonly id: TxnId; next: number }[] = [];
+    const depths = new Map<TxnId, number>();
+    const enter = (id: TxnId): void => {
+      depths.set(id, path.length);
+      path.push({ id, next: 0 });
+    };
+    const leaveFrom = (depth: number): void => {
+      graph.delete(must(path[depth]).id);
+      for (const { id } of path.splice(depth)) depths.delete(id);
+    };
+    if (graph.has(root)) enter(root);
+    for (let top = path.at(-1); top !== undefined; top = path.at(-1)) {
+      const { waitsAs, holders } = must(graph.get(top.id));
+      const holder = holders[top.next++];
+      if (holder === undefined) leaveFrom(path.length - 1);
+      if (holder === undefined || holder === waitsAs || !graph.has(holder)) continue;
+      const depth = depths.get(holder);
+      if (depth === undefined) {
+        enter(holder);
+        continue;
+      }
+      const members = path.slice(depth).map(({ id }) => id);
+      const at = members.indexOf(youngestOf(members));
+      cycles.push([...members.slice(at), ...members.slice(0, at)]);
+      leaveFrom(depth + at);
+    }
+  }
+  return cycles;
+}
+
+/** Ids order by the time at which their transactions began. */
+export function youngestOf<T extends string>(ids: readonly T[]): T {
+  return ids.reduce((youngest, id) => (id > youngest ? id : youngest));
+}
+
+function graphOf(reports: Iterable<WaitReport>): Map<TxnId, Vertex> {
+  const graph = new Map<TxnId, Vertex>();
+  for (const { waits, aliases } of reports) {
+    for (const { waiters, holders } of waits) {
+      for (const waitsAs of waiters) graph.set(waitsAs, { waitsAs, holders });
+    }
+    for (const [id, waitsAs] of aliases) {
+      const vertex = graph.get(waitsAs);
+      if (vertex !== undefined) graph.set(id, vertex);
+    }
+  }
+  return graph;
+}

@@ -1,0 +1,123 @@
+/**
+ * Span locks of a range (TXN-6). A transaction with very many row locks gets one lock on a span of keys in place of
+ * further ones, so that its memory at the leader stops growing. A span also covers the keys between those that were
+ * asked for.
+ *
+ * Invariants: a span lies within one index, so it never contains a schema fence. Spans of different transactions
+ * overlap only if their strengths are compatible. Nothing waits here: lock-table.ts turns a span lock into a row lock
+ * for each key that another transaction has to wait for.
+ */
+import type { TxnId } from '../../src/base/ids.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import { keyAfter, spanContains, spansOverlap } from '../../src/base/span.ts';
+import { indexPrefixOf } from '../../src/kv/keyspace.ts';
+import type { LockStrength } from '../../src/kv/lock-strength.ts';
+import { excludes } from '../../src/kv/lock-strength.ts';
+import type { SpanLock } from '../replica/handed-locks.ts';
+
+/** Per transaction and index. A transaction needs another span only where a conflicting one lies in between. */
+const SPANS_MAX = 64;
+
+interface OwnedSpan {
+  readonly txnId: TxnId;
+  readonly strength: LockStrength;
+  start: Key;
+  end: Key;
+}
+
+const NONE: readonly OwnedSpan[] = [];
+
+export class SpanLocks {
+  /** By index prefix. No list is empty. */
+  readonly #byIndex = new Map<Key, OwnedSpan[]>();
+
+  get isEmpty(): boolean {
+    return this.#byIndex.size === 0;
+  }
+
+  get count(): number {
+    return this.isEmpty ? 0 : this.all().length;
+  }
+
+  all(): readonly Readonly<OwnedSpan>[] {
+    return [...this.#byIndex.values()].flat();
+  }
+
+  /** Copies of the spans that a transaction holds. */
+  of(txnId: TxnId): SpanLock[] {
+    const own = this.all().filter((span) => span.txnId === txnId);
+    return own.map(({ start, end, strength }) => ({ start, end, strength }));
+  }
+
+  /** The spans that contain the key. */
+  at(key: Key): readonly Readonly<OwnedSpan>[] {
+    const prefix = indexPrefixOf(key);
+    const spans = prefix === undefined ? undefined : this.#byIndex.get(prefix);
+    return spans?.filter((span) => spanContains(span, key)) ?? NONE;
+  }
+
+  /** Extends or adds a span of the transaction so that it covers the key. False: the key needs a row lock. */
+  tryCover(key: Key, txnId: TxnId, strength: LockStrength): boolean {
+    const prefix = indexPrefixOf(key);
+    if (prefix === undefined) return false;
+    const spans = this.#byIndex.get(prefix) ?? NONE;
+    const own = spans.filter((span) => span.txnId === txnId);
+    // A stronger span does not do: it may have grown over a row lock that it conflicts with, and not count for this key.
+    if (own.some((span) => span.strength === strength && spanContains(span, key))) return true;
+    const isClear = (wanted: Span): boolean =>
+      !spans.some(
+        (span) =>
+          span.txnId !== txnId && excludes(span.strength, strength) && spansOverlap(span, wanted),
+      );
+    const end = keyAfter(key);
+    for (const span of own) {
+      const wider = key < span.start ? { start: key, end: span.end } : { start: span.start, end };
+      if (span.strength !== strength || !isClear(wider)) continue;
+      span.start = wider.start;
+      span.end = wider.end;
+      return true;
+    }
+    if (own.length >= SPANS_MAX || !isClear({ start: key, end })) return false;
+    this.add(txnId, { start: key, end, strength });
+    return true;
+  }
+
+  /** Adds a span without looking for conflicts: another leader has granted it. */
+  add(txnId: TxnId, { start, end, strength }: SpanLock): void {
+    const prefix = indexPrefixOf(start) ?? start;
+    const spans = this.#byIndex.get(prefix) ?? NONE;
+    this.#byIndex.set(prefix, [...spans, { txnId, strength, start, end }]);
+  }
+
+  release(txnId: TxnId): void {
+    this.#keep((span) => span.txnId !== txnId);
+  }
+
+  /** After a split: keys at or above `at` belong to the right half. */
+  dropFrom(at: Key): void {
+    this.#keep((span) => span.start < at);
+    for (const spans of this.#byIndex.values()) {
+      for (const span of spans) if (span.end > at) span.end = at;
+    }
+  }
+
+  clear(): void {
+    this.#byIndex.clear();
+  }
+
+  #keep(isKept: (span: OwnedSpan) => boolean): void {
+    for (const [prefix, spans] of this.#byIndex) {
+      const kept = spans.filter(isKept);
+      if (kept.length === 0) this.#byIndex.delete(prefix);
+      else this.#byIndex.set(prefix, kept);
+    }
+  }
+}
+
+/** The parts of the spans that the right half of a split gets. Its schema fence is at `at`, and is left out. */
+export function spansRightOf(at: Key, spans: readonly SpanLock[]): SpanLock[] {
+  const first = keyAfter(at);
+  return spans
+    .filter(({ end }) => end > first)
+    .map((span) => (span.start < first ? { ...span, start: first } : span));
+}

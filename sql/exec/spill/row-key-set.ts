@@ -1,0 +1,44 @@
+/**
+ * The keys of the rows that a statement has met or written, however many. The first are in a `Set`. The others go to a key
+ * set of the transaction, which spills to a scratch file.
+ */
+import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { KvKeySet, KvTxn } from '../../../src/kv/kv-client.ts';
+
+/** What a key costs in a `Set` beside its characters. */
+const ENTRY_BYTES = 60;
+
+export class RowKeySet {
+  readonly #txn: Pick<KvTxn, 'newKeySet'>;
+  readonly #first = new Set<Key>();
+  #firstBytes = 0;
+  #rest: KvKeySet | undefined;
+
+  constructor(txn: Pick<KvTxn, 'newKeySet'>) {
+    this.#txn = txn;
+  }
+
+  get isEmpty(): boolean {
+    return this.#first.size === 0;
+  }
+
+  has(key: Key): boolean {
+    return this.#first.has(key) || this.#rest?.has(key) === true;
+  }
+
+  add(key: Key): this {
+    if (this.#firstBytes > bulkSizes.runBytes) this.#rest ??= this.#txn.newKeySet?.();
+    if (this.#rest !== undefined) this.#rest.add(key);
+    else {
+      this.#first.add(key);
+      this.#firstBytes += key.length + ENTRY_BYTES;
+    }
+    return this;
+  }
+
+  /** Frees the scratch file. The end of the transaction does so at the latest. */
+  close(): void {
+    this.#rest?.close();
+  }
+}

@@ -1,0 +1,74 @@
+/** The lock table with span locks, against a model of what each transaction was granted (TXN-6). */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import type { Wait } from '../../cluster/leader/lock-table.ts';
+import { LockTable } from '../../cluster/leader/lock-table.ts';
+import { decodeHandedLocks, encodeHandedLocks } from '../../cluster/replica/handed-locks.ts';
+import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
+import type { TxnId } from '../../src/base/ids.ts';
+import type { Key } from '../../src/base/span.ts';
+import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
+import type { LockStrength } from '../../src/kv/lock-strength.ts';
+import { excludes } from '../../src/kv/lock-strength.ts';
+
+const TXNS = ['a', 'b', 'c', 'd'] as TxnId[];
+/** These ask for span locks. */
+const LARGE = new Set(['a', 'b', 'c']);
+
+const steps = fc.array(
+  fc.record({
+    kind: fc.constantFrom('lock', 'lock', 'lock', 'lock', 'lock', 'cancel', 'end', 'hand over'),
+    txnId: fc.constantFrom(...TXNS),
+    key: fc.nat(5).map((n) => `${indexPrefix(7, 1)}${n}${ROW_END}` as Key),
+    strength: fc.constantFrom<LockStrength>('key share', 'share', 'no key update', 'update'),
+  }),
+  { minLength: 20, maxLength: 60 },
+);
+
+/** Through the bytes of a log entry. */
+function handOver(from: LockTable): LockTable {
+  const out = new ByteWriter(256);
+  encodeHandedLocks(out, from.handAll(new Set()));
+  const next = new LockTable(2, 1);
+  next.adopt(decodeHandedLocks(new ByteReader(out.copy())), () => undefined);
+  return next;
+}
+
+it('never grants conflicting locks, and every waiter has a holder to wait for', () => {
+  const property = fc.property(steps, (all) => {
+    let locks = new LockTable(1, 1);
+    let granted: { txnId: TxnId; key: Key; strength: LockStrength }[] = [];
+    const waits = new Map<TxnId, Wait>();
+    const cancel = (txnId: TxnId): void => {
+      waits.get(txnId)?.cancel();
+      waits.delete(txnId);
+    };
+    const end = (txnId: TxnId): void => {
+      cancel(txnId);
+      granted = granted.filter((each) => each.txnId !== txnId);
+      locks.release(txnId);
+    };
+    for (const { kind, txnId, key, strength } of all) {
+      const grant = (): void => {
+        const others = granted.filter((each) => each.key === key && each.txnId !== txnId);
+        expect(others.filter((each) => excludes(each.strength, strength))).toEqual([]);
+        granted.push({ txnId, key, strength });
+        waits.delete(txnId);
+      };
+      if (kind === 'cancel') cancel(txnId);
+      else if (kind === 'end') end(txnId);
+      else if (kind === 'hand over') locks = waits.size === 0 ? handOver(locks) : locks;
+      else if (!waits.has(txnId)) {
+        const isTaken = LARGE.has(txnId)
+          ? locks.tryAcquireInSpan(key, txnId, strength)
+          : locks.tryAcquire(key, txnId, strength);
+        if (isTaken) grant();
+        else waits.set(txnId, locks.wait(key, txnId, strength, grant));
+      }
+      for (const waiter of waits.keys()) expect(locks.blockersOf(waiter)).not.toEqual([]);
+    }
+    for (const txnId of TXNS) end(txnId);
+    expect(locks.lockCount).toBe(0);
+  });
+  fc.assert(property, { seed: -74961566, numRuns: 1500 });
+});

@@ -1,0 +1,140 @@
+/** Deadlock detection: what it costs, that it finds cycles of any length, and that it aborts nothing else. */
+import { describe, expect, it, vi } from 'vitest';
+import type { RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
+import { must } from '../../src/base/assert.ts';
+import type { NodeId } from '../../src/base/ids.ts';
+import { silentLogger } from '../../src/sim/world.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
+
+const lock = (id: number): string => `select 1 from t where id = ${id} for update`;
+
+/** Each client is in a block and has locked the row with its own number. They use the nodes in turn. */
+async function holders(count: number): Promise<{ at: Setting; clients: Client[] }> {
+  const at = await Setting.start(1);
+  const clients: Client[] = [];
+  for (let i = 0; i < count; i++) {
+    clients.push(await at.world.settle(at.connect(1 + (i % 3), 'quorate', 'u', i + 1)));
+  }
+  await at.all(must(clients[0]), [
+    'create table t (id int primary key)',
+    `insert into t select generate_series(0, ${count})`,
+  ]);
+  for (const [i, client] of clients.entries()) await at.all(client, ['begin', lock(i)]);
+  return { at, clients };
+}
+
+/** Locks the row and ends the transaction. */
+async function lockAndEnd(client: Client, id: number): Promise<string> {
+  const said = await client.run(lock(id));
+  await client.run('rollback');
+  return said;
+}
+
+function messagesSent({ cluster }: Setting): number {
+  const counts = cluster.machines.map(({ node }) => must(node).status().counters.netMessagesSent);
+  return counts.reduce((sum: number, count) => sum + (count ?? 0), 0);
+}
+
+/** Each client waits for the next, and the last for the first. */
+async function ring(at: Setting, clients: readonly Client[]): Promise<number[]> {
+  const waits = clients.map((client, i) => lockAndEnd(client, (i + 1) % clients.length));
+  const said = await at.world.settle(Promise.all(waits));
+  return said.flatMap((each, i) => (each === '40P01' ? [i] : []));
+}
+
+describe('deadlock detection', () => {
+  it('sends no more messages for a long chain of waiters than for a short one', async () => {
+    const messagesFor = async (count: number): Promise<number> => {
+      const { at, clients } = await holders(count);
+      for (let i = 1; i < count; i++) void must(clients[i]).run(lock(i - 1));
+      await at.world.run(1000);
+      const before = messagesSent(at);
+      await at.world.run(3000);
+      return messagesSent(at) - before;
+    };
+    expect(await messagesFor(60)).toBeLessThan(1.5 * (await messagesFor(15)));
+  });
+
+  it('breaks a cycle with messages linear in its length, by aborting the youngest', async () => {
+    const messagesFor = async (count: number): Promise<number> => {
+      const { at, clients } = await holders(count);
+      const before = messagesSent(at);
+      expect(await ring(at, clients)).toEqual([count - 1]);
+      return messagesSent(at) - before;
+    };
+    expect(await messagesFor(80)).toBeLessThan(4.5 * (await messagesFor(20)));
+  });
+
+  it('logs a deadlock once and ends it promptly, however many wait behind it', async () => {
+    const { at, clients } = await holders(30);
+    const info = vi.spyOn(silentLogger, 'info');
+    const behind = clients.slice(2).map((client) => lockAndEnd(client, 0));
+    const fromMs = at.world.nowMs;
+    const first = lockAndEnd(must(clients[0]), 1);
+    expect(await at.world.settle(lockAndEnd(must(clients[1]), 0))).toBe('40P01');
+    expect(at.world.nowMs - fromMs).toBeLessThan(400);
+    expect(await at.world.settle(Promise.all([first, ...behind]))).not.toContain('40P01');
+    expect(info.mock.calls.filter(([, text]) => text === 'txn: deadlock')).toHaveLength(1);
+    info.mockRestore();
+  });
+
+  it('leaves one of many transactions that all strengthen a shared lock', async () => {
+    const { at, clients } = await holders(12);
+    for (const client of clients) await at.all(client, ['select 1 from t where id = 12 for share']);
+    const said = await at.world.settle(Promise.all(clients.map((each) => lockAndEnd(each, 12))));
+    expect(said).toEqual(['SELECT 1 1', ...Array<string>(11).fill('40P01')]);
+  });
+
+  it('aborts nothing for a cycle that only an old report has', async () => {
+    const { at, clients } = await holders(2);
+    const [one, two] = [must(clients[0]), must(clients[1])];
+    await at.all(two, ['savepoint s', lock(2)]);
+    const waiting = one.run(lock(2));
+    await at.world.run(300);
+    const { transport } = must(at.cluster.at(1).node);
+    const cast = transport.cast.bind(transport);
+    transport.cast = (to, method, body) => {
+      if (method !== 'deadlock.waits') cast(to, method, body);
+    };
+    await at.all(two, ['rollback to s']);
+    await at.world.settle(waiting);
+    const second = two.run(lock(0));
+    await at.world.run(2000);
+    await at.all(one, ['rollback']);
+    expect(await at.world.settle(second)).toBe('SELECT 1 1');
+  });
+});
+
+describe('beside the previous release', () => {
+  it('a leader that answers for one waiter at a time is asked for each', async () => {
+    const { at, clients } = await holders(6);
+    const { store } = must(at.cluster.at(at.leader).node);
+    const handle = store.handle.bind(store);
+    store.handle = (request: RangeRequest, cancellation): RangeReply | Promise<RangeReply> => {
+      if (request.kind !== 'blockers') return handle(request, cancellation);
+      const { kind, rangeId, generation, txnId } = request;
+      return handle({ kind, rangeId, generation, txnId }, cancellation);
+    };
+    expect(await ring(at, clients)).toEqual([5]);
+  });
+
+  it('a probe is passed on until it has gone round the cycle', async () => {
+    const { at, clients } = await holders(3);
+    for (const { node } of at.cluster.machines) {
+      const { transport } = must(node);
+      const cast = transport.cast.bind(transport);
+      transport.cast = (to, method, body) => {
+        if (method !== 'deadlock.waits') cast(to, method, body);
+      };
+    }
+    const waits = clients.map((client, i) => lockAndEnd(client, (i + 1) % 3));
+    await at.world.run(1000);
+    const { store } = must(at.cluster.at(at.leader).node);
+    const waiting = store.lockQueues().flatMap((queue) => queue.waiting.map(({ id }) => id));
+    const probe = { path: [waiting.sort()[0]] };
+    must(at.cluster.at(2).node).transport.cast(1 as NodeId, 'deadlock.probe', probe);
+    const said = await at.world.settle(Promise.all(waits));
+    expect(said).toEqual(['SELECT 1 1', 'SELECT 1 1', '40P01']);
+  });
+});
