@@ -7,6 +7,7 @@ import { runConsoleCommand } from './console/console-command.ts';
 import { runListCommand } from './list-command.ts';
 import { runPipelineCommand } from './pipeline/pipeline-command.ts';
 import { runPlacementCommand } from './placement/placement-command.ts';
+import { runQueueCommand } from './queue/queue-command.ts';
 import { runReportCommand } from './pipeline/report-command.ts';
 import { runRoundTripsCommand } from './round-trips/round-trips-command.ts';
 import { runRunCommand } from './run-command.ts';
@@ -19,6 +20,7 @@ const COMMANDS: Readonly<Record<string, (args: readonly string[]) => Promise<num
   embedded: runEmbeddedCommand,
   pipeline: runPipelineCommand,
   placement: runPlacementCommand,
+  queue: runQueueCommand,
   console: runConsoleCommand,
   report: runReportCommand,
   'round-trips': runRoundTripsCommand,

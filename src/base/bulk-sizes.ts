@@ -15,6 +15,9 @@ export interface BulkSizes {
   readonly blockBytes: number;
   /** Of a page that long scans read. */
   readonly pageRows: number;
+  /** A scan remembers a run of this many deleted keys, and ends its batch after `deadKeysMax` of them. */
+  readonly deadRunKeys: number;
+  readonly deadKeysMax: number;
   /** The index of a table with more is filled beside its writers. */
   readonly indexRowsMin: number;
   /** Entries of an index are sorted in runs of at most this, in blocks of that, and leave so many at a time. */
@@ -33,6 +36,8 @@ export const bulkSizes: BulkSizes = {
   extentBytesMin: 64 << 10,
   blockBytes: 4 << 10,
   pageRows: 1000,
+  deadRunKeys: 16,
+  deadKeysMax: 8192,
   indexRowsMin: 5000,
   // Offsets have 32 bits.
   sortRunBytesMax: 1 << 30,

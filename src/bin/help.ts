@@ -93,6 +93,7 @@ export const SECTIONS: Readonly<Record<string, string>> = {
              pipeline [--quick] [--out DIR]: what batching and pipelining are worth, as a page
              console: what a viewer of the console costs a node  --ranges N
              placement: a million rows, then a hot stretch of them; ranges and throughput as time goes by
+             queue: throughput of a queue table, minute by minute  --minutes N  --clients N  --steps 1|2
              report FILE.json: that page again
              embedded: start, fork and reset of quorate/testing, beside PGlite  --repeat N  --tables N  --rows N`,
 };

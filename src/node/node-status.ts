@@ -108,6 +108,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     logEntries: log.entries,
     logBatches: log.batches,
     clockRounds: node.clock.roundsTotal,
+    deadKeysScanned: node.mvcc.deadKeysScanned,
     versionsCollected: node.store.checkpoints.versionsCollected,
     memoryTableBytes: node.mvcc.memoryBytes(),
     raftInflightNow: inflightOf(node.store),

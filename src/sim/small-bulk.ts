@@ -22,6 +22,8 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     extentBytesMin: around(50),
     blockBytes: around(60),
     pageRows: around(8),
+    deadRunKeys: 2,
+    deadKeysMax: 50,
     indexRowsMin: 20,
     sortRunBytesMax: around(4000),
     sortBlockBytes: around(100),

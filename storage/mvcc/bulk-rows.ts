@@ -77,14 +77,18 @@ export class BulkRows {
       : undefined;
   }
 
-  /** Whether a row in the span is above `afterTs`. */
-  hasNewer(span: Span, afterTs: Timestamp): boolean {
-    for (let at = this.#partFor(span.start); at < this.#parts.length; at++) {
+  /** The first key in the span with a row above `afterTs`; with `step` -1, the last. */
+  findNewer({ start, end }: Span, afterTs: Timestamp, step: 1 | -1): Key | undefined {
+    const first = this.#partFor(start);
+    const last = this.#partFor(end);
+    for (let at = step === 1 ? first : last; at >= first && at <= last; at += step) {
       const part = this.#parts[at];
-      if (part === undefined || part.first >= span.end) return false;
-      if (part.id.ts > afterTs && this.#countIn(at, span) > 0) return true;
+      if (part === undefined || part.id.ts <= afterTs) continue;
+      const low = part.writes.lowerBound(start, part.from, part.to);
+      const high = part.writes.lowerBound(end, low, part.to);
+      if (low < high) return part.writes.keyOf(step === 1 ? low : high - 1);
     }
-    return false;
+    return undefined;
   }
 
   countIn(span: Span): number {

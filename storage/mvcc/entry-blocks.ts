@@ -1,6 +1,6 @@
 /**
  * The entries of a memory table in the order of their keys: a list of sorted blocks. Each block knows the highest
- * timestamp in it, so that a validation skips most of a span.
+ * timestamp in it, and so does each section of neighbouring blocks, so a search for newer versions skips most of a span.
  *
  * An entry that is added waits until order is asked for, or until a share of the table waits; then all of them are merged
  * into the blocks in one walk: to search the place of each alone goes through memory all over the table, the walk copies
@@ -18,6 +18,7 @@ import type { MemVersion } from './version-rows.ts';
 import { RowVersion } from './version-rows.ts';
 
 const BLOCK_MAX = 128;
+const SECTION_BLOCKS = 64;
 /** So many are sorted at once. */
 const RUN = 2048;
 /** Of the entries in blocks, as many may wait: each is then copied about so often, whatever the size of the table. */
@@ -27,6 +28,8 @@ const WAITING_SHARE = 1 / 16;
 interface Block {
   entries: number[];
   tsMax: number;
+  /** Shared by the blocks whose positions are the same when divided by `SECTION_BLOCKS`. */
+  section: { tsMax: number };
 }
 
 export class EntryBlocks {
@@ -61,23 +64,35 @@ export class EntryBlocks {
   /** The entry has a version at `ts` now. */
   noteNewer(entry: number, ts: Timestamp): void {
     const block = this.#blockOf[entry];
-    if (block !== undefined && ts > block.tsMax) block.tsMax = ts;
+    if (block !== undefined) raise(block, ts);
   }
 
-  /** Whether a version in the span is above `afterTs`. */
-  hasNewer(span: Span, afterTs: number): boolean {
+  /** The first key in the span with a version above `afterTs`; with `step` -1, the last. */
+  findNewer(span: Span, afterTs: number, step: 1 | -1): Key | undefined {
     const blocks = this.#ordered();
-    for (let b = this.#blockFor(span.start); b < blocks.length; b++) {
+    const first = this.#blockFor(span.start);
+    const last = this.#blockFor(span.end, first);
+    for (let b = step === 1 ? first : last; b >= first && b <= last; b += step) {
       const block = blocks[b];
-      if (block === undefined || this.#firstKey(block) >= span.end) return false;
-      if (block.tsMax <= afterTs) continue;
-      for (const entry of block.entries) {
-        if (this.#entries.newestTs(entry) <= afterTs) continue;
-        const key = this.#entries.keyOf(entry);
-        if (key >= span.start && key < span.end) return true;
+      if (block === undefined) break;
+      if (block.section.tsMax <= afterTs) {
+        b += (step === 1 ? SECTION_BLOCKS - 1 : 0) - (b % SECTION_BLOCKS);
+      } else if (block.tsMax > afterTs) {
+        const key = this.#newerIn(block, span, afterTs, step);
+        if (key !== undefined) return key;
       }
     }
-    return false;
+    return undefined;
+  }
+
+  #newerIn({ entries }: Block, span: Span, afterTs: number, step: 1 | -1): Key | undefined {
+    for (let i = step === 1 ? 0 : entries.length - 1; i >= 0 && i < entries.length; i += step) {
+      const entry = entries[i] as number;
+      if (this.#entries.newestTs(entry) <= afterTs) continue;
+      const key = this.#entries.keyOf(entry);
+      if (key >= span.start && key < span.end) return key;
+    }
+    return undefined;
   }
 
   /** How many entries a span has. */
@@ -109,7 +124,7 @@ export class EntryBlocks {
       block.entries = entries;
       if (entries.length > 0) kept.push(block);
     }
-    this.#blocks = kept;
+    this.#setBlocks(kept);
   }
 
   /** At the first entry at or above `start`, moving up. */
@@ -141,7 +156,7 @@ export class EntryBlocks {
     this.#runs = [];
     this.#waiting = [];
     if (this.#blocks.length === 0) {
-      this.#blocks = this.#cut(waiting, BLOCK_MAX);
+      this.#setBlocks(this.#cut(waiting, BLOCK_MAX));
       return;
     }
     /** What has become of blocks that grew too large, by their place. */
@@ -158,7 +173,17 @@ export class EntryBlocks {
       from = to;
     }
     if (cuts.size === 0) return;
-    this.#blocks = this.#blocks.flatMap((block, place) => cuts.get(place) ?? block);
+    this.#setBlocks(this.#blocks.flatMap((block, place) => cuts.get(place) ?? block));
+  }
+
+  #setBlocks(blocks: Block[]): void {
+    this.#blocks = blocks;
+    let section = { tsMax: 0 };
+    blocks.forEach((block, place) => {
+      if (place % SECTION_BLOCKS === 0) section = { tsMax: 0 };
+      block.section = section;
+      if (block.tsMax > section.tsMax) section.tsMax = block.tsMax;
+    });
   }
 
   /** The last block of those from `low` on whose first key is at or below `key`, or the one at `low`. */
@@ -210,8 +235,9 @@ export class EntryBlocks {
   /** Blocks of sorted entries, at most `size` in each. */
   #cut(entries: readonly number[], size: number): Block[] {
     const blocks: Block[] = [];
+    const section = { tsMax: 0 };
     for (let from = 0; from < entries.length; from += size) {
-      const block: Block = { entries: entries.slice(from, from + size), tsMax: 0 };
+      const block: Block = { entries: entries.slice(from, from + size), tsMax: 0, section };
       this.#settle(block, block.entries);
       blocks.push(block);
     }
@@ -222,8 +248,7 @@ export class EntryBlocks {
   #settle(block: Block, entries: readonly number[]): void {
     for (const entry of entries) {
       this.#blockOf[entry] = block;
-      const ts = this.#entries.newestTs(entry);
-      if (ts > block.tsMax) block.tsMax = ts;
+      raise(block, this.#entries.newestTs(entry));
     }
   }
 
@@ -251,6 +276,12 @@ export class EntryBlocks {
     }
     return low;
   }
+}
+
+function raise(block: Block, ts: Timestamp): void {
+  if (ts <= block.tsMax) return;
+  block.tsMax = ts;
+  if (ts > block.section.tsMax) block.section.tsMax = ts;
 }
 
 /** A place in a memory table. Valid until entries come or go. */

@@ -175,12 +175,24 @@ export class MemoryTable {
 
   /** Whether a version in the span is above `afterTs`. */
   hasNewer(span: Span, afterTs: Timestamp): boolean {
-    if (!isPoint(span)) {
-      return this.#blocks.hasNewer(span, afterTs) || this.#bulk.hasNewer(span, afterTs);
-    }
+    if (!isPoint(span)) return this.firstNewer(span, afterTs) !== undefined;
     const row = this.#newestRow(span.start);
     if (row === NO_ROW) return (this.#bulk.find(span.start)?.ts ?? afterTs) > afterTs;
     return this.#entries.versions.tsOf(row) > afterTs;
+  }
+
+  /** The first key in the span that has a version above `afterTs`. */
+  firstNewer(span: Span, afterTs: Timestamp): Key | undefined {
+    const entry = this.#blocks.findNewer(span, afterTs, 1);
+    const row = this.#bulk.findNewer(span, afterTs, 1);
+    return entry === undefined || (row !== undefined && row < entry) ? row : entry;
+  }
+
+  /** The last such key. */
+  lastNewer(span: Span, afterTs: Timestamp): Key | undefined {
+    const entry = this.#blocks.findNewer(span, afterTs, -1);
+    const row = this.#bulk.findNewer(span, afterTs, -1);
+    return entry === undefined || (row !== undefined && row > entry) ? row : entry;
   }
 
   /** Estimated bytes of keys and values in a span, each taken for one of the average size. */

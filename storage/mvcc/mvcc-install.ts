@@ -39,8 +39,8 @@ export interface InstallHost {
   newWriter(): BatchWriter;
   /** After data up to `ts` came in past the memory tables. */
   raiseFloor(ts: Timestamp): void;
-  /** A read that was under way may have kept pages of what was half installed. */
-  dropPages(): void;
+  /** A read that was under way may have cached what was half installed. */
+  dropCaches(): void;
   /** The local writes with what the store itself keeps beside them. */
   localBatch(local: readonly LocalWrite[]): readonly EngineWrite[];
 }
@@ -77,7 +77,7 @@ export class SpanInstallation implements Installation {
       this.#host.raiseFloor(this.#highestTs);
       const last = this.#host.localBatch(local);
       await this.#host.engine.batch(last, { sync: true, isReliedOn: true });
-      this.#host.dropPages();
+      this.#host.dropCaches();
       onDone?.();
     });
   }

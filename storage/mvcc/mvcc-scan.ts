@@ -10,6 +10,9 @@
  * A scan goes from one cached run to the next (head-cache.ts) and is answered at once if they reach far enough; where
  * they end, the engine is asked for all the rest, and what a short scan has read there is cached.
  *
+ * Spans that earlier scans found deleted are skipped (dead-spans.ts). A batch steps over a bounded number of deleted
+ * keys; then it ends, perhaps without a row, and is answered in a later turn.
+ *
  * Only a key whose head is above `ts`, and for which memory knows nothing as new, costs a look-up in the history.
  * Table positions do not outlive an await; every merge seeks again.
  */
@@ -17,7 +20,12 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
+import { minTimestamp } from '../../src/base/timestamp.ts';
+import type { Scheduler } from '../../src/env/env.ts';
 import type { Engine } from '../engine/engine.ts';
+import { turn } from './batch-writer.ts';
+import { DeadRun } from './dead-run.ts';
+import type { DeadSpans } from './dead-spans.ts';
 import type { TableCursor } from './entry-blocks.ts';
 import type { Head, HeadCache, HeadRun } from './head-cache.ts';
 import { firstHeadFrom, headOf } from './head-cache.ts';
@@ -45,56 +53,76 @@ const HEADS_MAX = 512;
 const LOOKUPS_MAX = 32;
 
 /** Where the heads are. */
-export interface HeadSource {
+interface HeadSource {
   readonly engine: Engine;
   readonly heads: HeadCache;
 }
 
-/** The engine is left out by a caller who knows that it holds no versions. */
+/** The store as it is in the turn of the call. */
+export interface ScanLayers {
+  readonly tables: readonly MemoryTable[];
+  /** Undefined: the engine holds no versions. */
+  readonly disk: HeadSource | undefined;
+  readonly deadSpans: DeadSpans;
+  readonly highestTs: Timestamp;
+  readonly scheduler: Scheduler;
+}
+
 export function scanLayers(
-  tables: readonly MemoryTable[],
-  disk: HeadSource | undefined,
+  layers: ScanLayers,
   span: Span,
   ts: Timestamp,
   options: MvccScanOptions,
 ): MaybePromise<MvccScanResult> {
-  const batch = new ScanBatch(tables, span, ts, options);
-  if (disk === undefined || span.start >= span.end) {
-    batch.merge(NO_HEADS, batch.bound);
-    return batch.result();
-  }
-  while (!batch.isEnded) {
-    const run = batch.isReverse ? disk.heads.below(batch.position) : disk.heads.at(batch.position);
-    if (run === undefined) return scanEngine(batch, disk);
-    batch.mergeRun(run);
-  }
-  return batch.hasPending ? resolved(batch, disk.engine) : batch.result();
+  if (span.start >= span.end) return { rows: [] };
+  const batch = new ScanBatch(layers, span, ts, options);
+  batch.skipDead();
+  return scanOn(batch, layers);
 }
 
-/** Goes on where the cache has ended. */
-async function scanEngine(
-  batch: ScanBatch,
-  { engine, heads: cache }: HeadSource,
-): Promise<MvccScanResult> {
+function scanOn(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccScanResult> {
+  const { disk } = layers;
+  while (!batch.isEnded) {
+    if (disk === undefined) {
+      batch.merge(NO_HEADS, batch.bound);
+      continue;
+    }
+    const run = batch.isReverse ? disk.heads.below(batch.position) : disk.heads.at(batch.position);
+    if (run === undefined) return scanEngine(batch, disk).then(() => scanOn(batch, layers));
+    batch.mergeRun(run);
+  }
+  batch.dead.endAt(batch.position);
+  return batch.hasPending || batch.dead.isExhausted ? resolved(batch, layers) : batch.result();
+}
+
+/** Goes on where the cache has ended, until the batch ends or skips past what was read. */
+async function scanEngine(batch: ScanBatch, { engine, heads: cache }: HeadSource): Promise<void> {
   const { isReverse, position, span } = batch;
   const { start, end } = headSpan(
     isReverse ? { start: span.start, end: position } : { start: position, end: span.end },
   );
   const { generation } = cache;
-  let count = Math.min(Math.max(batch.limitRows + 1, HEADS_MIN), HEADS_MAX);
+  let count = Math.min(Math.max(batch.limitRows + 1, HEADS_MIN) + batch.dead.total, HEADS_MAX);
   const cursor = engine.iterate(start, end, { reverse: isReverse, expected: count });
   /** What was read, while it is little enough to be kept: a scan of a whole table is not. */
   let seen: readonly Head[] | undefined = [];
   /** Up to where the engine was read. */
   let until = position;
+  batch.dead.endAt(position);
   try {
-    while (!batch.isEnded) {
+    while (!batch.isEnded && batch.position === until) {
       const heads = (await cursor.nextBatch(count)).map(headOf);
       const last = heads[heads.length - 1]?.key;
+      const from = until;
       until = last === undefined ? batch.bound : isReverse ? last : keyAfter(last);
       const kept: number = (seen?.length ?? 0) + heads.length;
       seen = seen === undefined || kept > HEADS_MAX ? undefined : [...seen, ...heads];
-      batch.merge({ heads, from: 0, to: heads.length }, until);
+      batch.mergeRun(
+        isReverse
+          ? { start: until, end: from, heads: heads.reverse() }
+          : { start: from, end: until, heads },
+      );
+      batch.dead.endAt(batch.position);
       count = HEADS_MAX;
     }
   } finally {
@@ -108,7 +136,6 @@ async function scanEngine(
       cache.add({ start: position, end: until }, seen, generation);
     }
   }
-  return resolved(batch, engine);
 }
 
 /** The key of the first head at or above `key`. */
@@ -123,8 +150,13 @@ async function nextHeadFrom(engine: Engine, key: Key): Promise<Key> {
   }
 }
 
-async function resolved(batch: ScanBatch, engine: Engine): Promise<MvccScanResult> {
-  await batch.resolvePending(engine);
+async function resolved(
+  batch: ScanBatch,
+  { disk, scheduler }: ScanLayers,
+): Promise<MvccScanResult> {
+  if (disk !== undefined) await batch.resolvePending(disk.engine);
+  // The caller asks for the next batch at once.
+  if (batch.dead.isExhausted) await turn(scheduler);
   return batch.result();
 }
 
@@ -148,6 +180,7 @@ class ScanBatch {
   readonly isReverse: boolean;
   readonly limitRows: number;
   readonly span: Span;
+  readonly dead: DeadRun;
   readonly #tables: readonly MemoryTable[];
   readonly #ts: Timestamp;
   readonly #limitBytes: number;
@@ -159,17 +192,21 @@ class ScanBatch {
   /** What remains: from here on, or in reverse below here. */
   position: Key;
   #isFull = false;
+  /** The last key had no row, and it is time to look for a dead span. */
+  #maySkip = false;
   /** A limit was reached, or the span was read. */
   isEnded = false;
 
-  constructor(tables: readonly MemoryTable[], span: Span, ts: Timestamp, options: MvccScanOptions) {
-    this.#tables = tables;
+  constructor(layers: ScanLayers, span: Span, ts: Timestamp, options: MvccScanOptions) {
+    this.#tables = layers.tables;
     this.span = span;
     this.#ts = ts;
     this.isReverse = options.reverse === true;
     this.limitRows = Math.max(1, options.limitRows ?? LIMIT_ROWS_DEFAULT);
     this.#limitBytes = options.limitBytes ?? LIMIT_BYTES_DEFAULT;
     this.position = this.isReverse ? span.end : span.start;
+    const recordTs = minTimestamp(ts, layers.highestTs);
+    this.dead = new DeadRun(layers.deadSpans, this.position, this.isReverse, recordTs);
   }
 
   /** Where the scan ends. */
@@ -181,8 +218,19 @@ class ScanBatch {
     return this.#pending.length > 0;
   }
 
+  /** Moves the position past the dead span that it lies in, if there is one. */
+  skipDead(): void {
+    this.position = this.dead.skip(this.position, this.bound, this.#ts);
+    this.isEnded = this.position === this.bound;
+  }
+
   /** Takes what lies between the position, which is in the run or where it ends, and the other end of the run. */
-  mergeRun({ start, end, heads }: HeadRun): void {
+  mergeRun(run: HeadRun): void {
+    do this.#mergeUntilSkip(run);
+    while (!this.isEnded && run.start < this.position && this.position < run.end);
+  }
+
+  #mergeUntilSkip({ start, end, heads }: HeadRun): void {
     const { bound } = this;
     if (this.isReverse) {
       const until = start > bound ? start : bound;
@@ -197,7 +245,7 @@ class ScanBatch {
     }
   }
 
-  /** Takes what tables and heads hold between the position and `until`; these are all heads there. */
+  /** Takes what tables and heads hold between the position and `until`; these are all heads there. Returns early after a skip. */
   merge({ heads, from, to }: HeadSlice, until: Key): void {
     const { isReverse } = this;
     const cursors = this.#tables.map((table) =>
@@ -210,10 +258,7 @@ class ScanBatch {
       const { key } = head;
       while (inTables !== undefined && (isReverse ? inTables > key : inTables < key)) {
         this.#addVersion(inTables, this.#takeFromTables(cursors, inTables));
-        if (this.#isFull) {
-          this.#endAfter(inTables);
-          return;
-        }
+        if (this.#stopsAfter(inTables)) return;
         inTables = this.#nextKey(cursors, until);
       }
       if (inTables === key) {
@@ -222,17 +267,11 @@ class ScanBatch {
       } else {
         this.#addHead(head);
       }
-      if (this.#isFull) {
-        this.#endAfter(key);
-        return;
-      }
+      if (this.#stopsAfter(key)) return;
     }
     while (inTables !== undefined) {
       this.#addVersion(inTables, this.#takeFromTables(cursors, inTables));
-      if (this.#isFull) {
-        this.#endAfter(inTables);
-        return;
-      }
+      if (this.#stopsAfter(inTables)) return;
       inTables = this.#nextKey(cursors, until);
     }
     this.position = until;
@@ -293,22 +332,26 @@ class ScanBatch {
   #addVersion(key: Key, best: MemVersion | undefined): void {
     const value = best?.value;
     if (value !== undefined) this.#push({ key, value });
+    else this.#maySkip = this.dead.step();
   }
 
   #addHead(head: Head): void {
     if (head.ts > this.#ts) this.#addPending(head, undefined);
     else if (hasValue(head)) this.#push(head);
+    else this.#maySkip = this.dead.step();
   }
 
   /** Counts as a row, though it may turn out to be none. */
   #addPending({ key }: Head, best: MemVersion | undefined): void {
     this.#pending.push({ index: this.#rows.length, key, best });
+    this.dead.endAtRow(key);
     this.#hasHoles = true;
     this.#rows.push(undefined);
     this.#count(key.length);
   }
 
   #push(row: ScanRow): void {
+    this.dead.endAtRow(row.key);
     this.#rows.push(row);
     this.#count(row.key.length + row.value.length);
   }
@@ -318,9 +361,16 @@ class ScanBatch {
     this.#isFull = this.#rows.length >= this.limitRows || this.#bytes >= this.#limitBytes;
   }
 
-  #endAfter(key: Key): void {
-    this.position = this.isReverse ? key : keyAfter(key);
-    this.isEnded = true;
+  /** Whether the merge stops behind this key: the batch is full, or the position has skipped ahead. */
+  #stopsAfter(key: Key): boolean {
+    if (!this.#isFull && !this.#maySkip) return false;
+    this.#maySkip = false;
+    const behind = this.isReverse ? key : keyAfter(key);
+    this.position = behind;
+    this.#isFull ||= this.dead.isExhausted;
+    if (this.#isFull) this.isEnded = true;
+    else this.skipDead();
+    return this.isEnded || this.position !== behind;
   }
 }
 

@@ -42,6 +42,7 @@ import { unlessDamaged } from '../engine/engine.ts';
 import { readEntries } from '../engine/read-entries.ts';
 import { BatchWriter, turn } from './batch-writer.ts';
 import { CheckpointPace } from './checkpoint-pace.ts';
+import { DeadSpans } from './dead-spans.ts';
 import { ExtentEngine } from './extent-engine.ts';
 import { GarbageLists } from './garbage-list.ts';
 import { HeadCache } from './head-cache.ts';
@@ -115,6 +116,10 @@ export class MvccStore implements Mvcc {
   readonly #heads: HeadCache;
   /** For scans that read many rows. */
   readonly #pages: RowPages;
+  readonly #deadSpans = new DeadSpans({
+    tables: () => this.#tables(),
+    floor: () => this.windowFloor(),
+  });
   readonly #lists: GarbageLists;
   /** Takes all versions that are applied. */
   #active: MemoryTable;
@@ -213,8 +218,19 @@ export class MvccStore implements Mvcc {
   scan(span: Span, ts: Timestamp, options: MvccScanOptions = {}): MaybePromise<MvccScanResult> {
     const kept = scanPage(this.#pages, span, ts, options);
     if (kept !== undefined) return kept;
-    const disk = this.#isEngineEmpty ? undefined : { engine: this.#engine, heads: this.#heads };
-    return scanLayers(this.#tables(), disk, span, ts, options);
+    const layers = {
+      tables: this.#tables(),
+      disk: this.#isEngineEmpty ? undefined : { engine: this.#engine, heads: this.#heads },
+      deadSpans: this.#deadSpans,
+      highestTs: this.#highestTs,
+      scheduler: this.#scheduler,
+    };
+    return scanLayers(layers, span, ts, options);
+  }
+
+  /** Keys that scans have stepped over because they had no row at the snapshot. */
+  get deadKeysScanned(): number {
+    return this.#deadSpans.steppedCount;
   }
 
   scanPacked(span: Span, ts: Timestamp, limitBytes: number): MaybePromise<PackedScanResult> {
@@ -266,6 +282,7 @@ export class MvccStore implements Mvcc {
     if (isHistorical)
       for (const { key } of writes) this.#pages.removeSpan({ start: key, end: keyAfter(key) });
     else this.#pages.note(writes, ts);
+    this.#deadSpans.noteWrites(writes, ts);
     this.#highestTs = maxTimestamp(this.#highestTs, ts);
     this.#maybeAnnounce();
   }
@@ -283,7 +300,9 @@ export class MvccStore implements Mvcc {
 
   #tryTake(part: Buffer, id: VersionId, from?: Key): boolean {
     if (!this.#active.tryTake(part, id, from)) return false;
-    this.#pages.removeSpan(chunkSpan(part));
+    const span = chunkSpan(part);
+    this.#pages.removeSpan(span);
+    this.#deadSpans.noteSpan(span, id.ts);
     this.#highestTs = maxTimestamp(this.#highestTs, id.ts);
     this.#maybeAnnounce();
     return true;
@@ -424,7 +443,7 @@ export class MvccStore implements Mvcc {
           this.#installedTs = maxTimestamp(this.#installedTs, ts);
           this.#highestTs = maxTimestamp(this.#highestTs, ts);
         },
-        dropPages: () => this.#pages.removeSpan(span),
+        dropCaches: () => this.#dropCaches(span),
         localBatch: (local) => this.#localBatch(local, this.#highestTs),
       },
       span,
@@ -436,7 +455,7 @@ export class MvccStore implements Mvcc {
       if (before.length > 0) await this.#engine.batch(localWrites(before), { sync: true });
       this.#active.removeSpan(span);
       this.#frozen?.removeSpan(span);
-      this.#pages.removeSpan(span);
+      this.#dropCaches(span);
       await clearEngineSpan(this.#engine, () => this.#newWriter(), span);
       if (after.length > 0) await this.#engine.batch(localWrites(after), RELIED_ON);
       this.#wakeWaiters();
@@ -496,6 +515,11 @@ export class MvccStore implements Mvcc {
     }
   }
 
+  #dropCaches(span: Span): void {
+    this.#pages.removeSpan(span);
+    this.#deadSpans.removeSpan(span);
+  }
+
   /** Newest first. */
   #tables(): MemoryTable[] {
     return this.#frozen === undefined ? [this.#active] : [this.#active, this.#frozen];
@@ -528,6 +552,7 @@ export class MvccStore implements Mvcc {
     const table = this.#active;
     this.#frozen = table;
     this.#freezeCount++;
+    this.#deadSpans.noteFreeze();
     this.#isFrozenFlushed = false;
     this.#active = new MemoryTable(this.#highestTs);
     this.#wantedBytes = this.#options.tableBytesMax * this.#options.nextFill();

@@ -121,6 +121,7 @@ export class RowPages {
     this.#newAnnex(page);
     this.#pages.insert(page);
     this.#bytes += page.bytes;
+    this.#absorbEmptyBefore(page);
   }
 
   /** The rows of a page with all its changes. */
@@ -136,6 +137,17 @@ export class RowPages {
     this.#bytes += kept.bytes;
     // What has grown is cut anew by the next who reads it.
     if (rows.count > 2 * this.rowsMax) this.#remove(kept);
+    else this.#absorbEmptyBefore(kept);
+  }
+
+  /** Joins two empty neighbours: a queue table would otherwise leave ever more empty pages for each scan to pass. */
+  #absorbEmptyBefore(page: KeptPage): void {
+    const before = page.rows.count === 0 ? this.#pages.endingFrom(page.start) : undefined;
+    if (before?.end !== page.start || before.rows.count + before.changes.size > 0) return;
+    this.#remove(before);
+    this.#remove(page);
+    const from = maxTimestamp(before.from, page.from);
+    this.add({ start: before.start, end: page.end }, page.rows, from);
   }
 
   /** The writes have just been applied. */

@@ -1,0 +1,62 @@
+/**
+ * `quorate bench queue`: runs a queue table on a fresh cluster, and prints its throughput minute by minute. Exit code 1
+ * when a check fails, or when the last minute is more than 20 % slower than the first.
+ */
+import process from 'node:process';
+import { CLUSTER_DEFAULTS, PORT_FLAGS, portsOf, startCluster } from '../driver/cluster.ts';
+import { measure, withSession } from '../driver/measure.ts';
+import type { Measurement } from '../driver/result.ts';
+import { parseWholeFlags } from '../whole-flags.ts';
+import { JobQueue } from './job-queue.ts';
+
+const FLAGS = {
+  minutes: 30,
+  clients: 4,
+  backlog: 500,
+  /** Transactions that finish a job: 1 deletes it, 2 marks it as running first. */
+  steps: 1,
+  nodes: CLUSTER_DEFAULTS.nodes,
+  ...PORT_FLAGS,
+};
+const WARM_UP_SECONDS = 10;
+const SHARE_MIN = 0.8;
+
+export async function runQueueCommand(args: readonly string[]): Promise<number> {
+  const plan = parseWholeFlags(FLAGS, args);
+  const cluster = await startCluster({ nodes: plan.nodes, ...portsOf(plan), flags: [] });
+  try {
+    const { target } = cluster;
+    const workload = new JobQueue(plan.backlog, plan.steps > 1);
+    await withSession(target, (session) => workload.load(session));
+    let first: number | undefined;
+    let share = 1;
+    for (let minute = 1; minute <= plan.minutes; minute++) {
+      const measured = await measure(target, workload, {
+        clients: plan.clients,
+        warmUpSeconds: minute === 1 ? WARM_UP_SECONDS : 0,
+        seconds: 60,
+        repetition: minute,
+        isLoading: false,
+        isChecking: false,
+      });
+      share = measured.throughput / (first ??= measured.throughput);
+      process.stdout.write(`minute ${minute}: ${describe(measured, share)}\n`);
+    }
+    const violations = await withSession(target, (session) => workload.check(session));
+    for (const violation of violations) process.stdout.write(`VIOLATED: ${violation}\n`);
+    return violations.length === 0 && share >= SHARE_MIN ? 0 : 1;
+  } finally {
+    await cluster.stop();
+  }
+}
+
+function describe({ throughput, operations, nodes, errors }: Measurement, share: number): string {
+  const cpuSeconds = nodes.reduce((sum, node) => sum + (node.cpuSeconds ?? NaN), 0);
+  const stepped = nodes.reduce((sum, { counters }) => sum + (counters.deadKeysScanned ?? 0), 0);
+  return [
+    `${Math.round(throughput)} jobs/s (${Math.round(share * 100)} % of the first minute)`,
+    `${Math.round((cpuSeconds * 1e6) / operations)} us of CPU per job`,
+    `${(stepped / operations).toFixed(1)} deleted rows scanned per job`,
+    ...Object.entries(errors).map(([state, count]) => `${count} times ${state}`),
+  ].join(', ');
+}

@@ -1,0 +1,55 @@
+/** Taking a job from a queue table costs the same however many jobs were deleted before it. */
+import { describe, expect, it } from 'vitest';
+import { Setting } from './setting.ts';
+
+const FIRST = 'ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED';
+const QUEUES = {
+  'by primary key': [`DELETE FROM jobs WHERE id = (SELECT id FROM jobs ${FIRST})`],
+  'by an index, with a status update': [
+    `UPDATE jobs SET state = 'running' WHERE id = (SELECT id FROM jobs WHERE state = 'new' ${FIRST})`,
+    `DELETE FROM jobs WHERE id = (SELECT id FROM jobs WHERE state = 'running' ${FIRST})`,
+  ],
+  'in random key order': [
+    'DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY token LIMIT 1 FOR UPDATE SKIP LOCKED)',
+  ],
+};
+const JOBS = 10;
+
+describe('a queue table', () => {
+  it.each(Object.entries(QUEUES))('steps over few deleted rows: %s', async (_, take) => {
+    const setting = await Setting.start(3, { memoryTableBytes: 300_000, checkpointSpreadMs: 0 });
+    const client = await setting.world.settle(setting.connect(setting.others[0]));
+    await setting.all(client, [
+      'CREATE TABLE jobs (id int PRIMARY KEY, state text, token text)',
+      'CREATE INDEX ON jobs (state, id)',
+      'CREATE INDEX ON jobs (token)',
+    ]);
+    let next = 0;
+    const insert = (count: number): string =>
+      `INSERT INTO jobs SELECT i, 'new', md5(i::text) FROM generate_series(${next + 1}, ${(next += count)}) i`;
+    const stepped = (): number =>
+      setting.cluster.machines.reduce(
+        (sum, { node }) => sum + node!.status().counters.deadKeysScanned!,
+        0,
+      );
+    const work = async (): Promise<number> => {
+      const before = stepped();
+      for (let job = 0; job < JOBS; job++) {
+        const tags = await setting.all(client, [insert(1), ...take]);
+        expect(tags.at(-1)).toBe('DELETE 1');
+      }
+      return (stepped() - before) / JOBS;
+    };
+    for (let round = 0; round < 2; round++) {
+      await setting.all(client, [
+        insert(400),
+        "UPDATE jobs SET state = 'running'",
+        'DELETE FROM jobs',
+      ]);
+      // The first jobs after a mass deletion step over it once.
+      await work();
+      expect(await work()).toBeLessThan(10);
+    }
+    expect(setting.cluster.fatal).toEqual([]);
+  });
+});
