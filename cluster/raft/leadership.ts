@@ -295,8 +295,7 @@ export class Leadership {
       progress.onUnreachable();
       return;
     }
-    // The entry before the first tells its term; before entry 1 there is none.
-    const from = Math.max(1, progress.next - 1);
+    const from = firstToRead(progress);
     if (from < logFirst) {
       progress.become('snapshot');
       return;
@@ -313,19 +312,21 @@ export class Leadership {
     if (read.term !== this.term || progress?.isReading !== true) return;
     progress.isReading = false;
     this.wantsAppends = true;
-    if (Math.max(1, progress.next - 1) !== read.from) return;
+    if (firstToRead(progress) !== read.from) return;
     const [first] = entries;
     if (first === undefined) {
       progress.become('snapshot');
       return;
     }
     assert(first.index === read.from, 'the log was read where it was asked for');
-    const isWhole = progress.next === 1;
-    this.#pushAppend(progress, outlet, {
-      prevIndex: progress.next - 1,
-      prevTerm: isWhole ? 0 : first.term,
-      entries: (isWhole ? entries : entries.slice(1)).slice(0, this.#options.appendEntriesMax),
-    });
+    const prevIndex = progress.next - 1;
+    const prevTerm = knownPrevTerm(progress) ?? first.term;
+    const sent = entries
+      .filter(({ index }) => index > prevIndex)
+      .slice(0, this.#options.appendEntriesMax);
+    const { index, term } = sent.at(-1) ?? first;
+    progress.lastRead = { index, term };
+    this.#pushAppend(progress, outlet, { prevIndex, prevTerm, entries: sent });
   }
 
   /* ---------- answers ---------- */
@@ -408,6 +409,20 @@ export class Leadership {
     this.#hasSentTimeoutNow = true;
     messages.push({ kind: 'timeoutNow', from: this.#self, to, term: this.term });
   }
+}
+
+/** The term of the entry before the peer's next one, if no read is needed for it. */
+function knownPrevTerm({ next, lastRead }: Progress): number | undefined {
+  if (next === 1) return 0;
+  return lastRead?.index === next - 1 ? lastRead.term : undefined;
+}
+
+/**
+ * The entry before the next one is read only for its term, and only once. It may be so large that the read brings nothing
+ * else, and reading it again each time would never get the peer any further.
+ */
+function firstToRead(progress: Progress): number {
+  return knownPrevTerm(progress) === undefined ? progress.next - 1 : progress.next;
 }
 
 /** All members but `self`: in order, beginning after it, so that the leaders of many ranges do not all need the same. */

@@ -33,6 +33,8 @@ export class Progress {
   isSnapshotAsked = false;
   /** Older entries are being read from the durable log: nothing is sent before they come. */
   isReading = false;
+  /** The last entry that was read from the durable log for this peer. The next append may follow it. */
+  lastRead: { readonly index: number; readonly term: number } | undefined;
   /** When the newest round that the peer has acknowledged in this term was sent. */
   ackedSentAt = Number.NEGATIVE_INFINITY;
   /** When the last append left. */
