@@ -70,6 +70,7 @@ import { openDurableState } from './durable-state.ts';
 import { FitnessWatch } from './fitness-watch.ts';
 import type { Gateway } from './gateway.ts';
 import { makeGateway } from './gateway.ts';
+import { untilReplayed } from './log-replay.ts';
 import { Membership } from './membership.ts';
 import type { Admission, NodePorts } from './node-ports.ts';
 import { statusOf } from './node-status.ts';
@@ -506,7 +507,7 @@ export class QuorateNode {
     this.#env.scheduler.after(WATCH_MS, () => this.#watch());
   }
 
-  /** Ready: this node takes part, and has read the system range through its leader. */
+  /** Ready: this node takes part, has read the system range through its leader, and has applied its log. */
   async #untilReady(): Promise<void> {
     while (!this.#isStopping && !this.#membership.takesPart) {
       await this.#env.scheduler.sleep(READY_RETRY_MS);
@@ -516,6 +517,7 @@ export class QuorateNode {
       try {
         await txn.get(SYSTEM_SPAN.start, undefined);
         await this.#untilLed();
+        await untilReplayed(this.#env, () => (this.#isStopping ? [] : this.store.groups()));
         this.#isReady = true;
         this.#env.log.info({}, 'node: ready');
       } catch (error) {

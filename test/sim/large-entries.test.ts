@@ -1,0 +1,42 @@
+/** Followers and restarted nodes whose logs have the large entries of a bulk load. */
+import { expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import type { RaftGroup } from '../../cluster/store/raft-group.ts';
+import { Setting } from './setting.ts';
+
+/** Staged in three parts, of which two are larger than one append. */
+const LOAD = "insert into t select g, repeat('x', 10000) from generate_series(1, 250) g";
+
+function replicaAt({ cluster }: Setting, id: number): RaftGroup {
+  return must([...must(cluster.at(id).node).store.groups()][0]);
+}
+
+it('a new leader serves though its only follower lacks large entries that are on disk only', async () => {
+  const at = await Setting.start(1, { raftTailBytes: 1000 });
+  const { leader, others } = at;
+  const client = await at.world.settle(at.connect(others[0]));
+  await at.all(client, ['create table t (id int primary key, data text)']);
+  at.cluster.crash(others[1]);
+  expect(await at.all(client, [LOAD])).toEqual(['INSERT 0 250']);
+  at.cluster.crash(leader);
+  await at.cluster.boot(others[1]);
+  expect(await at.all(client, ['select count(*) from t'])).toEqual(['SELECT 1 250']);
+});
+
+it('a restarted node is ready only when it has applied its log', async () => {
+  const at = await Setting.start(1);
+  const [id] = at.others;
+  const client = await at.world.settle(at.connect(at.leader));
+  await at.all(client, ['create table t (id int primary key, data text)', LOAD]);
+  await at.world.run(1000);
+  const { appliedIndex } = replicaAt(at, id).state;
+  at.cluster.crash(id, 1);
+  await at.cluster.boot(id);
+  const node = must(at.cluster.at(id).node);
+  // As on a node with little processor time: the commit of the load takes long to apply.
+  const { mvcc, env } = replicaAt(at, id).replica.host;
+  const applyStaged = mvcc.applyStaged.bind(mvcc);
+  mvcc.applyStaged = (...given) => env.scheduler.sleep(8000).then(() => applyStaged(...given));
+  expect(await at.world.run(20_000, () => node.isReady)).toBe(true);
+  expect(replicaAt(at, id).state.appliedIndex).toBeGreaterThanOrEqual(appliedIndex);
+});
