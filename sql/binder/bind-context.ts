@@ -3,11 +3,13 @@ import type {
   RelationDescriptor,
   TableDescriptor,
   ViewDescriptor,
+  ViewUse,
 } from '../catalog/descriptors.ts';
 import { hasOption } from '../catalog/descriptors.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
+import { NamesThen } from '../catalog/stored-names.ts';
 import { functionOf } from '../catalog/system/function-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
@@ -115,6 +117,10 @@ const INLINED_DEPTH_MAX = 8;
 
 const NO_NAMES: CatalogNames = {
   relation: () => undefined,
+  // The error ends the attempt to inline: the caller's search path must not resolve the name.
+  relationInString(_schema, name) {
+    throw undefinedTable(name);
+  },
   byId: () => undefined,
   type: () => undefined,
   collation: () => undefined,
@@ -170,7 +176,7 @@ export class BindContext {
     this.variables = options.variables;
     this.#inlined = within?.inlined ?? [];
     this.text = options.text;
-    this.#catalog = options.catalog;
+    this.#catalog = options.variables?.namesIn?.(options.catalog) ?? options.catalog;
     this.parameters = options.parameters;
     this.evalContext = options.evalContext;
     this.#bindQuery = options.bindQuery;
@@ -244,6 +250,12 @@ export class BindContext {
   /** Likewise for an expression that the catalog keeps as a text. */
   inText(text: string, catalog = this.#statement.catalog): BindContext {
     return this.#inOther({ text, catalog }, this.#inlined);
+  }
+
+  /** The same for a text whose names were resolved when it was stored. */
+  inStoredText(text: string, uses: readonly ViewUse[] | undefined): BindContext {
+    const { catalog } = this.#statement;
+    return this.inText(text, uses === undefined ? catalog : new NamesThen(catalog, uses));
   }
 
   /** Likewise for the body of a function. `hasNames`: it sees the catalog. Undefined: it is to be called instead. */

@@ -19,8 +19,8 @@ import {
   takesAllArguments,
 } from '../functions/scalar-functions.ts';
 import { isWindowFunctionName, resolveWindowFunction } from '../functions/window-functions.ts';
-import type { Expr, FunctionCall, SqlValueFunction } from '../parser/ast.ts';
-import { INT4, REGCLASS, TEXT, displayName, isArrayType, typeByName } from '../types/sql-type.ts';
+import type { FunctionCall, SqlValueFunction } from '../parser/ast.ts';
+import { INT4, TEXT, displayName, isArrayType, typeByName } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import {
   collatedFunction,
@@ -55,6 +55,8 @@ import { bindRangeConstructor } from './range-constructors.ts';
 import type { ResolveAggregate } from './derived-calls.ts';
 import { bindOwnAggregate, meansAggregate } from './derived-calls.ts';
 import { withConfiguration } from './search-calls.ts';
+import { bindSequenceName } from './sequence-calls.ts';
+import { SEQUENCE_FUNCTIONS } from '../parser/relation-names.ts';
 
 export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const ofRoutines = (routines: readonly RoutineDescriptor[]): Scalar => {
@@ -96,8 +98,8 @@ function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {
     refuseAggregateSyntax(binder, call);
     return bound;
   }
-  const args = written.map((arg) =>
-    relationName(binder, name, binder.placed(relationArgument(name, arg))),
+  const args = written.map((arg, i) =>
+    i === 0 && SEQUENCE_FUNCTIONS.has(name) ? bindSequenceName(binder, arg) : binder.placed(arg),
   );
   const bound = fieldAsCall(binder, call, args) ?? bindFunction(binder, call, args);
   refuseAggregateSyntax(binder, call);
@@ -147,22 +149,6 @@ function isCastCall(name: string, types: readonly SqlType[]): boolean {
   const type =
     isScalarFunctionName(name) && hasFunction(name, types) ? undefined : typeByName(name);
   return type !== undefined && types[0]?.name !== 'record' && castCall(type, types);
-}
-
-/** `nextval('s'::regclass)`, as dumps and drivers write it: functions of sequences take the name itself. */
-function relationArgument(name: string, arg: Expr): Expr {
-  const isName =
-    arg.kind === 'cast' && arg.type.name === 'regclass' && arg.operand.kind === 'string';
-  return isName && OF_SEQUENCES.has(name) ? arg.operand : arg;
-}
-
-const OF_SEQUENCES = new Set(['nextval', 'currval', 'setval']);
-
-/** `nextval(x::regclass)`: the name that an OID stands for. */
-function relationName({ ctx }: ExprBinder, name: string, arg: Placed): Placed {
-  const { scalar, position } = arg;
-  if (!OF_SEQUENCES.has(name) || scalar.type.oid !== REGCLASS.oid) return arg;
-  return { scalar: coerceExplicit(ctx, arg, TEXT, position), position };
 }
 
 /** An ordinary function, or a type's name used like one. */

@@ -67,9 +67,22 @@ export function bindChangeTarget(
     throw notSupported(`relation "${name.name}" cannot be the target of a modifying statement`);
   }
   const relation = ctx.relation(name);
-  return relation.kind === 'view' && !isSystemRelation(relation)
-    ? viewTarget(ctx, relation, { kind, alias, only, isCascaded: false })
-    : tableTarget(ctx, ctx.table(name), { kind, alias, only });
+  const then = ctx.catalog.columnsThen?.(relation);
+  // Stored text knows the relation by the name that it had then.
+  const how = { kind, alias: alias ?? (relation.name === name.name ? undefined : name.name), only };
+  const target =
+    relation.kind === 'view' && !isSystemRelation(relation)
+      ? viewTarget(ctx, relation, { ...how, isCascaded: false })
+      : tableTarget(ctx, ctx.table(name), how);
+  ctx.notes?.target(
+    name,
+    relation,
+    target.columns.map(({ column }) => column),
+  );
+  if (then === undefined) return target;
+  const columns = namedColumns(ctx, { name, alias: undefined }, relation, target.columns);
+  const tables = target.tables.map((table) => ({ ...table, columns, wholeRow: target.columns }));
+  return { ...target, columns, tables };
 }
 
 function tableTarget(

@@ -275,6 +275,7 @@ export function bindReturning(
       const { qualifier, position } = item;
       const columns =
         qualifier.length === 0 ? scope.columns : scope.table(ctx, qualifier, position).columns;
+      ctx.notes?.star(item, columns, scope);
       for (const source of columns) {
         ctx.uses(source.column);
         const column = { ...source.column, name: source.name };

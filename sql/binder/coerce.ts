@@ -16,6 +16,7 @@ import {
   INT8,
   NUMERIC,
   RECORD,
+  REGCLASS,
   TEXT,
   UNKNOWN,
   displayName,
@@ -37,6 +38,7 @@ import { ROW, callOf, rowOfType } from './call-of.ts';
 import { asBaseValue, checkedAs, isChecked } from './domain-values.ts';
 import { shippedOid } from '../types/search/shipped.ts';
 import { byOwnCast } from './own-casts.ts';
+import { relationOfLiteral } from './relation-literals.ts';
 
 /** An expression with the place that errors about it point at. */
 export interface Placed {
@@ -173,6 +175,10 @@ function coerceUnknown(
   const cast = findCast(UNKNOWN, to, context);
   if (cast === undefined) throw datatypeMismatch(`cannot convert to ${formatType(to)}`);
   const value = scalar.kind === 'constant' ? scalar.value : null;
+  if (to.oid === REGCLASS.oid && typeof value === 'string') {
+    const relation = relationOfLiteral(ctx, value, position);
+    if (relation !== undefined) return constant(to, relation.id);
+  }
   if (hasOwnParts(to)) {
     ctx.labels.push({ position, type: to });
     ctx.notes?.type(undefined, to);

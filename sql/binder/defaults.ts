@@ -13,7 +13,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { checkedAs } from './domain-values.ts';
 import { defaultSqlOf } from '../catalog/held-types.ts';
 import { routinesCalledBy } from '../algebra/walk.ts';
-import { routinesOf } from '../catalog/called-routines.ts';
+import { heldById, routinesOf } from '../catalog/called-routines.ts';
 
 /** That of its domain, or else NULL, where there is none. Errors do not point into the statement, which does not have the text. */
 export function bindDefault(
@@ -31,7 +31,7 @@ export function bindDefault(
     parameters: new ParameterTypes([]),
     catalog: {
       relation: () => undefined,
-      byId: () => undefined,
+      ...heldById(named),
       type: typesOf(named),
       routines: routinesOf(named),
       collation: SYSTEM_ONLY,

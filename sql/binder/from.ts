@@ -21,8 +21,6 @@ import type {
   TableAlias,
   TableRef,
 } from '../parser/ast.ts';
-import { parseExpression } from '../parser/parse.ts';
-import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
 import { BYTEA, OID } from '../types/sql-type.ts';
 import type { RelationAccess } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
@@ -44,6 +42,7 @@ import { tableOidOf, withTree } from './families.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
 import { transitionTable } from './variables.ts';
+import { sequenceColumns } from './sequence-calls.ts';
 
 /** A relation and what it is called. */
 export interface BoundFrom {
@@ -262,7 +261,7 @@ function bindRelation(
 /** As the item calls them; within a view, those that there were when it was made. */
 export function namedColumns(
   ctx: BindContext,
-  { name, alias }: TableRef,
+  { name, alias }: Pick<TableRef, 'name' | 'alias'>,
   relation: RelationDescriptor,
   columns: readonly ScopeColumn[],
 ): ScopeColumn[] {
@@ -296,18 +295,8 @@ function withTableId(
 
 /** A sequence as a relation: its state, in one row. */
 function sequenceState(ctx: BindContext, sequence: SequenceDescriptor): Rel {
-  const binder = new ExpressionBinder(ctx, new Scope().in('functions in FROM'));
-  const text = quoteLiteral(
-    `${quoteIdentifier(sequence.schema)}.${quoteIdentifier(sequence.name)}`,
-  );
-  const items = [
-    ['last_value', `sequence_last_value(${text})`],
-    // Numbers logged ahead: there are none.
-    ['log_cnt', '0::bigint'],
-    ['is_called', `sequence_is_called(${text})`],
-  ].map(([column = '', sql = '']): ProjectItem => {
-    const { scalar } = binder.placed(parseExpression(sql));
-    return { column: ctx.newColumn(column, scalar.type), expr: scalar };
+  const items = sequenceColumns(sequence).map(([name, expr]): ProjectItem => {
+    return { column: ctx.newColumn(name, expr.type), expr };
   });
   return {
     kind: 'values',

@@ -6,9 +6,10 @@ import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { asksForNames, isImmutable, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
 import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
-import { isInput } from '../catalog/routines.ts';
-import { SqlError, internalError } from '../errors/sql-error.ts';
-import type { Expr } from '../parser/ast.ts';
+import { isInput, labelOf, resolvedBodyOf } from '../catalog/routines.ts';
+import { SqlError, internalError, notSupported } from '../errors/sql-error.ts';
+import type { RowStatement } from '../parser/ast-change.ts';
+import type { Expr, Query } from '../parser/ast.ts';
 import type { ParsedStatement, Statement } from '../parser/ast-statement.ts';
 import { parseStatements } from '../parser/parse.ts';
 import { parseBody } from '../parser/plpgsql/parse-body.ts';
@@ -31,11 +32,31 @@ const bodies = new WeakMap<RoutineDescriptor, readonly BodyStatement[]>();
 export function statementsOf(routine: RoutineDescriptor): readonly BodyStatement[] {
   let statements = bodies.get(routine);
   if (statements === undefined) {
-    const text = routine.standardPath === undefined ? routine.body : asStatements(routine.body);
+    const { standardPath, body } = routine;
+    const text =
+      standardPath === undefined ? body : (resolvedBodyOf(routine)?.sql ?? asStatements(body));
     statements = parseStatements(text).map((parsed) => ({ text, parsed }));
     bodies.set(routine, statements);
   }
   return statements;
+}
+
+/** The statements of a standard body. */
+export function dataStatementsOf(routine: RoutineDescriptor): readonly (Query | RowStatement)[] {
+  return statementsOf(routine).map(({ parsed: { statement } }) => {
+    switch (statement.kind) {
+      case 'query':
+      case 'insert':
+      case 'update':
+      case 'delete':
+      case 'merge':
+        return statement;
+      default:
+        throw notSupported(
+          `${statement.kind.toUpperCase()} is not yet supported in unquoted SQL function body`,
+        );
+    }
+  });
 }
 
 /** Of `SELECT expression`, where that has no query in it. */
@@ -92,11 +113,7 @@ export function enclosed(
   const isPlain = !isSecurityDefiner && settings.every(([name]) => name === 'search_path');
   if (volatility !== 'immutable' || !isPlain || result.fields !== undefined) return undefined;
   const parameters = args.map(({ type }, index): Scalar => ({ kind: 'parameter', type, index }));
-  const variables = argumentsOf(
-    routine,
-    parameters,
-    args.map(() => 0),
-  );
+  const variables = argumentsOf(routine, parameters);
   const hasNames = standardPath === undefined && settings.length === 0;
   const body = boundBody(binder, call, variables, hasNames);
   if (body === undefined || isVolatile(body) || mayWait(body) || someScalar(body, asksSession)) {
@@ -174,10 +191,10 @@ function onlyReturned({ body, returnsSet }: RoutineDescriptor): BodyStatement | 
 }
 
 /** `uses` counts how often each is named. */
-function argumentsOf(
+export function argumentsOf(
   routine: RoutineDescriptor,
   args: readonly Scalar[],
-  uses: number[],
+  uses = args.map(() => 0),
 ): Variables {
   const names = routine.parameters.filter(isInput).map(({ name }) => name);
   const placeOf = (name = ''): number =>
@@ -186,7 +203,7 @@ function argumentsOf(
     types: [],
     conflict: 'use_column',
     named(written) {
-      const isLabelled = written[0] === routine.name && placeOf(written[1]) >= 0;
+      const isLabelled = written[0] === labelOf(routine) && placeOf(written[1]) >= 0;
       const [name, ...fields] = written.slice(isLabelled ? 1 : 0);
       const at = placeOf(name);
       if (args[at] !== undefined) uses[at] = must(uses[at]) + 1;

@@ -325,10 +325,13 @@ function bindConflict(
 /** The conflict's columns as the table calls them. */
 function withTableNames(ctx: BindContext, changed: ChangeTarget, clause: OnConflict): OnConflict {
   const { target } = clause;
-  if (!changed.isView || target?.kind !== 'conflict columns') return clause;
+  // Stored text knows the columns by the names that they had then.
+  const isStored = ctx.catalog.columnsThen !== undefined;
+  if (!(changed.isView || isStored) || target?.kind !== 'conflict columns') return clause;
   const columns = target.columns.map((element): IndexElement => {
     const name = nameOfElement(element);
-    if (name === undefined || target.where !== undefined) {
+    if (name === undefined && !changed.isView) return element;
+    if (name === undefined || (changed.isView && target.where !== undefined)) {
       throw ctx.refused('ON CONFLICT of a view can only name columns', element.position);
     }
     const ordinal = writtenOrdinal(ctx, changed, { name, position: element.position });

@@ -17,10 +17,15 @@ import type {
   QualifiedName,
   Query,
   SelectExpr,
+  SelectItem,
   SelectStar,
   TableRef,
   TypeName,
 } from '../parser/ast.ts';
+import type { RowStatement } from '../parser/ast-change.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { quoteLiteral } from '../parser/print.ts';
+import { fullName, regclassLiteral } from '../parser/relation-names.ts';
 import type { Collation } from '../types/collation.ts';
 import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
 import type { MadeName } from '../types/made-types.ts';
@@ -30,6 +35,7 @@ import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { routineKeyName } from '../catalog/routines.ts';
 import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
 import { configurationKeyName } from '../catalog/search-objects.ts';
+import type { Scope, ScopeColumn } from './scope.ts';
 
 export class QueryNotes {
   readonly #relations: {
@@ -42,15 +48,51 @@ export class QueryNotes {
   readonly #configurations = new Map<number, ConfigurationDescriptor>();
   readonly #called = new Map<object, RoutineDescriptor>();
   readonly #collations = new Map<number, Collation>();
+  /** By position in the text. */
+  readonly #literals = new Map<number, RelationDescriptor>();
   /** What is different in a node of the tree. */
   readonly #changes = new Map<unknown, object>();
   readonly #calls = new Map<unknown, FunctionCall>();
   readonly #stars = new Map<unknown, readonly SelectExpr[]>();
 
+  /** Of a routine's body: the name that qualifies its parameters. */
+  readonly #label: string | undefined;
+
+  constructor(label?: string) {
+    this.#label = label;
+  }
+
+  /** With the routine's name in front, no column that is added later can be taken for the parameter. */
+  parameter(ref: ColumnRef): void {
+    const label = this.#label;
+    if (label === undefined || (ref.parts.length > 1 && ref.parts[0] === label)) return;
+    this.#changes.set(ref, { parts: [label, ...ref.parts] });
+  }
+
   relation(item: TableRef, relation: RelationDescriptor, columns: readonly RelColumn[]): void {
     this.reads(relation, columns);
     const { schema, name } = relation;
     this.#changes.set(item, { name: { ...item.name, catalog: undefined, schema, name } });
+  }
+
+  /** The relation that a statement changes. */
+  target(
+    written: QualifiedName,
+    relation: RelationDescriptor,
+    columns: readonly RelColumn[],
+  ): void {
+    this.reads(relation, columns);
+    this.#changes.set(written, {
+      catalog: undefined,
+      schema: relation.schema,
+      name: relation.name,
+    });
+  }
+
+  /** The string at `position` names a relation. */
+  literal(position: number, relation: RelationDescriptor): void {
+    // pg_catalog is searched first in stored text, whatever the search path is.
+    if (relation.schema !== 'pg_catalog') this.#literals.set(position, relation);
   }
 
   /** The same for one that is not named there: whose rows it is about. */
@@ -104,7 +146,15 @@ export class QueryNotes {
     if (parts !== undefined) this.#changes.set(ref, { parts });
   }
 
-  star(star: SelectStar, items: readonly { name: string; parts: readonly string[] }[]): void {
+  /** Columns that no name tells apart leave it as it is: it is within a subquery that nobody can ask for them. */
+  star(star: SelectStar, columns: readonly ScopeColumn[], scope: Scope): void {
+    const items = columns.flatMap((source) => {
+      const { name } = source;
+      const isOnly = scope.columns.filter((each) => each.name === name).length === 1;
+      const parts = scope.qualified(source) ?? (isOnly ? [name] : undefined);
+      return parts === undefined ? [] : [{ name, parts }];
+    });
+    if (items.length < columns.length) return;
     const { position } = star;
     const exprs = items.map(({ name, parts }): SelectExpr => {
       const alias = parts.at(-1) === name ? undefined : name;
@@ -122,7 +172,7 @@ export class QueryNotes {
     this.#changes.set(join, { natural: false, using, on });
   }
 
-  fixed<T extends Query | Expr>(node: T): T {
+  fixed<T extends Query | RowStatement | Expr>(node: T): T {
     return this.#rewritten(node) as T;
   }
 
@@ -151,11 +201,20 @@ export class QueryNotes {
         }),
       });
     }
+    for (const relation of this.#literals.values()) {
+      const { id, schema, name } = relation;
+      if (isSystemRelation(relation) || uses.has(id)) continue;
+      uses.set(id, { relationId: id, schema, name, columns: [] });
+    }
     // NB: a relation may be read, and be named as a type besides: who looks for it by its id finds the former.
     const types = [...this.#types].map(([relationId, { schema, name }]): ViewUse => {
       return { relationId, schema, name: typeKeyName(name), columns: [] };
     });
     return [...uses.values(), ...types];
+  }
+
+  #namedBy(expr: Expr): RelationDescriptor | undefined {
+    return expr.kind === 'string' ? this.#literals.get(expr.position) : undefined;
   }
 
   #rewritten(node: unknown): unknown {
@@ -167,7 +226,14 @@ export class QueryNotes {
     if (typeof node !== 'object' || node === null) return node;
     const call = this.#calls.get(node);
     if (call !== undefined) return this.#rewritten(call);
+    const named = this.#namedBy(regclassLiteral(node) ?? (node as Expr));
+    if (named !== undefined) return parseExpression(`${quoteLiteral(fullName(named))}::regclass`);
     const entries = Object.entries(node).map(([key, value]) => [key, this.#rewritten(value)]);
+    const item = node as SelectItem;
+    // The cast that a literal gets would give the column another name.
+    if (item.kind === 'select expr' && this.#namedBy(item.expr) !== undefined) {
+      entries.push(['alias', item.alias ?? '?column?']);
+    }
     return { ...Object.fromEntries(entries), ...this.#changes.get(node) } as unknown;
   }
 }

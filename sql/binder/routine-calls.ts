@@ -7,7 +7,7 @@ import type { SetCallRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { hasSubquery } from '../algebra/walk.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
-import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
+import type { RoutineCall, RoutineDescriptor, RoutineParameter } from '../catalog/routines.ts';
 import { isInput, isOutput, isTriggerFunction } from '../catalog/routines.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -93,7 +93,8 @@ function bindArguments(
   checkArgumentNames(ctx, written);
   const placed = known ?? written.args.map((arg) => binder.placed(arg));
   const given = placed.map(({ scalar }) => scalar.type);
-  const typeOfDefault = (sql: string): SqlType => bindDefault(binder, sql).scalar.type;
+  const typeOfDefault = (parameter: RoutineParameter): SqlType =>
+    bindDefault(binder, parameter).value.scalar.type;
   const { call, places, isSpread, argTypes } = ctx.at(written.position, () =>
     chooseRoutine(ctx, routines, written, { given, word, typeOfDefault }),
   );
@@ -110,21 +111,29 @@ function bindArguments(
     if (isSpread && parameter.mode === 'variadic') {
       return callOf('array', type, own, (elements) => listArray(elements), false);
     }
-    return own[0] ?? bindParameterDefault(binder, must(parameter.defaultSql), type);
+    return own[0] ?? bindParameterDefault(binder, parameter, type);
   });
   const collated = types.map((type) => withCollationOf(ctx, type, values));
   return { call: { ...call, types: collated }, args, places };
 }
 
-function bindDefault(binder: ExprBinder, sql: string): Placed {
+function bindDefault(
+  binder: ExprBinder,
+  { defaultSql, defaultUses }: RoutineParameter,
+): { readonly ctx: BindContext; readonly value: Placed } {
+  const sql = must(defaultSql);
+  const ctx = binder.ctx.inStoredText(sql, defaultUses);
   const scope = new Scope().in('DEFAULT expressions');
-  return binder.within(scope, binder.ctx.inText(sql)).placed(parseExpression(sql));
+  return { ctx, value: binder.within(scope, ctx).placed(parseExpression(sql)) };
 }
 
-function bindParameterDefault(binder: ExprBinder, sql: string, type: SqlType): Scalar {
-  const ctx = binder.ctx.inText(sql);
+function bindParameterDefault(
+  binder: ExprBinder,
+  parameter: RoutineParameter,
+  type: SqlType,
+): Scalar {
   try {
-    const value = bindDefault(binder, sql);
+    const { ctx, value } = bindDefault(binder, parameter);
     return (
       tryCoerce(ctx, value, type, 'assignment') ?? must(tryCoerce(ctx, value, type, 'explicit'))
     );

@@ -1,7 +1,7 @@
 /** Which of the routines of a name a call means: by the names and the number of its arguments, then by their types. */
 import { must } from '../../src/base/assert.ts';
 import { currentType } from '../catalog/row-types.ts';
-import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
+import type { RoutineCall, RoutineDescriptor, RoutineParameter } from '../catalog/routines.ts';
 import { isInput, isOutput, isPolymorphic } from '../catalog/routines.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -39,7 +39,7 @@ export interface ChosenRoutine extends Pick<Fit, 'places' | 'isSpread'> {
 interface Asked {
   readonly given: readonly SqlType[];
   readonly word: RoutineDescriptor['word'];
-  readonly typeOfDefault?: (sql: string) => SqlType;
+  readonly typeOfDefault?: (parameter: RoutineParameter) => SqlType;
 }
 
 const ELEMENTS: Readonly<Record<string, DeclaredType>> = {
@@ -70,10 +70,11 @@ export function chooseRoutine(
   const { routine, declared, places, isSpread } = choice.overload;
   if (routine.word !== word) throw wrongWord(word, signature);
   // The default of a polymorphic parameter has a say in what the others are.
-  const left = routine.parameters.flatMap(({ type, defaultSql: sql }, at) => {
+  const left = routine.parameters.flatMap((parameter, at) => {
+    const { type, defaultSql: sql } = parameter;
     const isLeft = sql !== undefined && isPolymorphic(type) && !places.includes(at);
     return isLeft && typeOfDefault
-      ? { declared: must(declared[at]), type: typeOfDefault(sql) }
+      ? { declared: must(declared[at]), type: typeOfDefault(parameter) }
       : [];
   });
   const wanted = [...choice.overload.argTypes, ...left.map((each) => each.declared)];

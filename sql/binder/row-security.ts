@@ -22,7 +22,7 @@ import { ExpressionBinder } from './expression-binder.ts';
 import { and, or } from './predicates.ts';
 import type { ScopeColumn } from './scope.ts';
 import { Scope } from './scope.ts';
-import { NamesThen } from './views.ts';
+import { NamesThen } from '../catalog/stored-names.ts';
 
 export type Command = Exclude<PolicyCommand, 'all'>;
 

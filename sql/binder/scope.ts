@@ -166,7 +166,9 @@ export class Scope {
   find(ctx: BindContext, ref: ColumnRef): ScopeColumn | undefined {
     const { variables } = ctx;
     const variable = variables && variableColumn(ctx, variables, ref, () => this.#column(ctx, ref));
-    return variable ?? this.#column(ctx, ref);
+    if (variable === undefined) return this.#column(ctx, ref);
+    ctx.notes?.parameter(ref);
+    return variable;
   }
 
   #column(ctx: BindContext, ref: ColumnRef): ScopeColumn | undefined {

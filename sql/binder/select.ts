@@ -23,7 +23,6 @@ import { lockTargets, withRowKeys } from './locking.ts';
 import type { Place } from './item-places.ts';
 import { missingItem, placeOf } from './item-places.ts';
 import { outputName } from './output-name.ts';
-import type { QueryNotes } from './query-notes.ts';
 import { bindFields, fieldAt } from './rows.ts';
 import type { ScopeColumn } from './scope.ts';
 import { AggregateCollector, Scope } from './scope.ts';
@@ -230,24 +229,13 @@ class SelectBinder {
       ? this.#scope.columns
       : this.#scope.table(ctx, qualifier, position).columns;
     for (const { column } of columns) ctx.uses(column);
-    if (ctx.notes !== undefined) this.#noteStar(ctx.notes, star, columns);
+    ctx.notes?.star(star, columns, this.#scope);
     return columns.map((source) => ({
       name: source.name,
       position,
       source,
       expr: { ...columnScalar(source.column), position },
     }));
-  }
-
-  /** Columns that no name tells apart leave it as it is: it is within a subquery that nobody can ask for them. */
-  #noteStar(notes: QueryNotes, star: SelectStar, columns: readonly ScopeColumn[]): void {
-    const items = columns.flatMap((source) => {
-      const { name } = source;
-      const isOnly = this.#scope.columns.filter((each) => each.name === name).length === 1;
-      const parts = this.#scope.qualified(source) ?? (isOnly ? [name] : undefined);
-      return parts === undefined ? [] : [{ name, parts }];
-    });
-    if (items.length === columns.length) notes.star(star, items);
   }
 
   // -- clauses that may mean an item ---------------------------------------------------------------------------

@@ -1,5 +1,6 @@
 /** The variables of a routine, as the statements within it see them. */
 import type { Scalar } from '../algebra/scalar.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ColumnRef, FunctionCall, FunctionTable, TableRef } from '../parser/ast.ts';
@@ -13,6 +14,8 @@ export interface Variables {
   readonly types: readonly SqlType[];
   /** What a name means that is a column too. */
   readonly conflict: 'error' | 'use_variable' | 'use_column';
+  /** How the routine's body sees the catalog. Missing: as the session does. */
+  readonly namesIn?: ((today: CatalogNames) => CatalogNames) | undefined;
   /** A variable or a field of one; `$1` is a name. */
   named(parts: readonly string[]): Scalar | undefined;
 }

@@ -1,15 +1,8 @@
 /** A view where it is read: its query, with the columns that the view has. */
 import type { ProjectItem, Rel, RelColumn } from '../algebra/rel.ts';
-import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
-import type {
-  Descriptor,
-  RelationDescriptor,
-  ViewDescriptor,
-  ViewUse,
-  ViewUseColumn,
-} from '../catalog/descriptors.ts';
-import { collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
-import { asRelation, hasOption, typeKeyName } from '../catalog/descriptors.ts';
+import type { ViewDescriptor } from '../catalog/descriptors.ts';
+import { hasOption } from '../catalog/descriptors.ts';
+import { NamesThen } from '../catalog/stored-names.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { Query } from '../parser/ast.ts';
 import { parseStatements } from '../parser/parse.ts';
@@ -19,11 +12,6 @@ import { columnScalar } from './bind-context.ts';
 import { constant, tryCoerce } from './coerce.ts';
 import { Scope } from './scope.ts';
 import { typeOid, withModifier } from '../types/sql-type.ts';
-import { currentType } from '../catalog/row-types.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { routineKeyName } from '../catalog/routines.ts';
-import type { FindConfiguration } from '../catalog/search-objects.ts';
-import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
 
 const queries = new WeakMap<ViewDescriptor, Query>();
 
@@ -65,69 +53,6 @@ export function bindView(
   const isBarrier = hasOption(view, 'security_barrier');
   const rel: Rel = { kind: 'project', input: bound.rel, items, ...(isBarrier && { isBarrier }) };
   return { rel, columns };
-}
-
-/** What names stood for when a view, or a policy, was made. */
-export class NamesThen implements CatalogNames {
-  readonly #now: CatalogNames;
-  readonly #uses: readonly ViewUse[];
-
-  constructor(now: CatalogNames, uses: readonly ViewUse[]) {
-    this.#now = now;
-    this.#uses = uses;
-  }
-
-  relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
-    const use = this.#uses.find((each) => each.schema === schema && each.name === name);
-    if (use === undefined) return this.#now.relation(schema, name);
-    return asRelation(this.byId(use.relationId));
-  }
-
-  readonly type: FindType = (schema, name) => {
-    const key = typeKeyName(name);
-    const use = this.#uses.find((each) => each.schema === schema && each.name === key);
-    if (use !== undefined) return currentType(this, use.relationId);
-    const isOfSystem = schema === 'pg_catalog' || schema === 'information_schema';
-    return isOfSystem ? this.#now.type(schema, name) : undefined;
-  };
-
-  dependOn(found: Descriptor): void {
-    this.#now.dependOn?.(found);
-  }
-
-  readonly configuration: FindConfiguration = (schema, name) => {
-    const key = configurationKeyName(name);
-    const use = this.#uses.find((each) => each.schema === schema && each.name === key);
-    const found = asConfiguration(use && this.byId(use.relationId));
-    if (found !== undefined) this.dependOn(found);
-    return found;
-  };
-
-  readonly collation: FindCollation = (schema, name) => {
-    const key = collationKeyName(name);
-    const use = this.#uses.find((each) => each.schema === schema && each.name === key);
-    const found = use === undefined ? undefined : this.byId(use.relationId);
-    return found?.kind === 'collation' ? collationOfDescriptor(found) : undefined;
-  };
-
-  routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
-    const key = routineKeyName(name);
-    return this.#uses.flatMap((use) => {
-      const found =
-        use.schema === schema && use.name === key ? this.byId(use.relationId) : undefined;
-      if (found?.kind !== 'routine') return [];
-      this.#now.dependOn?.(found);
-      return found;
-    });
-  }
-
-  byId(id: number): Descriptor | undefined {
-    return this.#now.byId(id);
-  }
-
-  columnsThen({ id }: RelationDescriptor): readonly ViewUseColumn[] | undefined {
-    return this.#uses.find((use) => use.relationId === id)?.columns;
-  }
 }
 
 export function queryOf(view: ViewDescriptor): Query {

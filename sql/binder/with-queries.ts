@@ -79,7 +79,7 @@ function bindChangeIn(
     const message = `recursive query "${name}" must not contain data-modifying statements`;
     throw ctx.error(SQLSTATE.INVALID_RECURSION, message, position);
   }
-  if (ctx.notes !== undefined) {
+  if (ctx.notes !== undefined && ctx.top === undefined) {
     throw notSupported('views must not contain data-modifying statements in WITH');
   }
   if (ctx.top?.clause !== clause) {

@@ -4,9 +4,9 @@
  * whoever has the descriptor can bind the expression, and the signature follows the changes of these types as any record does.
  */
 import { must } from '../../src/base/assert.ts';
-import { partsOf } from '../types/made-types.ts';
+import { madeTypesIn, partsOf } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { recordOf } from '../types/sql-type.ts';
+import { recordOf, typeOid } from '../types/sql-type.ts';
 import type { CatalogNames } from './catalog-names.ts';
 import type { RoutineDescriptor } from './routines.ts';
 
@@ -52,5 +52,13 @@ export function routinesOf(types: readonly SqlType[]): NonNullable<CatalogNames[
       (each) => each.name === name && each.schema === (schema ?? each.schema),
     );
     return [...new Map(named.map((each) => [each.id, each])).values()];
+  };
+}
+
+/** Finds the functions and types among `types` by id, for text whose names were resolved when it was stored. */
+export function heldById(types: readonly SqlType[]): Pick<CatalogNames, 'byId' | 'heldType'> {
+  return {
+    byId: (id) => routinesAmong(types).find((routine) => routine.id === id),
+    heldType: (oid) => madeTypesIn(types).find((type) => typeOid(type) === oid),
   };
 }

@@ -8,6 +8,10 @@ import type { FindConfiguration } from './search-objects.ts';
 export interface CatalogNames {
   /** The relation of a name: undefined when there is none. Throws `CatalogMiss` when that is not known yet. */
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined;
+  /** The same for a name without schema, ignoring the session's temporary relations. */
+  permanentRelation?(name: string): RelationDescriptor | undefined;
+  /** In stored text: the relation of `'t'::regclass` or `nextval('s')`. Missing or undefined: execution looks it up. */
+  relationInString?: CatalogNames['relation'] | undefined;
   /** Likewise the type that somebody made under this name, or that of the rows of a table or view. */
   type: FindType;
   /** Likewise the collation. */
@@ -20,6 +24,8 @@ export interface CatalogNames {
   hasSchema?(schema: string): boolean;
   /** The same for what a view reads. */
   byId(id: number): Descriptor | undefined;
+  /** Where there is no catalog: a type that the descriptor at hand embeds, by its OID. */
+  heldType?(oid: number): SqlType | undefined;
   /** What is planned holds only as long as this is the newest. */
   dependOn?(found: Descriptor): void;
   /** Whether the session's database is called so. Missing: that was asked when the text was written. */

@@ -13,7 +13,7 @@ import type {
 } from '../parser/ast-routine.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../types/sql-type.ts';
-import type { ConstraintTiming, PolicyCondition } from './descriptors.ts';
+import type { ConstraintTiming, PolicyCondition, ViewUse } from './descriptors.ts';
 import type { Owned } from './roles/rights.ts';
 import type { Derivation, Folding } from './derived-routines.ts';
 
@@ -23,6 +23,19 @@ export interface RoutineParameter {
   /** As it was then: a type of the catalog may have other labels or fields now. */
   readonly type: SqlType;
   readonly defaultSql?: string | undefined;
+  /** What the names in the default stand for. Missing: an older version stored it, and they are looked up. */
+  readonly defaultUses?: readonly ViewUse[] | undefined;
+}
+
+/** A standard body (`RETURN ...` or `BEGIN ATOMIC ... END`) with its names resolved, like the query of a view. */
+export interface ResolvedBody {
+  /** Plain statements, separated by semicolons. */
+  readonly sql: string;
+  readonly uses: readonly ViewUse[];
+  /** The body that this was made from. A node of an older version replaces a body without replacing this record. */
+  readonly written: string;
+  /** The routine's name at that time, which may qualify its parameters. */
+  readonly label: string;
 }
 
 export interface RoutineDescriptor extends Owned, Derivation {
@@ -38,8 +51,10 @@ export interface RoutineDescriptor extends Owned, Derivation {
   readonly returnsSet: boolean;
   readonly language: 'sql' | 'plpgsql';
   readonly body: string;
-  /** Of `RETURN ...` and `BEGIN ATOMIC ... END`: the search path that their names are found by. */
+  /** Only a standard body has it: the search path at its creation. It is used if there is no `resolved`. */
   readonly standardPath?: string | undefined;
+  /** Read it through `resolvedBodyOf`. Missing for polymorphic routines, and for those that older versions stored. */
+  readonly resolved?: ResolvedBody | undefined;
   readonly volatility: Volatility;
   readonly isStrict: boolean;
   readonly isSecurityDefiner: boolean;
@@ -107,9 +122,28 @@ export interface RoutineCall {
   readonly folding?: Folding;
 }
 
+export function resolvedBodyOf({ resolved, body }: RoutineDescriptor): ResolvedBody | undefined {
+  return resolved?.written === body ? resolved : undefined;
+}
+
+/** The name that qualifies parameters in the body. */
+export function labelOf(routine: RoutineDescriptor): string {
+  return resolvedBodyOf(routine)?.label ?? routine.name;
+}
+
+/** What its standard body and the defaults of its parameters name. */
+export function usesOfRoutine(routine: RoutineDescriptor): readonly ViewUse[] {
+  const ofDefaults = routine.parameters.flatMap(({ defaultUses = [] }) => defaultUses);
+  return [...(resolvedBodyOf(routine)?.uses ?? []), ...ofDefaults];
+}
+
 /** Routines have names of their own, as types and collations have. */
 export function routineKeyName(name: string): string {
   return `\0\0\0${name}`;
+}
+
+export function isRoutineUse({ name }: ViewUse): boolean {
+  return name.startsWith(routineKeyName(''));
 }
 
 export function isInput({ mode }: Pick<RoutineParameter, 'mode'>): boolean {

@@ -88,6 +88,7 @@ export const FOLD_CONTEXT: EvalContext = {
     lastval: noSession,
     setval: noSession,
     row: noSession,
+    mustUseSchema: noSession,
     serialSequence: noSession,
   },
 };

@@ -30,7 +30,7 @@ import { checkersBy } from '../functions/value-checks.ts';
 import { typesHeldBy } from '../catalog/held-types.ts';
 import type { FindConfiguration } from '../catalog/search-objects.ts';
 import { findHeld } from '../catalog/search-objects.ts';
-import { routinesOf } from '../catalog/called-routines.ts';
+import { heldById, routinesOf } from '../catalog/called-routines.ts';
 import { storedContext } from './stored-context.ts';
 
 function noQuery(): never {
@@ -47,7 +47,7 @@ export function contextOf(
   const catalog: CatalogNames = {
     configuration,
     relation: noQuery,
-    byId: () => undefined,
+    ...heldById(types),
     type: typesOf(types),
     routines: routinesOf(types),
     collation: SYSTEM_ONLY,

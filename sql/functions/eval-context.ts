@@ -20,8 +20,10 @@ export interface SequenceHooks {
   currval(name: string): bigint;
   lastval(): bigint;
   setval(name: string, value: bigint, isCalled: boolean): bigint;
-  /** The one row that a sequence has as a relation. */
-  row(name: string): { readonly last: bigint; readonly isCalled: boolean };
+  /** 42501 if the name has a schema on which the user lacks USAGE. The other methods do not check that. */
+  mustUseSchema(name: string): void;
+  /** The one row that a sequence has as a relation. `letters`: privileges of which the user needs one. */
+  row(name: string, letters?: string): { readonly last: bigint; readonly isCalled: boolean };
   /** The sequence's qualified name, or null when the column owns none. */
   serialSequence(table: string, column: string): string | null;
 }

@@ -101,21 +101,6 @@ const SEQUENCES: readonly FunctionEntry[] = [
     (args, ctx) => ctx.sequences.setval(args[0] as string, args[1] as bigint, args[2] === true),
     VOLATILE,
   ),
-  // What `SELECT * FROM s` is made of (sql/binder/from.ts).
-  entry(
-    'sequence_last_value',
-    [TEXT],
-    INT8,
-    (args, ctx) => ctx.sequences.row(args[0] as string).last,
-    VOLATILE,
-  ),
-  entry(
-    'sequence_is_called',
-    [TEXT],
-    BOOL,
-    (args, ctx) => ctx.sequences.row(args[0] as string).isCalled,
-    VOLATILE,
-  ),
   entry(
     'pg_get_serial_sequence',
     [TEXT, TEXT],
@@ -247,7 +232,7 @@ const SESSION: readonly FunctionEntry[] = [
     INT8,
     ([sequence], ctx) => {
       const name = ctx.objectNames.nameOf(REGCLASS.oid, sequence as number);
-      const { last, isCalled } = ctx.sequences.row(name);
+      const { last, isCalled } = ctx.sequences.row(name, 'Ur');
       return isCalled ? last : null;
     },
     { ...VOLATILE, asksForNames: true },

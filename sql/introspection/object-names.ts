@@ -29,7 +29,7 @@ import {
   typeOid,
 } from '../types/sql-type.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
-import { relationOfText } from '../schema/sequence-uses.ts';
+import { relationOfText } from '../parser/relation-names.ts';
 import { NO_TYPES, resolveAnyType, writtenType } from '../catalog/type-names.ts';
 import type { FindType } from '../catalog/catalog-names.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
@@ -188,7 +188,8 @@ export class CatalogObjectNames implements CatalogAnswers {
     return this.#shownNames(sql).replaceAll(
       /'((?:[^']|'')+)'::regclass/g,
       (whole, literal: string) => {
-        const relation = this.relation(literal.replaceAll("''", "'"));
+        const { schema, name } = relationOfText(literal.replaceAll("''", "'"));
+        const relation = this.relationNamed(schema, name);
         return relation === undefined
           ? whole
           : `${quoteLiteral(this.shownRelation(relation))}::regclass`;

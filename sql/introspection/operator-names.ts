@@ -4,7 +4,7 @@ import { inputTypes } from '../catalog/routines.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { quoteIdentifier } from '../parser/print.ts';
-import { relationOfText } from '../schema/sequence-uses.ts';
+import { relationOfText } from '../parser/relation-names.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import { REGTYPE, typeOid } from '../types/sql-type.ts';
 import type { Naming } from './object-names.ts';

@@ -10,7 +10,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parameterNames } from '../functions/parameter-names.ts';
 import type { RoutineHooks } from '../functions/routine-functions.ts';
 import { quoteIdentifier } from '../parser/print.ts';
-import { fullName, relationOfText } from '../schema/sequence-uses.ts';
+import { fullName, relationOfText } from '../parser/relation-names.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import { REGTYPE, UNKNOWN, typeOfOid, typeOid } from '../types/sql-type.ts';
 import { functionText } from './function-texts.ts';

@@ -1,7 +1,7 @@
 /** pg_proc and pg_depend: the functions, procedures and aggregates of users. */
 import { calleeIds } from '../catalog/derived-routines.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { inputTypes } from '../catalog/routines.ts';
+import { inputTypes, resolvedBodyOf, usesOfRoutine } from '../catalog/routines.ts';
 import { CLASS, classOf } from '../catalog/system/oids.ts';
 import { ownedColumns } from '../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
@@ -9,7 +9,7 @@ import { namedPart } from '../types/made-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isArrayType, catalogNameOf, typeOid } from '../types/sql-type.ts';
 import type { Place } from './relation-rows.ts';
-import { depends, dependsOnTypes } from './relation-rows.ts';
+import { dependenciesByUses, depends, dependsOnTypes } from './relation-rows.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import { LANGUAGE_OIDS } from './server-rows.ts';
 import { shownParameterDefault } from './shown-sql.ts';
@@ -84,9 +84,13 @@ export function* routineDependencyRows(schema: SchemaSnapshot): Iterable<SystemR
     yield* dependsOnTypes(own, types);
     for (const callee of calleeIds(routine)) yield depends(own, [CLASS.function, callee], 'n');
     const named = [
-      ...(standardBodyOf(schema, routine)?.uses ?? []),
+      ...(resolvedBodyOf(routine) === undefined
+        ? (standardBodyOf(schema, routine)?.uses ?? [])
+        : []),
       ...usedByDefaults(schema, routine),
     ];
     for (const used of named) yield depends(own, used, 'n');
+    const uses = usesOfRoutine(routine).filter(({ relationId }) => relationId !== id);
+    yield* dependenciesByUses(own, uses, { get: (used) => schema.descriptor(used) });
   }
 }

@@ -3,7 +3,7 @@ import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { ROUTINE_DEFAULTS } from '../catalog/routines.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
 import { parseSearchPath } from '../parser/search-path.ts';
-import { fullName } from '../schema/sequence-uses.ts';
+import { fullName } from '../parser/relation-names.ts';
 
 /** What the functions of pg_catalog say of it. */
 interface ShownParts {

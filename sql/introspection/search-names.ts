@@ -4,7 +4,7 @@ import { asConfiguration, dictionaryOfDescriptor } from '../catalog/search-objec
 import { SqlError } from '../errors/sql-error.ts';
 import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
 import { quoteIdentifier } from '../parser/print.ts';
-import { fullName, relationOfText } from '../schema/sequence-uses.ts';
+import { fullName, relationOfText } from '../parser/relation-names.ts';
 import { shippedName, shippedOid } from '../types/search/shipped.ts';
 import { REGCONFIG } from '../types/sql-type.ts';
 import type { Naming } from './object-names.ts';

@@ -11,6 +11,7 @@ import type { DomainCheck } from '../types/made-types.ts';
 import { withoutDomain } from '../types/sql-type.ts';
 import type { RoutineParameter } from '../catalog/routines.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
+import { withNamesOfToday } from './shown-view.ts';
 
 const columns = new Map<string, ReadonlySet<string>>();
 const COLUMNS_MAX = 10_000;
@@ -48,11 +49,15 @@ export function shownDefaultSql(sql: string, type: SqlType): string {
 /** Undefined: it has none. */
 export function shownParameterDefault(
   schema: SchemaSnapshot,
-  { defaultSql, type: then }: RoutineParameter,
+  { defaultSql, defaultUses = [], type: then }: RoutineParameter,
 ): string | undefined {
   const type = schema.today(then);
   if (defaultSql === 'NULL') return `NULL::${writtenType(type)}`;
-  return defaultSql === undefined ? undefined : shownDefaultSql(defaultSql, type);
+  if (defaultSql === undefined) return undefined;
+  const expr = withNamesOfToday(parseExpression(defaultSql), defaultUses, (id) =>
+    schema.descriptor(id),
+  );
+  return shownDefaultSql(printExpression(expr), type);
 }
 
 /** A string, a quoted name, or what stands for the value in the condition of a domain. */

@@ -1,6 +1,7 @@
 /** The query of a view by the names that what it reads has today, so that it can be made again from its text. */
 import type { Expr, FunctionCall, TableAlias, TableRef, TypeName } from '../parser/ast.ts';
 import { printQuery } from '../parser/print.ts';
+import { fullName, regclassLiteral } from '../parser/relation-names.ts';
 import type {
   Descriptor,
   RelationDescriptor,
@@ -12,7 +13,8 @@ import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { isInput, routineKeyName } from '../catalog/routines.ts';
 import { QueryNotes } from '../binder/query-notes.ts';
 import { Scope } from '../binder/scope.ts';
-import { NamesThen, queryOf } from '../binder/views.ts';
+import { queryOf } from '../binder/views.ts';
+import { NamesThen } from '../catalog/stored-names.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { SYSTEM_ONLY } from '../catalog/collations.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
@@ -63,6 +65,12 @@ export function withNamesOfToday<T>(
   const usesOf = (schema: string | undefined, key: string): ViewUse[] =>
     uses.filter((each) => each.schema === schema && each.name === key);
   const changesOf = (part: Expr | TableRef | TypeName): object | undefined => {
+    const literal = regclassLiteral(part);
+    if (literal !== undefined) {
+      const use = uses.find((each) => fullName(each) === literal.value);
+      const now = use && asRelation(find(use.relationId));
+      return now && { operand: { ...literal, value: fullName(now) } };
+    }
     if (!('kind' in part)) {
       const [use] = 'arrayDimensions' in part ? usesOf(part.schema, typeKeyName(part.name)) : [];
       const now = use && find(use.relationId);
@@ -147,6 +155,9 @@ function rewritten(
 ): unknown {
   if (Array.isArray(node)) return node.map((each: unknown) => rewritten(each, changesOf));
   if (typeof node !== 'object' || node === null) return node;
-  const entries = Object.entries(node).map(([key, value]) => [key, rewritten(value, changesOf)]);
+  const entries = Object.entries(node).map(([key, value]: [string, unknown]) => {
+    // The target of a change is left to shown-body.ts.
+    return [key, key === 'table' ? value : rewritten(value, changesOf)];
+  });
   return { ...Object.fromEntries(entries), ...changesOf(node as Expr) } as unknown;
 }

@@ -14,9 +14,12 @@ import { typeOid } from '../types/sql-type.ts';
 import type { Place } from './relation-rows.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import { parseExpression } from '../parser/parse.ts';
+import { resolvedBodyOf } from '../catalog/routines.ts';
+import { shownBody } from './shown-body.ts';
 
 interface StandardBody {
   readonly sql: string;
+  /** What an unresolved body names today. A resolved one records its own uses. */
   readonly uses: readonly Place[];
 }
 
@@ -34,6 +37,10 @@ export function standardBodyOf(
 ): StandardBody | undefined {
   const { standardPath, body, id } = routine;
   if (standardPath === undefined) return undefined;
+  const resolved = resolvedBodyOf(routine);
+  if (resolved !== undefined) {
+    return { sql: shownBody(routine, resolved, (used) => schema.descriptor(used)), uses: [] };
+  }
   const owner = roleWithOid(schema.roles, ownerOf(routine))?.name ?? '';
   const path = parseSearchPath(standardPath, owner);
   const mentions = [...mentionsIn(statementsOf(routine).map(({ parsed }) => parsed.statement))];
@@ -57,12 +64,14 @@ export function standardBodyOf(
   return { sql, uses: [...uses.values()] };
 }
 
-/** What the defaults of its parameters name: they are kept with their schemas. */
+/** What the parameter defaults that older versions stored name: they have their schemas. */
 export function usedByDefaults(
   schema: SchemaSnapshot,
   { parameters }: RoutineDescriptor,
 ): readonly Place[] {
-  const defaults = parameters.map(({ defaultSql }) => defaultSql && parseExpression(defaultSql));
+  const defaults = parameters
+    .filter(({ defaultUses }) => defaultUses === undefined)
+    .map(({ defaultSql }) => defaultSql && parseExpression(defaultSql));
   return [...mentionsIn(defaults)].flatMap(({ what, name }) =>
     name.schema === undefined ? [] : placesOf(schema, what, name.schema, name.name),
   );

@@ -4,7 +4,7 @@ import type { TriggerEvent } from '../parser/ast-routine.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { shownExpression } from '../parser/print-pretty.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
-import { fullName } from '../schema/sequence-uses.ts';
+import { fullName } from '../parser/relation-names.ts';
 import { REGCLASS } from '../types/sql-type.ts';
 import type { ShownNames } from './routine-answers.ts';
 import type { RelationTrigger, SchemaSnapshot } from './schema-snapshot.ts';

@@ -31,6 +31,7 @@ import type {
   TableRef,
   TypeName,
   Window,
+  WithClause,
 } from './ast.ts';
 import { KEYWORD_CLASSES } from './keywords.ts';
 import type { Keyword } from './keywords.ts';
@@ -288,7 +289,7 @@ function printSubscripted({ operand, subscripts }: Subscripted): string {
   return array + subscripts.map(printSubscript).join('');
 }
 
-function printSubscript({ isSlice, lower, upper }: Subscript): string {
+export function printSubscript({ isSlice, lower, upper }: Subscript): string {
   const [first, last] = [lower, upper].map((e) => (e === undefined ? '' : printExpression(e)));
   return isSlice ? `[${first}:${last}]` : `[${last}]`;
 }
@@ -357,10 +358,7 @@ function printSort(items: readonly SortItem[]): string {
 export function printQuery(query: Query): string {
   const { body, orderBy, limit, offset, withTies, locking } = query;
   const parts: string[] = [];
-  if (query.with !== undefined) {
-    const { recursive, ctes } = query.with;
-    parts.push(`WITH ${recursive ? 'RECURSIVE ' : ''}${ctes.map(printCte).join(', ')}`);
-  }
+  if (query.with !== undefined) parts.push(printWith(query.with, printOnlyQuery));
   parts.push(printBody(body));
   if (orderBy.length > 0) parts.push(`ORDER BY ${printSort(orderBy)}`);
   if (offset !== undefined) parts.push(`OFFSET ${operand(offset)}`);
@@ -372,11 +370,21 @@ export function printQuery(query: Query): string {
   return [...parts, ...locking.map(printLocking)].join(' ');
 }
 
-function printCte(definition: CommonTableExpr): string {
-  const { name, columns, materialized, statement, search, cycle } = definition;
+type PrintStatement = (statement: CommonTableExpr['statement']) => string;
+
+function printOnlyQuery(statement: CommonTableExpr['statement']): string {
   if (statement.kind !== 'query') throw notSupported('storing a change of rows is not supported');
+  return printQuery(statement);
+}
+
+export function printWith({ recursive, ctes }: WithClause, print: PrintStatement): string {
+  return `WITH ${recursive ? 'RECURSIVE ' : ''}${ctes.map((cte) => printCte(cte, print)).join(', ')}`;
+}
+
+function printCte(definition: CommonTableExpr, print: PrintStatement): string {
+  const { name, columns, materialized, statement, search, cycle } = definition;
   const kind = materialized === undefined ? '' : `${not(!materialized)}MATERIALIZED `;
-  const parts = [`${quoteIdentifier(name)}${names(columns)} AS ${kind}(${printQuery(statement)})`];
+  const parts = [`${quoteIdentifier(name)}${names(columns)} AS ${kind}(${print(statement)})`];
   if (search !== undefined) {
     const how = search.isDepthFirst ? 'DEPTH' : 'BREADTH';
     const by = search.columns.map(quoteIdentifier).join(', ');
@@ -464,7 +472,7 @@ function printGroupingItem(item: GroupingItem): string {
   }
 }
 
-function printItem(item: SelectItem): string {
+export function printItem(item: SelectItem): string {
   if (item.kind === 'select star') return [...item.qualifier.map(quoteIdentifier), '*'].join('.');
   const alias = item.alias === undefined ? '' : ` AS ${quoteIdentifier(item.alias)}`;
   return printExpression(item.expr) + alias;
@@ -474,7 +482,7 @@ function printAlias(alias: TableAlias | undefined): string {
   return alias === undefined ? '' : ` AS ${quoteIdentifier(alias.name)}${names(alias.columns)}`;
 }
 
-function printFrom(item: FromItem): string {
+export function printFrom(item: FromItem): string {
   switch (item.kind) {
     case 'table ref':
       return printTableRef(item);

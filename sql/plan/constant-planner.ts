@@ -63,6 +63,7 @@ import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
 import { mustRunStored } from './stored-rules.ts';
+import { resolveBody } from './standard-body.ts';
 
 export class ConstantPlanner {
   readonly #checks = new WeakMap<TableDescriptor, readonly TableCheck[]>();
@@ -172,6 +173,14 @@ export class ConstantPlanner {
         const notes = new QueryNotes();
         const { columns } = bindTopQuery(contextIn(text, catalog, notes), query);
         return { columns, query: notes.fixed(query), uses: notes.uses() };
+      },
+      standardBody: (routine, catalog) => {
+        try {
+          return resolveBody(routine, catalog);
+        } catch (error) {
+          const isPlaced = error instanceof SqlError && error.position !== undefined;
+          throw isPlaced ? error.within(text, text.lastIndexOf(routine.body)) : error;
+        }
       },
       triggerCondition: (expr, table, trigger, catalog) => {
         const notes = new QueryNotes();

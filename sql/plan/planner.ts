@@ -13,16 +13,14 @@ import type { ChangeRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import { asksForNames, mayWait, relsIn, someInRel, writesState } from '../algebra/walk.ts';
 import { withAccessControl } from '../binder/access-control.ts';
+import { bindChange } from '../binder/any-change.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import type { Bound, BoundReturning } from '../binder/changes.ts';
-import { bindDelete, bindUpdate } from '../binder/changes.ts';
 import type { RowBehind } from '../binder/current-rows.ts';
 import { withRowKeys } from '../binder/current-rows.ts';
-import { bindInsert } from '../binder/insert.ts';
-import { bindMerge } from '../binder/merge.ts';
 import { ParameterTypes } from '../binder/parameters.ts';
 import { bindQuery, bindTopQuery } from '../binder/query.ts';
-import type { Scope, ScopeColumn } from '../binder/scope.ts';
+import type { ScopeColumn } from '../binder/scope.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import type { TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
@@ -33,7 +31,6 @@ import { isBounded } from '../optimize/access-path.ts';
 import { withParameters } from '../optimize/known-parameters.ts';
 import { optimize } from '../optimize/optimizer.ts';
 import type { ResultColumn } from '../session/session-api.ts';
-import type { RowStatement } from '../parser/ast-change.ts';
 import type { ChangeNode } from './change-plan.ts';
 import type { ScanNode } from './build-scan.ts';
 import { buildChange, returnedRows, scansIn, tableOf } from './change-plan.ts';
@@ -107,19 +104,6 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
         request,
       );
     return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
-  }
-}
-
-function bindChange(ctx: BindContext, statement: RowStatement, around?: Scope): Bound<Change> {
-  switch (statement.kind) {
-    case 'insert':
-      return bindInsert(ctx, statement, around);
-    case 'update':
-      return bindUpdate(ctx, statement, around);
-    case 'delete':
-      return bindDelete(ctx, statement, around);
-    case 'merge':
-      return bindMerge(ctx, statement);
   }
 }
 

@@ -1,9 +1,10 @@
 /** Which functions an index, a generated column or a partition key may call, as far as their texts say it. */
 import { isSystemFunctionName } from '../binder/routine-calls.ts';
-import { routinesOf } from '../catalog/called-routines.ts';
+import { routinesAmong, routinesOf } from '../catalog/called-routines.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesHeldBy } from '../catalog/held-types.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { isRoutineUse, resolvedBodyOf } from '../catalog/routines.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { TableRef, WithClause } from '../parser/ast.ts';
 import { isCall, nodesOf } from '../routines/body-nodes.ts';
@@ -21,7 +22,8 @@ const NEED_TABLES: ReadonlySet<unknown> = new Set([
 
 /** 0A000 for one of the routines, or of those that they call, that cannot do without a session. */
 export function mustRunStored(called: readonly RoutineDescriptor[], table: TableDescriptor): void {
-  const held = routinesOf(typesHeldBy(table));
+  const types = typesHeldBy(table);
+  const held = routinesOf(types);
   const all = new Map(called.map((routine) => [routine.id, routine]));
   // NB: it goes on to those that are added, each once.
   for (const routine of all.values()) {
@@ -34,6 +36,15 @@ export function mustRunStored(called: readonly RoutineDescriptor[], table: Table
     if (settings.some(([name]) => name !== 'search_path')) refuse('It changes settings.');
     const nodes = nodesOf(routine);
     if (namesTable(nodes)) refuse('It names a table.');
+    const uses = resolvedBodyOf(routine)?.uses;
+    if (uses !== undefined) {
+      for (const { relationId, name } of uses.filter(isRoutineUse)) {
+        const called = routinesAmong(types).find(({ id }) => id === relationId);
+        const unknown = `It calls ${name.replaceAll('\0', '')}, which is not known there.`;
+        all.set(relationId, called ?? refuse(unknown));
+      }
+      continue;
+    }
     const hasOwnPath = settings.length > 0 || standardPath !== undefined;
     for (const { schema, name } of nodes.filter(isCall)) {
       if (schema === 'pg_catalog') continue;

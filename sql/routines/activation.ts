@@ -98,6 +98,10 @@ export class Activation {
     this.declaredTypes = this.types.slice();
   }
 
+  get namesIn(): Program['namesIn'] {
+    return this.#program.namesIn;
+  }
+
   /** In which expressions see the variables as parameters. */
   get frame(): Frame {
     const { evalContext } = this.host;

@@ -1,5 +1,6 @@
 /** A routine as instructions in a row. Conditions and loops are jumps; what a jump leaves is closed by its depth. */
 import type { Activation } from './activation.ts';
+import type { Variables } from '../binder/variables.ts';
 
 export interface Instruction {
   readonly run: (activation: Activation) => void;
@@ -73,4 +74,5 @@ export interface Program {
   readonly slotCount: number;
   /** `PL/pgSQL function f(integer)` */
   readonly title: string;
+  readonly namesIn?: Variables['namesIn'];
 }

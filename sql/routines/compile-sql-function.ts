@@ -3,6 +3,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { statementsOf } from '../binder/inlining.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { isInput } from '../catalog/routines.ts';
+import { namesInBody } from '../catalog/stored-names.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
@@ -52,7 +53,8 @@ export function compileSqlFunction(routine: RoutineDescriptor): Program {
     });
   });
   const slotCount = routine.parameters.length;
-  return { instructions: code.finish(), slotCount, title: `SQL function "${routine.name}"` };
+  const title = `SQL function "${routine.name}"`;
+  return { instructions: code.finish(), slotCount, title, namesIn: namesInBody(routine) };
 }
 
 const columnsByClosure = new WeakMap<object, readonly RecordField[]>();

@@ -1,5 +1,6 @@
 /** The variables that a routine is called with, which have its first slots: its parameters, or those of a trigger. */
 import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { labelOf } from '../catalog/routines.ts';
 import type { Names } from '../parser/plpgsql/names.ts';
 import { withName } from '../parser/plpgsql/names.ts';
 
@@ -27,9 +28,10 @@ export function parameterNames(
   parameters: readonly { readonly name?: string | undefined }[],
   outer?: Names,
 ): Names {
+  const label = labelOf(routine);
   return parameters.reduce<Names>((names, { name }, slot) => {
     const number = `$${slot + 1}`;
     const variable = { slot, name: name ?? number };
-    return withName(withName(names, routine.name, variable, number), routine.name, variable);
+    return withName(withName(names, label, variable, number), label, variable);
   }, outer);
 }

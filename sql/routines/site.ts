@@ -28,17 +28,19 @@ export type Conflict = Variables['conflict'] | undefined;
 export class SeenVariables implements Variables {
   readonly types: readonly SqlType[];
   readonly conflict: Variables['conflict'];
+  readonly namesIn: Variables['namesIn'];
   readonly used = new Set<number>();
   readonly #names: Names;
   readonly #tables: Activation['tables'];
 
   constructor(
-    { types, tables }: Pick<Activation, 'types' | 'tables'>,
+    { types, tables, namesIn }: Pick<Activation, 'types' | 'tables' | 'namesIn'>,
     names: Names,
     conflict: Variables['conflict'],
   ) {
     this.types = types.slice();
     this.conflict = conflict;
+    this.namesIn = namesIn;
     this.#names = names;
     this.#tables = tables;
   }

@@ -101,7 +101,7 @@ export function dynamicStatement(
     given.push({ type: activation.types[slot] as SqlType, value: activation.values[slot] ?? null });
   }
   const types = given.map(({ type }) => type);
-  const variables = new SeenVariables({ types, tables }, names, 'use_column');
+  const variables = new SeenVariables({ types, tables, namesIn: undefined }, names, 'use_column');
   const parameters = given.map(({ value }) => value);
   const { text, parsed, open } = plannedOnce(activation, statement, variables, parameters);
   const named: Runnable['given'] = () => using.map((each, i) => ({ ...each, name: `$${i + 1}` }));

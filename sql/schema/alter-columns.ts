@@ -40,6 +40,7 @@ import { typesNamedIn } from './named-types.ts';
 import type { Action, Alteration } from './alteration.ts';
 import { verifyLater } from './alteration.ts';
 import { addConstraintAction } from './alter-constraints.ts';
+import { routinesUsing, shownRoutine } from './routines/stored-routines.ts';
 
 export function* addColumnAction(
   alteration: Alteration,
@@ -267,6 +268,12 @@ function* refuseUsed(
   if (trigger !== undefined) {
     throw notSupported('cannot alter type of a column used in a trigger definition').with({
       detail: `${shownTrigger(editor, table, trigger)} depends on column "${column.name}"`,
+    });
+  }
+  const [routine] = yield* routinesUsing(editor, table.id, column.id);
+  if (routine !== undefined) {
+    throw notSupported('cannot alter type of a column used by a function or procedure').with({
+      detail: `${shownRoutine(editor, routine)} depends on column "${column.name}"`,
     });
   }
   const [view] = yield* viewsOf(editor, table.id, column.id);

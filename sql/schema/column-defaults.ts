@@ -10,7 +10,8 @@ import { withModifier } from '../types/sql-type.ts';
 import { typesNamedIn } from './named-types.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { createOwnedSequence } from './sequence-change.ts';
-import { addUse, fullName, linkDefault } from './sequence-uses.ts';
+import { addUse, linkDefault } from './sequence-uses.ts';
+import { fullName } from '../parser/relation-names.ts';
 
 /** `expr`: undefined or NULL for none. */
 export function* setDefault(

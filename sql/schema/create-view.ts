@@ -10,7 +10,7 @@ import type { CheckOption, CreateView } from '../parser/ast-schema.ts';
 import type { FromItem, Query, SelectItem } from '../parser/ast.ts';
 import { printQuery } from '../parser/print.ts';
 import { formatType, hasFields, sameType } from '../types/sql-type.ts';
-import type { ViewColumn, ViewDescriptor } from '../catalog/descriptors.ts';
+import type { ViewColumn, ViewDescriptor, ViewUse } from '../catalog/descriptors.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import { ownedByUser } from './roles/owners.ts';
 import { mustUseType } from './roles/type-usage.ts';
@@ -199,7 +199,10 @@ function* checkRecursion(
   view: ViewDescriptor,
   uses: ViewDescriptor['uses'] = [],
 ): Steps<void> {
-  const seen = new Set(uses.map(({ relationId }) => relationId));
+  // A use without columns is a relation that is named in a string or as a type, and not read.
+  const read = (all: readonly ViewUse[] = []): number[] =>
+    all.filter(({ columns }) => columns.length > 0).map(({ relationId }) => relationId);
+  const seen = new Set(read(uses));
   // NB: grows on the way.
   for (const id of seen) {
     if (id === view.id) {
@@ -209,7 +212,7 @@ function* checkRecursion(
       );
     }
     const used = yield* editor.ports.catalog.descriptorInTxn(id);
-    if (used?.kind === 'view') for (const { relationId } of used.uses ?? []) seen.add(relationId);
+    if (used?.kind === 'view') for (const next of read(used.uses)) seen.add(next);
   }
 }
 

@@ -18,6 +18,8 @@ import { routinesNamed } from './routines/overloads.ts';
 import { isTypeName } from '../binder/type-schemas.ts';
 import { isCall, nodesOf } from '../routines/body-nodes.ts';
 import { isBuiltInType } from '../catalog/type-names.ts';
+import { resolvedBodyOf } from '../catalog/routines.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
 
 type Column = Pick<RecordField, 'name' | 'type'>;
 
@@ -54,20 +56,35 @@ export function* typesNamedThrough(
   const within: SqlType[] = [];
   // NB: it goes on to those that are added, each once.
   for (const routine of routines.values()) {
-    const nodes = namedBy(routine);
-    for (const name of nodes.filter(isTypeName)) {
-      const type = yield* typeBeside(editor, routine, name);
-      if (type !== undefined && ![...own, ...within].includes(type)) within.push(type);
-    }
-    for (const call of nodes.filter(isCall)) {
-      for (const called of yield* routinesBeside(editor, routine, call)) {
-        if (routines.has(called.id)) continue;
-        routines.set(called.id, called);
-        within.push(signatureType(called));
-      }
+    const named = yield* namedByBody(editor, routine);
+    within.push(...named.types.filter((type) => ![...own, ...within].includes(type)));
+    for (const called of named.routines) {
+      if (routines.has(called.id)) continue;
+      routines.set(called.id, called);
+      within.push(signatureType(called));
     }
   }
   return [...own, ...within];
+}
+
+function* namedByBody(
+  editor: SchemaEditor,
+  routine: RoutineDescriptor,
+): Steps<{ readonly types: readonly SqlType[]; readonly routines: readonly RoutineDescriptor[] }> {
+  const types: (SqlType | undefined)[] = [];
+  const routines: RoutineDescriptor[] = [];
+  const uses = resolvedBodyOf(routine)?.uses;
+  for (const { relationId } of uses ?? []) {
+    const used = yield* editor.ports.catalog.descriptorInTxn(relationId);
+    if (used?.kind === 'routine') routines.push(used);
+    else types.push(typeOfDescriptor(used));
+  }
+  const nodes = uses === undefined ? namedBy(routine) : [];
+  for (const name of nodes.filter(isTypeName)) types.push(yield* typeBeside(editor, routine, name));
+  for (const call of nodes.filter(isCall)) {
+    routines.push(...(yield* routinesBeside(editor, routine, call)));
+  }
+  return { types: types.filter((type) => type !== undefined), routines };
 }
 
 /** What the search path does not lead to is looked for in the routine's schema: a dump is restored without a path. */

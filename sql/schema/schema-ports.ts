@@ -25,9 +25,11 @@ import type { NamedBuild } from './index-build.ts';
 import type { ObjectIds } from './object-ids.ts';
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { Member } from '../catalog/family-tree.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines.ts';
 import type { CreateTrigger } from '../parser/ast-routine.ts';
 import type { TableNaming } from '../catalog/search-objects.ts';
+import type { Dependent } from './dependents.ts';
+import type { SchemaEditor } from './schema-change.ts';
 
 /** Changes of a table's rows that go with a change of its schema, within the transaction. */
 export interface SchemaRows {
@@ -91,6 +93,8 @@ export interface SchemaExpressions {
   /** Throws `CatalogMiss` for what `names` does not know yet. */
   view(query: Query, names: CatalogNames): BoundView;
   /** Likewise. */
+  standardBody(routine: RoutineDescriptor, names: CatalogNames): ResolvedBody;
+  /** Likewise. */
   triggerCondition(
     expr: Expr,
     table: TableDescriptor,
@@ -153,6 +157,12 @@ export interface SchemaPorts {
   truncating(tables: readonly TableDescriptor[], truncate: () => Steps<void>): Steps<void>;
   /** Throws for what is wrong with the body of a routine that has been written. */
   checkBody(routine: RoutineDescriptor): Steps<void>;
+  /** `holdersAsDependents`, which cannot be imported where the dependents of relations are collected. */
+  readonly expressionsCalling: (
+    editor: SchemaEditor,
+    routine: RoutineDescriptor,
+    gone: ReadonlySet<number>,
+  ) => Steps<readonly Dependent[]>;
   /** Whether a statement that has called a routine, which runs this one, is at changing rows of the table. */
   isChanging(tableId: number): boolean;
   /** 42501 where a function runs that may leave nothing to its session. */

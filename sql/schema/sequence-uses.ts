@@ -4,11 +4,11 @@
  * A sequence that an earlier version made does not know its columns; then all tables are looked through.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { SqlError, undefinedTable } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
+import { undefinedTable } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { printExpression, quoteIdentifier } from '../parser/print.ts';
+import { printExpression } from '../parser/print.ts';
+import { SEQUENCE_FUNCTIONS, fullName, relationOfText } from '../parser/relation-names.ts';
 import type {
   ColumnDescriptor,
   SequenceDescriptor,
@@ -26,22 +26,6 @@ type Text = Extract<Expr, { kind: 'string' }>;
 export interface SequenceUser {
   readonly table: TableDescriptor;
   readonly column: ColumnDescriptor;
-}
-
-const FUNCTIONS = new Set(['nextval', 'currval', 'setval']);
-
-/** A relation as it is named in a string: `s`, `public.s`, `"S"`. */
-export function relationOfText(text: string): { schema: string | undefined; name: string } {
-  const expr = parseExpression(text);
-  if (expr.kind === 'column ref') {
-    const [name = '', schema] = expr.parts.slice(-2).reverse();
-    return { schema, name };
-  }
-  throw new SqlError(SQLSTATE.INVALID_NAME, 'invalid name syntax');
-}
-
-export function fullName({ schema, name }: { schema: string; name: string }): string {
-  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
 }
 
 /** The default with full names, and the sequences it takes numbers of; 42P01 for one that is not there. */
@@ -188,7 +172,7 @@ function textsIn(expr: Expr): Text[] {
     if (typeof node !== 'object' || node === null) return;
     const { kind, name, args } = node as Partial<Extract<Expr, { kind: 'function call' }>>;
     const first = args?.[0];
-    if (kind === 'function call' && FUNCTIONS.has(name ?? '') && first !== undefined) {
+    if (kind === 'function call' && SEQUENCE_FUNCTIONS.has(name ?? '') && first !== undefined) {
       const text = sequenceArgument(first);
       if (text.kind === 'string') found.push(text);
     }

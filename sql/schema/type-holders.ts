@@ -4,7 +4,8 @@
  * written: labels have ranks, and fields have ids.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { NamesThen, queryOf } from '../binder/views.ts';
+import { queryOf } from '../binder/views.ts';
+import { NamesThen } from '../catalog/stored-names.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
 import { conditionsIn } from '../catalog/held-by-policies.ts';

@@ -14,7 +14,12 @@ import { checkColumnName } from '../catalog/table-builder.ts';
 import { cannotAlter } from './table-tuning.ts';
 import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
 import { setViewDefault, setViewOptions } from './view-settings.ts';
-import { removeRoutine, routinesTaking, shownRoutine } from './routines/stored-routines.ts';
+import {
+  removeRoutine,
+  routinesUsing,
+  shownRoutine,
+  typeIdsOf,
+} from './routines/stored-routines.ts';
 import { triggersAsDependents } from './triggers/stored-triggers.ts';
 
 /** ALTER VIEW, which ALTER TABLE does too. */
@@ -122,16 +127,17 @@ export function* readersAsDependents(
       found.push({ what, on: name, drop: () => dropReader(editor, view.id) });
       yield* gather(view.id, what);
     }
-    for (const routine of needed === undefined ? yield* routinesTaking(editor, id) : []) {
+    for (const routine of yield* routinesUsing(editor, id, needed)) {
       if (seen.has(routine.id)) continue;
       seen.add(routine.id);
       const what = shownRoutine(editor, routine);
       found.push({
         what,
-        on: name.replace(/^(table|view) /, 'type '),
+        on: typeIdsOf(routine).includes(id) ? name.replace(/^(table|view) /, 'type ') : name,
         drop: () => removeRoutine(editor, routine),
       });
       yield* gather(routine.id, what);
+      found.push(...(yield* editor.ports.expressionsCalling(editor, routine, seen)));
     }
     if (needed === undefined) found.push(...(yield* triggersAsDependents(editor, id, name, seen)));
     for (const place of yield* policiesNaming(editor, id, needed)) {

@@ -19,6 +19,8 @@ export interface SequenceNames {
   sequence(name: string): Steps<KnownSequence>;
   /** 42501 unless the user has one of the privileges on it. */
   mustHave(sequence: SequenceDescriptor, letters: string): void;
+  /** May throw `EvaluationWait`. */
+  mustUseSchema(name: string): void;
   /** What is known of a sequence is old. */
   forget(id: number): void;
   /** Undefined: it has been dropped. */
@@ -99,12 +101,12 @@ export class SequenceState implements SequenceHooks {
     const record = evaluationRecord();
     const action = `nextval ${id}`;
     const known = record?.replay(action) as bigint | undefined;
-    const value = known ?? pool.taken?.values[pool.next];
+    // A replay leaves currval alone: a routine that was called in between may have taken a later number.
+    if (known !== undefined) return known;
+    const value = pool.taken?.values[pool.next];
     if (value === undefined) throw new EvaluationWait((rows) => this.#take(name, pool, rows));
-    if (known === undefined) {
-      pool.next++;
-      record?.add(action, value);
-    }
+    pool.next++;
+    record?.add(action, value);
     this.#current.set(id, value);
     this.#lastId = id;
     return value;
@@ -145,14 +147,17 @@ export class SequenceState implements SequenceHooks {
         throw new EvaluationWait(() => this.#set(name, pool, { value, isCalled, action }));
       }
       record?.add(action, value);
+      if (isCalled) this.#current.set(id, value);
     }
-    if (isCalled) this.#current.set(id, value);
     return value;
   }
 
-  row(name: string): SequenceValue {
-    // Who reads it as a relation has been asked already.
-    const { id } = this.#pool(name, undefined).sequence.descriptor;
+  mustUseSchema(name: string): void {
+    this.#mustNames().mustUseSchema(name);
+  }
+
+  row(name: string, letters?: string): SequenceValue {
+    const { id } = this.#pool(name, letters).sequence.descriptor;
     const known = this.#rows.get(id);
     if (known !== undefined) return known;
     throw new EvaluationWait(() => this.#findRow(name));

@@ -32,7 +32,8 @@ import type { MaintenanceTarget } from '../parser/ast-statement.ts';
 import type { KnownSequence } from './sequence-allocator.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SequenceNames } from './sequence-state.ts';
-import { parseExpression } from '../parser/parse.ts';
+import { relationOfText } from '../parser/relation-names.ts';
+import { EvaluationWait } from '../exec/evaluation-wait.ts';
 import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import { tablesBelow } from '../catalog/family-tree.ts';
@@ -183,14 +184,30 @@ export class StatementNames implements CatalogNames, RightsPort {
 
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
     const { searchPath } = this.#ctx.settings.config;
-    if (schema !== undefined && this.user?.canUse(schema) === false && this.hasSchema(schema)) {
-      throw permissionDenied('schema', schema);
-    }
+    this.#mustUse(schema);
     return (
       systemRelationInPath(searchPath, schema, name) ??
       asRelation(this.#named(schema, name)) ??
       systemRelationBehind(schema, name)
     );
+  }
+
+  permanentRelation(name: string): RelationDescriptor | undefined {
+    const found = this.relation(undefined, name);
+    if (found === undefined || !isTemporary(found)) return found;
+    const path = pathOfRoutines(this.#ctx.settings.config.searchPath);
+    for (const schema of ['pg_catalog', ...path]) {
+      const permanent = this.relation(schema, name);
+      if (permanent !== undefined) return permanent;
+    }
+    return undefined;
+  }
+
+  /** A name with a schema needs USAGE on it. The search path contains only usable schemas. */
+  #mustUse(schema: string | undefined): void {
+    if (schema !== undefined && this.user?.canUse(schema) === false && this.hasSchema(schema)) {
+      throw permissionDenied('schema', schema);
+    }
   }
 
   /** Enum types and collations that the statement names, and the roles where rights were asked for. */
@@ -222,6 +239,7 @@ export class StatementNames implements CatalogNames, RightsPort {
   }
 
   readonly type: FindType = (schema, name) => {
+    this.#mustUse(schema);
     const found = this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name);
     if (found !== undefined) this.dependOn(found);
     return typeOfDescriptor(found);
@@ -232,12 +250,14 @@ export class StatementNames implements CatalogNames, RightsPort {
   }
 
   readonly configuration: FindConfiguration = (schema, name) => {
+    this.#mustUse(schema);
     const found = asConfiguration(this.#named(schema, configurationKeyName(name)));
     if (found !== undefined) this.dependOn(found);
     return found;
   };
 
   readonly collation: FindCollation = (schema, name) => {
+    this.#mustUse(schema);
     const found = this.#named(schema, collationKeyName(name));
     if (found?.kind !== 'collation') return undefined;
     this.#types.add(found);
@@ -245,9 +265,7 @@ export class StatementNames implements CatalogNames, RightsPort {
   };
 
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
-    if (schema !== undefined && this.user?.canUse(schema) === false && this.hasSchema(schema)) {
-      throw permissionDenied('schema', schema);
-    }
+    this.#mustUse(schema);
     const schemas =
       schema === undefined ? pathOfRoutines(this.#ctx.settings.config.searchPath) : [schema];
     return schemas.flatMap((each) => {
@@ -399,7 +417,7 @@ export class StatementNames implements CatalogNames, RightsPort {
 export function sequenceNames(ctx: SessionContext): SequenceNames {
   return {
     *sequence(name: string): Steps<KnownSequence> {
-      const [schema, relation] = splitName(name);
+      const { schema, name: relation } = relationOfText(name);
       const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
       const found = yield* withCatalog(ctx, (catalog) => catalog.inForce(schemas, relation));
       if (found === undefined) throw undefinedTable(name);
@@ -427,13 +445,20 @@ export function sequenceNames(ctx: SessionContext): SequenceNames {
       }
       mustHave(rights, table, 'a', []);
     },
+    mustUseSchema(name): void {
+      const { oid, isSuperuser } = ctx.settings.config.user;
+      if (isSuperuser || !name.includes('.')) return;
+      const { schema } = relationOfText(name);
+      if (schema === undefined || rightsOf(ctx.roles, oid).canUse(schema)) return;
+      throw new EvaluationWait(() => refuseSchema(ctx, schema));
+    },
     forget: (id) => ctx.shared.catalogCache.forget(id),
     *sequenceById(id): Steps<SequenceDescriptor | undefined> {
       const found = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
       return found?.kind === 'sequence' ? found : undefined;
     },
     *serialSequence(table: string, column: string): Steps<string | null> {
-      const [schema, relation] = splitName(table);
+      const { schema, name: relation } = relationOfText(table);
       const found = yield* findRelation(ctx, schema, relation);
       if (found?.kind !== 'table') throw undefinedTable(table);
       const owned = found.columns.find((c) => c.name === column && !c.isHidden);
@@ -451,12 +476,9 @@ export function sequenceNames(ctx: SessionContext): SequenceNames {
   };
 }
 
-function splitName(text: string): readonly [string | undefined, string] {
-  const expr = parseExpression(text);
-  if (expr.kind === 'column ref') {
-    const parts = expr.parts.slice(-2);
-    if (parts.length === 2) return [parts[0], parts[1] ?? ''];
-    return [undefined, parts[0] ?? ''];
-  }
-  throw new SqlError(SQLSTATE.INVALID_NAME, 'invalid name syntax');
+/** For a schema that the user may not use, if it exists at all. */
+function* refuseSchema(ctx: SessionContext, schema: string): Steps<void> {
+  const isThere = yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema));
+  if (isThere) throw permissionDenied('schema', schema);
+  throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
 }

@@ -64,6 +64,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
       view: () => {
         throw new Error('views are tested with whole sessions');
       },
+      standardBody: ({ body, name }) => ({ sql: body, uses: [], written: body, label: name }),
       triggerCondition: (expr) => ({ sql: printExpression(expr), uses: [] }),
       policyCondition: (expr) => ({ sql: printExpression(expr), uses: [] }),
       conversion: () => () => null,

@@ -226,7 +226,8 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
       increment_by: 's.seqincrement',
       cycle: 's.seqcycle',
       cache_size: 's.seqcache',
-      last_value: 'pg_sequence_last_value(c.oid)',
+      last_value:
+        "CASE WHEN has_sequence_privilege(c.oid, 'SELECT, USAGE') THEN pg_sequence_last_value(c.oid) END",
     },
     from: `FROM pg_catalog.pg_sequence s JOIN pg_catalog.pg_class c ON c.oid = s.seqrelid
       JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace`,

@@ -8,9 +8,9 @@ import { ExpressionBinder } from '../../binder/expression-binder.ts';
 import { QueryNotes } from '../../binder/query-notes.ts';
 import { rowOfOutputs } from '../../binder/routine-choice.ts';
 import { Scope } from '../../binder/scope.ts';
-import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
+import type { ResolvedBody, RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
 import { ROUTINE_DEFAULTS, isInput, isOutput, isPolymorphic } from '../../catalog/routines.ts';
-import { isTriggerFunction, routineSignature } from '../../catalog/routines.ts';
+import { inputTypes, isTriggerFunction, routineSignature } from '../../catalog/routines.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -24,6 +24,7 @@ import { ownedByUser } from '../roles/owners.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { invalidDefinition, withOptions } from './routine-options.ts';
 import { addRoutine, areSameTypes, replaceRoutine, twinOf } from './stored-routines.ts';
+import { TEMPORARY_SCHEMA, isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 
 type Signature = Pick<RoutineDescriptor, 'parameters' | 'result'>;
 
@@ -35,7 +36,7 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   const body = bodyOf(editor, statement);
   const signature = yield* withNamesInTxn(editor, (names) => {
     try {
-      return signatureOf(contextIn('', names, new QueryNotes()), statement);
+      return signatureOf(contextIn('', names), statement);
     } catch (error) {
       throw error instanceof SqlError ? error.unplaced() : error;
     }
@@ -57,8 +58,7 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   if (before === undefined) {
     const owned = yield* ownedByUser(editor, 'f', schema);
     const made = { ...routine, ...owned, id: yield* editor.newObjectId(schema) };
-    yield* addRoutine(editor, made);
-    yield* editor.ports.checkBody(made);
+    yield* editor.ports.checkBody(yield* addResolved(editor, made));
     return;
   }
   if (!statement.orReplace) {
@@ -67,7 +67,41 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   }
   yield* editor.mustOwn(before, { kind: word, name });
   checkReplacement(editor, before, routine);
-  yield* editor.ports.checkBody(yield* replaceRoutine(editor, before, routine));
+  const resolved = yield* resolve(editor, routine);
+  yield* editor.ports.checkBody(yield* replaceRoutine(editor, before, { ...routine, resolved }));
+}
+
+/** Unlike in PostgreSQL, a standard body may call its own routine, which then has to exist first. */
+function* addResolved(editor: SchemaEditor, routine: RoutineDescriptor): Steps<RoutineDescriptor> {
+  let resolved: ResolvedBody | undefined;
+  try {
+    resolved = yield* resolve(editor, routine);
+  } catch (error) {
+    const isMissing = error instanceof SqlError && error.sqlState === SQLSTATE.UNDEFINED_FUNCTION;
+    if (!isMissing) throw error;
+    yield* addRoutine(editor, routine);
+    return yield* replaceRoutine(editor, routine, { resolved: yield* resolve(editor, routine) });
+  }
+  const made = { ...routine, resolved };
+  yield* addRoutine(editor, made);
+  return made;
+}
+
+/** Undefined: the body is a string, or the meaning of its names depends on the types of the arguments. */
+function* resolve(
+  editor: SchemaEditor,
+  routine: RoutineDescriptor,
+): Steps<ResolvedBody | undefined> {
+  if (routine.standardPath === undefined || inputTypes(routine).some(isPolymorphic))
+    return undefined;
+  const { expressions } = editor.ports;
+  const body = yield* withNamesInTxn(editor, (names) => expressions.standardBody(routine, names));
+  if (routine.schema === TEMPORARY_SCHEMA || routine.isSecurityDefiner) return body;
+  // A permanent routine cannot depend on a temporary relation, so `pg_temp.t` means the caller's own.
+  const uses = body.uses.filter(
+    (use) => !isTemporaryId(use.relationId) || use.name.startsWith('\0'),
+  );
+  return { ...body, uses };
 }
 
 function bodyOf(
@@ -135,12 +169,20 @@ function parameterOf(ctx: BindContext, written: ParameterDefinition): RoutinePar
     throw invalidDefinition('VARIADIC parameter must be an array');
   if (expr === undefined) return { name, mode, type };
   if (!isInput(written)) throw invalidDefinition('only input parameters can have default values');
-  const value = new ExpressionBinder(ctx, new Scope().in('DEFAULT expressions')).placed(expr);
-  if (!isPolymorphic(type) && tryCoerce(ctx, value, type, 'assignment') === undefined) {
+  const notes = new QueryNotes();
+  const own = contextIn('', ctx.catalog, notes);
+  const value = new ExpressionBinder(own, new Scope().in('DEFAULT expressions')).placed(expr);
+  if (!isPolymorphic(type) && tryCoerce(own, value, type, 'assignment') === undefined) {
     const [wanted, given] = [type, value.scalar.type].map(displayName);
     throw datatypeMismatch(`argument of DEFAULT must be type ${wanted}, not type ${given}`);
   }
-  return { name, mode, type, defaultSql: printExpression(must(ctx.notes).fixed(expr)) };
+  return {
+    name,
+    mode,
+    type,
+    defaultSql: printExpression(notes.fixed(expr)),
+    defaultUses: notes.uses(),
+  };
 }
 
 function checkOrder(parameters: readonly RoutineParameter[], word: CreateRoutine['word']): void {

@@ -3,8 +3,14 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
+import type { ViewUse } from '../../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import { inputTypes, routineKeyName, routineSignature } from '../../catalog/routines.ts';
+import {
+  inputTypes,
+  routineKeyName,
+  routineSignature,
+  usesOfRoutine,
+} from '../../catalog/routines.ts';
 import { enumOidOf } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName, typeOid } from '../../types/sql-type.ts';
@@ -96,15 +102,20 @@ function* changeOverloads(
   yield* editor.writeType({ kind: 'overloads', id, schema, name, version, routineIds });
 }
 
-/** Those that take or give values of a type, or rows of a relation. */
-export function* routinesTaking(
+/** The routines that depend on an object through their signature, body or defaults. `columnId`: only on that column. */
+export function* routinesUsing(
   { ports: { catalog } }: SchemaEditor,
   id: number,
+  columnId?: number,
 ): Steps<RoutineDescriptor[]> {
+  const isMeant = ({ relationId, columns }: ViewUse): boolean =>
+    relationId === id && columns.some((column) => column.id === columnId && column.isNeeded);
   const routines: RoutineDescriptor[] = [];
   for (const reader of yield* catalog.readersOf(id)) {
     const found = yield* catalog.descriptorInTxn(reader);
-    if (found?.kind === 'routine') routines.push(found);
+    // A node of an older version leaves the entries of a body that it replaces.
+    if (found?.kind !== 'routine' || !usedIds(found).includes(id)) continue;
+    if (columnId === undefined || usesOfRoutine(found).some(isMeant)) routines.push(found);
   }
   return routines;
 }
@@ -118,5 +129,7 @@ export function typeIdsOf({ parameters, result, aggregate }: RoutineDescriptor):
 }
 
 function usedIds(routine: RoutineDescriptor): readonly number[] {
-  return [...typeIdsOf(routine), ...calleeIds(routine)];
+  const named = usesOfRoutine(routine).map(({ relationId }) => relationId);
+  const ids = new Set([...typeIdsOf(routine), ...calleeIds(routine), ...named]);
+  return [...ids].filter((id) => id !== routine.id);
 }

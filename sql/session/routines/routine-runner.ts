@@ -10,6 +10,8 @@ import type { Variables } from '../../binder/variables.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import { ownerOf, rightsOf } from '../../catalog/roles/rights.ts';
+import { resolvedBodyOf } from '../../catalog/routines.ts';
+import { pathOfUnresolved } from '../../catalog/stored-names.ts';
 import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -263,11 +265,16 @@ export class RoutineRunner implements RoutineHost {
 
   /** Its own settings and user. Gives what ends them. */
   *#enter(routine: RoutineDescriptor): Steps<(() => void) | undefined> {
-    const { settings, standardPath, isSecurityDefiner } = routine;
+    const { settings, isSecurityDefiner } = routine;
+    const standardPath = resolvedBodyOf(routine) === undefined ? routine.standardPath : undefined;
     if (settings.length === 0 && standardPath === undefined && !isSecurityDefiner) return undefined;
     // NB: the session may not know the owner yet.
-    if (isSecurityDefiner) yield* this.#block.catalog.roles();
-    const path = standardPath === undefined ? [] : [['search_path', standardPath] as const];
+    const needsOwner = isSecurityDefiner || standardPath !== undefined;
+    const roles = needsOwner ? yield* this.#block.catalog.roles() : undefined;
+    const path =
+      roles === undefined || standardPath === undefined
+        ? []
+        : [['search_path', pathOfUnresolved(routine, roles)] as const];
     const definer = isSecurityDefiner ? ownerOf(routine) : undefined;
     const outside = this.#ctx.settings.standing;
     const leave = this.#ctx.settings.enter(routine, [...settings, ...path], definer);

@@ -7,7 +7,7 @@ import { bindProcedureCall } from '../../binder/routine-calls.ts';
 import { rowOfOutputs } from '../../binder/routine-choice.ts';
 import { Scope } from '../../binder/scope.ts';
 import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
-import { isPolymorphic } from '../../catalog/routines.ts';
+import { isPolymorphic, resolvedBodyOf } from '../../catalog/routines.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { compileIn, frameOf } from '../../compile/row-expressions.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -110,6 +110,8 @@ export function* checkBody(
   } catch (error) {
     const isOfResult = error instanceof SqlError && error.sqlState === '42P13';
     if (isOfResult) throw error.with({ context: `SQL function "${routine.name}"` });
+    // The statements of a resolved body are another text than the client's.
+    if (resolvedBodyOf(routine) !== undefined && error instanceof SqlError) throw error.unplaced();
     throw placedInBody(error, text, routine.body);
   } finally {
     leave();

@@ -2,7 +2,6 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { bindTriggerCondition } from '../../binder/trigger-conditions.ts';
-import { NamesThen } from '../../binder/views.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ownerOf } from '../../catalog/roles/rights.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
@@ -88,7 +87,7 @@ export class TriggerRunner implements TriggerHost {
     const { sql, uses } = must(trigger.when);
     const within = { text: sql, parameterTypes: [], variables: undefined };
     const held = yield* bindHeld(this.#ctx, within, (outer) => {
-      const ctx = outer.inText(sql, new NamesThen(outer.catalog, uses));
+      const ctx = outer.inStoredText(sql, uses);
       const { scalar, columns } = bindTriggerCondition(ctx, table, trigger, parseExpression(sql));
       return compileIn(scalar, columns);
     });

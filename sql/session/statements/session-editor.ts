@@ -16,6 +16,7 @@ import { checkBody } from '../routines/routine-statements.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { referentialWork } from './deferred-checks.ts';
+import { holdersAsDependents } from '../../schema/type-dependents.ts';
 
 interface EditorHooks {
   readonly note: (notice: Notice) => void;
@@ -49,6 +50,7 @@ export function makeEditor(
       note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
     user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
     truncating: (tables, truncate) => truncating(ctx, block, tables, truncate),
+    expressionsCalling: holdersAsDependents,
     checkBody: (routine) => checkBody(ctx, routine, job.text),
     isChanging: (tableId) => ctx.runner?.isChanging(tableId) === true,
     mustBeUnrestricted: (what) => ctx.settings.mustBeUnrestricted(what),

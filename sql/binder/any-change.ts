@@ -1,0 +1,27 @@
+/** Binds whichever statement changes rows. */
+import type { Change } from '../algebra/change.ts';
+import type { RowStatement } from '../parser/ast-change.ts';
+import type { BindContext } from './bind-context.ts';
+import type { Bound } from './changes.ts';
+import { bindDelete, bindUpdate } from './changes.ts';
+import { bindInsert } from './insert.ts';
+import { bindMerge } from './merge.ts';
+import type { Scope } from './scope.ts';
+
+/** `around`: the scope of the WITH clause that the statement is part of. */
+export function bindChange(
+  ctx: BindContext,
+  statement: RowStatement,
+  around?: Scope,
+): Bound<Change> {
+  switch (statement.kind) {
+    case 'insert':
+      return bindInsert(ctx, statement, around);
+    case 'update':
+      return bindUpdate(ctx, statement, around);
+    case 'delete':
+      return bindDelete(ctx, statement, around);
+    case 'merge':
+      return bindMerge(ctx, statement);
+  }
+}

@@ -1,0 +1,65 @@
+/** The argument that names the sequence of nextval, currval and setval, and the calls that read a sequence as a relation. */
+import type { Scalar } from '../algebra/scalar.ts';
+import type { SequenceDescriptor } from '../catalog/descriptors.ts';
+import { undefinedTable } from '../errors/sql-error.ts';
+import type { ScalarImpl, Volatility } from '../functions/function-types.ts';
+import type { Expr } from '../parser/ast.ts';
+import { fullName, regclassLiteral } from '../parser/relation-names.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { BOOL, INT8, REGCLASS, TEXT } from '../types/sql-type.ts';
+import type { Placed } from './coerce.ts';
+import { coerceExplicit, constant, tryCoerce } from './coerce.ts';
+import type { ExprBinder } from './expr-binder.ts';
+import { relationOfLiteral } from './relation-literals.ts';
+
+/**
+ * The sequence's name as text. USAGE on its schema is checked for a name that the user gives now, and not for one that
+ * was checked when a default or view was stored.
+ */
+export function bindSequenceName(binder: ExprBinder, arg: Expr): Placed {
+  const { ctx } = binder;
+  const literal = arg.kind === 'string' ? arg : regclassLiteral(arg);
+  const placed = binder.placed(literal ?? arg);
+  const { scalar, position } = placed;
+  if (scalar.type.oid === REGCLASS.oid) {
+    return { scalar: coerceExplicit(ctx, placed, TEXT, position), position };
+  }
+  if (literal !== undefined) {
+    const found = relationOfLiteral(ctx, literal.value, literal.position);
+    if (found !== undefined) return { scalar: constant(TEXT, fullName(found)), position };
+    if (ctx.notes !== undefined) throw undefinedTable(literal.value).at(ctx.text, position);
+    if (ctx.caller === undefined || ctx.catalog.relationInString !== undefined) return placed;
+  }
+  const text = tryCoerce(ctx, placed, TEXT, 'implicit');
+  if (text === undefined) return placed;
+  const checked = sessionCall('sequence_name', TEXT, text, 'stable', ([name], { sequences }) => {
+    sequences.mustUseSchema(name as string);
+    return name ?? null;
+  });
+  return { scalar: checked, position };
+}
+
+/** The columns of `SELECT * FROM sequence`. SQL cannot call these functions: they check no privilege. */
+export function sequenceColumns(sequence: SequenceDescriptor): readonly [string, Scalar][] {
+  const name = constant(TEXT, fullName(sequence));
+  const last: ScalarImpl = ([text], { sequences }) => sequences.row(text as string).last;
+  const isCalled: ScalarImpl = ([text], { sequences }) => sequences.row(text as string).isCalled;
+  return [
+    ['last_value', sessionCall('sequence_last_value', INT8, name, 'volatile', last)],
+    // No numbers are logged ahead.
+    ['log_cnt', constant(INT8, 0n)],
+    ['is_called', sessionCall('sequence_is_called', BOOL, name, 'volatile', isCalled)],
+  ];
+}
+
+function sessionCall(
+  name: string,
+  resultType: SqlType,
+  arg: Scalar,
+  volatility: Volatility,
+  impl: ScalarImpl,
+): Scalar {
+  const signature = { name, argTypes: [TEXT], argCasts: [undefined], resultType };
+  const fn = { ...signature, isStrict: true, volatility, impl };
+  return { kind: 'call', type: resultType, fn, args: [arg] };
+}

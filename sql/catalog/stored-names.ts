@@ -1,0 +1,137 @@
+/** What the names in stored SQL stand for. They must not depend on the search path or temporary objects of the reader. */
+import type { CatalogNames, FindCollation, FindType } from './catalog-names.ts';
+import type { Descriptor, RelationDescriptor, ViewUse, ViewUseColumn } from './descriptors.ts';
+import { asRelation, collationKeyName, collationOfDescriptor, typeKeyName } from './descriptors.ts';
+import type { RoutineDescriptor } from './routines.ts';
+import { resolvedBodyOf, routineKeyName } from './routines.ts';
+import { currentType, typeOfDescriptor } from './row-types.ts';
+import type { FindConfiguration } from './search-objects.ts';
+import { asConfiguration, configurationKeyName } from './search-objects.ts';
+import {
+  TEMPORARY_SCHEMA,
+  isTemporary,
+  isTemporaryId,
+  pathOfRoutines,
+} from './temporary/temporary-ids.ts';
+import { typeOid } from '../types/sql-type.ts';
+import { quoteIdentifier } from '../parser/print.ts';
+import { parseSearchPath } from '../parser/search-path.ts';
+import { ownerOf, roleWithOid } from './roles/rights.ts';
+import type { RolesDescriptor } from './roles/roles-descriptor.ts';
+
+/** How the body of a routine sees the catalog. Undefined: as its session does, since the body is a string. */
+export function namesInBody(
+  routine: RoutineDescriptor,
+): ((today: CatalogNames) => CatalogNames) | undefined {
+  const uses = resolvedBodyOf(routine)?.uses;
+  if (uses !== undefined) return (today) => new NamesThen(today, uses);
+  return routine.standardPath === undefined || isTemporary(routine) ? undefined : withoutTemporary;
+}
+
+/** The search path of a standard body whose names were not resolved: `$user` is the owner, and pg_temp comes last. */
+export function pathOfUnresolved(routine: RoutineDescriptor, roles: RolesDescriptor): string {
+  const owner = roleWithOid(roles, ownerOf(routine))?.name ?? '';
+  const schemas = pathOfRoutines(parseSearchPath(routine.standardPath ?? '', owner));
+  return [...schemas, TEMPORARY_SCHEMA].map(quoteIdentifier).join(', ');
+}
+
+/** For a standard body whose names were not resolved: they are looked up by its own path, in permanent schemas only. */
+function withoutTemporary(today: CatalogNames): CatalogNames {
+  const relation: CatalogNames['relation'] = (schema, name) =>
+    schema === undefined && today.permanentRelation !== undefined
+      ? today.permanentRelation(name)
+      : today.relation(schema, name);
+  return {
+    relation,
+    relationInString: today.permanentRelation && relation,
+    type(schema, name) {
+      const found = today.type(schema, name);
+      const isHidden = schema === undefined && found !== undefined && isTemporaryId(typeOid(found));
+      return isHidden ? typeOfDescriptor(relation(schema, name)) : found;
+    },
+    collation: today.collation,
+    configuration: (schema, name) => today.configuration?.(schema, name),
+    routines: (schema, name) => today.routines?.(schema, name) ?? [],
+    byId: (id) => today.byId(id),
+    dependOn: (found) => today.dependOn?.(found),
+  };
+}
+
+/** What names stood for when a view, policy, trigger condition, standard body or parameter default was created. */
+export class NamesThen implements CatalogNames {
+  readonly #now: CatalogNames;
+  readonly #uses: readonly ViewUse[];
+
+  constructor(now: CatalogNames, uses: readonly ViewUse[]) {
+    this.#now = now;
+    this.#uses = uses;
+  }
+
+  relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
+    const use = this.#uses.find((each) => each.schema === schema && each.name === name);
+    if (use === undefined) return this.#now.relation(schema, name);
+    return asRelation(this.byId(use.relationId));
+  }
+
+  /** Older versions did not record the relations that strings name. */
+  relationInString(schema: string | undefined, name: string): RelationDescriptor | undefined {
+    const use = this.#uses.find((each) => each.schema === schema && each.name === name);
+    const unrecorded = (): RelationDescriptor | undefined =>
+      schema === undefined ? this.permanentRelation(name) : undefined;
+    const found = use === undefined ? unrecorded() : asRelation(this.byId(use.relationId));
+    if (found !== undefined) this.dependOn(found);
+    return found;
+  }
+
+  permanentRelation(name: string): RelationDescriptor | undefined {
+    return this.#now.permanentRelation?.(name);
+  }
+
+  readonly type: FindType = (schema, name) => {
+    const key = typeKeyName(name);
+    const use = this.#uses.find((each) => each.schema === schema && each.name === key);
+    if (use !== undefined) {
+      return this.#now.heldType?.(use.relationId) ?? currentType(this, use.relationId);
+    }
+    const isOfSystem = schema === 'pg_catalog' || schema === 'information_schema';
+    return isOfSystem ? this.#now.type(schema, name) : undefined;
+  };
+
+  dependOn(found: Descriptor): void {
+    this.#now.dependOn?.(found);
+  }
+
+  readonly configuration: FindConfiguration = (schema, name) => {
+    const key = configurationKeyName(name);
+    const use = this.#uses.find((each) => each.schema === schema && each.name === key);
+    const found = asConfiguration(use && this.byId(use.relationId));
+    if (found !== undefined) this.dependOn(found);
+    return found;
+  };
+
+  readonly collation: FindCollation = (schema, name) => {
+    const key = collationKeyName(name);
+    const use = this.#uses.find((each) => each.schema === schema && each.name === key);
+    const found = use === undefined ? undefined : this.byId(use.relationId);
+    return found?.kind === 'collation' ? collationOfDescriptor(found) : undefined;
+  };
+
+  routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
+    const key = routineKeyName(name);
+    return this.#uses.flatMap((use) => {
+      const found =
+        use.schema === schema && use.name === key ? this.byId(use.relationId) : undefined;
+      if (found?.kind !== 'routine') return [];
+      this.#now.dependOn?.(found);
+      return found;
+    });
+  }
+
+  byId(id: number): Descriptor | undefined {
+    return this.#now.byId(id);
+  }
+
+  columnsThen({ id }: RelationDescriptor): readonly ViewUseColumn[] | undefined {
+    return this.#uses.find((use) => use.relationId === id)?.columns;
+  }
+}

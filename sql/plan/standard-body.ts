@@ -1,0 +1,62 @@
+/** Resolves the names in a `RETURN ...` or `BEGIN ATOMIC ... END` body when its routine is created, as for a view. */
+import { must } from '../../src/base/assert.ts';
+import type { Change } from '../algebra/change.ts';
+import { stepsOfChange } from '../algebra/change-parts.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import { bindChange } from '../binder/any-change.ts';
+import { BindContext } from '../binder/bind-context.ts';
+import type { Bound } from '../binder/changes.ts';
+import { argumentsOf, dataStatementsOf } from '../binder/inlining.ts';
+import { ParameterTypes } from '../binder/parameters.ts';
+import { bindQuery, bindTopQuery } from '../binder/query.ts';
+import { QueryNotes } from '../binder/query-notes.ts';
+import type { Scope } from '../binder/scope.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines.ts';
+import { inputTypes } from '../catalog/routines.ts';
+import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { checkerOf } from '../compile/row-expressions.ts';
+import type { RowStatement } from '../parser/ast-change.ts';
+import { printDataStatement } from '../parser/print-change.ts';
+
+/** Throws `CatalogMiss` for what `catalog` does not know yet. Positions of errors are those in the body. */
+export function resolveBody(routine: RoutineDescriptor, catalog: CatalogNames): ResolvedBody {
+  const { body, name } = routine;
+  const types = inputTypes(routine);
+  const args = types.map((type, index): Scalar => ({ kind: 'parameter', type, index }));
+  const notes = new QueryNotes(name);
+  const statements = dataStatementsOf(routine);
+  // One context numbers the columns of all statements, since the notes tell columns apart by their numbers.
+  const top = { clause: statements[0]?.with, bindChange: bindNoted };
+  const ctx = new BindContext({
+    text: body,
+    catalog,
+    parameters: new ParameterTypes(types),
+    variables: argumentsOf(routine, args),
+    evalContext: FOLD_CONTEXT,
+    bindQuery,
+    checkerOf,
+    notes,
+    top,
+  });
+  const texts = statements.map((statement) => {
+    top.clause = statement.with;
+    if (statement.kind === 'query') bindTopQuery(ctx, statement);
+    else bindNoted(ctx, statement);
+    return printDataStatement(notes.fixed(statement));
+  });
+  return { sql: texts.join('; '), uses: notes.uses(), written: body, label: name };
+}
+
+/** The routine also depends on the columns that it only writes. */
+function bindNoted(ctx: BindContext, statement: RowStatement, around?: Scope): Bound<Change> {
+  const bound = bindChange(ctx, statement, around);
+  const { change } = bound;
+  const { columns } = change.kind === 'insert' ? change : change.scan;
+  const written = stepsOfChange(change).flatMap((step) => {
+    if (step.kind === 'insert') return step.listed;
+    return step.kind === 'update' ? step.set.map(({ ordinal }) => ordinal) : [];
+  });
+  for (const ordinal of written) ctx.notes?.needs(must(columns[ordinal]));
+  return bound;
+}
