@@ -22,6 +22,7 @@ export const SECTIONS: Readonly<Record<string, string>> = {
              --console-sql password|trust|off: what the console's SQL prompt wants of clients on this machine
              --self-repair on|off: whether damaged data is made anew from the others unasked
              --auto-split on|off  --range-size SIZE (64MiB)  --dead-after SECONDS (300): then its ranges go to others
+             --merge-after SECONDS (300): how long small ranges are idle before they merge
            or all nodes of a cluster that this host has, a process each
              --nodes-per-host N  --data DIR  --host H (127.0.0.1)  --restart-after SECONDS (5)
              --sql-port P (7432)  --http-port P (7480)  --peer-port P (7532): the first of each
