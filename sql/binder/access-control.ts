@@ -13,6 +13,7 @@ import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { mapInputs, mapScalars, relsIn, rewriteScalar } from '../algebra/walk.ts';
 import { usedOrdinals } from '../catalog/index-parts.ts';
 import { mustHave } from '../catalog/roles/relation-privileges.ts';
+import { mustStillExist } from '../catalog/roles/rights-now.ts';
 import type { RelationAccess } from './access-log.ts';
 import type { BindContext } from './bind-context.ts';
 import { TRUE } from './coerce.ts';
@@ -22,9 +23,9 @@ import { NOT_YET_CHECKED } from './row-security.ts';
 
 /** The tree with its policies in place. Throws 42501 for the first relation on which a privilege is missing. */
 export function withAccessControl(ctx: BindContext, rel: Rel): Rel {
-  if (ctx.accesses.every(({ rights }) => rights === undefined)) return rel;
   const control = new AccessControl(ctx.accesses);
-  const secured = control.secure(rel);
+  const isUnlimited = ctx.accesses.every(({ rights }) => rights === undefined);
+  const secured = isUnlimited ? rel : control.secure(rel);
   control.checkPrivileges();
   return secured;
 }
@@ -60,6 +61,7 @@ class AccessControl {
   checkPrivileges(): void {
     for (const access of this.#accesses) {
       const { relation, rights, columns } = access;
+      mustStillExist(relation, access.scan?.tree);
       if (rights === undefined) continue;
       if (this.#isRead(access)) mustHave(rights, relation, 'r', this.#namesRead(access));
       for (const need of this.#needs.get(access) ?? []) {

@@ -2,7 +2,7 @@
  * The relations that a statement names, each with the role whose privileges apply: the user, or within a view its owner.
  * The binder records them as it resolves names. access-control.ts decides what the statement needs on each.
  */
-import type { RelColumn } from '../algebra/rel.ts';
+import type { RelColumn, ScanRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
@@ -33,8 +33,8 @@ export interface RelationAccess {
   readonly through: RelationAccess | undefined;
   /** With `tableoid`, where the statement may name it. */
   columns: readonly { readonly name: string; readonly column: RelColumn }[];
-  /** The scan of a table, by its key column and its columns. */
-  scan?: { readonly keyColumn: RelColumn; readonly columns: readonly RelColumn[] };
+  /** Set for a table, and for a view that INSTEAD OF triggers change. */
+  scan?: ScanRel;
   /** Set if row security applies to the role. */
   policies?: TablePolicies | undefined;
 }

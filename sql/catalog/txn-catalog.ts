@@ -20,6 +20,8 @@ import type { NameEntry } from './descriptor-codec.ts';
 import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import type { Descriptor } from './descriptors.ts';
 import { derivedSchemaOid } from './part-oids.ts';
+import type { Rights } from './roles/rights.ts';
+import { asReadableNow, mustReachByName } from './roles/rights-now.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import { FIRST_ROLES, ROLES_ID } from './roles/roles-descriptor.ts';
 import { rolesIn } from './roles/databases.ts';
@@ -83,6 +85,8 @@ interface Caller {
   readonly signal: AbortSignal;
   /** Missing: it is no session. */
   readonly temporary?: TemporaryStore;
+  /** The rights that limit what an old snapshot shows (rights-now.ts). Missing: nothing does. */
+  readonly clientRights?: Rights | undefined;
 }
 
 export class TxnCatalog {
@@ -96,11 +100,14 @@ export class TxnCatalog {
   #dropped: readonly number[] = [];
   #hasChanged = false;
   #isAtSnapshot = false;
+  /** Its transaction reads AS OF SYSTEM TIME. */
+  readonly #isPast: boolean;
   /** What was read within the transaction. */
   #local = new Map<number, Descriptor | undefined>();
   #localNames = new Map<Key, NameEntry | undefined>();
 
-  constructor(txn: KvTxn, kv: KvClient, cache: CatalogCache, caller: Caller) {
+  constructor(txn: KvTxn, kv: KvClient, cache: CatalogCache, caller: Caller, isPast = false) {
+    this.#isPast = isPast;
     this.#txn = txn;
     this.#kv = kv;
     this.#cache = cache;
@@ -174,9 +181,23 @@ export class TxnCatalog {
     const at = own === undefined ? -1 : schemas.indexOf(TEMPORARY_SCHEMA);
     if (at >= 0)
       return (yield* this.inPath(schemas.slice(0, at), name)) ?? (yield* this.#caughtUp(own));
-    return this.isPrivate
-      ? yield* this.#lookingBack(this.#firstNamed(schemas, name))
-      : yield* this.newestInPath(schemas, name);
+    if (!this.isPrivate) return yield* this.newestInPath(schemas, name);
+    const found = yield* this.#lookingBack(this.#firstNamed(schemas, name));
+    return found && (yield* this.#asReadableNow(found.id, found, 'by name'));
+  }
+
+  /** Every lookup for a statement passes here, so that an old snapshot never comes with old privileges. */
+  *#asReadableNow(
+    id: number,
+    then: Descriptor | undefined,
+    how: 'by name' | 'by id',
+  ): Steps<Descriptor | undefined> {
+    const rights = this.#isAtSnapshot ? this.#caller.clientRights : undefined;
+    if (rights === undefined) return then;
+    if (this.#dropped.includes(id) || this.#changes.some((each) => each.id === id)) return then;
+    const now = yield* this.newestById(id);
+    if (then !== undefined && how === 'by name') mustReachByName(then, now, rights);
+    return asReadableNow(then, now, { rights, isPast: this.#isPast });
   }
 
   /**
@@ -273,9 +294,8 @@ export class TxnCatalog {
 
   *byId(id: number): Steps<Descriptor | undefined> {
     if (isTemporaryId(id)) return yield* this.#caughtUp(this.temporary?.byId(id));
-    return this.isPrivate
-      ? yield* this.#lookingBack(this.#describe(id))
-      : yield* this.newestById(id);
+    if (!this.isPrivate) return yield* this.newestById(id);
+    return yield* this.#asReadableNow(id, yield* this.#lookingBack(this.#describe(id)), 'by id');
   }
 
   /** As it is now: from the node's cache, if that can tell. */

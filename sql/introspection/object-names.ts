@@ -74,11 +74,17 @@ export class CatalogObjectNames implements CatalogAnswers {
   readonly #user: AskingUser;
 
   /** `searchPath`: schemas that names without one are looked for in. */
-  constructor(schema: SchemaSnapshot, searchPath: readonly string[], user: AskingUser) {
+  /** `today`: the catalog that answers for privileges, where `schema` is one of the past. */
+  constructor(
+    schema: SchemaSnapshot,
+    searchPath: readonly string[],
+    user: AskingUser,
+    today = schema,
+  ) {
     this.#schema = schema;
     this.#user = user;
     this.partitions = new PartitionAnswers(schema, (oid) => this.nameOf(REGCOLLATION.oid, oid));
-    this.privileges = new PrivilegeAnswers(schema, user, (...name) => this.oidOf(...name));
+    this.privileges = new PrivilegeAnswers(today, user, (...name) => this.oidOf(...name));
     this.#path = searchPath.includes('pg_catalog') ? searchPath : ['pg_catalog', ...searchPath];
     this.search = new SearchNames(schema, this.#path);
     this.routines = new RoutineAnswers(schema, this.#path, this);

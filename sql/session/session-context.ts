@@ -11,6 +11,8 @@ import { TransactionBlock } from './transaction-block.ts';
 import type { CatalogCache } from '../catalog/catalog-cache.ts';
 import type { ObjectIds } from '../schema/object-ids.ts';
 import { TxnCatalog } from '../catalog/txn-catalog.ts';
+import type { Rights } from '../catalog/roles/rights.ts';
+import { rightsOf } from '../catalog/roles/rights.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { LeaderRuns } from './run/row-program.ts';
@@ -275,6 +277,13 @@ export class SessionContext {
     return this.block?.catalog.ownRoles ?? this.#roles;
   }
 
+  /** The rights of the role that the client acts as, even within a SECURITY DEFINER function. Undefined for a superuser. */
+  get clientRights(): Rights | undefined {
+    const { clientUser, user } = this.settings.config;
+    const limited = [clientUser, user].find(({ isSuperuser }) => !isSuperuser);
+    return limited && rightsOf(this.roles, limited.oid);
+  }
+
   /** Aborted by cancel, by statement_timeout and by the end of the session. */
   get signal(): AbortSignal {
     return this.#abort.signal;
@@ -301,7 +310,7 @@ export class SessionContext {
     const hasLostLately = !isQuery && !isReadOnly && this.contention.hasLostLately;
     const { group } = this.advisory;
     const txn = kv.begin({ txnMaxBytes, signal: this.signal, hasLostLately, group, asOf });
-    const catalog = new TxnCatalog(txn, kv, catalogCache, this);
+    const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);
     const block = new TransactionBlock(
       {
         txn,

@@ -35,7 +35,7 @@ import type { SessionEnv } from './session-env.ts';
 import { microsOf } from './session-env.ts';
 import { SERVER_VERSION } from './settings/setting-definitions.ts';
 import { changeSetting } from './statements/setting-statements.ts';
-import { systemCatalog } from './system-rows.ts';
+import { newestSystemCatalog, systemCatalog } from './system-rows.ts';
 import { withCatalog } from './table-lookup.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../catalog/temporary/temporary-rows.ts';
@@ -195,7 +195,9 @@ export class SessionEvalContext implements EvalContext {
   *findObjects(): Steps<void> {
     const { searchPath, user } = this.#ctx.settings.config;
     const { schema } = yield* systemCatalog(this.#ctx);
-    this.#objectNames = new CatalogObjectNames(schema, searchPath, user);
+    const isPast = this.#ctx.block?.asOf !== undefined;
+    const today = isPast ? (yield* newestSystemCatalog(this.#ctx)).schema : schema;
+    this.#objectNames = new CatalogObjectNames(schema, searchPath, user, today);
   }
 
   bytesIn(spans: readonly Span[]): number {

@@ -13,14 +13,14 @@ import type { KvCursor, KvRow, TableFence } from '../../src/kv/kv-client.ts';
 import { decodeDescriptor } from '../catalog/descriptor-codec.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { SchemaSnapshot } from '../introspection/schema-snapshot.ts';
-import type { SortedRows } from '../introspection/sorted-rows.ts';
+import { SortedRows } from '../introspection/sorted-rows.ts';
 import type { SystemTables } from '../introspection/system-catalog.ts';
 import { SystemCatalog } from '../introspection/system-catalog.ts';
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
 import { LruCache } from './lru-cache.ts';
 import type { SessionContext } from './session-context.ts';
-import { withCatalog } from './table-lookup.ts';
+import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogCache } from '../catalog/catalog-cache.ts';
 import { seenFrom } from '../catalog/catalog-cache.ts';
 import { SHOWN_TEMPORARY_SCHEMA, TEMPORARY_IDS } from '../catalog/temporary/temporary-ids.ts';
@@ -28,6 +28,8 @@ import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 
 /** The newest, and those that transactions with older snapshots or changes of their own still see. */
 const STATES_MAX = 3;
+const PG_STATISTIC = 2619;
+const NO_ROWS = new SortedRows([]);
 
 interface Decoded {
   readonly value: Uint8Array;
@@ -127,6 +129,11 @@ export function* systemCatalog(ctx: SessionContext): Steps<SystemCatalog> {
   return yield* withCatalog(ctx, (catalog) => ctx.shared.systemCatalogs.seenBy(catalog));
 }
 
+/** Today's, even in a block that reads the past. */
+export function newestSystemCatalog(ctx: SessionContext): Steps<SystemCatalog> {
+  return withNewestCatalog(ctx, (catalog) => ctx.shared.systemCatalogs.seenBy(catalog));
+}
+
 /** For one statement: the catalog is found when the first row is asked for. `then`: as it was at another time. */
 export function openSystemRows(ctx: SessionContext, then?: TxnCatalog): RowSource {
   const find = (): MaybePromise<SystemCatalog> =>
@@ -137,6 +144,9 @@ export function openSystemRows(ctx: SessionContext, then?: TxnCatalog): RowSourc
     read: (rows: SortedRows) => MaybePromise<T>,
   ): MaybePromise<T> => {
     const { tableId } = must(table, 'a table of the system');
+    // Old statistics have values of columns that today's privileges say nothing about.
+    const isPast = then !== undefined || ctx.block?.asOf !== undefined;
+    if (isPast && tableId === PG_STATISTIC && ctx.clientRights !== undefined) return read(NO_ROWS);
     const rows = thenMaybe((catalog ??= find()), (found) => found.rows(tableId));
     return thenMaybe(rows, read);
   };

@@ -18,7 +18,6 @@ import { mustHave } from '../catalog/roles/relation-privileges.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
 import { rightsOf } from '../catalog/roles/rights.ts';
-import { withRightsOf } from '../catalog/roles/rights-now.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { systemRelationBehind, systemRelationInPath } from '../catalog/system/system-table.ts';
@@ -50,7 +49,14 @@ export function* withCatalog<T>(
   ctx: SessionContext,
   use: (catalog: TxnCatalog) => Steps<T>,
 ): Steps<T> {
-  if (ctx.block !== undefined) return yield* use(ctx.block.catalog);
+  return yield* ctx.block === undefined ? withNewestCatalog(ctx, use) : use(ctx.block.catalog);
+}
+
+/** The catalog of this moment, whatever the block reads. */
+export function* withNewestCatalog<T>(
+  ctx: SessionContext,
+  use: (catalog: TxnCatalog) => Steps<T>,
+): Steps<T> {
   const { kv, catalogCache } = ctx.shared;
   const txn = kv.begin({ txnMaxBytes: LOOKUP_BYTES, signal: ctx.signal });
   try {
@@ -374,13 +380,13 @@ export class StatementNames implements CatalogNames, RightsPort {
     }
     if (typeof relation === 'number') {
       const known = yield* this.#with((catalog) => catalog.byId(relation));
-      this.#found.set(String(relation), yield* this.#asMayBeRead(known));
+      this.#found.set(String(relation), known);
       if (known?.kind === 'table') yield* this.#lookUpSiblings(known);
       return;
     }
     const schemas = schema === undefined ? this.#ctx.settings.config.searchPath : [schema];
     const found = yield* this.#with((catalog) => catalog.inPath(schemas, relation));
-    this.#found.set(`${schema ?? ''}\0${relation}`, yield* this.#asMayBeRead(found));
+    this.#found.set(`${schema ?? ''}\0${relation}`, found);
   }
 
   /** Who asks for one child of a table is about to ask for all. */
@@ -391,18 +397,9 @@ export class StatementNames implements CatalogNames, RightsPort {
       const parent = yield* byId(parentId);
       if (parent?.kind !== 'table') continue;
       for (const [id, table] of yield* tablesBelow(parent, byId)) {
-        if (!this.#found.has(String(id)))
-          this.#found.set(String(id), yield* this.#asMayBeRead(table));
+        if (!this.#found.has(String(id))) this.#found.set(String(id), table);
       }
     }
-  }
-
-  /** Who may read it is what counts now, whatever schema it had; what is gone, only its owner may. */
-  *#asMayBeRead(found: Descriptor | undefined): Steps<Descriptor | undefined> {
-    const catalog = this.#catalog;
-    if (found === undefined || catalog?.isAtSnapshot !== true) return found;
-    if (this.#ctx.settings.config.user.isSuperuser) return found;
-    return withRightsOf(found, yield* catalog.newestById(found.id));
   }
 
   #cached(schema: string | undefined, name: string): Descriptor | undefined {

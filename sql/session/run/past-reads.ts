@@ -37,7 +37,7 @@ export class PastReads {
     const times = clauses.map((clause) => pastTime(ctx, clause, source));
     this.all = times.map((asOf) => {
       const reads = kv.begin({ txnMaxBytes, signal: ctx.signal, asOf });
-      const catalog = new TxnCatalog(reads, kv, catalogCache, ctx);
+      const catalog = new TxnCatalog(reads, kv, catalogCache, ctx, true);
       return { reads, catalog, openSystemRows: () => openSystemRows(ctx, catalog) };
     });
   }

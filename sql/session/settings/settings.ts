@@ -54,6 +54,8 @@ export interface SessionConfig {
   /** The same without the temporary schema, unless the setting names it. */
   readonly namedPath: readonly string[];
   readonly user: CurrentUser;
+  /** The same but for SECURITY DEFINER functions. */
+  readonly clientUser: CurrentUser;
   /** The same but for SET ROLE. */
   readonly sessionUser: CurrentUser;
   readonly minMessageLevel: string;
@@ -375,10 +377,8 @@ export class Settings {
 
   #resolve(): SessionConfig {
     const authorization = this.show('session_authorization');
-    const user =
-      this.#definer === undefined
-        ? this.#user.current(authorization, this.show('role'))
-        : this.#user.withOid('', this.#definer);
+    const clientUser = this.#user.current(authorization, this.show('role'));
+    const user = this.#definer === undefined ? clientUser : this.#user.withOid('', this.#definer);
     const path = parseSearchPath(this.show('search_path'), user.name);
     const namedPath = this.#user.usable(user, path);
     const isImplied = this.#hasTemporary && !path.includes(TEMPORARY_SCHEMA);
@@ -386,6 +386,7 @@ export class Settings {
     const isRowSecurityOn = this.show('row_security') === 'on';
     return {
       user,
+      clientUser,
       sessionUser: this.#user.session(authorization),
       statementTimeoutMs: durationMs(this.show('statement_timeout')),
       lockTimeoutMs: durationMs(this.show('lock_timeout')),
