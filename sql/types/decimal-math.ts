@@ -34,6 +34,8 @@ import type { Decimal } from './decimal.ts';
 const GUARD_DIGITS = 12;
 /** exp() of more overflows, as in Postgres: results have at most some 2,600 digits before the point. */
 const MAX_EXPONENT = 6000;
+/** The same limit for a rough estimate of the exponent, with room for its error. */
+const MAX_ESTIMATE = MAX_EXPONENT + 20;
 
 export function sqrtDecimal(value: Decimal): Decimal {
   if (value.kind === 'nan' || value.kind === 'infinity') return value;
@@ -167,10 +169,11 @@ function powerGeneral(base: Decimal, exponent: Decimal, isWhole: boolean): Decim
   const isNegative = signOf(base) < 0;
   const size = isNegative ? makeDecimal(-base.unscaled, base.scale) : base;
   // Postgres estimates from a logarithm of few digits, which decides the scale of results near a power of ten.
-  const ln = log10Of(size) * Math.LN10;
   const digitsOfLn = Math.max(0, 8 - lnWeight(size));
-  const product = roundTo(roundTo(ln, digitsOfLn) * decimalToNumber(exponent), digitsOfLn);
-  if (product > MAX_EXPONENT) throw overflow();
+  const estimate = multiplyDecimals(lnToScale(size, digitsOfLn), exponent);
+  const product = decimalToNumber(roundDecimal(estimate, digitsOfLn));
+  if (product > MAX_ESTIMATE) throw overflow();
+  if (product < -MAX_ESTIMATE) return makeDecimal(0n, MAX_DISPLAY_SCALE);
   const approximate = product * 0.434294481903252;
   const wanted = MIN_SIGNIFICANT_DIGITS - Math.trunc(approximate);
   const scale = Math.min(Math.max(wanted, base.scale, exponent.scale, 0), MAX_DISPLAY_SCALE);
@@ -181,15 +184,10 @@ function powerGeneral(base: Decimal, exponent: Decimal, isWhole: boolean): Decim
     Math.ceil(Math.abs(approximate)) +
     GUARD_DIGITS;
   const power = multiplyDecimals(lnToScale(size, digits), exponent);
+  if (decimalToNumber(power) >= MAX_EXPONENT) throw overflow();
   const result = expToScale(power, scale);
   const isOdd = isWhole && rescale(exponent, 0).unscaled % 2n !== 0n;
   return isNegative && isOdd ? makeDecimal(-result.unscaled, result.scale) : result;
-}
-
-/** Half away from zero, where the value may lack a trace because it is binary. */
-function roundTo(value: number, digits: number): number {
-  const factor = 10 ** digits;
-  return (Math.sign(value) * Math.floor(Math.abs(value) * factor + 0.5 + 1e-6)) / factor;
 }
 
 /** NaN and infinities as C's pow. */

@@ -392,10 +392,12 @@ function roundWith(
   digits: number,
   divide: (a: bigint, b: bigint) => bigint,
 ): Decimal {
-  const scale = Math.max(-MAX_INTEGER_DIGITS, Math.min(MAX_SCALE, digits));
+  const scale = Math.max(-MAX_INTEGER_DIGITS - 1, Math.min(MAX_SCALE, digits));
   if (scale >= value.scale) return rescale(value, scale);
   const quotient = divide(value.unscaled, pow10(value.scale - scale));
-  return scale >= 0 ? makeDecimal(quotient, scale) : makeDecimal(quotient * pow10(-scale), 0);
+  return checked(
+    scale >= 0 ? makeDecimal(quotient, scale) : makeDecimal(quotient * pow10(-scale), 0),
+  );
 }
 
 /** Digits before the point beyond the limit are refused; cheap for the values that occur. */
