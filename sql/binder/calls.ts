@@ -3,7 +3,7 @@ import { must } from '../../src/base/assert.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { AggregateCallRel, SortKeyRel, WindowCallRel } from '../algebra/rel.ts';
 import { callDetail, scalarKey } from '../algebra/scalar-key.ts';
-import { columnsIn, scalarsOfCall } from '../algebra/walk.ts';
+import { columnsIn, isVolatile, scalarsOfCall } from '../algebra/walk.ts';
 import { undefinedFunction } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isExtensionFunction } from '../functions/extension-functions.ts';
@@ -69,7 +69,7 @@ export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
     refuseAggregateSyntax(binder, call);
     return bound;
   };
-  return withRoutines(binder.ctx, call, ofRoutines, () => {
+  return withRoutines(binder, call, ofRoutines, () => {
     const made = bindRangeConstructor(binder, call);
     if (made !== undefined) refuseAggregateSyntax(binder, call);
     return made ?? bindSystemCall(binder, call);
@@ -346,7 +346,8 @@ function collected(
   const key = `${callDetail(parts)}|${scalarsOfCall(parts).map(scalarKey).join()}`;
   const type = withCollationOf(binder.ctx, parts.aggregate.resultType, parts.args);
   const column = binder.ctx.newColumn(name, type);
-  return collector.find(key) ?? collector.add(key, { column, ...parts }, position);
+  const shared = scalarsOfCall(parts).some(isVolatile) ? undefined : collector.find(key);
+  return shared ?? collector.add(key, { column, ...parts }, position);
 }
 
 /**

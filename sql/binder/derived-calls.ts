@@ -22,6 +22,7 @@ import { bindRoutineCall } from './routine-calls.ts';
 import { chooseRoutine } from './routine-choice.ts';
 import { routineScalar } from './routine-scalars.ts';
 import { Scope } from './scope.ts';
+import { prefersUserRoutine } from './system-overloads.ts';
 
 type Routines = readonly RoutineDescriptor[];
 export type ResolveAggregate = (types: readonly SqlType[]) => ResolvedAggregate;
@@ -169,7 +170,11 @@ export function withOwnOperators(
 ): Scalar {
   const { schema, position } = expr;
   if (schema === 'pg_catalog') return ofSystem();
-  const isFirst = schema !== undefined || unfitting.has(expr);
+  const asCall = (): FunctionCall => plainCall(schema, expr.operator, operandsOf(expr), position);
+  const isFirst =
+    schema !== undefined ||
+    unfitting.has(expr) ||
+    prefersUserRoutine(binder, expr, asCall, expr.operator);
   if (isFirst) return bindOwnOperator(binder, expr) ?? ofSystem();
   try {
     return ofSystem();
@@ -184,6 +189,10 @@ export function withOwnOperators(
   }
 }
 
+function operandsOf(expr: BinaryOperation | UnaryOperation): readonly Expr[] {
+  return expr.kind === 'unary' ? [expr.operand] : [expr.left, expr.right];
+}
+
 function bindOwnOperator(
   binder: ExprBinder,
   expr: BinaryOperation | UnaryOperation,
@@ -193,7 +202,7 @@ function bindOwnOperator(
   const all = ctx.catalog.routines?.(schema, operator) ?? [];
   const routines = all.filter(({ word }) => word === 'operator');
   if (routines.length === 0) return undefined;
-  const operands = expr.kind === 'unary' ? [expr.operand] : [expr.left, expr.right];
+  const operands = operandsOf(expr);
   const placed = operands.map((operand) => binder.placed(operand));
   const given = placed.map(({ scalar }) => scalar.type);
   const written = plainCall(schema, operator, operands, position);

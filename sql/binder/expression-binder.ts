@@ -260,6 +260,7 @@ export class ExpressionBinder implements ExprBinder {
         if (first !== expr) break;
         throw this.ctx.refused('operators of other schemas are not supported', first.position);
       }
+      if (first !== expr && this.ctx.catalog.overloadsSystem?.(first.operator) === true) break;
       chain.push(first);
     }
     if (chain.length < CHAIN_MIN) return bindComparison(this, expr.operator, expr, expr.position);

@@ -45,7 +45,7 @@ export function bindFunctions(
       refuseAggregateSyntax(binder, call);
       return [bindRoutineRows(binder, { call, columnDefinitions }, routines, name)];
     };
-    return withRoutines(ctx, call, ofRoutines, ofSystem);
+    return withRoutines(binder, call, ofRoutines, ofSystem);
   });
   const ordinality = withOrdinality ? ctx.newColumn('ordinality', INT8) : undefined;
   const rel = withFields(ctx, { kind: 'function', calls, ordinality });

@@ -1,6 +1,6 @@
 /**
- * Calls of the functions and procedures that users have made. A function of the system that takes the arguments comes
- * first, unless it belongs to an extension: so statements that call no others never look for them.
+ * Calls of the functions and procedures that users have made. For the name of a built-in function they are looked up only
+ * if the catalog says that it is overloaded (system-overloads.ts), if no built-in one fits, or if it belongs to an extension.
  */
 import { must } from '../../src/base/assert.ts';
 import type { SetCallRel } from '../algebra/rel.ts';
@@ -35,6 +35,7 @@ import { chooseRoutine } from './routine-choice.ts';
 import { Scope } from './scope.ts';
 import { addSetCall } from './set-calls.ts';
 import { routineScalar, signatureOf } from './routine-scalars.ts';
+import { prefersUserRoutine } from './system-overloads.ts';
 
 type Routines = readonly RoutineDescriptor[];
 
@@ -48,16 +49,21 @@ const unfitting = new WeakSet<FunctionCall>();
 
 /** What `ofRoutines` makes of the routines that the call may mean, or else what `ofSystem` makes. */
 export function withRoutines<T>(
-  ctx: BindContext,
+  binder: ExprBinder,
   call: FunctionCall,
   ofRoutines: (routines: Routines) => T,
   ofSystem: () => T,
 ): T {
+  const { ctx } = binder;
   const { schema, name, position } = call;
   if (schema === 'pg_catalog') return ofSystem();
   const find = (): Routines => ctx.at(position, () => ctx.catalog.routines?.(schema, name) ?? []);
   const isKnown = isSystemFunctionName(name) || typeByName(name) !== undefined;
-  const isFirst = schema !== undefined || !isKnown || unfitting.has(call);
+  const isFirst =
+    schema !== undefined ||
+    !isKnown ||
+    unfitting.has(call) ||
+    prefersUserRoutine(binder, call, () => call, name);
   const [first, second] = isFirst || isExtensionFunction(name) ? [find(), undefined] : [[], find];
   const isUnfit = (error: unknown): error is SqlError =>
     error instanceof SqlError &&
@@ -101,6 +107,12 @@ function bindArguments(
   const { routine, types } = call;
   if (ctx.caller?.privileges('f', routine).includes('X') === false) {
     throw permissionDenied(word, routine.name);
+  }
+  if (isTriggerFunction(routine)) {
+    throw new SqlError(
+      SQLSTATE.FEATURE_NOT_SUPPORTED,
+      'trigger functions can only be called as triggers',
+    );
   }
   ctx.notes?.routine(written, routine);
   const values = placed.map((arg, i) => coerceArgument(ctx, arg, must(argTypes[i])));
@@ -152,12 +164,6 @@ export function bindRoutineCall(
   const { ctx } = binder;
   const { call, args } = bindArguments(binder, written, routines, { word: 'function', known });
   const { routine, result } = call;
-  if (isTriggerFunction(routine)) {
-    throw new SqlError(
-      SQLSTATE.FEATURE_NOT_SUPPORTED,
-      'trigger functions can only be called as triggers',
-    );
-  }
   if (isOpen(result)) {
     throw ctx.refused(
       'function returning record called in context that cannot accept type record',
@@ -212,7 +218,12 @@ export function bindRoutineRows(
   }
   const result = isOpen(call.result)
     ? rowType(ctx, columnDefinitions)
-    : definedType(ctx, call.result, columnDefinitions, true);
+    : definedType(
+        ctx,
+        call.result,
+        columnDefinitions,
+        call.routine.parameters.filter(isOutput).length > 1,
+      );
   const name = call.routine.parameters.find(isOutput)?.name ?? alias;
   return {
     column: ctx.newColumn(name, result),

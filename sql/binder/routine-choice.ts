@@ -14,6 +14,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { RECORD, catalogNameOf, displayName, elementOf } from '../types/sql-type.ts';
 import { recordOf, typeOid } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
+import type { Overload } from '../functions/resolve-overload.ts';
 
 type Written = Pick<FunctionCall, 'schema' | 'name' | 'argNames' | 'isVariadic' | 'position'>;
 
@@ -54,11 +55,12 @@ export function chooseRoutine(
   written: Written,
   { given, word, typeOfDefault }: Asked,
 ): ChosenRoutine {
-  const all = routines.flatMap((routine) => fitOf(ctx, routine, written, given.length) ?? []);
-  const fits = all.filter((fit) => !all.some((other) => hides(other, fit, routines)));
+  const fits = candidatesOf(ctx, routines, written, given.length);
   const choice = chooseOverload(fits, given);
   const fit = choice.kind === 'found' ? choice.overload : undefined;
-  const hasTwin = fits.some((other) => other !== fit && fit !== undefined && isTwin(other, fit));
+  const hasTwin = fits.some(
+    (other) => other !== fit && fit !== undefined && haveSameArguments(other, fit),
+  );
   const shown = `${written.schema === undefined ? '' : `${written.schema}.`}${written.name}`;
   const list = given.map((type, i) => {
     const name = written.argNames[i];
@@ -100,6 +102,17 @@ export function chooseRoutine(
   };
 }
 
+/** The routines that take `count` arguments as they are written, without those that another one hides. */
+export function candidatesOf(
+  ctx: BindContext,
+  routines: readonly RoutineDescriptor[],
+  written: Written,
+  count: number,
+): Fit[] {
+  const all = routines.flatMap((routine) => fitOf(ctx, routine, written, count) ?? []);
+  return all.filter((fit) => !all.some((other) => hides(other, fit, routines)));
+}
+
 /** Whether one of them is a function that takes such arguments. */
 export function hasRoutineFor(
   ctx: BindContext,
@@ -125,8 +138,7 @@ export function rowOfOutputs(
 }
 
 function asDeclared(ctx: BindContext, type: SqlType): DeclaredType {
-  if (isPolymorphic(type))
-    return catalogNameOf(type).replace('compatiblenonarray', 'compatible') as DeclaredType;
+  if (isPolymorphic(type)) return catalogNameOf(type) as DeclaredType;
   const isMade = hasOwnParts(type) && type.oid !== RECORD.oid;
   return (isMade ? currentType(ctx.catalog, typeOid(type)) : undefined) ?? type;
 }
@@ -168,7 +180,8 @@ function fitOf(
   return { routine, places, isSpread, declared, argTypes };
 }
 
-function isTwin(a: Fit, b: Fit): boolean {
+export function haveSameArguments(a: Overload, b: Overload): boolean {
+  if (a.argTypes.length !== b.argTypes.length || a.variadicType !== b.variadicType) return false;
   const keyOf = (type: DeclaredType | undefined): unknown =>
     typeof type === 'object' ? typeOid(type) : type;
   return a.argTypes.every((type, i) => keyOf(type) === keyOf(b.argTypes[i]));
@@ -176,7 +189,7 @@ function isTwin(a: Fit, b: Fit): boolean {
 
 /** Of two that take the same, the one of an earlier schema counts, and else the one without a list. */
 function hides(a: Fit, b: Fit, inOrder: readonly RoutineDescriptor[]): boolean {
-  if (!isTwin(a, b)) return false;
+  if (!haveSameArguments(a, b)) return false;
   if (a.routine.schema === b.routine.schema) return b.isSpread && !a.isSpread;
   return inOrder.indexOf(a.routine) < inOrder.indexOf(b.routine);
 }

@@ -31,6 +31,7 @@ export class CatalogCache {
   /** By table. Never wrong, only old: so they stay when all else is forgotten. */
   readonly #statistics: Map<number, AutoStatistics>;
   #statisticsVersion = 0;
+  #overloadedNames: readonly string[] = [];
   /** Told when other roles are known than before. */
   onRoles: (roles: RolesDescriptor) => void = () => undefined;
 
@@ -48,6 +49,11 @@ export class CatalogCache {
   /** Raised by every announcement: what was looked up before it says nothing of what is not there. */
   get epoch(): number {
     return this.#epoch;
+  }
+
+  /** See `RolesDescriptor.overloadedNames`. A plan is stale once this list is longer than when it was made. */
+  get overloadedNames(): readonly string[] {
+    return this.#overloadedNames;
   }
 
   /** Raised whenever `statisticsOf` may answer otherwise for the same descriptor. */
@@ -116,7 +122,13 @@ export class CatalogCache {
     this.#byId.set(descriptor.id, own);
     this.#ids.set(nameOf(descriptor), descriptor.id);
     this.#generation++;
-    if (own.kind === 'roles') this.onRoles(own);
+    if (own.kind !== 'roles') return;
+    const { overloadedNames = [] } = own;
+    if (overloadedNames.length > this.#overloadedNames.length) {
+      this.#overloadedNames = overloadedNames;
+      this.#epoch++;
+    }
+    this.onRoles(own);
   }
 
   /**

@@ -20,7 +20,11 @@ export interface CatalogNames {
   configuration?: FindConfiguration;
   /** Likewise the routines of a name, those of the first schemas first. Missing: there are none. */
   routines?(schema: string | undefined, name: string): readonly RoutineDescriptor[];
-  /** Likewise; missing: nobody knows. */
+  /** Whether a user may have given a routine this name of a built-in function or operator. Missing: no. */
+  overloadsSystem?(name: string): boolean;
+  /** The schemas that names without a schema are looked up in. */
+  readonly searchPath?: readonly string[];
+  /** Whether the schema exists; may throw `CatalogMiss` too. Missing: unknown. */
   hasSchema?(schema: string): boolean;
   /** The same for what a view reads. */
   byId(id: number): Descriptor | undefined;

@@ -12,7 +12,7 @@ import { closeTypes } from './open-types.ts';
 
 export interface Overload {
   readonly argTypes: readonly DeclaredType[];
-  readonly variadicType?: DeclaredType;
+  readonly variadicType?: DeclaredType | undefined;
 }
 
 export type Choice<T> =

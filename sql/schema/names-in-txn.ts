@@ -62,6 +62,14 @@ class NamesInTxn implements CatalogNames {
     return typeOfDescriptor(this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name));
   };
 
+  get searchPath(): readonly string[] {
+    return this.#editor.ports.searchPath;
+  }
+
+  overloadsSystem(name: string): boolean {
+    return this.#roles.overloadedNames?.includes(name) === true;
+  }
+
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
     const known = this.#routines.get(`${schema ?? ''}\0${name}`);
     if (known === undefined) throw new CatalogMiss(schema, routineKeyName(name));

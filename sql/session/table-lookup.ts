@@ -270,6 +270,17 @@ export class StatementNames implements CatalogNames, RightsPort {
     return collationOfDescriptor(found);
   };
 
+  get searchPath(): readonly string[] {
+    return this.#ctx.settings.config.searchPath;
+  }
+
+  overloadsSystem(name: string): boolean {
+    const { block, shared } = this.#ctx;
+    return (
+      block?.catalog.ownRoles?.overloadedNames ?? shared.catalogCache.overloadedNames
+    ).includes(name);
+  }
+
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
     this.#mustUse(schema);
     const schemas =

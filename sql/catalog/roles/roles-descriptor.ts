@@ -109,6 +109,11 @@ export interface RolesDescriptor {
   readonly databases?: readonly Database[] | undefined;
   /** The OID of the one that `objects`, `defaults` and `settings` are about; missing: the first. */
   readonly database?: number | undefined;
+  /**
+   * Names of built-in functions and operators that a user-defined routine has had, in any database. The list only grows.
+   * It is kept here because every node has this descriptor, so calls of other built-in names need no catalog lookup.
+   */
+  readonly overloadedNames?: readonly string[] | undefined;
 }
 
 function predefined(oid: number, name: string): Role {

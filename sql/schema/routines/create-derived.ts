@@ -188,7 +188,8 @@ function* operatorOf(editor: SchemaEditor, { name, options }: CreateOperator): S
   for (const each of left === undefined ? [right] : [left, right])
     types.push(yield* typeOf(editor, each));
   const { callee, result } = yield* mustCallee(editor, functionName, types);
-  if (isOfSystem(name.name, types)) {
+  // IN, BETWEEN, LIKE and ANY would go on using the built-in operator.
+  if (result.name === 'bool' && isOfSystem(name.name, types)) {
     const message = `an operator ${name.name} for types that one of the system takes is not supported`;
     throw notSupported(message, 'Give it another name.');
   }
@@ -196,7 +197,7 @@ function* operatorOf(editor: SchemaEditor, { name, options }: CreateOperator): S
   return { word: 'operator', parameters, result, operator: callee };
 }
 
-/** Those of the system come first. */
+/** Whether a built-in operator takes these operands. */
 function isOfSystem(symbol: string, [first, second]: readonly SqlType[]): boolean {
   try {
     if (first !== undefined && second !== undefined) resolveBinary(symbol, first, second);

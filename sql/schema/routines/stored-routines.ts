@@ -19,6 +19,7 @@ import { calleeIds } from '../../catalog/derived-routines.ts';
 import { tellTriggers } from '../triggers/stored-triggers.ts';
 import { tellCallers } from './routine-callers.ts';
 import { findOverloads, routinesNamed } from './overloads.ts';
+import { systemOverloads } from '../../binder/system-overloads.ts';
 
 export function areSameTypes(a: readonly SqlType[], b: readonly SqlType[]): boolean {
   return a.length === b.length && a.every((type, i) => typeOid(type) === typeOid(must(b[i])));
@@ -100,6 +101,14 @@ function* changeOverloads(
   if (before === undefined) yield* editor.takeName(schema, key, { kind: 'overloads', id });
   const version = (before?.version ?? 0) + 1;
   yield* editor.writeType({ kind: 'overloads', id, schema, name, version, routineIds });
+  if (systemOverloads(name).length > 0) yield* noteOverloaded(editor, name);
+}
+
+function* noteOverloaded(editor: SchemaEditor, name: string): Steps<void> {
+  const roles = yield* editor.rolesInTxn();
+  const { overloadedNames = [] } = roles;
+  if (!overloadedNames.includes(name))
+    yield* editor.writeRoles({ ...roles, overloadedNames: [...overloadedNames, name] });
 }
 
 /** The routines that depend on an object through their signature, body or defaults. `columnId`: only on that column. */

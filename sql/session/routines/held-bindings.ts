@@ -31,6 +31,8 @@ interface Basis {
   readonly mark: CatalogMark | undefined;
   /** Plans are made anew with new statistics. */
   readonly statisticsVersion: number | undefined;
+  /** `CatalogCache.overloadedNames` when it was made: a longer list may give its calls another meaning. */
+  readonly overloadedNames: readonly string[];
   /** Of the catalog cache, when it was last seen to hold. */
   generation: number | undefined;
 }
@@ -88,6 +90,7 @@ function basisOf(ctx: SessionContext, names: StatementNames, read: readonly Desc
     temporary: isInUse ? { processId: ctx.options.processId, version } : undefined,
     mark: catalog?.isPrivate === true ? catalog.mark() : undefined,
     statisticsVersion: read.length === 0 ? undefined : ctx.shared.catalogCache.statisticsVersion,
+    overloadedNames: ctx.shared.catalogCache.overloadedNames,
     generation: undefined,
   };
 }
@@ -97,6 +100,7 @@ export function holds(ctx: SessionContext, held: Held<unknown>): boolean {
   const basis = held.basis as Basis;
   const { madeWith, mark, statisticsVersion } = basis;
   if (basis.searchPath !== settings.config.searchPath) return false;
+  if (basis.overloadedNames !== shared.catalogCache.overloadedNames) return false;
   if (madeWith.length === 0) return true;
   const isSameTemporary =
     basis.temporary === undefined

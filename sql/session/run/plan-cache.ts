@@ -21,7 +21,10 @@ const LONG_PLANS_MAX = 32;
 const LONG_TEXT_MAX = 256 * 1024;
 
 /** What says whether plans still hold. */
-export type PlanBasis = Pick<CatalogCache, 'generation' | 'byId' | 'statisticsOf'>;
+export type PlanBasis = Pick<
+  CatalogCache,
+  'generation' | 'byId' | 'statisticsOf' | 'overloadedNames'
+>;
 
 /** A plan that holds as long as all that it was made with is the newest that the node knows. */
 export class KnownPlan {
@@ -31,6 +34,7 @@ export class KnownPlan {
   readonly #madeWith: readonly Descriptor[];
   /** Of its tables. */
   readonly #statistics: readonly (TableStatistics | undefined)[];
+  readonly #overloadedNames: readonly string[];
   /** Of the catalog cache, when the plan was last seen to hold. */
   #generation: number | undefined;
 
@@ -38,6 +42,7 @@ export class KnownPlan {
     this.plan = plan;
     this.bytes = bytes;
     this.#madeWith = madeWith;
+    this.#overloadedNames = catalog.overloadedNames;
     this.#catalog = catalog;
     // NB: one row is found by its key whatever they say, and other nodes count on the plans of row programs being here.
     const isPoint = plan.rowProgram !== undefined || plan.pointRead !== undefined;
@@ -47,6 +52,7 @@ export class KnownPlan {
   get holds(): boolean {
     const { generation } = this.#catalog;
     if (this.#generation === generation) return true;
+    if (this.#overloadedNames !== this.#catalog.overloadedNames) return false;
     if (!this.#madeWith.every((each) => this.#catalog.byId(each.id) === each)) return false;
     const newest = this.plan.tables.map(this.#catalog.statisticsOf);
     if (this.#statistics.some((each, i) => each !== newest[i])) return false;

@@ -29,6 +29,9 @@ export function temporaryPlans(
     get generation(): number {
       return cache.generation + store.version;
     },
+    get overloadedNames(): readonly string[] {
+      return cache.overloadedNames;
+    },
     statisticsOf: cache.statisticsOf,
     byId(id: number): Descriptor | undefined {
       if (isTemporaryId(id)) return ifCurrent(store.byId(id), cache);

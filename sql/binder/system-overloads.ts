@@ -1,0 +1,91 @@
+/**
+ * The choice between built-in functions or operators and user-defined ones of the same name. All of them are candidates
+ * in one overload resolution (PostgreSQL chapters 10.2 and 10.3). For equal argument types the search path decides.
+ */
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { aggregateSignatures } from '../functions/aggregates.ts';
+import type { DeclaredType } from '../functions/open-types.ts';
+import { BINARY, UNARY } from '../functions/operator-table.ts';
+import type { Overload } from '../functions/resolve-overload.ts';
+import { chooseOverload } from '../functions/resolve-overload.ts';
+import { functionSignatures } from '../functions/scalar-functions.ts';
+import { windowSignatures } from '../functions/window-functions.ts';
+import type { FunctionCall } from '../parser/ast.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { isUnknown } from '../types/sql-type.ts';
+import type { BindContext } from './bind-context.ts';
+import type { ExprBinder } from './expr-binder.ts';
+import { candidatesOf, haveSameArguments } from './routine-choice.ts';
+
+let builtIn: Map<string, Overload[]> | undefined;
+
+/** The built-in functions, aggregates, window functions or operators of a name. */
+export function systemOverloads(name: string): readonly Overload[] {
+  if (builtIn === undefined) {
+    builtIn = new Map();
+    for (const each of [...functionSignatures(), ...aggregateSignatures(), ...windowSignatures()]) {
+      builtIn.set(each.name, [...(builtIn.get(each.name) ?? []), each]);
+    }
+  }
+  return builtIn.get(name) ?? [...(BINARY.get(name) ?? []), ...(UNARY.get(name) ?? [])];
+}
+
+/** The arguments are bound once to decide and once more for the call. Without this, nested calls take exponential time. */
+const decisions = new WeakMap<BindContext, Map<object, boolean>>();
+
+/** Whether a call without a schema means a user-defined routine. `node` is the call or operation as it was parsed. */
+export function prefersUserRoutine(
+  binder: ExprBinder,
+  node: object,
+  call: () => FunctionCall,
+  name: string,
+): boolean {
+  const { ctx } = binder;
+  if (ctx.catalog.overloadsSystem?.(name) !== true) return false;
+  const known = decisions.get(ctx) ?? new Map<object, boolean>();
+  decisions.set(ctx, known);
+  const decision = known.get(node) ?? decide(binder, call());
+  known.set(node, decision);
+  return decision;
+}
+
+interface Candidate extends Overload {
+  readonly routine?: RoutineDescriptor;
+}
+
+function decide(binder: ExprBinder, call: FunctionCall): boolean {
+  const { ctx } = binder;
+  const routines = (ctx.catalog.routines?.(undefined, call.name) ?? []).filter(
+    ({ word }) => word !== 'procedure',
+  );
+  const own = candidatesOf(ctx, routines, call, call.args.length);
+  if (own.length === 0) return false;
+  const path = ctx.catalog.searchPath ?? [];
+  const system = systemOverloads(call.name);
+  const isAhead = ({ schema }: RoutineDescriptor): boolean =>
+    path.indexOf(schema) < path.indexOf('pg_catalog');
+  const visible = own.filter(
+    (each) => isAhead(each.routine) || !system.some((other) => haveSameArguments(each, other)),
+  );
+  const candidates: Candidate[] = [
+    ...visible,
+    ...system.filter((other) => !visible.some((each) => haveSameArguments(each, other))),
+  ];
+  const given = call.args.map((arg) => binder.bind(arg).type);
+  const isOperator = routines.some(({ word }) => word === 'operator');
+  const exact = isOperator ? exactOperator(candidates, given) : undefined;
+  if (exact !== undefined) return exact.routine !== undefined;
+  const choice = chooseOverload(candidates, given);
+  return choice.kind === 'found' && choice.overload.routine !== undefined;
+}
+
+/** An untyped operand is first assumed to have the type of the other operand. */
+function exactOperator(
+  candidates: readonly Candidate[],
+  given: readonly SqlType[],
+): Candidate | undefined {
+  const known = given.find((type) => !isUnknown(type));
+  if (known === undefined || !given.some(isUnknown)) return undefined;
+  const argTypes: DeclaredType[] = given.map(() => known);
+  return candidates.find((candidate) => haveSameArguments(candidate, { argTypes }));
+}
