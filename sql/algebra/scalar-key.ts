@@ -10,6 +10,8 @@ import type { SortKeyRel, WindowCallRel } from './rel.ts';
 import { outputColumns } from './rel.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
 import { inputsOf, operandsOf, scalarsOf } from './walk.ts';
+import { identityKey } from '../types/identity.ts';
+import { shapeOf } from '../types/mixed-records.ts';
 
 /** Places of the columns that the subqueries around an expression have made. */
 type Places = Map<ColumnId, number>;
@@ -163,14 +165,9 @@ function sortDetail({ isDescending, isNullsFirst }: SortKeyRel): string {
 }
 
 function typeKey(type: SqlType): string {
-  return `${type.oid}.${type.modifier}`;
+  return `${shapeOf(type)}.${type.modifier}`;
 }
 
 function datumKey(value: Datum): string {
-  if (value === null) return 'null';
-  if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');
-  if (typeof value !== 'object') return `${typeof value} ${value}`;
-  return JSON.stringify(value, (_key, part: unknown) =>
-    typeof part === 'bigint' || typeof part === 'number' ? `${typeof part} ${part}` : part,
-  );
+  return value === null ? 'null' : JSON.stringify(String(identityKey([value])));
 }

@@ -39,6 +39,7 @@ import { asBaseValue, checkedAs, isChecked } from './domain-values.ts';
 import { shippedOid } from '../types/search/shipped.ts';
 import { byOwnCast } from './own-casts.ts';
 import { relationOfLiteral } from './relation-literals.ts';
+import { fitsMixed, isSameShape } from '../types/mixed-records.ts';
 
 /** An expression with the place that errors about it point at. */
 export interface Placed {
@@ -87,6 +88,9 @@ export function tryCoerce(
   const { scalar, position } = placed;
   if (!hasOwnParts(to) && scalar.type.domain === undefined)
     return converted(ctx, placed, to, context);
+  if (fitsMixed(scalar.type, to) && !isSameShape(scalar.type, to)) {
+    return applyCast(ctx, scalar, must(findCast(scalar.type, to, context)));
+  }
   const isSame = typeOid(scalar.type) === typeOid(to) && isSameLayout(scalar.type, to);
   const isKnown = isSame && (context === 'implicit' || isChecked(scalar));
   if (isKnown && to.domain !== undefined) return scalar;

@@ -38,6 +38,7 @@ export function withDefinitions(
   const type = rowType(ctx, definitions);
   // Members go by the names that a given row has already.
   const given = resultType.fields ?? [];
+  if (given.length > 0) requireSameFields(given, fieldsOf(type));
   const read = fieldsOf(type).map((field, i) => ({ ...field, name: given[i]?.name ?? field.name }));
   return { ...fn, resultType: type, rows: checked(ctx, type, rowsAs(recordOf(read))) };
 }
@@ -55,8 +56,13 @@ export function definedType(
   if (type.relation !== undefined) throw needless(ctx, first.position, NAMED);
   if (hasNames) throw needless(ctx, first.position, 'a function with OUT parameters');
   const defined = rowType(ctx, definitions);
-  const detail = difference(fieldsOf(type), fieldsOf(defined));
-  if (detail === undefined) return defined;
+  requireSameFields(fieldsOf(type), fieldsOf(defined));
+  return defined;
+}
+
+function requireSameFields(given: readonly RecordField[], wanted: readonly RecordField[]): void {
+  const detail = difference(given, wanted);
+  if (detail === undefined) return;
   const message = 'function return row and query-specified return row do not match';
   throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, { detail });
 }

@@ -6,9 +6,10 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { QualifiedName, TypeName } from '../parser/ast.ts';
 import type { TypeOfColumn } from '../parser/ast-routine.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { categoryOf, opaqueTypeByName } from '../types/sql-type.ts';
+import { categoryOf, displayName, isUnknown, opaqueTypeByName } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import { bindTypeName } from './rows.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 /** `isOfRows`: the name is that of a relation, or of a composite type. */
 export function bindDeclaredType(
@@ -27,6 +28,17 @@ export function bindDeclaredType(
   const isPlain = (schema ?? 'pg_catalog') === 'pg_catalog' && written.arrayDimensions === 0;
   const pseudo = isPlain && name !== 'record' ? opaqueTypeByName(name) : undefined;
   return pseudo !== undefined && categoryOf(pseudo) === 'P' ? pseudo : bindTypeName(ctx, written);
+}
+
+/** The type of a PL/pgSQL variable. The only pseudo-type that it may have is `record`. */
+export function bindVariableType(
+  ctx: BindContext,
+  written: TypeName | TypeOfColumn,
+  isOfRows: boolean,
+): SqlType {
+  const type = bindDeclaredType(ctx, written, isOfRows);
+  if (type.name === 'record' || (categoryOf(type) !== 'P' && !isUnknown(type))) return type;
+  throw notSupported(`a variable cannot have pseudo-type ${displayName(type)}`);
 }
 
 function typeOfColumn(ctx: BindContext, { parts, position }: TypeOfColumn): SqlType {

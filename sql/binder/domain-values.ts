@@ -17,10 +17,13 @@ export function checkedAs(ctx: BindContext, value: Scalar, type: SqlType): Scala
     return given;
   };
   const call = callOf(`${CHECKED} ${typeOid(type)}`, type, [value], impl, false);
-  const { isImmutable, routine } = check;
+  const { isImmutable, routine, asksForNames } = check;
   if (call.kind !== 'call') return call;
   if (routine !== undefined) ctx.runs('volatile');
-  return { ...call, fn: { ...call.fn, routine, volatility: isImmutable ? 'immutable' : 'stable' } };
+  return {
+    ...call,
+    fn: { ...call.fn, routine, asksForNames, volatility: isImmutable ? 'immutable' : 'stable' },
+  };
 }
 
 /** It has been made a value of its type, whereas the NULL of a CASE without ELSE, say, only has that type. */

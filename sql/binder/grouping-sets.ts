@@ -12,6 +12,7 @@ import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { collectorOf } from './calls.ts';
 import type { ExprBinder } from './expr-binder.ts';
+import { callOf } from './call-of.ts';
 
 const SETS_MAX = 4096;
 const CUBE_ITEMS_MAX = 12;
@@ -40,6 +41,33 @@ export function groupingSets(
   if (!groupBy.isDistinct) return product;
   const keyOf = (set: GroupingSet): string => [...new Set(set.map(scalarKey))].sort().join();
   return [...new Map(product.map((set) => [keyOf(set), set])).values()];
+}
+
+/**
+ * Keeps two select items with the same expression apart when grouping sets name both: in
+ * `SELECT n AS a, n AS b ... GROUP BY a, ROLLUP (b)`, only `b` is NULL in the subtotal. The returned function takes a
+ * grouping expression and the item that it names, if any. It wraps the second such expression, also in `items`.
+ */
+export function separateGroups<Item extends { readonly expr: Scalar }>(
+  groupBy: GroupBy,
+  items: Item[],
+): (group: Scalar, item: Item | undefined) => Scalar {
+  const hasSets = groupBy.items.some(({ kind }) =>
+    ['rollup', 'cube', 'grouping sets'].includes(kind),
+  );
+  if (!hasSets) return (group) => group;
+  const keys = items.map(({ expr }) => scalarKey(expr));
+  const owners = new Map<string, number>();
+  return (group, named) => {
+    const key = scalarKey(group);
+    const at = named === undefined ? keys.indexOf(key) : items.indexOf(named);
+    if (!owners.has(key)) owners.set(key, at);
+    const item = items[at];
+    if (item === undefined || owners.get(key) === at) return group;
+    const expr = callOf(`item ${at + 1}`, group.type, [group], ([value = null]) => value);
+    items[at] = { ...item, expr };
+    return expr;
+  };
 }
 
 function setsOf(

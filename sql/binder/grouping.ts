@@ -4,7 +4,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
-import type { AggregateRel, ProjectItem, Rel, SetMark } from '../algebra/rel.ts';
+import type { AggregateCallRel, AggregateRel, ProjectItem, Rel, SetMark } from '../algebra/rel.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import { freeColumns, rewriteScalar, someInRel, someScalar } from '../algebra/walk.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -13,12 +13,16 @@ import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { GroupingSet } from './grouping-sets.ts';
 import type { AggregateCollector, GroupingCall, Scope, ScopeTable } from './scope.ts';
+import { outputIds } from '../algebra/rel.ts';
+import type { ResolvedAggregate } from '../functions/function-types.ts';
+import type { Datum } from '../types/datum.ts';
 
 const DIRECT = 'Direct arguments of an ordered-set aggregate must use only grouped columns.';
 
 /** The aggregation of a query level, and what it makes of expressions above it. */
 export interface Grouped {
-  readonly rel: AggregateRel;
+  /** To be called last: `above` adds the columns that depend on a primary key. */
+  rel(): AggregateRel;
   /** The expression in terms of groups and aggregates; `position` where it was written. */
   above(scalar: Scalar, position: number): Scalar;
 }
@@ -38,13 +42,15 @@ export function groupRows(
   const keysOfSets = parts.sets.map((set) => new Set(set.map(scalarKey)));
   const groups = new Map<string, ProjectItem>();
   const isGrouped = new Set<ColumnId>();
+  const given = outputIds(input);
   const group = (expr: Scalar): void => {
     const key = scalarKey(expr);
     if (groups.has(key)) return;
-    const isColumn = expr.kind === 'column';
-    const column = isColumn
-      ? { id: expr.id, name: expr.name, type: expr.type }
-      : ctx.newColumn('group', expr.type);
+    // A column of an outer query gets a new id, so that it still counts as an outer reference.
+    const column =
+      expr.kind === 'column' && given.has(expr.id)
+        ? { id: expr.id, name: expr.name, type: expr.type }
+        : ctx.newColumn('group', expr.type);
     groups.set(key, { column, expr });
     isGrouped.add(column.id);
   };
@@ -52,12 +58,23 @@ export function groupRows(
   const inAll = [...groups].flatMap(([key, { expr }]) => {
     return expr.kind === 'column' && keysOfSets.every((set) => set.has(key)) ? [expr.id] : [];
   });
-  for (const column of dependentColumns(input, scope, new Set(inAll))) {
+  // Equal keys do not imply equal values in an inheritance tree, and the values may have no equality operator.
+  // Such a column takes its value from the first row of the group.
+  const carried = new Map<ColumnId, ColumnScalar>();
+  for (const { column, isUnique } of dependentColumns(input, new Set(inAll))) {
     const key = scalarKey(column);
     if (groups.has(key)) continue;
-    group(column);
-    for (const set of keysOfSets) set.add(key);
+    if (isUnique && keysOfSets.length === 1) {
+      group(column);
+      for (const set of keysOfSets) set.add(key);
+    } else carried.set(column.id, column);
   }
+  const firstValues = new Map<ColumnId, AggregateCallRel>();
+  const carry = (id: ColumnId): boolean => {
+    const column = carried.get(id);
+    if (column !== undefined) firstValues.set(id, firstValueOf(column));
+    return column !== undefined;
+  };
   const marks = collector.groupings.map((call): SetMark => {
     return { column: call.column, values: groupingValues(ctx, call, groups, keysOfSets) };
   });
@@ -73,14 +90,19 @@ export function groupRows(
       (part) => {
         const known = groups.get(scalarKey(part));
         if (known !== undefined) return columnScalar(known.column);
-        if (part.kind !== 'column' || aggregates.has(part.id) || !local.has(part.id)) {
+        if (
+          part.kind !== 'column' ||
+          aggregates.has(part.id) ||
+          !local.has(part.id) ||
+          carry(part.id)
+        ) {
           return undefined;
         }
         throw ungrouped(ctx, scope, part, position, detail);
       },
       (query) => {
         for (const id of freeColumns(query)) {
-          if (!local.has(id) || isGrouped.has(id)) continue;
+          if (!local.has(id) || isGrouped.has(id) || carry(id)) continue;
           throw ungroupedInside(ctx, scope, id, positionIn(query, id) ?? position);
         }
         return query;
@@ -92,14 +114,34 @@ export function groupRows(
       ? call
       : { ...call, direct: call.direct.map((arg) => above(arg, position, DIRECT)) };
   });
-  const rel: AggregateRel = {
+  const rel = (): AggregateRel => ({
     kind: 'aggregate',
     input,
-    calls,
+    calls: [...calls, ...firstValues.values()],
     groupBy: [...groups.values()],
     sets: keysOfSets.length > 1 || marks.length > 0 ? sets : undefined,
-  };
+  });
   return { rel, above };
+}
+
+/** An aggregate call that gives the column's value in the first row of a group, under the column's own id. */
+function firstValueOf(scalar: ColumnScalar): AggregateCallRel {
+  const { id, name, type } = scalar;
+  const aggregate: ResolvedAggregate = {
+    name: 'first value',
+    argTypes: [type],
+    argCasts: [undefined],
+    resultType: type,
+    isStrict: false,
+    keepsRows: false,
+    stepFloats: undefined,
+    init: () => undefined,
+    step: (state, [value = null]) => (state === undefined ? value : state),
+    merge: (state, other) => (state === undefined ? other : state),
+    final: (state) => (state ?? null) as Datum,
+  };
+  const column = { id, name, type };
+  return { column, aggregate, args: [scalar], filter: undefined, isDistinct: false, orderBy: [] };
 }
 
 /** A bit for each argument, the last one lowest: whether the set is without it. */
@@ -122,14 +164,13 @@ function groupingValues(
 /** The other columns of a table whose primary key is among the groups: it decides them (Postgres chapter 7.2.3). */
 function* dependentColumns(
   rel: Rel,
-  scope: Scope,
   isGrouped: ReadonlySet<ColumnId>,
-): Iterable<ColumnScalar> {
-  if (rel.kind === 'filter') yield* dependentColumns(rel.input, scope, isGrouped);
+): Iterable<{ readonly column: ColumnScalar; readonly isUnique: boolean }> {
+  if (rel.kind === 'filter') yield* dependentColumns(rel.input, isGrouped);
   if (rel.kind === 'join') {
-    yield* dependentColumns(rel.left, scope, isGrouped);
+    yield* dependentColumns(rel.left, isGrouped);
     if (rel.joinKind !== 'semi' && rel.joinKind !== 'anti') {
-      yield* dependentColumns(rel.right, scope, isGrouped);
+      yield* dependentColumns(rel.right, isGrouped);
     }
   }
   if (rel.kind !== 'scan' || !rel.table.hasPrimaryKey) return;
@@ -139,7 +180,8 @@ function* dependentColumns(
   });
   if (!keyIds.every((id) => isGrouped.has(id))) return;
   for (const column of rel.columns) {
-    if (!isGrouped.has(column.id)) yield columnScalar(column);
+    if (!isGrouped.has(column.id))
+      yield { column: columnScalar(column), isUnique: rel.tree === undefined };
   }
 }
 

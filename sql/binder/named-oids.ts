@@ -3,13 +3,15 @@ import type { ProjectItem, Rel, RelColumn } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { ResolvedFunction } from '../functions/function-types.ts';
 import { listArray, mapArray } from '../types/array.ts';
-import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import { NamedOid } from '../types/datum.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { Change } from '../algebra/change.ts';
+import { catalogNameOf } from '../types/sql-type.ts';
+import { unmixed } from '../types/mixed-records.ts';
 
 interface Result {
   readonly rel: Rel;
@@ -41,24 +43,43 @@ export function named(scalar: Scalar): Scalar {
 
 /** The arguments of a function that may print whatever it is given. */
 export function namedIfPrinted(args: readonly Scalar[], resultType: SqlType): readonly Scalar[] {
-  const isPrinting = ['text', 'json', 'jsonb'].includes(resultType.name);
+  const isPrinting = ['text', 'json', 'jsonb', 'hstore', 'xml'].includes(catalogNameOf(resultType));
   return isPrinting ? args.map(named) : args;
 }
 
-function isReg(type: SqlType): boolean {
-  const { name, fields = [] } = type.element ?? type;
-  return name === 'reg' || fields.some((field) => isReg(field.type));
+export function isReg(type: SqlType): boolean {
+  const { name, fields = [], variants = [] } = type.element ?? type;
+  return name === 'reg' || fields.some((field) => isReg(field.type)) || variants.some(isReg);
 }
 
-function withNames(type: SqlType, value: Datum, names: ObjectNames): Datum {
-  if (value === null || !isReg(type)) return value;
+export function withNames(type: SqlType, value: Datum, names: ObjectNames): Datum {
+  if (value === null || value instanceof NamedOid || !isReg(type)) return value;
   const { element, fields } = type;
   if (element !== undefined)
     return mapArray(value as ArrayValue, (each) => withNames(element, each, names));
   if (fields === undefined)
     return new NamedOid(value as number, names.nameOf(type.oid, value as number));
   const { elements } = value as ArrayValue;
+  if (type.variants !== undefined) {
+    const row = unmixed(type, value);
+    return listArray(elements.with(1, withNames(row.type, row.value, names)));
+  }
   return listArray(fields.map((field, i) => withNames(field.type, elements[i] ?? null, names)));
+}
+
+/** Undoes the naming for result rows that a routine consumes. Undefined if no column has a reg type. */
+export function nameRemover(
+  columns: readonly { readonly type: SqlType }[] | undefined,
+): ((row: Row) => Row) | undefined {
+  return columns?.some(({ type }) => isReg(type)) === true
+    ? (row) => row.map(withoutNames)
+    : undefined;
+}
+
+function withoutNames(value: Datum): Datum {
+  if (value instanceof NamedOid) return value.oid;
+  const hasParts = typeof value === 'object' && value !== null && 'elements' in value;
+  return hasParts ? mapArray(value, withoutNames) : value;
 }
 
 function naming(type: SqlType): ResolvedFunction {

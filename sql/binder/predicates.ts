@@ -35,6 +35,7 @@ import { bindOperator } from './expr-binder.ts';
 import type { FieldPair } from './row-comparisons.ts';
 import { fieldPairs, mustCompareRows, rowComparison } from './row-comparisons.ts';
 import { fieldAt, isRowNull, rowFields, rowOf } from './rows.ts';
+import { isAnonymous } from '../types/mixed-records.ts';
 
 export function and(operands: readonly Scalar[]): Scalar {
   return logical('and', operands);
@@ -94,6 +95,11 @@ function bindRowComparison(
     bindOperator(ctx, by, must(pairs[i]), position);
   if (symbol === '=') return and(pairs.map((_pair, i) => compare('=', i)));
   if (symbol === '<>') return or(pairs.map((_pair, i) => compare('<>', i)));
+  // The expansion below evaluates a field twice.
+  const isRepeatable = pairs.every(
+    (pair) => !isVolatile(pair.left.scalar) && !isVolatile(pair.right.scalar),
+  );
+  if (!isRepeatable) return rowComparison(ctx, symbol, pairs, position);
   const ordered = (i: number): Scalar => {
     if (i === pairs.length - 1) return compare(symbol, i);
     return or([compare(symbol.charAt(0), i), and([compare('=', i), ordered(i + 1)])]);
@@ -200,7 +206,8 @@ function sharedType(values: readonly Placed[]): SqlType | undefined {
     const isMixed = [...byOid.values()].some(
       ({ oid, name }) => oid !== type.oid && name !== 'unknown',
     );
-    return isArrayType(type) && isMixed ? undefined : type;
+    // Anonymous records share one OID whatever their fields are, so they are compared one by one too.
+    return isAnonymous(type) || (isArrayType(type) && isMixed) ? undefined : type;
   } catch (error) {
     if (error instanceof SqlError) return undefined;
     throw error;

@@ -24,6 +24,7 @@ import { Scope } from './scope.ts';
 import { startOf } from './start-of.ts';
 import { bindWith, withQueries } from './with-queries.ts';
 import { expandedFields } from './rows.ts';
+import { isSameShape } from '../types/mixed-records.ts';
 
 /** A query is what a SELECT is to those who use it. */
 export type FullQuery = BoundSelect;
@@ -173,7 +174,10 @@ function bindSetOperation(ctx: BindContext, body: SetOperation, scope: Scope): F
       rel.kind === 'set operation' &&
       rel.operator === operator &&
       rel.isAll === isAll &&
-      left.columns.every((column, i) => sameType(column.type, must(types[i])));
+      left.columns.every(
+        (column, i) =>
+          sameType(column.type, must(types[i])) && isSameShape(column.type, must(types[i])),
+      );
     if (isMore) {
       inputs.push(last);
       continue;

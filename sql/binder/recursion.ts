@@ -13,6 +13,7 @@ import { Scope } from './scope.ts';
 import { checkReference } from './self-reference.ts';
 import { trailOf } from './trail.ts';
 import { canCoerce } from '../types/casts.ts';
+import { isSameShape } from '../types/mixed-records.ts';
 
 export function bindRecursion(
   ctx: BindContext,
@@ -88,6 +89,14 @@ function goingOn(
   // Nothing is rounded or cut to fit the first query.
   const isFitting = wanted.type.modifier < 0 || sameType(column.type, wanted.type);
   const expr = isFitting ? tryCoerce(ctx, scalar, wanted.type, 'implicit') : undefined;
+  if (expr !== undefined && !isSameShape(expr.type, wanted.type)) {
+    const hint = 'Cast the rows in both terms to one composite type.';
+    throw ctx.refused(
+      `recursive query "${name}" column ${wanted.number} has records with different field types`,
+      position,
+      hint,
+    );
+  }
   if (expr !== undefined) return { column: ctx.newColumn(wanted.name, wanted.type), expr };
   const isWider = !canCoerce(column.type, wanted.type, 'implicit');
   throw ctx.error(

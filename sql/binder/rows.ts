@@ -29,6 +29,7 @@ import type { ExprBinder } from './expr-binder.ts';
 import type { ScopeTable } from './scope.ts';
 import { startOf } from './start-of.ts';
 import { rowVariable } from './variables.ts';
+import { unmixed } from '../types/mixed-records.ts';
 
 const ROW_IF_THERE = 'row if there';
 
@@ -106,7 +107,7 @@ export function bindFields(
   { operand }: FieldAccess,
 ): readonly { readonly name: string; readonly value: Scalar }[] {
   const row = binder.bind(operand);
-  if (row.type.name !== 'record') throw noRow(binder.ctx, row, '*', startOf(operand));
+  if (!hasKnownFields(row)) throw noRow(binder.ctx, row, '*', startOf(operand));
   return fieldsOf(row.type).map(({ name }, i) => ({ name, value: fieldAt(row, i) }));
 }
 
@@ -118,7 +119,7 @@ export function fieldNamed(row: Scalar, name: string): Scalar | undefined {
 
 export function missingField(ctx: BindContext, row: Scalar, name: string, position: number): Error {
   const { type } = row;
-  if (type.name !== 'record') return noRow(ctx, row, name, position);
+  if (!hasKnownFields(row)) return noRow(ctx, row, name, position);
   const message =
     type.relation === undefined
       ? `could not identify column "${name}" in record data type`
@@ -126,7 +127,17 @@ export function missingField(ctx: BindContext, row: Scalar, name: string, positi
   return ctx.error(SQLSTATE.UNDEFINED_COLUMN, message, position);
 }
 
+function hasKnownFields({ type }: Scalar): boolean {
+  return type.name === 'record' && type.variants === undefined;
+}
+
 function noRow(ctx: BindContext, { type }: Scalar, name: string, position: number): Error {
+  if (type.variants !== undefined) {
+    const hint = 'The rows have different field types. Cast them to one composite type.';
+    return ctx.error(SQLSTATE.WRONG_OBJECT_TYPE, 'record type has not been registered', position, {
+      hint,
+    });
+  }
   const message = `column notation .${name} applied to type ${displayName(type)}, which is not a composite type`;
   return ctx.error(SQLSTATE.WRONG_OBJECT_TYPE, message, position);
 }
@@ -146,6 +157,6 @@ export function fieldAt(row: Scalar, at: number): Scalar {
 export function isRowNull(row: Scalar, negated: boolean): Scalar {
   const test = (value: Datum): boolean => (value === null) !== negated;
   const impl: ScalarImpl = ([value = null]) =>
-    value === null ? !negated : (value as ArrayValue).elements.every(test);
+    value === null ? !negated : (unmixed(row.type, value).value as ArrayValue).elements.every(test);
   return callOf(negated ? 'row is not null' : 'row is null', BOOL, [row], impl, false);
 }

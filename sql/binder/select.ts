@@ -17,7 +17,7 @@ import { ExpressionBinder } from './expression-binder.ts';
 import { bindFrom } from './from.ts';
 import { groupRows } from './grouping.ts';
 import type { GroupingSet } from './grouping-sets.ts';
-import { groupingSets } from './grouping-sets.ts';
+import { groupingSets, separateGroups } from './grouping-sets.ts';
 import type { LockableFrom } from './locking.ts';
 import { lockTargets, withRowKeys } from './locking.ts';
 import type { Place } from './item-places.ts';
@@ -145,9 +145,6 @@ class SelectBinder {
       const input = this.#setCalls.expand(this.#rel, groupBy);
       const grouped = groupRows(this.#ctx, input, { ...parts, local });
       const above = (expr: Scalar, position: number): Scalar => grouped.above(expr, position);
-      // HAVING alone is about one row that nothing is read for.
-      const isAlone = this.#select.groupBy === undefined && !hasCalls;
-      this.#rel = isAlone ? { kind: 'values', columns: [], rows: [[]] } : grouped.rel;
       this.#setCalls.mapArguments((arg) => above(arg, this.#select.position));
       items = items.map((item) => ({ ...item, expr: above(item.expr, item.position) }));
       keys = keys.map((key) => ({ ...key, expr: above(key.expr, this.#select.position) }));
@@ -155,6 +152,9 @@ class SelectBinder {
       windows.map((scalar) => above(scalar, this.#select.position));
       if (filter !== undefined)
         filter = { ...filter, scalar: above(filter.scalar, filter.position) };
+      // HAVING alone is about one row that nothing is read for.
+      const isAlone = this.#select.groupBy === undefined && !hasCalls;
+      this.#rel = isAlone ? { kind: 'values', columns: [], rows: [[]] } : grouped.rel();
     }
     if (filter !== undefined) {
       this.#rel = { kind: 'filter', input: this.#rel, condition: filter.scalar };
@@ -240,27 +240,31 @@ class SelectBinder {
 
   // -- clauses that may mean an item ---------------------------------------------------------------------------
 
-  #groupBy(items: readonly Item[]): readonly GroupingSet[] {
+  /** May replace elements of `items`: see `separateGroups`. */
+  #groupBy(items: Item[]): readonly GroupingSet[] {
     const scope = this.#scope.in('GROUP BY', { setCalls: this.#setCalls });
     const binder = new ExpressionBinder(this.#ctx, scope);
     const { groupBy = { isDistinct: false, items: [] } } = this.#select;
+    const separate = separateGroups(groupBy, items);
     return groupingSets(this.#ctx, groupBy, (expr) => {
-      const group = this.#group(items, expr, binder);
+      const item = this.#groupedItem(items, expr);
+      const group =
+        item === undefined
+          ? finishUnknown(this.#ctx, binder.placed(expr))
+          : this.#refuseAggregate(item);
       requireComparable(this.#ctx, group.type, startOf(expr));
-      return group;
+      return separate(group, item);
     });
   }
 
-  #group(items: readonly Item[], expr: Expr, binder: ExpressionBinder): Scalar {
+  /** The item that an element of GROUP BY names by its position or output name. */
+  #groupedItem(items: readonly Item[], expr: Expr): Item | undefined {
     const place = placeOf(this.#ctx, expr, 'GROUP BY');
-    if (place !== undefined) return this.#refuseAggregate(this.#item(items, place, 'GROUP BY'));
-    if (expr.kind === 'column ref' && expr.parts.length === 1) {
-      const [name = ''] = expr.parts;
-      const isInput = this.#scope.columns.some((column) => column.name === name);
-      const item = isInput ? undefined : this.#named(items, name, 'GROUP BY', expr.position);
-      if (item !== undefined) return this.#refuseAggregate(item);
-    }
-    return finishUnknown(this.#ctx, binder.placed(expr));
+    if (place !== undefined) return this.#item(items, place, 'GROUP BY');
+    if (expr.kind !== 'column ref' || expr.parts.length !== 1) return undefined;
+    const [name = ''] = expr.parts;
+    const isInput = this.#scope.columns.some((column) => column.name === name);
+    return isInput ? undefined : this.#named(items, name, 'GROUP BY', expr.position);
   }
 
   #refuseAggregate({ expr }: Item): Scalar {
@@ -405,21 +409,29 @@ class SelectBinder {
     if (!isFirst && !keys.some((key) => isDelicate(key.expr))) {
       return { input: this.#rel, items, keys };
     }
-    const made = new Map<string, ProjectItem>();
-    for (const expr of [...keys.map((key) => key.expr), ...items.map((item) => item.expr)]) {
-      const key = scalarKey(expr);
-      if (made.has(key) || !isDelicate(expr)) continue;
-      made.set(key, { column: this.#ctx.newColumn('sort', expr.type), expr });
-    }
-    const replace = (expr: Scalar): Scalar => {
-      const known = made.get(scalarKey(expr));
-      return known === undefined ? expr : columnScalar(known.column);
+    const made: ProjectItem[] = [];
+    const computed = (expr: Scalar): Scalar => {
+      const column = this.#ctx.newColumn('sort', expr.type);
+      made.push({ column, expr });
+      return columnScalar(column);
     };
-    return {
-      input: passing(this.#rel, [...made.values()]),
-      items: items.map((item) => ({ ...item, expr: replace(item.expr) })),
-      keys: keys.map((key) => ({ ...key, expr: replace(key.expr) })),
-    };
+    const ofKeys = new Map<string, Scalar>();
+    const sortKeys = keys.map((key) => {
+      const { expr } = key;
+      if (!isDelicate(expr)) return key;
+      const operand = isAddedOrder(expr) ? expr.operand : expr;
+      const column = ofKeys.get(scalarKey(operand)) ?? computed(operand);
+      ofKeys.set(scalarKey(operand), column);
+      return { ...key, expr: isAddedOrder(expr) ? { ...expr, operand: column } : column };
+    });
+    // An item shares the value of an equal sort key, but not that of another item.
+    const outputs = items.map((item) => {
+      const { expr } = item;
+      return isDelicate(expr)
+        ? { ...item, expr: ofKeys.get(scalarKey(expr)) ?? computed(expr) }
+        : item;
+    });
+    return { input: passing(this.#rel, made), items: outputs, keys: sortKeys };
   }
 
   /** SELECT DISTINCT sorts its output: each key has to be one of its columns. */

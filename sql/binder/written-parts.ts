@@ -12,6 +12,8 @@ import type { BindContext } from './bind-context.ts';
 import { callOf } from './call-of.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { fieldAt } from './rows.ts';
+import { must } from '../../src/base/assert.ts';
+import { checkedAs } from './domain-values.ts';
 
 export function isPartOfColumn({ subscripts, field }: TargetColumn): boolean {
   return subscripts.length > 0 || field !== undefined;
@@ -53,11 +55,21 @@ export function withPartWritten(
     subscripts.length > 0 ? subscriptsOf(binder, { scalar: whole, position }, written) : whole;
   const fields = fieldsOf(row.type);
   const at = fields.findIndex(({ name }) => name === field.name);
-  const value = withPartWritten(binder, fieldAt(row, at), field, part);
+  const inner = withPartWritten(binder, fieldAt(row, at), field, part);
+  const value = isPartOfColumn(field)
+    ? checkedIfDomain(binder.ctx, inner, must(fields[at]).type)
+    : inner;
   const impl: ScalarImpl = ([before = null, given = null]) => {
     const elements = (before as ArrayValue | null)?.elements ?? fields.map(() => null);
     return listArray(elements.with(at, given));
   };
   const after = callOf(`write field ${at}`, row.type, [row, value], impl, false);
-  return subscripts.length > 0 ? bindPart(binder, whole, written, after) : after;
+  return subscripts.length > 0
+    ? bindPart(binder, whole, written, checkedIfDomain(binder.ctx, after, row.type))
+    : after;
+}
+
+/** A field or element that was changed in part must still satisfy its domain. */
+export function checkedIfDomain(ctx: BindContext, value: Scalar, type: SqlType): Scalar {
+  return type.domain === undefined ? value : checkedAs(ctx, value, type);
 }

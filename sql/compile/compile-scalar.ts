@@ -21,10 +21,11 @@ import type {
   SubqueryScalar,
 } from '../algebra/scalar.ts';
 import { isPlainComparison } from '../functions/operators.ts';
-import { comparatorFor, groupKeyFor } from '../types/compare.ts';
+import { comparatorFor, groupKeyFor, isSameKey } from '../types/compare.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { Compiled, Frame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
+import { costlyInvariants, oncePerExecution } from './invariants.ts';
 
 /** Where columns are found, and how subqueries are run. */
 export interface CompileEnv {
@@ -34,10 +35,32 @@ export interface CompileEnv {
   outerSlotOf(column: ColumnScalar): number;
   subquery(scalar: SubqueryScalar): Compiled;
   /** Within CASE: the value of its operand. */
-  readonly tested?: Compiled;
+  readonly tested?: Compiled | undefined;
+  /** The parts that are evaluated once for each execution. */
+  readonly invariants?: ReadonlySet<Scalar> | undefined;
 }
 
 export function compileScalar(scalar: Scalar, env: CompileEnv): Compiled {
+  const invariants = costlyInvariants(scalar);
+  return compilePart(scalar, invariants === undefined ? env : { ...copyOf(env), invariants });
+}
+
+function copyOf(env: CompileEnv): CompileEnv {
+  return {
+    slotOf: (id) => env.slotOf(id),
+    outerSlotOf: (column) => env.outerSlotOf(column),
+    subquery: (scalar) => env.subquery(scalar),
+    tested: env.tested,
+    invariants: env.invariants,
+  };
+}
+
+function compilePart(scalar: Scalar, env: CompileEnv): Compiled {
+  const compiled = compileKind(scalar, env);
+  return env.invariants?.has(scalar) === true ? oncePerExecution(compiled) : compiled;
+}
+
+function compileKind(scalar: Scalar, env: CompileEnv): Compiled {
   switch (scalar.kind) {
     case 'constant': {
       const { value } = scalar;
@@ -50,9 +73,9 @@ export function compileScalar(scalar: Scalar, env: CompileEnv): Compiled {
     case 'column':
       return compileColumn(scalar, env);
     case 'collate':
-      return compileScalar(scalar.operand, env);
+      return compilePart(scalar.operand, env);
     case 'cast': {
-      const operand = compileScalar(scalar.operand, env);
+      const operand = compilePart(scalar.operand, env);
       const { apply, isRelabel } = scalar.cast;
       if (isRelabel) return operand;
       return (row, frame) => {
@@ -61,7 +84,7 @@ export function compileScalar(scalar: Scalar, env: CompileEnv): Compiled {
       };
     }
     case 'unary': {
-      const operand = compileScalar(scalar.operand, env);
+      const operand = compilePart(scalar.operand, env);
       const { impl } = scalar.operator;
       return (row, frame) => {
         const value = operand(row, frame);
@@ -78,19 +101,19 @@ export function compileScalar(scalar: Scalar, env: CompileEnv): Compiled {
     case 'or':
       return compileLogical(scalar, env);
     case 'not': {
-      const operand = compileScalar(scalar.operand, env);
+      const operand = compilePart(scalar.operand, env);
       return (row, frame) => {
         const value = operand(row, frame);
         return value === null ? null : value !== true;
       };
     }
     case 'is null': {
-      const operand = compileScalar(scalar.operand, env);
+      const operand = compilePart(scalar.operand, env);
       const { negated } = scalar;
       return (row, frame) => (operand(row, frame) === null) !== negated;
     }
     case 'is boolean': {
-      const operand = compileScalar(scalar.operand, env);
+      const operand = compilePart(scalar.operand, env);
       const { negated, value } = scalar;
       return (row, frame) => (operand(row, frame) === value) !== negated;
     }
@@ -126,7 +149,7 @@ function compileChoice(
     case 'tested':
       return must(env.tested);
     case 'coalesce': {
-      const operands = scalar.operands.map((operand) => compileScalar(operand, env));
+      const operands = scalar.operands.map((operand) => compilePart(operand, env));
       return (row, frame) => {
         for (const operand of operands) {
           const value = operand(row, frame);
@@ -159,8 +182,8 @@ export function compileColumn(column: ColumnScalar, env: CompileEnv): Compiled {
 }
 
 function compileBinary(scalar: BinaryScalar, env: CompileEnv): Compiled {
-  const left = compileScalar(scalar.left, env);
-  const right = compileScalar(scalar.right, env);
+  const left = compilePart(scalar.left, env);
+  const right = compilePart(scalar.right, env);
   const { impl, isStrict } = scalar.operator;
   if (!isStrict) return (row, frame) => impl(left(row, frame), right(row, frame), frame.ctx);
   return (row, frame) => {
@@ -171,9 +194,9 @@ function compileBinary(scalar: BinaryScalar, env: CompileEnv): Compiled {
 }
 
 function compileChain(scalar: ChainScalar, env: CompileEnv): Compiled {
-  const first = compileScalar(scalar.first, env);
+  const first = compilePart(scalar.first, env);
   const steps = scalar.steps.map(({ operator, cast, right }) => {
-    return { operator, cast, right: compileScalar(right, env) };
+    return { operator, cast, right: compilePart(right, env) };
   });
   return (row, frame) => {
     let value = first(row, frame);
@@ -188,9 +211,9 @@ function compileChain(scalar: ChainScalar, env: CompileEnv): Compiled {
 }
 
 function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
-  const args = scalar.args.map((arg) => compileScalar(arg, env));
+  const args = scalar.args.map((arg) => compilePart(arg, env));
   const { impl, isStrict } = scalar.fn;
-  const body = scalar.body && compileScalar(scalar.body, env);
+  const body = scalar.body && compilePart(scalar.body, env);
   return (row, frame) => {
     const values: Datum[] = new Array<Datum>(args.length);
     let hasNull = false;
@@ -207,7 +230,7 @@ function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
 
 /** Three-valued: the deciding value at once, else NULL if there was one. */
 function compileLogical(scalar: LogicalScalar, env: CompileEnv): Compiled {
-  const operands = scalar.operands.map((operand) => compileScalar(operand, env));
+  const operands = scalar.operands.map((operand) => compilePart(operand, env));
   const deciding = scalar.kind === 'or';
   return (row, frame) => {
     let result: Datum = !deciding;
@@ -221,8 +244,8 @@ function compileLogical(scalar: LogicalScalar, env: CompileEnv): Compiled {
 }
 
 function compileIsDistinct(scalar: IsDistinctScalar, env: CompileEnv): Compiled {
-  const left = compileScalar(scalar.left, env);
-  const right = compileScalar(scalar.right, env);
+  const left = compilePart(scalar.left, env);
+  const right = compilePart(scalar.right, env);
   const { impl } = scalar.operator;
   const { negated } = scalar;
   return (row, frame) => {
@@ -240,24 +263,19 @@ function testing(env: CompileEnv): {
 } {
   let shown: Datum = null;
   return {
-    env: {
-      slotOf: (id) => env.slotOf(id),
-      outerSlotOf: (column) => env.outerSlotOf(column),
-      subquery: (scalar) => env.subquery(scalar),
-      tested: () => shown,
-    },
+    env: { ...copyOf(env), tested: () => shown },
     show: (value) => (shown = value),
   };
 }
 
 function compileCase(scalar: CaseScalar, env: CompileEnv): Compiled {
-  const operand = scalar.operand && compileScalar(scalar.operand, env);
+  const operand = scalar.operand && compilePart(scalar.operand, env);
   const tested = operand && testing(env);
   const branches = scalar.branches.map(({ when, then }) => ({
-    when: compileScalar(when, tested?.env ?? env),
-    then: compileScalar(then, env),
+    when: compilePart(when, tested?.env ?? env),
+    then: compilePart(then, env),
   }));
-  const otherwise = compileScalar(scalar.otherwise, env);
+  const otherwise = compilePart(scalar.otherwise, env);
   return (row, frame) => {
     const value = operand?.(row, frame) ?? null;
     for (const { when, then } of branches) {
@@ -270,7 +288,7 @@ function compileCase(scalar: CaseScalar, env: CompileEnv): Compiled {
 }
 
 function compileMinMax(scalar: MinMaxScalar, env: CompileEnv): Compiled {
-  const operands = scalar.operands.map((operand) => compileScalar(operand, env));
+  const operands = scalar.operands.map((operand) => compilePart(operand, env));
   const compare = comparatorFor(scalar.type);
   const sign = scalar.kind === 'greatest' ? 1 : -1;
   return (row, frame) => {
@@ -284,8 +302,8 @@ function compileMinMax(scalar: MinMaxScalar, env: CompileEnv): Compiled {
 }
 
 function compileNullIf(scalar: NullIfScalar, env: CompileEnv): Compiled {
-  const left = compileScalar(scalar.left, env);
-  const right = compileScalar(scalar.right, env);
+  const left = compilePart(scalar.left, env);
+  const right = compilePart(scalar.right, env);
   const { impl } = scalar.operator;
   return (row, frame) => {
     const a = left(row, frame);
@@ -296,11 +314,11 @@ function compileNullIf(scalar: NullIfScalar, env: CompileEnv): Compiled {
 
 /** Constants are looked up in a set; anything else is compared one after the other. */
 function compileIn(scalar: InScalar, env: CompileEnv): Compiled {
-  const operand = compileScalar(scalar.operand, env);
+  const operand = compilePart(scalar.operand, env);
   const { negated } = scalar;
   const keyOf = groupKeyFor(scalar.operand.type);
   if (scalar.items.every((item) => item.kind === 'constant')) {
-    const values = scalar.items.map((item) => compileScalar(item, env)(NO_ROW, NO_FRAME));
+    const values = scalar.items.map((item) => compilePart(item, env)(NO_ROW, NO_FRAME));
     const hasNull = values.includes(null);
     const keys = new Set(values.filter((value) => value !== null).map(keyOf));
     return (row, frame) => {
@@ -310,7 +328,7 @@ function compileIn(scalar: InScalar, env: CompileEnv): Compiled {
       return hasNull ? null : negated;
     };
   }
-  const items = scalar.items.map((item) => compileScalar(item, env));
+  const items = scalar.items.map((item) => compilePart(item, env));
   if (scalar.items.every((item) => item.kind === 'constant' || item.kind === 'parameter')) {
     // The same for all rows of an execution.
     const found = new WeakMap<readonly Datum[], ReadonlySet<unknown>>();
@@ -339,7 +357,7 @@ function compileIn(scalar: InScalar, env: CompileEnv): Compiled {
     for (const item of items) {
       const other = item(row, frame);
       if (other === null) hasNull = true;
-      else if (keyOf(other) === key) return !negated;
+      else if (isSameKey(keyOf(other), key)) return !negated;
     }
     return hasNull ? null : negated;
   };
@@ -350,8 +368,8 @@ const FEW_ELEMENTS = 8;
 
 function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled {
   const { operator, quantifier } = scalar;
-  const left = compileScalar(scalar.left, env);
-  const right = compileScalar(scalar.right, env);
+  const left = compilePart(scalar.left, env);
+  const right = compilePart(scalar.right, env);
   const deciding = quantifier === 'any';
   const isEquality = operator.symbol === (deciding ? '=' : '<>') && isPlainComparison(operator);
   const keyOf = groupKeyFor(operator.rightType);

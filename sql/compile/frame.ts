@@ -41,6 +41,11 @@ export function pointFrame(execution: Execution): Frame {
 
 const NO_MEMO = new Map<object, unknown>();
 
+/** False for point plans and for expressions that are evaluated outside a plan: their memo outlives the parameters. */
+export function hasOwnMemo({ memo, execution }: Frame): boolean {
+  return memo !== NO_MEMO && (execution as Execution | undefined) !== undefined;
+}
+
 export function rootFrame(execution: Execution): Frame {
   const { parameters, evalContext } = execution;
   return { execution, parameters, ctx: evalContext, outer: NO_ROW, memo: new Map() };

@@ -1,5 +1,5 @@
 /** Expressions over a table's row that ask nothing of a session: checks, conditions of COPY, what indexes are made of. */
-import { routinesCalledBy, hasSubquery, isImmutable } from '../algebra/walk.ts';
+import { asksForNames, routinesCalledBy, hasSubquery, isImmutable } from '../algebra/walk.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import type { Target } from '../binder/from.ts';
@@ -144,6 +144,7 @@ export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types }) => {
   const compiled = compileIn(scalar, [value]);
   return {
     isImmutable: isImmutable(scalar),
+    asksForNames: asksForNames(scalar),
     routine: routinesCalledBy(scalar)[0],
     test: (given, ctx) => compiled([given], frameOf(ctx)),
   };

@@ -186,6 +186,8 @@ const IDENTITIES: readonly FunctionEntry[] = [
   ),
 ];
 
+const SHARED_CATALOGS = new Set(['pg_database', 'pg_authid', 'pg_tablespace']);
+
 const COMMENTS: readonly FunctionEntry[] = [
   asking('obj_description', [OID, NAME], TEXT, (names, [object, catalog]) =>
     names.comment(text(catalog), oid(object), 0),
@@ -194,7 +196,7 @@ const COMMENTS: readonly FunctionEntry[] = [
     names.comment(undefined, oid(object), 0),
   ),
   asking('shobj_description', [OID, NAME], TEXT, (names, [object, catalog]) =>
-    names.comment(text(catalog), oid(object), 0),
+    SHARED_CATALOGS.has(text(catalog)) ? names.comment(text(catalog), oid(object), 0) : null,
   ),
   asking('col_description', [OID, INT4], TEXT, (names, [table, column]) =>
     names.comment('pg_class', oid(table), column as number),

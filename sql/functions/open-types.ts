@@ -2,7 +2,7 @@
  * Types that an overload leaves open, as Postgres' polymorphic functions do (chapter 38.2.5), and what they are in a
  * call. 'any' takes an argument as it is. Of the others, `anyelement` and `anyarray` stand for exactly one type T and T[],
  * `anyenum` for one enum type, `anyrange` and `anymultirange` for a range of T and its multirange,
- * `anycompatible` and `anycompatiblearray` for a type that all these arguments can become.
+ * `anycompatible` and its variants for a type that all these arguments can become; a range among them fixes that type.
  */
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -21,6 +21,8 @@ import {
   withModifier,
   withoutDomain,
 } from '../types/sql-type.ts';
+import { must } from '../../src/base/assert.ts';
+import { isAnonymous } from '../types/mixed-records.ts';
 
 type OpenType =
   | 'any'
@@ -31,11 +33,22 @@ type OpenType =
   | 'anyrange'
   | 'anymultirange'
   | 'anycompatible'
-  | 'anycompatiblearray';
+  | 'anycompatiblenonarray'
+  | 'anycompatiblearray'
+  | 'anycompatiblerange'
+  | 'anycompatiblemultirange';
 
 export type DeclaredType = SqlType | OpenType;
 
-const OF_ONE_TYPE = new Set(['anyarray', 'anyelement', 'anyenum', 'anyrange', 'anymultirange']);
+const OF_ONE_TYPE = new Set([
+  'anyarray',
+  'anyelement',
+  'anyenum',
+  'anyrange',
+  'anymultirange',
+  'anycompatiblerange',
+  'anycompatiblemultirange',
+]);
 
 /** What the open types are in a call; undefined where no argument says it. */
 interface Meaning {
@@ -44,6 +57,7 @@ interface Meaning {
   readonly element: SqlType | undefined;
   readonly range: SqlType | undefined;
   readonly compatible: SqlType;
+  readonly compatibleRange: SqlType | undefined;
 }
 
 /** The types that the arguments have to become; undefined if the given ones do not go together. */
@@ -81,12 +95,27 @@ export function closeResult(
   const meaning = typeof result === 'string' ? meaningOf(declared, argTypes) : undefined;
   const type =
     meaning === undefined ? withOwnParts(result, argTypes) : closed(result, meaning, undefined);
-  if (!isOpen && type !== undefined && typeof type !== 'string') return type;
+  if (!isOpen && type !== undefined && typeof type !== 'string') return requireKind(result, type);
   if (result === 'anyarray' && meaning?.element !== undefined) throw noArrayType(meaning.element);
+  if (result === 'anycompatiblearray' && !isOpen && meaning !== undefined)
+    throw noArrayType(meaning.compatible);
   throw new SqlError(
     SQLSTATE.DATATYPE_MISMATCH,
     'could not determine polymorphic type because input has type unknown',
   );
+}
+
+function requireKind(result: DeclaredType, type: SqlType): SqlType {
+  const mismatch = (declared: string, what: string): SqlError =>
+    new SqlError(
+      SQLSTATE.DATATYPE_MISMATCH,
+      `type matched to ${declared} ${what}: ${displayName(type)}`,
+    );
+  if (result === 'anyenum' && type.name !== 'enum') throw mismatch(result, 'is not an enum type');
+  if ((result === 'anynonarray' || result === 'anycompatiblenonarray') && isArrayType(type)) {
+    throw mismatch(result, 'is an array type');
+  }
+  return type;
 }
 
 function withOwnParts(result: DeclaredType, argTypes: readonly SqlType[]): DeclaredType {
@@ -103,7 +132,7 @@ export function noArrayType(element: SqlType): SqlError {
 
 function closed(
   type: DeclaredType,
-  { array, element, range, compatible }: Meaning,
+  { array, element, range, compatible, compatibleRange }: Meaning,
   given: SqlType | undefined,
 ): SqlType | undefined {
   switch (type) {
@@ -119,7 +148,12 @@ function closed(
       return range;
     case 'anymultirange':
       return range && multirangeTypeOf(range);
+    case 'anycompatiblerange':
+      return compatibleRange;
+    case 'anycompatiblemultirange':
+      return compatibleRange && multirangeTypeOf(compatibleRange);
     case 'anycompatible':
+    case 'anycompatiblenonarray':
       return compatible;
     case 'anycompatiblearray':
       return arrayOf(compatible);
@@ -145,23 +179,53 @@ function meaningOf(
   const isWithout = enums.length === 0 && declared.includes('anyenum');
   if (isWithout || !enums.every(({ name, domain }) => name === 'enum' && domain === undefined))
     return undefined;
-  const multiranges = of('anymultirange');
-  if (multiranges.some(({ name }) => name !== 'multirange')) return undefined;
-  const ranges = [...of('anyrange').map(withoutDomain), ...multiranges.map(subtypeOf)];
-  if (ranges.some(({ name }) => name !== 'range') || !isOneType(ranges)) return undefined;
+  const ranges = rangesAmong(of('anyrange'), of('anymultirange'));
+  const compatibleRanges = rangesAmong(of('anycompatiblerange'), of('anycompatiblemultirange'));
+  if (ranges === undefined || compatibleRanges === undefined) return undefined;
   const parts = [...arrays.map(elementOf), ...ranges.map(subtypeOf)];
   const elements = [...of('anyelement'), ...single, ...enums, ...parts];
   if (!isOneType(arrays) || !isOneType(elements)) return undefined;
+  const [first] = elements;
+  const element = first !== undefined && isAnonymous(first) ? commonType(elements, '') : first;
+  const [compatibleRange] = compatibleRanges;
   // In the order of the arguments: of equals the first type stays.
-  const compatible = sharedType(
-    given.flatMap((type, i) => {
+  const compatible = sharedType([
+    ...given.flatMap((type, i) => {
       if (isUnknown(type)) return [];
-      if (declared[i] === 'anycompatible') return [withModifier(type, -1)];
+      if (declared[i] === 'anycompatible' || declared[i] === 'anycompatiblenonarray')
+        return [withModifier(type, -1)];
       return declared[i] === 'anycompatiblearray' ? [withModifier(elementOf(type), -1)] : [];
     }),
-  );
-  if (compatible === undefined || arrayOf(compatible) === undefined) return undefined;
-  return { array: arrays[0], element: elements[0], range: ranges[0], compatible };
+    ...compatibleRanges.map(subtypeOf),
+  ]);
+  if (compatible === undefined) return undefined;
+  if (compatibleRange !== undefined && subtypeOf(compatibleRange).oid !== compatible.oid)
+    return undefined;
+  const needsElement =
+    declared.includes('anycompatiblenonarray') || declared.includes('anycompatiblearray');
+  if (needsElement && arrayOf(compatible) === undefined) return undefined;
+  return {
+    array: arrays.length === 0 ? undefined : arrayFor(must(arrays[0]), must(element)),
+    element,
+    range: ranges[0],
+    compatible,
+    compatibleRange,
+  };
+}
+
+/** The type of `anyarray`: that of the argument, unless records of several shapes have made `element` a mixed type. */
+function arrayFor(given: SqlType, element: SqlType): SqlType | undefined {
+  return element.variants === undefined ? given : arrayOf(element);
+}
+
+/** The range types of range and multirange arguments. Undefined unless they all are the same range type. */
+function rangesAmong(
+  ranges: readonly SqlType[],
+  multiranges: readonly SqlType[],
+): SqlType[] | undefined {
+  if (multiranges.some(({ name }) => name !== 'multirange')) return undefined;
+  const all = [...ranges.map(withoutDomain), ...multiranges.map(subtypeOf)];
+  return all.every(({ name }) => name === 'range') && isOneType(all) ? all : undefined;
 }
 
 function isOneType(types: readonly SqlType[]): boolean {

@@ -15,6 +15,7 @@ import { compareRows } from './row-operators.ts';
 import type { BinaryEntry } from './operator-table.ts';
 import { chooseOverload } from './resolve-overload.ts';
 import { isGeometryNotThere } from './families/geometry.ts';
+import { isSameShape } from '../types/mixed-records.ts';
 
 const MAX_CACHED = 4096;
 const binaryCache = new Map<string, BinaryOperator>();
@@ -65,7 +66,7 @@ export function resolveUnary(symbol: string, arg: SqlType): UnaryOperator {
 export function isPlainComparison(operator: BinaryOperator): boolean {
   return (
     operator.resultType.oid === BOOL.oid &&
-    operator.leftType.oid === operator.rightType.oid &&
+    isSameShape(operator.leftType, operator.rightType) &&
     ['=', '<>', '<', '<=', '>', '>='].includes(operator.symbol)
   );
 }

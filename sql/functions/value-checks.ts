@@ -14,6 +14,8 @@ export interface ValueCheck {
   readonly isImmutable: boolean;
   /** One of those that it calls: it may have to wait. */
   readonly routine?: RoutineDescriptor | undefined;
+  /** It looks up names of objects, as a cast to regclass does. */
+  readonly asksForNames?: boolean;
   /** 23502, 23514. */
   readonly run: (value: Datum, ctx: EvalContext) => void;
 }
@@ -88,6 +90,7 @@ function allOf(checks: readonly ValueCheck[]): ValueCheck | undefined {
   if (checks.length < 2) return checks[0];
   return {
     isImmutable: checks.every(({ isImmutable }) => isImmutable),
+    asksForNames: checks.some(({ asksForNames }) => asksForNames === true),
     routine: checks.find(({ routine }) => routine !== undefined)?.routine,
     run(value, ctx): void {
       for (const { run } of checks) run(value, ctx);

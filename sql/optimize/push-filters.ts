@@ -66,11 +66,12 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
     }
     case 'aggregate': {
       const isInAll = (i: number): boolean => rel.sets?.members.every((set) => set[i]) ?? true;
-      const grouped = new Set(rel.groupBy.filter((_, i) => isInAll(i)).map((i) => i.column.id));
+      const repeatable = rel.groupBy.filter(({ expr }, i) => isInAll(i) && !isVolatile(expr));
+      const grouped = new Set(repeatable.map((item) => item.column.id));
       const substitute = substitution(rel.groupBy);
       const { yes, no } = split(
         conjuncts,
-        (c) => grouped.size > 0 && !mayWait(c) && isWithin(columnsIn(c), grouped),
+        (c) => grouped.size > 0 && !isVolatile(c) && !mayWait(c) && isWithin(columnsIn(c), grouped),
       );
       return filtered({ ...rel, input: push(rel.input, yes.map(substitute)) }, no);
     }
@@ -87,7 +88,8 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
     }
     case 'distinct': {
       if (rel.on !== undefined) return filtered({ ...rel, input: push(rel.input, []) }, conjuncts);
-      return { ...rel, input: push(rel.input, conjuncts) };
+      const { yes, no } = split(conjuncts, (c) => !isVolatile(c));
+      return filtered({ ...rel, input: push(rel.input, yes) }, no);
     }
     case 'set operation':
       return pushIntoSet(rel, conjuncts);
@@ -133,7 +135,9 @@ function substitution(items: ProjectRel['items']): (scalar: Scalar) => Scalar {
 }
 
 function pushIntoSet(rel: SetRel, conjuncts: readonly Scalar[]): Rel {
-  const { yes, no } = split(conjuncts, (c) => !mayWait(c) && !isVolatile(c));
+  // A condition such as `n::text = '1.0'` must not remove the equal row 1.00 from the right side of EXCEPT.
+  const isSafe = (c: Scalar): boolean => rel.operator !== 'except' || isSilent(c);
+  const { yes, no } = split(conjuncts, (c) => !mayWait(c) && !isVolatile(c) && isSafe(c));
   const side = (input: Rel): Rel => {
     const columns = outputColumns(input);
     const items = rel.columns.map((column, i) => {

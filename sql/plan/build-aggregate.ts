@@ -145,7 +145,10 @@ function besideKeys({ groupBy, input, sets }: AggregateRel): ReadonlySet<Project
   const beside = new Set<ProjectItem>();
   if (groupBy.length < 2 || sets !== undefined) return beside;
   const ids = new Set(groupBy.flatMap(({ expr }) => (expr.kind === 'column' ? [expr.id] : [])));
-  for (const scan of relsIn(input)) {
+  const below = relsIn(input);
+  // Grouping sets keep the ids of their columns, and give one key with different values beside it.
+  if (below.some((rel) => rel.kind === 'aggregate' && rel.sets !== undefined)) return beside;
+  for (const scan of below) {
     if (scan.kind !== 'scan' || !scan.table.hasPrimaryKey || scan.tree !== undefined) continue;
     const keys = new Set(scan.table.primary.columns.map((column) => column.columnId));
     const [isKey, others] = [new Set<ColumnId>(), new Set<ColumnId>()];

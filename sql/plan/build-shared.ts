@@ -12,8 +12,6 @@ import type { ExecPorts, Operator } from '../exec/operator.ts';
 import { KeyedRows } from '../exec/operators/keyed-rows.ts';
 import { ProjectOperator } from '../exec/operators/row-operators.ts';
 import { SharedRows } from '../exec/operators/shared-rows.ts';
-import type { RowKey } from '../exec/row-keys.ts';
-import { rowKeyFor } from '../exec/row-keys.ts';
 import type { Subplan } from './build-subquery.ts';
 import { subplanFrames } from './build-subquery.ts';
 import type { Frame } from '../compile/frame.ts';
@@ -21,6 +19,8 @@ import { NO_ROW } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { ChangesTogether } from './statement-planner.ts';
 import type { RowEnv } from '../compile/row-env.ts';
+import type { IdentityKey } from '../types/identity.ts';
+import { identityKey } from '../types/identity.ts';
 
 export interface SharedPlan extends Subplan {
   readonly name: string;
@@ -80,7 +80,6 @@ export function buildShared(builder: Builder, rel: SharedRel): PlanNode {
   const plan = must(builder.found.shared.get(rel.id));
   // NB: so that whatever this relation is part of depends on the query's outer columns too.
   const frameFor = subplanFrames(plan, builder.env([]));
-  const keyOf = rowKeyFor(plan.outer.columns.map((column) => column.type));
   return {
     columns: rel.columns.map((column) => column.id),
     rows: plan.node.rows,
@@ -90,26 +89,26 @@ export function buildShared(builder: Builder, rel: SharedRel): PlanNode {
     title: `CTE Scan on ${rel.name}`,
     open: (frame) => {
       const inner = frameFor(NO_ROW, frame);
-      return sharedRows(plan, inner, keyOf(inner.outer)).reader();
+      return sharedRows(plan, inner, identityKey(inner.outer)).reader();
     },
   };
 }
 
 /** What an execution has of a shared query: its rows for the outer values that it has been read with last. */
 class Shared {
-  readonly key: RowKey;
+  readonly key: IdentityKey;
   readonly rows: SharedRows;
 
-  constructor(key: RowKey, rows: SharedRows) {
+  constructor(key: IdentityKey, rows: SharedRows) {
     this.key = key;
     this.rows = rows;
   }
 }
 
-function sharedRows(plan: SharedPlan, frame: Frame, key: RowKey): SharedRows {
+function sharedRows(plan: SharedPlan, frame: Frame, key: IdentityKey): SharedRows {
   const known = frame.memo.get(plan);
   if (known instanceof Shared) {
-    if (known.key === key) return known.rows;
+    if (Object.is(known.key, key)) return known.rows;
     known.rows.close();
   }
   const rows = new SharedRows(`WITH query "${plan.name}"`, inOrder(plan, frame), frame.execution);
@@ -132,7 +131,7 @@ export function* runTogether<T>(
   const changes = [...plans].filter(({ isChange }) => isChange).reverse();
   for (const plan of changes) {
     const inner = { ...frame, outer: NO_ROW };
-    yield* sharedRows(plan, inner, rowKeyFor([])(NO_ROW)).reader().next();
+    yield* sharedRows(plan, inner, identityKey(NO_ROW)).reader().next();
   }
   yield* together.references?.finish() ?? [];
   return result;

@@ -10,6 +10,7 @@ import type { Datum, Row } from '../types/datum.ts';
 import { FLOAT8, INT8, isIntegerType } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
+import { isSameShape } from '../types/mixed-records.ts';
 
 /** `left = right`, each over its side only; compared as values of `type`. */
 export interface EquiKey {
@@ -39,7 +40,7 @@ export function equiKey(
 
 /** The type whose keys say whether values of the two are equal; undefined: none does. */
 export function keyType(left: SqlType, right: SqlType): SqlType | undefined {
-  if (left.oid === right.oid) return left;
+  if (isSameShape(left, right)) return left;
   if (isIntegerType(left) && isIntegerType(right)) return INT8;
   return isFloat(left) && isFloat(right) ? FLOAT8 : undefined;
 }

@@ -10,7 +10,7 @@ import { ExpressionBinder } from '../binder/expression-binder.ts';
 import { onlyExpression } from '../binder/inlining.ts';
 import { fieldNamed } from '../binder/rows.ts';
 import { Scope } from '../binder/scope.ts';
-import { withPartWritten, writtenPartType } from '../binder/written-parts.ts';
+import { checkedIfDomain, withPartWritten, writtenPartType } from '../binder/written-parts.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast.ts';
@@ -25,7 +25,7 @@ import { convert } from './conversions.ts';
 import type { Closure } from './expression.ts';
 import { closureOf } from './expression.ts';
 import { Site, noField } from './site.ts';
-import { assign } from './targets.ts';
+import { assign, requireSameShape } from './targets.ts';
 
 type Assignment = Extract<Command, { kind: 'assignment' }>;
 
@@ -56,12 +56,15 @@ export function compileAssignment(compiler: Compiler, assignment: Assignment, sp
     const type = writtenPartType(ctx, whole.type, part.column);
     const binder = new ExpressionBinder(ctx, new Scope());
     const given = { kind: 'parameter', index: spare, type } as const;
-    const changed = closureOf(withPartWritten(binder, whole, part.column, given));
+    const written = withPartWritten(binder, whole, part.column, given);
+    const changed = closureOf(checkedIfDomain(ctx, written, whole.type));
     return { type, changed, index: onlyIndex(binder, assignment, whole.type) };
   });
   code.emit((activation) => {
     const { type, changed, index } = site.get(activation);
-    const given = expression.as(activation, type);
+    const typed = expression.typed(activation);
+    requireSameShape(typed, type);
+    const given = convert(typed.value, typed.type, type, activation.host.evalContext);
     const at = index !== undefined && isList(activation, slot) ? index.evaluate(activation) : null;
     if (at !== null && trySet(activation, slot, at as number, given)) return;
     activation.values[spare] = given;

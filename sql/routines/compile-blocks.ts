@@ -1,7 +1,7 @@
 /** Blocks with their declarations and handlers, IF and CASE, as instructions. */
 import { must } from '../../src/base/assert.ts';
 import { isCollatable } from '../binder/collations.ts';
-import { bindDeclaredType } from '../binder/declared-types.ts';
+import { bindVariableType } from '../binder/declared-types.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Block, Branch, Control, Declaration } from '../parser/plpgsql/ast-plpgsql.ts';
@@ -84,7 +84,7 @@ export function declaredType({ type }: Declaration): (activation: Activation) =>
   if (type.kind === 'variable') return (activation) => typeOfTarget(activation, type.target);
   const written = type.kind === 'column' ? type.column : type.name;
   const site = Site.of({ text: '', names: undefined }, 'error', (ctx) =>
-    bindDeclaredType(ctx, written, type.kind === 'row of'),
+    bindVariableType(ctx, written, type.kind === 'row of'),
   );
   return (activation) => site.get(activation);
 }

@@ -14,6 +14,8 @@ import type { Expression } from './expression.ts';
 import type { NestedRows } from './host.ts';
 import { inStatement } from './statement.ts';
 import { assign, assignRow, typeOfTarget } from './targets.ts';
+import { unmixed } from '../types/mixed-records.ts';
+import type { Typed } from './statement.ts';
 
 interface Turns extends Open {
   /** Gives the variables their next values; false: there are none. */
@@ -180,17 +182,30 @@ function compileElements(compiler: Compiler, { targets, array, slice }: Of<'elem
         if (slice > 0) {
           const part = { ...shape, elements: elements.slice(at, at + size) };
           assign(activation, target, { type, value: part });
-        } else if (targets.length === 1)
-          assign(activation, target, { type: element, value: first });
-        else {
-          const row = (first as ArrayValue | null)?.elements;
-          assignRow(activation, targets, element.fields ?? [], row);
-        }
+        } else assignElement(activation, targets, { type: element, value: first });
         at += size;
         return true;
       },
     };
   };
+}
+
+/** A list of targets, or one of a composite type, takes the fields of a row. */
+function assignElement(activation: Activation, targets: readonly Target[], element: Typed): void {
+  const target = must(targets[0]);
+  const takesRow = targets.length > 1 || typeOfTarget(activation, target).name === 'record';
+  if (takesRow && element.value !== null && element.type.name !== 'record') {
+    throw new SqlError(
+      SQLSTATE.DATATYPE_MISMATCH,
+      'cannot assign non-composite value to a row variable',
+    );
+  }
+  if (targets.length === 1) {
+    assign(activation, target, element);
+    return;
+  }
+  const { type, value } = element.value === null ? element : unmixed(element.type, element.value);
+  assignRow(activation, targets, type.fields ?? [], (value as ArrayValue | null)?.elements);
 }
 
 function mustBeArray(type: SqlType, value: Datum, slice: number): ArrayValue {

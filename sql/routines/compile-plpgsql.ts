@@ -90,7 +90,7 @@ export function compilePlpgsql(routine: RoutineDescriptor): Program {
   code.mark(compiler.end);
   if (outputs.length > 0 || routine.result.name === 'void') {
     code.emit((activation) => {
-      activation.result = outputs.length > 0 ? outputsOf(activation, outputs) : '';
+      activation.result = outputs.length > 0 ? outputsOf(activation, compiler) : '';
     });
   }
   const name = routine.id === ANONYMOUS_ID ? routine.name : routineSignature(routine);

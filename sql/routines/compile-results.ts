@@ -7,14 +7,15 @@ import type { RowSource, Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import { listArray } from '../types/array.ts';
 import type { Datum } from '../types/datum.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
-import { formatType } from '../types/sql-type.ts';
+import { fieldsOf, formatType } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import { compileSource, noRows } from './compile-sql.ts';
 import type { Compiler } from './compiler.ts';
-import { convert } from './conversions.ts';
+import { convert, isAnyRecord } from './conversions.ts';
 import { isTriggerFunction } from '../catalog/routines.ts';
 import type { Runnable, Typed } from './statement.ts';
 import { inStatement } from './statement.ts';
+import { unmixed } from '../types/mixed-records.ts';
 
 export function compileReturn(compiler: Compiler, sql: Sql | undefined): void {
   const { code, end, routine } = compiler;
@@ -30,7 +31,8 @@ export function compileReturn(compiler: Compiler, sql: Sql | undefined): void {
   });
 }
 
-function asResult({ resultType, host }: Activation, { type, value }: Typed, misfit: string): Datum {
+function asResult({ resultType, host }: Activation, given: Typed, misfit: string): Datum {
+  const { type, value } = given.value === null ? given : unmixed(given.type, given.value);
   const wanted = resultType.fields;
   if (wanted !== undefined && value !== null && type !== resultType) {
     if (type.fields === undefined) {
@@ -44,13 +46,25 @@ function asResult({ resultType, host }: Activation, { type, value }: Typed, misf
 }
 
 /** What the parameters that give the result have now. */
-export function outputsOf(activation: Activation, outputs: readonly number[]): Datum {
-  const { values, resultType } = activation;
+export function outputsOf(activation: Activation, { outputs, routine }: Compiler): Datum {
+  const { values, types, declaredTypes, resultType } = activation;
   activation.share(outputs);
-  const given = outputs.map((slot) => values[slot] ?? null);
-  const isRow =
-    given.length > 1 || (resultType.relation === undefined && resultType.fields?.length === 1);
+  const isRow = outputs.length > 1 || routine.word === 'procedure';
+  const given = outputs.map((slot, i) => {
+    const value = values[slot] ?? null;
+    if (value === null || !isAnyRecord(must(declaredTypes[slot]))) return value;
+    const wanted = isRow ? must(fieldsOf(resultType)[i]).type : resultType;
+    return recordAs(activation, { type: must(types[slot]), value }, wanted);
+  });
   return isRow ? listArray(given) : (given[0] ?? null);
+}
+
+/** The value of an output parameter of type `record`, as the row type that the caller expects. */
+function recordAs({ host }: Activation, { type, value }: Typed, wanted: SqlType): Datum {
+  const detail = isAnyRecord(wanted) ? undefined : otherCount(fieldsOf(type), fieldsOf(wanted));
+  if (detail === undefined) return convert(value, type, wanted, host.evalContext);
+  const message = 'returned record type does not match expected record type';
+  throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, { detail });
 }
 
 export function compileReturnNext(compiler: Compiler, sql: Sql | undefined): void {
@@ -59,7 +73,7 @@ export function compileReturnNext(compiler: Compiler, sql: Sql | undefined): voi
   compiler.code.emit((activation) => {
     activation.addRow(
       expression === undefined
-        ? outputsOf(activation, compiler.outputs)
+        ? outputsOf(activation, compiler)
         : asResult(activation, expression.typed(activation), misfit),
     );
   });

@@ -18,6 +18,7 @@ import { castOf, convert, convertRow, isAnyRecord } from './conversions.ts';
 import { closureSite } from './expression.ts';
 import { parameterNames } from './first-variables.ts';
 import { StaticStatement, outcomeOf, withStatement } from './statement.ts';
+import { checkerOf } from '../compile/row-expressions.ts';
 
 /** A column comes before a parameter of its name. */
 const CONFLICT = 'use_column';
@@ -154,7 +155,12 @@ function newMaker(columns: readonly RecordField[], type: SqlType): ResultMaker {
   if (columns.length < fields.length) {
     throw mismatch(type, 'Final statement returns too few columns.');
   }
-  return (row, ctx) => convertRow(row, columns, fields, ctx);
+  const check = type.domain === undefined ? undefined : checkerOf(type);
+  return (row, ctx) => {
+    const value = convertRow(row, columns, fields, ctx);
+    check?.run(value, ctx);
+    return value;
+  };
 }
 
 function mismatch(type: SqlType, detail: string): SqlError {

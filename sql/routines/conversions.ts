@@ -10,6 +10,8 @@ import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import { RECORD, TEXT, namesObjects, recordOf } from '../types/sql-type.ts';
 import { encodeText } from '../types/text-format.ts';
+import { byVariant } from '../types/mixed-records.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 type Conversion = (value: Datum, ctx: EvalContext) => Datum;
 
@@ -25,9 +27,15 @@ export function convert(value: Datum, from: SqlType, to: SqlType, ctx: EvalConte
 }
 
 function conversionOf(from: SqlType, to: SqlType): Conversion {
+  if (from.variants !== undefined && !isAlike(from, to)) {
+    const convertVariant = byVariant(from.variants, (each) => conversionOf(each, to));
+    return (value, ctx) =>
+      value === null ? convert(null, TEXT, to, ctx) : convertVariant(value, ctx);
+  }
   const [given, wanted] = [from.fields, to.fields];
   if (given !== undefined && wanted !== undefined && to.domain === undefined) {
     if (isAlike(from, to)) return (value) => value;
+    if (isAnyRecord(to) && given.length > 0) return refuseOpenRecord;
     return (value, ctx) =>
       value === null ? null : convertRow((value as ArrayValue).elements, given, wanted, ctx);
   }
@@ -35,6 +43,15 @@ function conversionOf(from: SqlType, to: SqlType): Conversion {
   if (cast !== undefined) return cast;
   const read = must(castOf(TEXT, to, 'explicit'), 'every type can be read');
   return (value, ctx) => read(textOf(value, from, ctx), ctx);
+}
+
+/** The fields would be lost, because the static type of a value says how it is read. */
+function refuseOpenRecord(value: Datum): Datum {
+  if (value === null) return null;
+  throw notSupported(
+    'a result column of type record is not supported',
+    'Declare it with a composite type.',
+  );
 }
 
 export function castOf(from: SqlType, to: SqlType, context: CastContext): Conversion | undefined {
@@ -94,6 +111,7 @@ export function isAlike(a: SqlType | undefined, b: SqlType | undefined): boolean
     a.modifier === b.modifier &&
     a.enumeration === b.enumeration &&
     a.domain === b.domain &&
+    a.variants === b.variants &&
     a.collation?.oid === b.collation?.oid &&
     isAlike(a.element, b.element) &&
     fields.length === others.length &&

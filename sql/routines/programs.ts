@@ -10,6 +10,7 @@ import { compilePlpgsql } from './compile-plpgsql.ts';
 import { compileSqlFunction } from './compile-sql-function.ts';
 import type { RoutineHost } from './host.ts';
 import { withStatement } from './statement.ts';
+import { isAnyRecord } from './conversions.ts';
 
 const programs = new WeakMap<RoutineDescriptor, WeakMap<object, Program>>();
 
@@ -50,6 +51,8 @@ export function activationOf(
     if (isInput(parameter))
       activation.declare(hasSlotsForAll ? i : taken, type, args[taken++] ?? null);
     else if (hasSlotsForAll) activation.declare(i, type, null);
+    // A `record` parameter takes the type of each row that is assigned to it.
+    if (hasSlotsForAll && isAnyRecord(parameter.type)) activation.declaredTypes[i] = parameter.type;
   });
   return activation;
 }

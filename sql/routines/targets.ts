@@ -1,6 +1,6 @@
 /** Giving variables, and fields of them, their values. */
 import { must } from '../../src/base/assert.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Target } from '../parser/plpgsql/ast-plpgsql.ts';
 import { listArray } from '../types/array.ts';
@@ -12,6 +12,8 @@ import { convert, isAnyRecord, typeOfRows } from './conversions.ts';
 import { noField } from './site.ts';
 import type { Typed } from './statement.ts';
 import { complain } from './language-options.ts';
+import { checkerOf } from '../compile/row-expressions.ts';
+import { isAnonymous, isSameShape, unmixed } from '../types/mixed-records.ts';
 
 export function typeOfTarget({ types }: Pick<Activation, 'types'>, target: Target): SqlType {
   return target.fields.reduce(
@@ -62,7 +64,8 @@ export function assignRow(
     return;
   }
   assignAll(activation, targets, (i) => ({
-    type: columns[i]?.type ?? TEXT,
+    // A missing row gives NULLs that no domain has checked yet.
+    type: (row && columns[i]?.type) ?? TEXT,
     value: row?.[i] ?? null,
   }));
 }
@@ -88,12 +91,23 @@ function fitted(activation: Activation, target: Target, given: Typed): Typed {
   const type = fields.length === 0 ? declared : typeOfTarget(activation, target);
   if (given.type === type) return given;
   if (!isAnyRecord(type)) {
+    if (fields.length > 0) requireSameShape(given, type);
     return { type, value: convert(given.value, given.type, type, activation.host.evalContext) };
   }
-  if (given.type.name === 'record') return given;
+  if (given.type.name === 'record')
+    return given.value === null ? given : unmixed(given.type, given.value);
   if (given.value === null) return { type: typeOfTarget(activation, target), value: null };
   const message = 'cannot assign non-composite value to a record variable';
   throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+}
+
+/** The type of a record variable fixes the fields of an anonymous row within it. */
+export function requireSameShape({ type, value }: Typed, wanted: SqlType): void {
+  if (value === null || !isAnonymous(wanted) || isSameShape(type, wanted)) return;
+  throw notSupported(
+    'cannot replace a row within a record variable by one with other field types',
+    'Assign the whole variable instead.',
+  );
 }
 
 function put(activation: Activation, target: Target, { type, value }: Typed): void {
@@ -109,7 +123,9 @@ function put(activation: Activation, target: Target, { type, value }: Typed): vo
     const fields = fieldsOf(rowType);
     const values = (row as ArrayValue | null)?.elements.slice() ?? fields.map(() => null);
     values[at] = withField(must(fields[at]).type, values[at] ?? null, depth + 1);
-    return listArray(values);
+    const changed = listArray(values);
+    if (rowType.domain !== undefined) checkerOf(rowType)?.run(changed, activation.host.evalContext);
+    return changed;
   };
   const whole = must(activation.types[slot]);
   activation.store(slot, whole, withField(whole, activation.values[slot] ?? null, 0));

@@ -43,6 +43,7 @@ import { xid8Of } from './xid8.ts';
 import { BinaryInput } from './binary-input.ts';
 import { fitModule, moduleOf } from './modules/all-modules.ts';
 import { decodeBinaryRange, encodeBinaryRange } from './ranges/range-binary.ts';
+import { unmixed } from './mixed-records.ts';
 
 const DATE_INFINITY = 2147483647;
 const DATE_MINUS_INFINITY = -2147483648;
@@ -271,11 +272,13 @@ export function encodeBinary(
       });
       return;
     }
-    case 'record':
-      encodeBinaryRecord(fieldsOf(type), datum as ArrayValue, writer, (field, part) => {
+    case 'record': {
+      const row = unmixed(type, datum);
+      encodeBinaryRecord(fieldsOf(row.type), row.value as ArrayValue, writer, (field, part) => {
         encodeBinary(field, part, writer, encoding);
       });
       return;
+    }
     case 'module':
       moduleOf(type).send(datum, writer, (text) => encoding.encode(text));
       return;
@@ -300,7 +303,7 @@ function decodeJson(type: SqlType, bytes: Buffer, encoding: typeof UTF8): Datum 
   if (bytes.length === 0) throw new SqlError('08P01', 'no data left in message');
   const version = bytes.readUInt8();
   if (version !== JSONB_VERSION) {
-    throw new SqlError('XX000', `unsupported ${type.name} version number ${version}`);
+    throw new SqlError('22P03', `unsupported ${type.name} version number ${version}`);
   }
   const text = encoding.decode(bytes, 1);
   return type.name === 'jsonb' ? parseJsonb(text) : normalJsonPath(text);

@@ -55,6 +55,8 @@ import { delimiterOf, fitModule, moduleCast, moduleOf } from './modules/all-modu
 import type { ModuleCast } from './modules/type-module.ts';
 import { isSameLayout, valueAsNow } from './made-types.ts';
 import { multirangeOf, spansOf } from './ranges/range.ts';
+import { NamedOid } from './datum.ts';
+import { castToMixed } from './mixed-records.ts';
 
 export type CastFunction = (value: Datum, ctx: ReadContext) => Datum;
 
@@ -96,6 +98,7 @@ function castElements(cast: CastFunction): CastFunction {
 }
 
 function castFields(from: SqlType, to: SqlType, isExplicit: boolean): CastFunction {
+  if (to.variants !== undefined) return castToMixed(from, to.variants);
   if (to.relation === undefined) return IDENTITY;
   if (from.oid === to.oid) {
     return isSameLayout(from, to) ? IDENTITY : (value) => valueAsNow(value, from, to);
@@ -174,7 +177,8 @@ function textOf(from: SqlType, to: SqlType): CastFunction {
   if (from.name === 'bool' && to.name !== 'name')
     return (value) => (value === true ? 'true' : 'false');
   if (from.name === 'reg') {
-    return (value, ctx) => ctx.objectNames.nameOf(from.oid, value as number);
+    return (value, ctx) =>
+      value instanceof NamedOid ? value.name : ctx.objectNames.nameOf(from.oid, value as number);
   }
   return (value, ctx) => encodeText(from, value, ctx);
 }

@@ -8,7 +8,7 @@
  * Arrays convert as their elements do. A cast to the same type with another modifier changes its length or scale.
  * UNKNOWN, the type of an untyped literal, becomes anything, implicitly, by reading its text.
  */
-import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
 import { hasOwnParts } from './enumeration.ts';
 import { IDENTITY, castFunction } from './cast-functions.ts';
 import type { CastFunction } from './cast-functions.ts';
@@ -31,6 +31,7 @@ import {
 import type { SqlType, TypeName } from './sql-type.ts';
 import { moduleCast, moduleOf } from './modules/all-modules.ts';
 import { REGOPER, REGOPERATOR, REGPROC, REGPROCEDURE } from './sql-type.ts';
+import { isSameShape, mixedType } from './mixed-records.ts';
 
 export type CastContext = 'implicit' | 'assignment' | 'explicit';
 
@@ -160,11 +161,14 @@ export function commonType(
   let chosen: SqlType | undefined;
   for (const [i, type] of types.entries()) {
     if (type.name === 'unknown') continue;
+    if (chosen?.oid === type.oid && !isSameShape(chosen, type)) {
+      chosen = mixedType(chosen, type);
+      continue;
+    }
     if (chosen === undefined || sameType(chosen, type)) {
       chosen = type;
       continue;
     }
-    if (chosen.oid === type.oid && hasFields(type)) requireSameFields(chosen, type);
     if (chosen.oid === type.oid) {
       chosen = withModifier(type, -1);
       continue;
@@ -185,15 +189,6 @@ export function commonType(
   }
   if (chosen === undefined) return TEXT;
   return requireCoercible(types, chosen, what, onMisfit);
-}
-
-function requireSameFields(a: SqlType, b: SqlType): void {
-  const typesOf = (type: SqlType): string =>
-    fieldsOf(type.element ?? type)
-      .map((field) => field.type.oid)
-      .join();
-  if (typesOf(a) !== typesOf(b))
-    throw notSupported('rows of different types are not supported here');
 }
 
 function requireCoercible(
@@ -254,7 +249,7 @@ function neededRank(from: SqlType, to: SqlType): number {
     if (row.assignment.includes(to.name)) return 1;
     if (row.explicit.includes(to.name)) return 2;
   }
-  if (from.name === 'void' || to.name === 'void' || to.name === 'unknown') return 3;
+  if (to.name === 'void' || to.name === 'unknown') return 3;
   // Through text: to a string type by assignment, from one explicitly.
   if (categoryOf(to) === 'S') return 1;
   return categoryOf(from) === 'S' ? 2 : 3;
@@ -306,6 +301,9 @@ function isImmutableCast(from: SqlType, to: SqlType): boolean {
 
 /** Field by field, to or from another row or a text. */
 function isImmutableRowCast(from: SqlType, to: SqlType): boolean {
+  if (to.variants !== undefined) return true;
+  if (from.variants !== undefined)
+    return from.variants.every((each) => isImmutableRowCast(each, to));
   const partOf = (type: SqlType, i: number): SqlType => type.fields?.[i]?.type ?? type;
   const count = Math.min(from.fields?.length ?? Infinity, to.fields?.length ?? Infinity);
   return (from.fields ?? to.fields ?? [])

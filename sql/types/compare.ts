@@ -19,6 +19,7 @@ import { compareJsonb, jsonbKey } from './json/jsonb-order.ts';
 import { compareIn } from './collation.ts';
 import { moduleOf } from './modules/all-modules.ts';
 import { BYTEA, keptAs, withoutCollation, displayName, elementOf, fieldsOf } from './sql-type.ts';
+import { isSameShape, shapeOf, unmixed } from './mixed-records.ts';
 
 export { compareText };
 
@@ -71,6 +72,7 @@ export function comparatorFor(type: SqlType): Comparator {
       return (a, b) => compareArrays(a as ArrayValue, b as ArrayValue, compare);
     }
     case 'record': {
+      if (type.variants !== undefined) return recordComparator(type, type);
       // NB: no index has rows with collated fields, so that each field may have the order of its collation.
       const orders = fieldsOf(type).map((field) => comparatorFor(inOwnOrder(field.type)));
       return (a, b) => compareRecords(a as ArrayValue, b as ArrayValue, orders);
@@ -114,13 +116,15 @@ export function sortOrderFor(type: SqlType): {
 }
 
 /**
- * A value that is equal (`===`, and as a Map key) exactly for datums that compare equal: for hash joins, grouping and
+ * A value that is equal (by `isSameKey`, and as a Map key) exactly for datums that compare equal: for hash joins, grouping and
  * DISTINCT. Keys of different types must not be mixed, except among the integer types when all go through int8.
  */
 export function groupKey(type: SqlType, datum: Datum): string | number | bigint {
   switch (type.name) {
     case 'bool':
       return datum === true ? 1 : 0;
+    case 'reg':
+      return Number(datum);
     case 'numeric':
       return decimalKey(datum as Decimal);
     case 'bpchar':
@@ -147,6 +151,10 @@ export function groupKey(type: SqlType, datum: Datum): string | number | bigint 
     case 'jsonb':
       return jsonbKey(JsonbNode.of(datum));
     case 'record': {
+      if (type.variants !== undefined) {
+        const row = unmixed(type, datum);
+        return `${shapeOf(row.type)}${groupKey(row.type, row.value)}`;
+      }
       const { elements } = datum as ArrayValue;
       return membersKey(elements, (i) => must(fieldsOf(type)[i]).type);
     }
@@ -162,6 +170,11 @@ export function groupKey(type: SqlType, datum: Datum): string | number | bigint 
   }
 }
 
+/** Compares two group keys as a Map does. `===` is wrong for them, because NaN equals NaN in SQL. */
+export function isSameKey(a: unknown, b: unknown): boolean {
+  return a === b || Object.is(a, b);
+}
+
 /** As `groupKeyFor(type)(datum)` of `groupKey`, resolved once for a hot loop. */
 export function groupKeyFor(type: SqlType): (datum: Datum) => string | number | bigint {
   switch (type.name) {
@@ -169,7 +182,6 @@ export function groupKeyFor(type: SqlType): (datum: Datum) => string | number | 
     case 'int4':
     case 'int8':
     case 'oid':
-    case 'reg':
     case 'text':
     case 'varchar':
     case 'uuid':
@@ -195,7 +207,11 @@ export function incomparable(what: string, type: SqlType, hint?: string): SqlErr
 }
 
 export function isComparable(type: SqlType): boolean {
-  const parts = [type.element, ...(type.fields ?? []).map((field) => field.type)];
+  const parts = [
+    type.element,
+    ...(type.fields ?? []).map((field) => field.type),
+    ...(type.variants ?? []),
+  ];
   return (
     type.name !== 'json' &&
     type.name !== 'jsonpath' &&
@@ -236,6 +252,46 @@ function compareCollated(type: SqlType, locale: string): Comparator {
 function inOwnOrder(type: SqlType): SqlType {
   const { collation } = type;
   return collation === undefined ? type : { ...type, collation: { ...collation, isOrder: true } };
+}
+
+/** For records that may have different field types. As in PostgreSQL, a mismatch is an error only once it is reached. */
+export function recordComparator(left: SqlType, right: SqlType): Comparator {
+  return (a, b) => {
+    const [x, y] = [unmixed(left, a), unmixed(right, b)];
+    const [fields, others] = [fieldsOf(x.type), fieldsOf(y.type)];
+    for (const [i, { type }] of fields.entries()) {
+      const other = others[i]?.type;
+      if (other === undefined) break;
+      if (type.oid !== other.oid) throw dissimilarColumns(type, other, i);
+      const [first = null, second = null] = [x, y].map(
+        ({ value }) => (value as ArrayValue).elements[i],
+      );
+      const order = compareMembers(first, second, fieldComparator(type, other));
+      if (order !== 0) return order;
+    }
+    if (fields.length !== others.length) throw differentWidths();
+    return 0;
+  };
+}
+
+function fieldComparator(type: SqlType, other: SqlType): Comparator {
+  if (isSameShape(type, other)) return comparatorFor(inOwnOrder(type));
+  const compare = recordComparator(type.element ?? type, other.element ?? other);
+  return type.element === undefined
+    ? compare
+    : (a, b) => compareArrays(a as ArrayValue, b as ArrayValue, compare);
+}
+
+export function dissimilarColumns(type: SqlType, other: SqlType, at: number): SqlError {
+  const message =
+    `cannot compare dissimilar column types ${displayName(type)} and ` +
+    `${displayName(other)} at record column ${at + 1}`;
+  return new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+}
+
+export function differentWidths(): SqlError {
+  const message = 'cannot compare record types with different numbers of columns';
+  return new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
 }
 
 function compareRecords(a: ArrayValue, b: ArrayValue, orders: readonly Comparator[]): number {

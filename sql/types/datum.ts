@@ -51,6 +51,11 @@ export class NamedOid {
     this.oid = oid;
     this.name = name;
   }
+
+  /** Lets `<` and `Number` treat it as its OID, as DISTINCT in an aggregate needs. */
+  valueOf(): number {
+    return this.oid;
+  }
 }
 
 export type Datum =

@@ -75,6 +75,8 @@ export interface SqlType {
   readonly multirange?: { readonly oid: number; readonly name: string };
   /** Of rows. */
   readonly fields?: readonly RecordField[];
+  /** The row types that a mixed record type holds: see mixed-records.ts. */
+  readonly variants?: readonly SqlType[];
   /** Of a composite type, and of rows of a table or view: its name, and where that is. */
   readonly relation?: string;
   readonly schema?: string;
@@ -459,8 +461,13 @@ export function hasFields({ name, element }: SqlType): boolean {
 
 /** Its text has names of objects, which only a running statement can look up. */
 export function namesObjects(type: SqlType): boolean {
-  const { name, oid, fields = [] } = type.element ?? type;
-  return name === 'reg' || oid === ACLITEM.oid || fields.some((field) => namesObjects(field.type));
+  const { name, oid, fields = [], variants = [] } = type.element ?? type;
+  return (
+    name === 'reg' ||
+    oid === ACLITEM.oid ||
+    fields.some((field) => namesObjects(field.type)) ||
+    variants.some(namesObjects)
+  );
 }
 
 /** Of a row. */

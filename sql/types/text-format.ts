@@ -57,6 +57,7 @@ import { decodeXid8 } from './xid8.ts';
 import { delimiterOf, fitModule, moduleOf } from './modules/all-modules.ts';
 import { decodeRange, encodeRange } from './ranges/range-text.ts';
 import { shippedName, shippedOid } from './search/shipped.ts';
+import { unmixed } from './mixed-records.ts';
 
 const INT8_MAX = 9223372036854775807n;
 const INT8_MIN = -9223372036854775808n;
@@ -237,9 +238,10 @@ export function encodeText(type: SqlType, datum: Datum, ctx: FormatContext): str
       );
     }
     case 'record': {
-      const { elements } = datum as ArrayValue;
+      const row = unmixed(type, datum);
+      const { elements } = row.value as ArrayValue;
       return encodeRecord(
-        fieldsOf(type).map((field, i) => {
+        fieldsOf(row.type).map((field, i) => {
           const value = elements[i] ?? null;
           return value === null ? null : encodeText(field.type, value, ctx);
         }),

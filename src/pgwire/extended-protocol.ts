@@ -17,6 +17,8 @@ import type { FrontendDecoder, FrontendMessage } from './frontend-decoder.ts';
 import type { BindMessage, PipelinePorts } from './pipelined-statements.ts';
 import { PipelinedStatements } from './pipelined-statements.ts';
 import type { WireSink } from './wire-sink.ts';
+import { isCatalogWait, readCatalog } from '../../sql/session/reading-values.ts';
+import type { ReadContext } from '../../sql/types/format-context.ts';
 
 type ExtendedMessage = Extract<
   FrontendMessage,
@@ -43,7 +45,8 @@ export class ExtendedProtocol {
     this.#input = ports.input;
     this.#pipelined = new PipelinedStatements({
       ...ports,
-      parametersOf: (bind, description) => this.#parametersOf(bind, description),
+      parametersOf: (bind, description) =>
+        this.#parametersOf(bind, description, this.#session.reading()),
     });
   }
 
@@ -87,8 +90,18 @@ export class ExtendedProtocol {
     return description.then((found) => this.#bind(message, found));
   }
 
-  #bind(message: BindMessage, description: PreparedDescription): MaybePromise<void> {
-    const parameters = this.#parametersOf(message, description);
+  #bind(
+    message: BindMessage,
+    description: PreparedDescription,
+    reading = this.#session.reading(),
+  ): MaybePromise<void> {
+    let parameters: Datum[];
+    try {
+      parameters = this.#parametersOf(message, description, reading);
+    } catch (error) {
+      if (!isCatalogWait(error)) throw error;
+      return thenMaybe(readCatalog(error), () => this.#bind(message, description, reading));
+    }
     const { portal, statement, resultFormats } = message;
     const bound = this.#session.bind(portal, statement, parameters);
     if (isPromise(bound)) return bound.then(() => this.#onBound(portal, resultFormats));
@@ -96,7 +109,11 @@ export class ExtendedProtocol {
     return undefined;
   }
 
-  #parametersOf(message: BindMessage, description: PreparedDescription): Datum[] {
+  #parametersOf(
+    message: BindMessage,
+    description: PreparedDescription,
+    reading: ReadContext,
+  ): Datum[] {
     const types = description.parameterTypes;
     const { values, formats, resultFormats } = message;
     if (values.length !== types.length) {
@@ -126,7 +143,7 @@ export class ExtendedProtocol {
       if (type === undefined) break;
       const format = formatOf(formats, i);
       try {
-        parameters.push(this.#decode(type, values[i] ?? null, format));
+        parameters.push(this.#decode(type, values[i] ?? null, format, reading));
       } catch (error) {
         throw error instanceof SqlError ? ofParameter(error, message.portal, i + 1, format) : error;
       }
@@ -139,10 +156,10 @@ export class ExtendedProtocol {
     this.#out.empty('2');
   }
 
-  #decode(type: SqlType, value: Buffer | null, format: number): Datum {
+  #decode(type: SqlType, value: Buffer | null, format: number, reading: ReadContext): Datum {
     if (value === null) return null;
     const { encoding } = this.#input;
-    if (format === 0) return decodeText(type, encoding.decode(value), this.#session.reading());
+    if (format === 0) return decodeText(type, encoding.decode(value), reading);
     return decodeBinary(type, value, encoding);
   }
 

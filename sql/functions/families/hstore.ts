@@ -23,6 +23,7 @@ import type { SetEntry } from '../set-functions.ts';
 import { TEXT_ARRAY } from '../text-lists.ts';
 import { infix } from './family.ts';
 import type { Family } from './family.ts';
+import { unmixed } from '../../types/mixed-records.ts';
 
 type Given = Datum | undefined;
 
@@ -115,9 +116,10 @@ const OF_ROW = typedEntry(
   [RECORD],
   HSTORE,
   ([type]) =>
-    ([row], ctx) => {
-      const pairs = fieldsOf(must(type)).map((field, i) => {
-        const value = (row as ArrayValue | null)?.elements[i] ?? null;
+    ([given = null], ctx) => {
+      const row = given === null ? { type: must(type), value: null } : unmixed(must(type), given);
+      const pairs = fieldsOf(row.type).map((field, i) => {
+        const value = (row.value as ArrayValue | null)?.elements[i] ?? null;
         return pairOf(field.name, value === null ? null : encodeText(field.type, value, ctx));
       });
       return hstoreOf(pairs);

@@ -13,6 +13,7 @@ import { JSON_TYPE, elementOf, fieldsOf, isArrayType } from '../../types/sql-typ
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { moduleCast } from '../../types/modules/all-modules.ts';
+import { byVariant } from '../../types/mixed-records.ts';
 
 type Category = 'boolean' | 'number' | 'time' | 'json' | 'jsonb' | 'array' | 'record' | 'text';
 
@@ -94,6 +95,8 @@ export function toJsonFor(type: SqlType, between = ','): ToJson {
       });
     }
     case 'record': {
+      if (type.variants !== undefined)
+        return orNull(byVariant(type.variants, (each) => toJsonFor(each, between)));
       const fields = fieldsOf(type).map(({ name, type: of }) => {
         return { name: JSON.stringify(name), write: toJsonFor(of) };
       });
@@ -145,6 +148,7 @@ export function toJsonbFor(type: SqlType): ToJsonb {
       });
     }
     case 'record': {
+      if (type.variants !== undefined) return orNull(byVariant(type.variants, toJsonbFor));
       const fields = fieldsOf(type).map(({ name, type: of }) => ({ name, write: toJsonbFor(of) }));
       return orNull((datum, ctx) => {
         const { elements } = datum as ArrayValue;

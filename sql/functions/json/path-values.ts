@@ -60,7 +60,7 @@ export function* descendants(
   steps: StepCounter,
 ): Iterable<JsonbNode> {
   const isOfLeaves = first === LAST_LEVEL && last === LAST_LEVEL;
-  const open = [membersOf(value)];
+  const open = last === 0 ? [] : [membersOf(value)];
   for (let members = open.at(-1); members !== undefined; members = open.at(-1)) {
     const next = members.next();
     const level = open.length;

@@ -17,7 +17,15 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CreateRoutine, ParameterDefinition } from '../../parser/ast-routine.ts';
 import { printExpression } from '../../parser/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { RECORD, VOID, catalogNameOf, displayName, isArrayType } from '../../types/sql-type.ts';
+import {
+  RECORD,
+  VOID,
+  catalogNameOf,
+  displayName,
+  isArrayType,
+  categoryOf,
+  isUnknown,
+} from '../../types/sql-type.ts';
 import { withModifier, withoutCollation } from '../../types/sql-type.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import { ownedByUser } from '../roles/owners.ts';
@@ -218,12 +226,10 @@ function checkPseudoTypes(routine: RoutineDescriptor): void {
       ? invalidDefinition(`SQL functions cannot ${what} ${displayName(type)}`)
       : notSupported(`PL/pgSQL functions cannot ${what} ${displayName(type)}`);
   const isUnfit = (type: SqlType): boolean =>
-    type.name === 'opaque' &&
-    !isPolymorphic(type) &&
-    ['trigger', 'event_trigger', 'internal', 'cstring', 'any'].includes(catalogNameOf(type));
+    isUnknown(type) || (type.name === 'opaque' && categoryOf(type) === 'P' && !isPolymorphic(type));
   const isTrigger = isTriggerFunction(routine) && language === 'plpgsql';
   if (isUnfit(result) && !isTrigger) throw refuse('return type', result);
-  const unfit = parameters.find(({ type }) => isUnfit(type));
+  const unfit = parameters.find(({ type }) => isUnfit(type) || type.name === 'void');
   if (unfit !== undefined) {
     throw refuse(language === 'sql' ? 'have arguments of type' : 'accept type', unfit.type);
   }
@@ -232,13 +238,31 @@ function checkPseudoTypes(routine: RoutineDescriptor): void {
       'The arguments of the trigger can be accessed through TG_NARGS and TG_ARGV instead.';
     throw invalidDefinition('trigger functions cannot have declared arguments', undefined, hint);
   }
-  const open = [result, ...parameters.filter(isOutput).map(({ type }) => type)].find(isPolymorphic);
-  if (open === undefined || parameters.some((each) => isInput(each) && isPolymorphic(each.type)))
-    return;
-  throw invalidDefinition(
-    'cannot determine result data type',
-    `A result of type ${displayName(open)} requires at least one polymorphic input.`,
-  );
+  const inputs = parameters.filter(isInput).map(({ type }) => catalogNameOf(type));
+  for (const type of [result, ...parameters.filter(isOutput).map((each) => each.type)].filter(
+    isPolymorphic,
+  )) {
+    const sources = typesThatResolve(catalogNameOf(type));
+    if (sources.some((name) => inputs.includes(name))) continue;
+    const list =
+      sources.length === 2
+        ? sources.join(' or ')
+        : `${sources.slice(0, -1).join(', ')}, or ${sources.at(-1)}`;
+    throw invalidDefinition(
+      'cannot determine result data type',
+      `A result of type ${displayName(type)} requires at least one input of type ${list}.`,
+    );
+  }
+}
+
+/** The polymorphic input types from which a result of the polymorphic type `name` can be deduced. */
+function typesThatResolve(name: string): readonly string[] {
+  const family = name.startsWith('anycompatible') ? 'anycompatible' : 'any';
+  const ranges = [`${family}range`, `${family}multirange`];
+  if (ranges.includes(name)) return ranges;
+  return family === 'any'
+    ? ['anyelement', 'anyarray', 'anynonarray', 'anyenum', ...ranges]
+    : ['anycompatible', 'anycompatiblearray', 'anycompatiblenonarray', ...ranges];
 }
 
 /** Those who call it go on as they are. */

@@ -24,6 +24,7 @@ import type { SessionContext } from '../session-context.ts';
 import type { StatementRunner } from '../statements/statement-runner.ts';
 import type { Opening } from '../run/open-plan.ts';
 import type { HeldInserts } from './held-inserts.ts';
+import { nameRemover } from '../../binder/named-oids.ts';
 
 /** What the routine is to its statements. */
 export interface Caller {
@@ -145,6 +146,7 @@ class StreamedRows implements NestedRows {
   readonly changed: number | undefined;
   readonly #ctx: SessionContext;
   readonly #stream: RowStream;
+  readonly #removeNames: ((row: Row) => Row) | undefined;
   /** What was left when its transaction ended. */
   #held: RowStore | undefined;
   #at = 0;
@@ -159,12 +161,14 @@ class StreamedRows implements NestedRows {
     this.changed = changed;
     this.#ctx = ctx;
     this.#stream = stream;
+    this.#removeNames = nameRemover(columns);
   }
 
   *next(): Steps<Row | undefined> {
     const held = this.#held;
-    if (held === undefined) return yield* this.#stream.next();
-    return this.#at < held.count ? yield* held.get(this.#at++) : undefined;
+    if (held !== undefined && this.#at >= held.count) return undefined;
+    const row = yield* held === undefined ? this.#stream.next() : held.get(this.#at++);
+    return row && (this.#removeNames?.(row) ?? row);
   }
 
   *hold(): Steps<void> {
@@ -242,7 +246,9 @@ export function* runUtility(
     pin: ctx.pin,
   });
   const count = /^(?:MOVE|SELECT|INSERT 0|UPDATE|DELETE) (\d+)$/.exec(tag ?? '')?.[1];
-  return new FewRows(sink.given, sink.rows, count === undefined ? undefined : Number(count));
+  const removeNames = nameRemover(sink.given);
+  const rows = removeNames === undefined ? sink.rows : sink.rows.map(removeNames);
+  return new FewRows(sink.given, rows, count === undefined ? undefined : Number(count));
 }
 
 /** Keeps rows, and hands what else is said to the client. */

@@ -1,7 +1,7 @@
 /** CALL and DO, and the look at the body of a routine that has just been made. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { bindDeclaredType } from '../../binder/declared-types.ts';
+import { bindVariableType } from '../../binder/declared-types.ts';
 import { ExpressionBinder } from '../../binder/expression-binder.ts';
 import { bindProcedureCall } from '../../binder/routine-calls.ts';
 import { rowOfOutputs } from '../../binder/routine-choice.ts';
@@ -26,6 +26,7 @@ import { sequenceNames } from '../table-lookup.ts';
 import { bindHeld } from './held-bindings.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { complain } from '../../routines/language-options.ts';
+import { isReg, withNames } from '../../binder/named-oids.ts';
 
 type CallSource = Pick<Job, 'text' | 'prepared' | 'variables'>;
 
@@ -62,8 +63,12 @@ export function* runCall(
     return evaluating(() => compiled.map((arg) => arg(NO_ROW, frame)));
   });
   if (columns !== undefined) {
+    const evalContext = new SessionEvalContext(ctx);
+    const row = isReg(call.result)
+      ? yield* evaluating(() => withNames(call.result, result, evalContext.objectNames))
+      : result;
     mode.sink.columns(columns);
-    yield* wait(mode.sink.row((result as ArrayValue | null)?.elements ?? columns.map(() => null)));
+    yield* wait(mode.sink.row((row as ArrayValue | null)?.elements ?? columns.map(() => null)));
   }
   return 'CALL';
 }
@@ -131,7 +136,7 @@ function* checkVariables(ctx: SessionContext, routine: RoutineDescriptor): Steps
       for (const type of bodyOf(routine).types) {
         if (type.kind === 'variable') continue;
         const written = type.kind === 'column' ? type.column : type.name;
-        bindDeclaredType(bindCtx, written, type.kind === 'row of');
+        bindVariableType(bindCtx, written, type.kind === 'row of');
       }
     });
   } catch (error) {

@@ -37,6 +37,7 @@ import type { Variables } from '../../binder/variables.ts';
 import { withNames } from './binding.ts';
 import { checkReadOnly, openPlan } from './open-plan.ts';
 import { sizedSteps } from '../../parser/statement-size.ts';
+import { namesObjects } from '../../types/sql-type.ts';
 
 /** A statement to plan. */
 export interface Source {
@@ -276,6 +277,8 @@ export class PlannedRunner {
       if (statement === undefined) return undefined;
       const plan = yield* this.plan(source, statement);
       if (plan.wantsValues || plan.tables.some(wantsLiterals)) return undefined;
+      // Reading such a literal has to wait for the catalog.
+      if (plan.parameterTypes.some(namesObjects)) return undefined;
       // With another schema a literal may have had another type.
       if (past !== undefined && !(yield* past.fits(plan))) return undefined;
       const evalContext = new SessionEvalContext(this.#ctx);

@@ -47,6 +47,7 @@ import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { materializedOf } from '../../catalog/table-kinds.ts';
 import { hasInsteadOf, isTableOfView, tableOfView } from '../../catalog/triggered-views.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';
+import { isReg } from '../../binder/named-oids.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -290,7 +291,8 @@ function* copySource(
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, { hint });
     }
     const names = ordinals.map((ordinal) => table.columns[ordinal]?.name ?? '');
-    if (seesSome(ctx, table)) {
+    // Only a query applies policies, and looks up the names of reg values.
+    if (seesSome(ctx, table) || table.columns.some(({ type }) => isReg(type))) {
       return yield* shownRows(ctx, planned, { table, names }, evalContext);
     }
     return {
@@ -364,7 +366,7 @@ class TableOutput implements Operator {
   }
 }
 
-/** Those of a table that policies show the user. */
+/** The rows of a table, read by a query. */
 function* shownRows(
   ctx: SessionContext,
   planned: PlannedRunner,

@@ -20,6 +20,9 @@ import { SessionEvalContext } from '../session-eval-context.ts';
 import { runSchemaStatement } from './schema-statements.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 import { ownerOf } from '../../catalog/roles/rights.ts';
+import { nameRemover } from '../../binder/named-oids.ts';
+import type { Row } from '../../types/datum.ts';
+import type { RowStream } from '../run/portal.ts';
 
 export function* runMaterialized(
   ctx: SessionContext,
@@ -80,7 +83,10 @@ function* writeRows(
       checks: [],
     });
     const newRowId = (): bigint => ctx.shared.kv.uniqueInt();
-    return yield* write(() => rows.next(), {
+    const removeNames = nameRemover(view.columns);
+    const next =
+      removeNames === undefined ? () => rows.next() : () => nextWithoutNames(rows, removeNames);
+    return yield* write(next, {
       ...execPorts(ctx),
       memory,
       txn,
@@ -92,6 +98,14 @@ function* writeRows(
     rows.close();
     memory.end();
   }
+}
+
+function* nextWithoutNames(
+  rows: RowStream,
+  removeNames: (row: Row) => Row,
+): Steps<Row | undefined> {
+  const row = yield* rows.next();
+  return row && removeNames(row);
 }
 
 function queryOf({ schema, name, columns }: TableDescriptor): Query {

@@ -108,8 +108,8 @@ class Reader {
 
   #error(): SqlError {
     const char = this.#text[this.#at];
-    if (char === undefined) return new SqlError('XX000', 'Unexpected end of string');
-    return new SqlError('XX000', `Syntax error near "${char}" at position ${this.#at}`);
+    if (char === undefined) return new SqlError('42601', 'Unexpected end of string');
+    return new SqlError('42601', `Syntax error near "${char}" at position ${this.#at}`);
   }
 }
 

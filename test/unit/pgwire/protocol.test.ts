@@ -53,6 +53,12 @@ describe('the protocol', () => {
       return [S, C, M].join(' ');
     });
 
+  it('looks up the names in a regclass[] parameter', async () => {
+    client.send(serialize.parse({ text: 'SELECT WHERE 1259 = ANY ($1::regclass[])' }));
+    client.send(serialize.bind({ values: ['{pg_class}'] }), serialize.execute(), serialize.sync());
+    expect(await answers()).toEqual(['1', '2', 'D', 'C', 'Z']);
+  });
+
   it.each([
     [
       'a bad format code',

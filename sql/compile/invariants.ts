@@ -1,0 +1,53 @@
+/**
+ * Parts of a row expression that have the same value for all rows of an execution, and cannot be folded when the
+ * statement is planned: they use parameters, or settings such as the time zone. An example is the array in
+ * `day = ANY ('{2024-01-01,2024-02-01}')`. They are evaluated on first use, once for each execution.
+ */
+import type { Scalar } from '../algebra/scalar.ts';
+import { mayWait, operandsOf } from '../algebra/walk.ts';
+import type { Datum } from '../types/datum.ts';
+import { isStringCategory, isUnknown } from '../types/sql-type.ts';
+import type { Compiled } from './frame.ts';
+import { hasOwnMemo } from './frame.ts';
+
+/** The largest invariant parts that cost more to evaluate than to look up. Undefined if there are none. */
+export function costlyInvariants(scalar: Scalar): ReadonlySet<Scalar> | undefined {
+  let found: Set<Scalar> | undefined;
+  const visit = (part: Scalar): 'varying' | 'cheap' | 'costly' => {
+    const operands = operandsOf(part);
+    const kinds = operands.map(visit);
+    if (!isVarying(part) && !kinds.includes('varying')) {
+      return isCostly(part) || kinds.includes('costly') ? 'costly' : 'cheap';
+    }
+    operands.forEach((operand, i) => {
+      if (kinds[i] === 'costly') (found ??= new Set()).add(operand);
+    });
+    return 'varying';
+  };
+  visit(scalar);
+  return found;
+}
+
+/** A stable function counts as varying: `current_setting` must see what `set_config` did for an earlier row. */
+function isVarying(scalar: Scalar): boolean {
+  if (scalar.kind === 'call') {
+    return scalar.fn.volatility !== 'immutable' || mayWait({ ...scalar, args: [] });
+  }
+  return scalar.kind === 'column' || scalar.kind === 'subquery' || scalar.kind === 'tested';
+}
+
+function isCostly(scalar: Scalar): boolean {
+  if (scalar.kind !== 'cast') return scalar.kind === 'call';
+  const { type } = scalar.operand;
+  const isParsed = isUnknown(type) || isStringCategory(type);
+  return !scalar.cast.isRelabel && (isParsed || type.element !== undefined);
+}
+
+export function oncePerExecution(compiled: Compiled): Compiled {
+  return (row, frame) => {
+    if (!hasOwnMemo(frame)) return compiled(row, frame);
+    let value = frame.memo.get(compiled) as Datum | undefined;
+    if (value === undefined) frame.memo.set(compiled, (value = compiled(row, frame)));
+    return value;
+  };
+}
