@@ -352,8 +352,9 @@ export class StatementNames implements CatalogNames, RightsPort {
     const { catalogCache } = this.#ctx.shared;
     let isOld = false;
     // Tables of one family have to fit each other, and were looked up one after the other.
+    // Temporary ones are not in the shared catalog, and no other session changes them.
     const relatives = [...this.#found.values()].filter(
-      (each) => each?.kind === 'table' && each.family,
+      (each) => each?.kind === 'table' && each.family && !isTemporary(each),
     );
     const asked =
       this.#catalog?.isPrivate === true ? [] : relatives.filter((each) => each !== undefined);
