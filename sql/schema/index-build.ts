@@ -243,6 +243,8 @@ function editorOf(
     notice: none,
     warn: none,
     lastNumber: none,
+    setLastNumber: none,
+    yieldIfDue: () => wait(undefined),
     copyOfNumbers: none,
     buildLater: undefined,
     hasUnchecked: () => false,

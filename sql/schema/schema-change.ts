@@ -18,6 +18,7 @@ import type {
   ColumnDescriptor,
   IndexDescriptor,
   SequenceDescriptor,
+  SequenceValue,
   TableDescriptor,
   TypeDescriptor,
   ViewDescriptor,
@@ -78,6 +79,7 @@ export class SchemaEditor extends SchemaNames {
   /** Writes a new version of a table, and its fence. The names of its indexes are the caller's. */
   *writeTable(changed: TableDescriptor): Steps<void> {
     const { catalog, txn, lock } = this.ports;
+    yield* this.ports.yieldIfDue();
     const table = yield* withOids(changed, () => this.newObjectId(changed.schema));
     // NB: the fence first: it waits for other schema changes and moves the snapshot past them.
     const before = yield* catalog.descriptorInTxn(table.id);
@@ -96,6 +98,7 @@ export class SchemaEditor extends SchemaNames {
 
   *dropTable(table: TableDescriptor): Steps<void> {
     const { catalog, txn, lock } = this.ports;
+    yield* this.ports.yieldIfDue();
     yield* wait(txn.bumpFence(droppedFence(table.id), lock));
     yield* catalog.removeName(table.schema, table.name);
     for (const name of relationNames(table)) yield* catalog.removeName(table.schema, name);
@@ -137,11 +140,23 @@ export class SchemaEditor extends SchemaNames {
     return changed;
   }
 
+  /** Returns the last number of a sequence. Other sessions take no more until this transaction ends. */
+  *lockSequence(sequence: SequenceDescriptor): Steps<SequenceValue> {
+    const { catalog, txn, lock } = this.ports;
+    const key = catalog.keys.sequence(sequence.stateId);
+    if (!isTemporary(sequence))
+      yield* wait(txn.lock([key], undefined, { ...lock, strength: 'update' }));
+    return yield* this.ports.lastNumber(sequence);
+  }
+
   /** Begins anew: where it was said to start, unless the changes name a `first`. */
-  *restartSequence(sequence: SequenceDescriptor, changes: SequenceChanges = {}): Steps<void> {
+  *restartSequence(
+    sequence: SequenceDescriptor,
+    changes: SequenceChanges = {},
+  ): Steps<SequenceDescriptor> {
     yield* this.#forgetState(sequence);
     const stateId = this.newStateId();
-    yield* this.changeSequence(sequence, { first: undefined, ...changes, stateId });
+    return yield* this.changeSequence(sequence, { first: undefined, ...changes, stateId });
   }
 
   /** The sequences that go with the columns. */

@@ -177,8 +177,12 @@ export interface SchemaPorts {
   randomBytes(count: number): Uint8Array;
   /** Lets the event loop turn. */
   readonly pause: () => Promise<void>;
-  /** The last number of a sequence, whatever transaction it was taken in. */
+  /** Counts one object as processed, and yields to the event loop if the session's time slice is over. */
+  yieldIfDue(): Steps<void>;
+  /** The last number of a sequence, whatever transaction it was taken in. Its reserve, if any, is closed. */
   lastNumber(sequence: SequenceDescriptor): Steps<SequenceValue>;
+  /** Sets the state of a sequence that this transaction has written. */
+  setLastNumber(sequence: SequenceDescriptor, value: SequenceValue): Steps<void>;
   /** The row of a sequence's state, for a copy of the sequence. */
   copyOfNumbers(row: Uint8Array): Steps<Uint8Array>;
 }

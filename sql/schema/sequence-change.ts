@@ -121,17 +121,18 @@ export function* changeOptions(
   if (!isIntegerType(type)) throw notForSequence();
   const options = optionsOf(editor, list);
   const numbers = sequenceNumbers(options, type, sequence);
-  const restart = options.get('restart');
-  if (options.has('restart')) {
-    const first = restart === undefined ? numbers.start : BigInt(restart);
-    checkWithin('RESTART', first, numbers);
-    yield* editor.restartSequence(sequence, { ...numbers, type, first });
-  } else {
-    const { last } = yield* editor.ports.lastNumber(sequence);
-    checkWithin('RESTART', last, numbers);
-    // What it begins with stays, if it has not begun.
-    const first = sequence.first ?? sequence.start;
-    yield* editor.changeSequence(sequence, { ...numbers, type, first });
+  if (type.oid !== sequence.type.oid || list.some(({ name }) => name !== 'owned by')) {
+    const now = yield* editor.lockSequence(sequence);
+    const restart = { last: BigInt(options.get('restart') ?? numbers.start), isCalled: false };
+    const state = options.has('restart') ? restart : now;
+    checkWithin('RESTART', state.last, numbers);
+    // The transaction goes on with a copy of the state, so its own nextval does not wait for its lock.
+    const changed = yield* editor.restartSequence(sequence, {
+      ...numbers,
+      type,
+      first: state.last,
+    });
+    if (state.isCalled) yield* editor.ports.setLastNumber(changed, state);
   }
   const owner = options.get('owned by');
   if (owner === undefined) return;

@@ -108,14 +108,14 @@ export class SequenceAllocator {
     await this.#change(sequence, () => ({ last: value, isCalled, takeId: undefined }));
   }
 
-  /** The last number taken or set, as it is now. */
-  async read(sequence: SequenceDescriptor): Promise<SequenceValue> {
+  /** The last number taken or set, as it is now. `closes`: no more numbers are given out of a reserve. */
+  async read(sequence: SequenceDescriptor, { closes = false } = {}): Promise<SequenceValue> {
     if (this.#states !== undefined) return stateOf(sequence, this.#states.get(sequence.stateId));
     const { kv, keys, reserves } = this.#parts;
     const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal: new AbortController().signal });
     try {
       const row = await txn.get(keys.sequence(sequence.stateId), undefined);
-      return await reserves.exact(stateOf(sequence, row), false);
+      return await reserves.exact(stateOf(sequence, row), closes);
     } finally {
       txn.rollback();
     }

@@ -89,6 +89,8 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     randomBytes: (count) => new Uint8Array(count),
     pause: () => Promise.resolve(),
     copyOfNumbers: (row) => wait(row),
+    yieldIfDue: () => wait(undefined),
+    setLastNumber: () => wait(undefined),
     lastNumber: function* () {
       return { last: 1n, isCalled: false };
     },

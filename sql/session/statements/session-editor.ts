@@ -17,6 +17,10 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { referentialWork } from './deferred-checks.ts';
 import { holdersAsDependents } from '../../schema/type-dependents.ts';
+import { Breather } from '../../exec/operator.ts';
+
+/** Work on one object of the catalog counts as this many rows, so that the clock is read after every few objects. */
+const ROWS_PER_OBJECT = 64;
 
 interface EditorHooks {
   readonly note: (notice: Notice) => void;
@@ -34,6 +38,7 @@ export function makeEditor(
   const { txn, catalog } = block;
   const evalContext = new SessionEvalContext(ctx);
   const { searchPath, namedPath, user, sessionUser } = ctx.settings.config;
+  const breather = new Breather(execPorts(ctx));
   return new SchemaEditor({
     catalog,
     txn,
@@ -59,7 +64,10 @@ export function makeEditor(
     timestampOf: (text) => parseTimestamptz(text, evalContext),
     randomBytes: (count) => ctx.shared.env.random.bytes(count),
     pause: ctx.pause,
-    lastNumber: (sequence) => wait(ctx.allocatorOf(sequence).read(sequence)),
+    yieldIfDue: () => breather.after(ROWS_PER_OBJECT),
+    lastNumber: (sequence) => wait(ctx.allocatorOf(sequence).read(sequence, { closes: true })),
+    setLastNumber: (descriptor, { last, isCalled }) =>
+      wait(ctx.allocatorOf(descriptor).setValue({ descriptor, isOwn: true }, last, isCalled)),
     copyOfNumbers: (row) => wait(ctx.shared.sequences.copyOf(row)),
     lock: schemaLockOptions(ctx),
     rows: new TableRewrite({
