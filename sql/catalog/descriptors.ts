@@ -144,6 +144,8 @@ export interface CheckDescriptor {
   readonly isInherited?: boolean | undefined;
   /** NO INHERIT: children do not get it. */
   readonly noInherit?: boolean | undefined;
+  /** Added as NOT VALID: older rows may violate it. */
+  readonly isNotValidated?: boolean | undefined;
   readonly oid?: number | undefined;
   readonly comment?: string | undefined;
   readonly name: string;

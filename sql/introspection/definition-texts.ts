@@ -132,8 +132,11 @@ export function constraintText(
 ): string {
   const list = (owner: TableDescriptor, ids: readonly number[]): string =>
     `(${ids.map((id) => columnName(owner, id)).join(', ')})`;
-  if (check !== undefined)
-    return `CHECK (${conditionText(check.sql, how.isPretty)})${check.noInherit ? ' NO INHERIT' : ''}`;
+  if (check !== undefined) {
+    const inheritance = check.noInherit === true ? ' NO INHERIT' : '';
+    const validity = check.isNotValidated === true ? ' NOT VALID' : '';
+    return `CHECK (${conditionText(check.sql, how.isPretty)})${inheritance}${validity}`;
+  }
   if (key !== undefined && isExclusion(key)) {
     const using = usingText(
       table,

@@ -351,6 +351,7 @@ function checkRow(table: TableDescriptor, check: CheckDescriptor): SystemRow {
     oid: must(check.oid),
     conname: check.name,
     contype: 'c',
+    convalidated: check.isNotValidated !== true,
     conkey: used.map((column) => must(numbers.get(column.id))),
     conbin: check.sql,
   };

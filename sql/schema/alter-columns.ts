@@ -2,10 +2,9 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { TableConstraint } from '../parser/ast-schema.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName, sameType } from '../types/sql-type.ts';
 import { refuseDefault, setIdentityType } from './alter-identity.ts';
 import { addColumn, collatedType } from './create-table.ts';
 import { setDefault } from './column-defaults.ts';
@@ -23,13 +22,12 @@ import { defaultOf, usersOf } from './sequence-uses.ts';
 import { needsColumn } from '../catalog/index-parts.ts';
 import { isOnlyWidened } from './stored-form.ts';
 import { resolveTypeName, writtenType } from '../catalog/type-names.ts';
-import { readersAsDependents, viewsOf } from './view-changes.ts';
+import { readersAsDependents, usedByView, viewsOf } from './view-changes.ts';
 import { alsoHolding, defaultSqlOf } from '../catalog/held-types.ts';
 import { hasDomains } from '../types/made-types.ts';
 import { generatedFrom } from '../catalog/generated.ts';
 import { checkGenerated, mustLetConvert } from './generated-columns.ts';
 import { descendantsOf } from './family-links.ts';
-import { kindOf } from '../catalog/table-kinds.ts';
 import {
   keptTriggers,
   otherTriggers,
@@ -39,7 +37,6 @@ import {
 import { typesNamedIn } from './named-types.ts';
 import type { Action, Alteration } from './alteration.ts';
 import { verifyLater } from './alteration.ts';
-import { addConstraintAction } from './alter-constraints.ts';
 import { routinesUsing, shownRoutine } from './routines/stored-routines.ts';
 
 export function* addColumnAction(
@@ -53,16 +50,14 @@ export function* addColumnAction(
     editor.ports.notice('42701', `${relation} already exists, skipping`);
     return false;
   }
-  const constraints: TableConstraint[] = [];
   const { schema } = before;
   const column = yield* addColumn(editor, builder, {
     schema,
     definition: action.column,
-    constraints,
+    constraints: alteration.columnConstraints,
   });
   yield* checkGenerated(editor, builder, action.column);
   yield* fillNewColumn(alteration, column);
-  for (const constraint of constraints) yield* addConstraintAction(alteration, constraint);
   return true;
 }
 
@@ -215,6 +210,9 @@ export function setNotNull(alteration: Alteration, action: Action<'set not null'
 export function* setType(alteration: Alteration, action: Action<'set type'>): Steps<void> {
   const { builder, before, editor } = alteration;
   const column = builder.mustColumn(action.column.name);
+  if (!before.columns.some(({ id, type }) => id === column.id && sameType(type, column.type))) {
+    throw notSupported(`cannot alter type of column "${column.name}" twice`);
+  }
   const named = resolveTypeName(action.type, yield* editor.typesFor(action.type));
   const type = yield* collatedType(editor, named, action.collation);
   yield* mustUseType(editor, type);
@@ -241,7 +239,9 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   builder.replaceInIndexes(column, id);
   builder.replaceInGroups(column.id, id);
   const references = yield* replaceInForeignKeys(editor, builder, column.id, id);
-  for (const reference of references) verifyLater(alteration, reference);
+  for (const reference of references) {
+    if (reference.key.isNotValidated !== true) verifyLater(alteration, reference);
+  }
   for (const sequence of yield* editor.sequencesOf([column])) {
     yield* editor.changeSequence(sequence, { ownedBy: { tableId: before.id, columnId: id } });
   }
@@ -277,10 +277,7 @@ function* refuseUsed(
     });
   }
   const [view] = yield* viewsOf(editor, table.id, column.id);
-  if (view === undefined) return;
-  throw notSupported('cannot alter type of a column used by a view or rule').with({
-    detail: `rule _RETURN on ${kindOf(view)} ${editor.shown(view)} depends on column "${column.name}"`,
-  });
+  if (view !== undefined) throw usedByView(editor, view, column.name);
 }
 
 /** The default is converted like a value that is assigned: of its old type. */

@@ -13,6 +13,8 @@ import { takeOverIndex } from './index-options.ts';
 import { keptTriggers, otherTriggers } from './triggers/stored-triggers.ts';
 import type { Action, Alteration } from './alteration.ts';
 import { verifyLater } from './alteration.ts';
+import { viewsBrokenBy } from './indirect-readers.ts';
+import { viewsAsDependents } from './view-changes.ts';
 
 export function* addConstraintAction(
   alteration: Alteration,
@@ -46,8 +48,8 @@ export function* addConstraintAction(
     yield* editor.takeName(before.schema, builder.primary.name, entry);
     alteration.rewrite ??= new Map();
   }
-  const isValid = constraint.kind === 'check' && constraint.notValid;
-  for (const check of isValid ? [] : builder.checks.slice(checkCount)) {
+  for (const check of builder.checks.slice(checkCount)) {
+    if (check.isNotValidated === true) continue;
     alteration.verify.push(() => rows.verifyCheck(builder.finish(), check));
   }
   for (const key of builder.foreignKeys.slice(keyCount)) {
@@ -94,7 +96,7 @@ export function* dropConstraint(
   return false;
 }
 
-/** Foreign keys that need the constraint that is to be dropped. */
+/** Foreign keys that need the constraint that is to be dropped, and views that group by it. */
 function* dropReferences(
   { editor, before, builder }: Alteration,
   { name: { name }, cascade }: Action<'drop constraint'>,
@@ -106,6 +108,10 @@ function* dropReferences(
     dependents.push(referenceAsDependent(editor, reference, `index ${name}`, builder));
   }
   const target = `constraint ${name} on table ${editor.shown(before)}`;
+  if (table.hasPrimaryKey && table.primary.name === name) {
+    const views = yield* viewsBrokenBy(editor, { ...before, hasPrimaryKey: false });
+    dependents.push(...(yield* viewsAsDependents(editor, views, target)));
+  }
   yield* dropDependents(editor, target, dependents, cascade);
 }
 
@@ -128,9 +134,9 @@ export function alterConstraint(
   throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${of} is not a foreign key constraint`);
 }
 
-/** All but foreign keys are valid already. False: nothing is to be done. */
+/** Returns false if the constraint is valid already. */
 export function validateConstraint(alteration: Alteration, name: string): boolean {
-  const { before, builder } = alteration;
+  const { editor, before, builder } = alteration;
   const of = `constraint "${name}" of relation "${before.name}"`;
   if (!builder.hasConstraint(name)) {
     throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `${of} does not exist`);
@@ -143,6 +149,16 @@ export function validateConstraint(alteration: Alteration, name: string): boolea
     verifyLater(alteration, { from: before, key: valid });
     return true;
   }
-  if (builder.checks.some((each) => each.name === name)) return false;
-  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${of} is not a foreign key or check constraint`);
+  const check = builder.checks.find((each) => each.name === name);
+  if (check === undefined) {
+    throw new SqlError(
+      SQLSTATE.WRONG_OBJECT_TYPE,
+      `${of} is not a foreign key or check constraint`,
+    );
+  }
+  if (check.isNotValidated !== true) return false;
+  const valid = { ...check, isNotValidated: undefined };
+  builder.checks = builder.checks.map((each) => (each === check ? valid : each));
+  alteration.verify.push(() => editor.ports.rows.verifyCheck(builder.finish(), valid));
+  return true;
 }

@@ -31,7 +31,7 @@ export function* addIdentity(
   { column: { name }, identity }: Action<'add identity'>,
 ): Steps<void> {
   const column = builder.mustColumn(name);
-  if (!isIntegerType(column.type)) throw notForIdentity();
+  if (!isIntegerType(column.type) || column.type.domain) throw notForIdentity();
   const isWrong =
     column.identity !== undefined
       ? 'is already an identity column'
@@ -89,7 +89,7 @@ export function* setIdentityType(
   column: ColumnDescriptor,
   type: SqlType,
 ): Steps<void> {
-  if (!isIntegerType(type)) throw notForIdentity();
+  if (!isIntegerType(type) || type.domain) throw notForIdentity();
   const sequence = yield* identitySequence(editor, column);
   if (sequence !== undefined) yield* changeOptions(editor, sequence, type, []);
 }

@@ -1,33 +1,49 @@
 /** In which order the actions of one ALTER TABLE are done. */
 import type { AlterTableAction } from '../parser/ast-schema.ts';
 
-/** As Postgres goes about them: what goes, goes first, and constraints come when all columns are there. */
+/** PostgreSQL's order. Actions of one pass run in the order in which they are written. */
+const PASSES = [
+  'drops',
+  'types',
+  'new columns',
+  'not null',
+  'keys',
+  'defaults',
+  'checks and foreign keys',
+  'others',
+] as const;
+
 export function inOrder(actions: readonly AlterTableAction[]): readonly AlterTableAction[] {
-  return actions.toSorted((a, b) => passOf(a) - passOf(b));
+  return actions.toSorted((a, b) => PASSES.indexOf(passOf(a)) - PASSES.indexOf(passOf(b)));
 }
 
-function passOf(action: AlterTableAction): number {
+/** Whether the action runs before the table has all its new columns. */
+export function isEarly(action: AlterTableAction): boolean {
+  return PASSES.indexOf(passOf(action)) <= PASSES.indexOf('new columns');
+}
+
+function passOf(action: AlterTableAction): (typeof PASSES)[number] {
   switch (action.kind) {
     case 'drop column':
     case 'drop constraint':
     case 'drop identity':
     case 'drop expression':
-      return 0;
+      return 'drops';
     case 'set not null':
-      return action.notNull ? 3 : 0;
+      return action.notNull ? 'not null' : 'drops';
     case 'set default':
-      return action.expr === undefined ? 0 : 5;
+      return action.expr === undefined ? 'drops' : 'defaults';
     case 'set type':
-      return 1;
+      return 'types';
     case 'add column':
-      return 2;
-    case 'set identity':
-      return 3;
-    case 'add constraint':
-      return action.constraint.kind === 'foreign key' ? 7 : 4;
+      return 'new columns';
+    case 'add constraint': {
+      const { kind } = action.constraint;
+      return kind === 'check' || kind === 'foreign key' ? 'checks and foreign keys' : 'keys';
+    }
     case 'add identity':
-      return 5;
+      return 'defaults';
     default:
-      return 6;
+      return 'others';
   }
 }

@@ -11,7 +11,7 @@ import {
   renameTable,
   setSchema,
 } from './alter-names.ts';
-import { inOrder } from './alter-order.ts';
+import { inOrder, isEarly } from './alter-order.ts';
 import { setDefault } from './column-defaults.ts';
 import { mustLetAlter, tune, tuneIndex } from './table-tuning.ts';
 import { changeRowSecurity } from './policies.ts';
@@ -34,6 +34,9 @@ import {
   alterConstraint,
   validateConstraint,
 } from './alter-constraints.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { Found } from './schema-names.ts';
+import { mustKeepViews } from './indirect-readers.ts';
 
 export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<void> {
   const [only] = statement.actions;
@@ -55,38 +58,55 @@ export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<
     for (const action of statement.actions) yield* tuneIndex(editor, index, action);
     return;
   }
-  if (found !== undefined && statement.objectType === 'index' && only?.kind !== 'rename table') {
-    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${statement.table.name}" is not an index`);
-  }
-  if (
-    found !== undefined &&
-    statement.objectType.endsWith('view') &&
-    found.kind !== statement.objectType
-  ) {
-    throw new SqlError(
-      SQLSTATE.WRONG_OBJECT_TYPE,
-      `"${statement.table.name}" is not a ${statement.objectType}`,
-    );
-  }
-  const before = found && (yield* editor.mustHaveRows(statement.table));
-  if (before === undefined) {
-    const message = `relation "${statement.table.name}" does not exist`;
+  if (found === undefined) {
     if (!statement.ifExists) throw yield* editor.missing(statement.table);
-    editor.ports.notice('00000', `${message}, skipping`);
+    editor.ports.notice('00000', `relation "${statement.table.name}" does not exist, skipping`);
     return;
   }
+  const before = yield* mustBeAlterable(editor, statement, found);
+  yield* alterWith(editor, before, (alteration) =>
+    applyInOrder(alteration, statement.actions, (action) => applyAction(alteration, action)),
+  );
+}
+
+/** Checks the kind of the relation and the user's right to alter it. */
+export function* mustBeAlterable(
+  editor: SchemaEditor,
+  { objectType, table, actions }: AlterTable,
+  found: Found,
+): Steps<TableDescriptor> {
+  if (objectType === 'index' && actions[0]?.kind !== 'rename table') {
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${table.name}" is not an index`);
+  }
+  if (objectType.endsWith('view') && found.kind !== objectType) {
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${table.name}" is not a ${objectType}`);
+  }
+  const before = yield* editor.mustHaveRows(table);
   yield* editor.mustOwn(before);
-  if (found?.kind === 'materialized view') {
-    for (const action of statement.actions) mustLetAlter(before, action);
+  if (found.kind === 'materialized view') {
+    for (const action of actions) mustLetAlter(before, action);
   }
   editor.mustBeChecked(before, 'ALTER TABLE');
-  yield* alterWith(editor, before, function* (alteration): Steps<boolean> {
-    let isChanged = false;
-    for (const action of inOrder(statement.actions)) {
-      isChanged = (yield* applyAction(alteration, action)) || isChanged;
-    }
-    return isChanged;
+  return before;
+}
+
+/** Returns whether any action has changed the table. The constraints of new columns become actions of their own. */
+export function* applyInOrder(
+  alteration: Alteration,
+  actions: readonly AlterTableAction[],
+  apply: (action: AlterTableAction) => Steps<boolean>,
+): Steps<boolean> {
+  let isChanged = false;
+  for (const action of inOrder(actions.filter(isEarly))) {
+    if (yield* apply(action)) isChanged = true;
+  }
+  const ofColumns = alteration.columnConstraints.map((constraint): AlterTableAction => {
+    return { kind: 'add constraint', constraint, position: constraint.position };
   });
+  for (const action of inOrder([...ofColumns, ...actions.filter((each) => !isEarly(each))])) {
+    if (yield* apply(action)) isChanged = true;
+  }
+  return isChanged;
 }
 
 /** What ALTER TABLE does to sequences too. */
@@ -136,6 +156,7 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
       return true;
     case 'rename column':
       renameColumn(alteration, action.from.name, action.to.name);
+      yield* mustKeepViews(alteration.editor, builder.finish(), action.from.name);
       return true;
     case 'rename constraint':
       yield* renameConstraint(alteration, action.from.name, action.to.name);

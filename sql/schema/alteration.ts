@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import type { AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTableAction, TableConstraint } from '../parser/ast-schema.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { Datum } from '../types/datum.ts';
 import type { CheckDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
@@ -25,6 +25,8 @@ export interface Alteration {
   readonly builder: TableBuilder;
   /** Indexes to fill, when the rows are not rewritten anyway. */
   readonly newIndexes: IndexDescriptor[];
+  /** Constraints of new columns. They are added once the table has all its new columns. */
+  readonly columnConstraints: TableConstraint[];
   /** Set when rows have to be written anew; fed with old rows in the old order of columns. */
   rewrite: Map<number, (row: readonly Datum[]) => Datum> | undefined;
   readonly verify: (() => Steps<void>)[];
@@ -41,9 +43,11 @@ export function* alterWith(
     before,
     builder: TableBuilder.change(before),
     newIndexes: [],
+    columnConstraints: [],
     rewrite: undefined,
     verify: [],
   };
+  yield* editor.ports.yieldIfDue();
   if (yield* change(alteration)) yield* finish(alteration);
 }
 
@@ -62,7 +66,7 @@ function* finish(alteration: Alteration): Steps<void> {
   const after = builder.finish();
   for (const check of checksOf(editor, after, rewrite)) {
     bindAgain(editor, after, check);
-    alteration.verify.push(() => rows.verifyCheck(after, check));
+    if (check.isNotValidated !== true) alteration.verify.push(() => rows.verifyCheck(after, check));
   }
   yield* editor.writeTable(after);
   yield* tellReferenced(editor, before.foreignKeys, after);

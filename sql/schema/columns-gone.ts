@@ -3,7 +3,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { alterTable } from './alter-table.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import type { AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTable, AlterTableAction } from '../parser/ast-schema.ts';
 import { withItsType } from './typed-tables.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
 import { dropReader, readersAsDependents } from './view-changes.ts';
@@ -22,19 +22,18 @@ export function* dropColumn(
   }
   const position = 0;
   const column = { name, position };
-  yield* alterColumns(editor, table, [
+  const statement = alterStatement(table, [
     { kind: 'drop column', ifExists: true, column, cascade: true, position },
   ]);
+  yield* withItsType(editor, table.id, () => alterTable(editor, statement));
 }
 
-/** Also those of a typed table. */
-export function alterColumns(
-  editor: SchemaEditor,
-  { id, schema, name }: TableDescriptor,
+export function alterStatement(
+  { schema, name }: TableDescriptor,
   actions: readonly AlterTableAction[],
-): Steps<void> {
+): AlterTable {
   const position = 0;
   const table = { catalog: undefined, schema, name, position };
   const how = { kind: 'alter table', objectType: 'table', ifExists: false, only: false } as const;
-  return withItsType(editor, id, () => alterTable(editor, { ...how, table, actions, position }));
+  return { ...how, table, actions, position };
 }

@@ -10,8 +10,13 @@ import { categoryOf, displayName } from '../types/sql-type.ts';
 import { collatedType } from './create-table.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { alterColumns } from './columns-gone.ts';
-import { actionFor, tablesOfType } from './typed-tables.ts';
+import { alterStatement } from './columns-gone.ts';
+import { dropDependents } from './dependents.ts';
+import { alterInFamily } from './family-alter.ts';
+import { mustKeepViews, viewsBrokenBy } from './indirect-readers.ts';
+import { holdersOf } from './type-holders.ts';
+import { usedByView, viewsAsDependents } from './view-changes.ts';
+import { actionFor, tablesOfType, withItsType } from './typed-tables.ts';
 
 const ATTRIBUTES_MAX = 1600;
 
@@ -76,8 +81,35 @@ export function* alterAttributes(
       hint: 'Use ALTER ... CASCADE to alter the typed tables too.',
     });
   }
+  for (const change of changes) yield* checkViews(editor, type, change);
   yield* editor.writeType({ ...type, ...all, version: type.version + 1 });
-  for (const table of tables) yield* alterColumns(editor, table, changes.map(actionFor));
+  for (const table of tables) {
+    const statement = alterStatement(table, changes.map(actionFor));
+    yield* withItsType(editor, table.id, () => alterInFamily(editor, statement));
+  }
+}
+
+/** A view that reads an attribute keeps it from being dropped, renamed or given another type. */
+function* checkViews(
+  editor: SchemaEditor,
+  type: TypeDescriptor,
+  change: AttributeChange,
+): Steps<void> {
+  if (change.kind === 'add') return;
+  const { name } = change;
+  const attributes = type.attributes?.map((each) =>
+    each.name === name ? { ...each, name: '' } : each,
+  );
+  const holders = yield* holdersOf(editor, type);
+  if (change.kind === 'rename')
+    return yield* mustKeepViews(editor, { ...type, attributes }, name, holders);
+  const views = yield* viewsBrokenBy(editor, { ...type, attributes }, holders);
+  const [view] = views;
+  if (view === undefined) return;
+  if (change.kind === 'set type') throw usedByView(editor, view, name);
+  const target = `column ${name} of composite type ${editor.shown(type)}`;
+  const dependents = yield* viewsAsDependents(editor, views, target);
+  yield* dropDependents(editor, target, dependents, change.cascade);
 }
 
 function* changed(

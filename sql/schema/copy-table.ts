@@ -147,6 +147,7 @@ export function* copyLikeParts(
       ...check,
       oid: undefined,
       isInherited: undefined,
+      isNotValidated: undefined,
       comment: commentIf(copied, check.comment),
     });
   }

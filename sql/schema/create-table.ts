@@ -18,7 +18,12 @@ import type { SqlType } from '../types/sql-type.ts';
 import { isIntegerType } from '../types/sql-type.ts';
 import { collationFor } from '../catalog/collations.ts';
 import { chooseName } from '../catalog/constraint-names.ts';
-import type { ColumnDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type {
+  CheckDescriptor,
+  ColumnDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
 import { collationOfDescriptor } from '../catalog/descriptors.ts';
 import { addForeignKey, tellReferenced, timingOf } from './foreign-keys.ts';
 import { typesNamedIn } from './named-types.ts';
@@ -279,7 +284,7 @@ export function notForIdentity(): SqlError {
 interface ConstraintToAdd {
   readonly schema: string;
   readonly constraint: TableConstraint;
-  /** There are no rows yet. */
+  /** The table is new. It has no rows, so a constraint is valid even if it says NOT VALID. */
   readonly isEmpty: boolean;
 }
 
@@ -296,7 +301,10 @@ export function* addConstraint(
       yield* addCheck(editor, builder, constraint, isEmpty);
       return undefined;
     case 'foreign key':
-      yield* addForeignKey(editor, builder, constraint);
+      yield* addForeignKey(editor, builder, {
+        ...constraint,
+        notValid: constraint.notValid && !isEmpty,
+      });
       return undefined;
     case 'exclude': {
       const index = yield* exclusionIndexOf(editor, builder.finish(), constraint);
@@ -373,9 +381,7 @@ function* addCheck(
   isEmpty: boolean,
 ): Steps<void> {
   const { expressions } = editor.ports;
-  const types = yield* typesNamedIn(editor, check.expr, builder.columns);
-  const table = alsoHolding(builder.finish(), types);
-  const sql = expressions.checkSql(check.expr, table);
+  const bound = yield* bindCheck(editor, builder, check.expr);
   const columns = expressions.columnsOf(check.expr);
   if (check.name !== undefined && builder.hasConstraint(check.name)) {
     throw new SqlError(
@@ -387,10 +393,20 @@ function* addCheck(
   }
   const named = columns.length === 1 ? columns : [];
   const name = check.name ?? builder.chooseConstraintName(named, 'check');
-  builder.checks = [
-    ...builder.checks,
-    { name, sql, types, noInherit: check.noInherit || undefined },
-  ];
+  const isNotValidated = (check.notValid && !isEmpty) || undefined;
+  const noInherit = check.noInherit || undefined;
+  builder.checks = [...builder.checks, { name, ...bound, noInherit, isNotValidated }];
+}
+
+/** The condition of a check as the catalog stores it. */
+export function* bindCheck(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  expr: Expr,
+): Steps<Pick<CheckDescriptor, 'sql' | 'types'>> {
+  const types = yield* typesNamedIn(editor, expr, builder.columns);
+  const sql = editor.ports.expressions.checkSql(expr, alsoHolding(builder.finish(), types));
+  return { sql, types };
 }
 
 function duplicateRelation(name: string): SqlError {

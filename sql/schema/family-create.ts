@@ -11,12 +11,18 @@ import type { ColumnDefinition, CreateTable, TableConstraint } from '../parser/a
 import type { QualifiedName } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { formatType, sameType } from '../types/sql-type.ts';
+import { formatType } from '../types/sql-type.ts';
 import { addOwnSequence, setDefault } from './column-defaults.ts';
 import { copyColumn } from './copy-table.ts';
 import { collatedType, createTable } from './create-table.ts';
 import { changeFamily, changeTable, link, tableWithId } from './family-links.ts';
-import { conditionOf, mismatch, passedChecks, wrongTable } from './family-rules.ts';
+import {
+  conditionOf,
+  isSameColumnType,
+  mismatch,
+  passedChecks,
+  wrongTable,
+} from './family-rules.ts';
 import { boundOf, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
@@ -146,16 +152,14 @@ function* inheritColumn(
 }
 
 function mustBeSame(what: string, inherited: SqlType, own: SqlType): void {
-  if (inherited.oid === own.oid && inherited.collation?.oid !== own.collation?.oid) {
-    const [a, b] = [inherited, own].map(({ collation }) => collation?.name ?? 'default');
-    const detail = `"${a}" versus "${b}"`;
-    throw new SqlError(SQLSTATE.COLLATION_MISMATCH, `${what} has a collation conflict`, { detail });
+  if (!isSameColumnType(inherited, own)) {
+    const detail = `${formatType(inherited)} versus ${formatType(own)}`;
+    throw mismatch(`${what} has a type conflict`, detail);
   }
-  if (sameType(inherited, own)) return;
-  throw mismatch(
-    `${what} has a type conflict`,
-    `${formatType(inherited)} versus ${formatType(own)}`,
-  );
+  if (inherited.collation?.oid === own.collation?.oid) return;
+  const [a, b] = [inherited, own].map(({ collation }) => collation?.name ?? 'default');
+  const detail = `"${a}" versus "${b}"`;
+  throw new SqlError(SQLSTATE.COLLATION_MISMATCH, `${what} has a collation conflict`, { detail });
 }
 
 /** A column that the statement defines, and a parent has. */

@@ -1,7 +1,7 @@
 /**
  * What children have of their parents, made true when a schema statement ends: checks, and for partitions indexes, foreign
  * keys and their places. So no statement has to know of families to change these: it changes one table, and the others
- * follow here, in the same transaction. Columns are passed on by ALTER TABLE itself (family-alter.ts).
+ * follow here, in the same transaction. ALTER TABLE passes on columns and changes of checks itself (family-alter.ts).
  */
 import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
@@ -10,12 +10,11 @@ import type { PartitionKey } from '../catalog/family.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { testOfPlace } from '../exec/partition-routes.ts';
-import { parseExpression } from '../parser/parse.ts';
 import type { Alteration } from './alteration.ts';
 import { alterWith } from './alteration.ts';
-import { applyAction } from './alter-table.ts';
+import { inheritCheck } from './family-checks.ts';
 import { changeFamily, parentsOf, tableWithId } from './family-links.ts';
-import { checkKept, checkPartitioned, conditionOf, passedChecks } from './family-rules.ts';
+import { checkKept, checkPartitioned, passedChecks } from './family-rules.ts';
 import { indexesIn, passForeignKeys, passIndexes } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import type { Reference } from './foreign-keys.ts';
@@ -69,7 +68,7 @@ function* passDown(
 ): Steps<void> {
   const child = yield* tableWithId(editor, childId);
   yield* alterWith(editor, child, function* (alteration): Steps<boolean> {
-    const changes = [yield* passChecks(alteration, false)];
+    const changes = [yield* passChecks(alteration)];
     if (isPartitioned(parent)) {
       changes.push(
         passPlaces(alteration, parent),
@@ -82,31 +81,14 @@ function* passDown(
   });
 }
 
-/** Those of all its parents. True: something has changed. `notValid`: its rows are not looked at. */
-export function* passChecks(alteration: Alteration, notValid: boolean): Steps<boolean> {
+/** Gives a table that has just been created the checks of its parents. It has no rows, so they are valid in it. */
+function* passChecks(alteration: Alteration): Steps<boolean> {
   const { editor, before, builder } = alteration;
-  const wanted = (yield* parentsOf(editor, before)).flatMap(passedChecks);
-  const had = builder.checks.length;
-  builder.checks = builder.checks.filter(({ name, isInherited }) => {
-    return isInherited !== true || wanted.some((check) => check.name === name);
-  });
-  let isChanged = builder.checks.length < had;
-  for (const check of wanted) {
-    const { name } = check;
-    const own = builder.checks.find((each) => each.name === name && each.noInherit !== true);
-    if (own !== undefined && conditionOf(own) === conditionOf(check)) continue;
-    const expr = parseExpression(conditionOf(check));
-    const constraint = {
-      kind: 'check',
-      name,
-      expr,
-      noInherit: false,
-      notValid,
-      position: 0,
-    } as const;
-    yield* applyAction(alteration, { kind: 'add constraint', constraint, position: 0 });
-    builder.checks = builder.checks.map((c) => (c.name === name ? { ...c, isInherited: true } : c));
-    isChanged = true;
+  let isChanged = false;
+  for (const check of (yield* parentsOf(editor, before)).flatMap(passedChecks)) {
+    const own = builder.checks.find(({ name }) => name === check.name);
+    const valid = { ...check, isNotValidated: own?.isNotValidated };
+    if (yield* inheritCheck(alteration, valid)) isChanged = true;
   }
   return isChanged;
 }

@@ -1,6 +1,11 @@
 /** What has to hold of a table with a family, whatever statement has changed it. */
 import type { Steps } from '../../src/base/steps.ts';
-import type { CheckDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type {
+  CheckDescriptor,
+  ColumnDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
 import { isPartitioned } from '../catalog/family-tree.ts';
 import type { PartitionKey } from '../catalog/family.ts';
 import { textInIndex, usesColumn } from '../catalog/index-parts.ts';
@@ -8,7 +13,8 @@ import { indexOfKey } from '../catalog/partition-map.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { sameType } from '../types/sql-type.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { typeOid } from '../types/sql-type.ts';
 import { tableWithId } from './family-links.ts';
 import { indexesIn } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
@@ -26,12 +32,14 @@ export function mismatch(message: string, detail?: string): SqlError {
 }
 
 /** Those that its children have too. */
-export function passedChecks({ checks }: TableDescriptor): readonly CheckDescriptor[] {
+export function passedChecks({
+  checks,
+}: Pick<TableDescriptor, 'checks'>): readonly CheckDescriptor[] {
   return checks.filter(({ noInherit }) => noInherit !== true);
 }
 
 /** Without the name of its table. */
-export function conditionOf({ sql }: CheckDescriptor): string {
+export function conditionOf({ sql }: Pick<CheckDescriptor, 'sql'>): string {
   return textInIndex(parseExpression(sql));
 }
 
@@ -103,6 +111,9 @@ export function checkKept(
   ): T | undefined => (of(table).some(is) ? undefined : of(before).find(is));
   const inherited = (name: string): SqlError =>
     invalidTable(`cannot drop inherited constraint "${name}" of relation "${table.name}"`);
+  const names = new Set(table.columns.map(({ name }) => name));
+  const column = parent.columns.find(({ name, isHidden }) => !isHidden && !names.has(name));
+  if (column !== undefined) throw invalidTable(`cannot drop inherited column "${column.name}"`);
   for (const check of passedChecks(parent)) {
     const lost = isLost(passedChecks, ({ name }) => name === check.name);
     if (lost !== undefined) throw inherited(lost.name);
@@ -137,15 +148,11 @@ export function mustFit(parent: TableDescriptor, child: TableDescriptor): void {
       'The new partition may contain only the columns present in parent.',
     );
   }
-  for (const { name, type, isNotNull, generatedSql } of visible(parent)) {
+  for (const inherited of visible(parent)) {
+    const { name, isNotNull, generatedSql } = inherited;
     const own = visible(child).find((column) => column.name === name);
     if (own === undefined) throw mismatch(`child table is missing column "${name}"`);
-    const differs = (what: string): string =>
-      `child table "${child.name}" has different ${what} for column "${name}"`;
-    if (own.type.collation?.oid !== type.collation?.oid && own.type.oid === type.oid) {
-      throw new SqlError(SQLSTATE.COLLATION_MISMATCH, differs('collation'));
-    }
-    if (!sameType(own.type, type)) throw mismatch(differs('type'));
+    mustHaveSameType(child.name, own, inherited);
     const must = (what: string): SqlError => mismatch(`column "${name}" in child table ${what}`);
     if (isNotNull && !own.isNotNull) throw must('must be marked NOT NULL');
     if (generatedSql === undefined || own.generatedSql === generatedSql) continue;
@@ -155,11 +162,43 @@ export function mustFit(parent: TableDescriptor, child: TableDescriptor): void {
     );
   }
   for (const check of passedChecks(parent)) {
-    const own = passedChecks(child).find(({ name }) => name === check.name);
+    const own = child.checks.find(({ name }) => name === check.name);
     if (own === undefined) throw mismatch(`child table is missing constraint "${check.name}"`);
-    if (conditionOf(own) === conditionOf(check)) continue;
-    throw mismatch(
-      `child table "${child.name}" has different definition for check constraint "${check.name}"`,
-    );
+    const shown = `child table "${child.name}"`;
+    if (conditionOf(own) !== conditionOf(check)) {
+      throw mismatch(`${shown} has different definition for check constraint "${check.name}"`);
+    }
+    if (own.noInherit === true) throw checkConflict(own, 'non-inherited', shown);
+    if (own.isNotValidated === true && check.isNotValidated !== true) {
+      throw checkConflict(own, 'NOT VALID', shown);
+    }
   }
+}
+
+/** A domain is another type than its base type. */
+export function isSameColumnType(a: SqlType, b: SqlType): boolean {
+  return typeOid(a) === typeOid(b) && a.modifier === b.modifier;
+}
+
+export function mustHaveSameType(
+  childName: string,
+  own: ColumnDescriptor,
+  { name, type }: ColumnDescriptor,
+): void {
+  const differs = (what: string): string =>
+    `child table "${childName}" has different ${what} for column "${name}"`;
+  if (!isSameColumnType(own.type, type)) throw mismatch(differs('type'));
+  if (own.type.collation?.oid !== type.collation?.oid) {
+    throw new SqlError(SQLSTATE.COLLATION_MISMATCH, differs('collation'));
+  }
+}
+
+/** For a check that cannot be merged with the one of the same name and condition that `table` has. */
+export function checkConflict(
+  { name }: CheckDescriptor,
+  existing: 'inherited' | 'non-inherited' | 'NOT VALID',
+  table: string,
+): SqlError {
+  const message = `constraint "${name}" conflicts with ${existing} constraint on ${table}`;
+  return new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
 }

@@ -23,9 +23,11 @@ import { findMade } from './search-lookup.ts';
 /** Beyond these, a name that is found is missing again the next time. */
 const LOOKUPS_MAX = 10_000;
 
+/** `replace`: changes each descriptor that is looked up by its id, to try out a change of the catalog. */
 export function* withNamesInTxn<T>(
   editor: SchemaEditor,
   bind: (names: CatalogNames) => T,
+  replace?: (found: Descriptor) => Descriptor,
 ): Steps<T> {
   const names = new NamesInTxn(editor, yield* editor.ports.catalog.roles());
   for (let lookups = 0; ; lookups++) {
@@ -33,7 +35,7 @@ export function* withNamesInTxn<T>(
       return bind(names);
     } catch (error) {
       if (!(error instanceof CatalogMiss) || lookups >= LOOKUPS_MAX) throw error;
-      yield* names.lookUp(error);
+      yield* names.lookUp(error, replace);
     }
   }
 }
@@ -97,10 +99,13 @@ class NamesInTxn implements CatalogNames {
     throw new CatalogMiss(undefined, id);
   }
 
-  *lookUp({ schema, relation }: CatalogMiss): Steps<void> {
+  *lookUp(
+    { schema, relation }: CatalogMiss,
+    replace?: (found: Descriptor) => Descriptor,
+  ): Steps<void> {
     if (typeof relation === 'number') {
       const found = yield* this.#editor.ports.catalog.descriptorInTxn(relation);
-      this.#found.set(String(relation), found);
+      this.#found.set(String(relation), found && replace ? replace(found) : found);
       return;
     }
     const key = `${schema ?? ''}\0${relation}`;

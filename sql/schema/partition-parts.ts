@@ -59,10 +59,7 @@ export function* passIndexes(
 ): Steps<boolean> {
   const { before, builder } = alteration;
   const wanted = indexesIn(parent);
-  const left = indexesIn(before).filter(({ parentOid }) => {
-    return parentOid !== undefined && !wanted.some(({ oid }) => oid === parentOid);
-  });
-  for (const index of left) yield* dropPart(alteration, index);
+  const hasDropped = yield* dropOrphanedParts(alteration, [parent]);
   const missing = wanted.filter(({ oid, lacksParts }) => {
     const isDue = isNew || lacksParts !== true;
     return isDue && !indexesIn(before).some(({ parentOid }) => parentOid === oid);
@@ -75,7 +72,22 @@ export function* passIndexes(
     const { name } = same ?? (yield* makePart(alteration, { table: parent, index }));
     builder.changeIndex(name, (part) => ({ ...part, parentOid: index.oid, lacksParts: undefined }));
   }
-  return left.length + missing.length > 0;
+  return hasDropped || missing.length > 0;
+}
+
+/** Drops the indexes and foreign keys whose counterparts in the parent are gone. Returns whether there were any. */
+export function* dropOrphanedParts(
+  alteration: Alteration,
+  parents: readonly TableDescriptor[],
+): Steps<boolean> {
+  const { builder } = alteration;
+  const wanted = parents.flatMap((parent) => [...indexesIn(parent), ...parent.foreignKeys]);
+  const isOrphaned = ({ parentOid }: IndexDescriptor | ForeignKeyDescriptor): boolean =>
+    parentOid !== undefined && !wanted.some(({ oid }) => oid === parentOid);
+  const hasAny = [...indexesIn(builder), ...builder.foreignKeys].some(isOrphaned);
+  builder.foreignKeys = builder.foreignKeys.filter((key) => !isOrphaned(key));
+  for (const index of indexesIn(builder).filter(isOrphaned)) yield* dropPart(alteration, index);
+  return hasAny;
 }
 
 function* dropPart(alteration: Alteration, { name, isConstraint }: IndexDescriptor): Steps<void> {
@@ -116,11 +128,9 @@ export function passForeignKeys(
   unverified: Reference[],
 ): boolean {
   const { before, builder } = alteration;
-  builder.foreignKeys = builder.foreignKeys.flatMap((own) => {
-    if (own.parentOid === undefined) return own;
+  builder.foreignKeys = builder.foreignKeys.map((own) => {
     const key = parent.foreignKeys.find(({ oid }) => oid === own.parentOid);
-    if (key === undefined) return [];
-    return key.timing === own.timing ? own : { ...own, timing: key.timing };
+    return key === undefined || key.timing === own.timing ? own : { ...own, timing: key.timing };
   });
   for (const key of parent.foreignKeys) {
     if (builder.foreignKeys.some(({ parentOid }) => parentOid === key.oid)) continue;

@@ -23,6 +23,7 @@ import { displayName, recordOf, typeOid } from '../types/sql-type.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
+import { withoutFamily } from './indirect-readers.ts';
 
 /** Of types within types, and of all that one has within it: each is written out wherever it is held. */
 const DEPTH_MAX = 32;
@@ -214,15 +215,19 @@ function* bindAgain(
   type: SqlType,
 ): Steps<void> {
   const { expressions } = editor.ports;
-  yield* withNamesInTxn(editor, (names) => {
-    stillMeant(editor, reader, type, () => {
-      if (reader.kind === 'view') {
-        expressions.view(queryOf(reader), new NamesThen(names, reader.uses ?? []));
-        return;
-      }
-      for (const { sql, uses } of (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn)) {
-        expressions.policyCondition(parseExpression(sql), reader, new NamesThen(names, uses));
-      }
-    });
-  });
+  yield* withNamesInTxn(
+    editor,
+    (names) => {
+      stillMeant(editor, reader, type, () => {
+        if (reader.kind === 'view') {
+          expressions.view(queryOf(reader), new NamesThen(names, reader.uses ?? []));
+          return;
+        }
+        for (const { sql, uses } of (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn)) {
+          expressions.policyCondition(parseExpression(sql), reader, new NamesThen(names, uses));
+        }
+      });
+    },
+    withoutFamily,
+  );
 }

@@ -1,6 +1,6 @@
 /** ALTER VIEW and DROP VIEW, and what views and policies say to those who change or drop what they read. */
 import type { Steps } from '../../src/base/steps.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction } from '../parser/ast-schema.ts';
 import { sqlWithNames } from './create-view.ts';
@@ -21,6 +21,7 @@ import {
   typeIdsOf,
 } from './routines/stored-routines.ts';
 import { triggersAsDependents } from './triggers/stored-triggers.ts';
+import { viewsBrokenBy } from './indirect-readers.ts';
 
 /** ALTER VIEW, which ALTER TABLE does too. */
 export function* alterView(
@@ -171,5 +172,35 @@ export function* viewsOf(
     const needs = use?.columns.some((column) => column.id === columnId && column.isNeeded);
     if (columnId === undefined || needs === true) views.push(view);
   }
-  return views;
+  const table = columnId === undefined ? undefined : yield* catalog.descriptorInTxn(relationId);
+  if (table?.kind !== 'table') return views;
+  // The column keeps its place, so that the table's indexes and the aliases of later columns still fit.
+  const columns = table.columns.map((each) =>
+    each.id === columnId ? { ...each, name: '' } : each,
+  );
+  const indirect = yield* viewsBrokenBy(editor, { ...table, columns });
+  return [...new Set([...views, ...indirect])];
+}
+
+/** The views, and all that depends on them. */
+export function* viewsAsDependents(
+  editor: SchemaEditor,
+  views: readonly Descriptor[],
+  on: string,
+): Steps<Dependent[]> {
+  const found = new Map<string, Dependent>();
+  for (const view of views) {
+    const what = `${kindOf(view)} ${editor.shown(view)}`;
+    const own = { what, on, drop: () => dropReader(editor, view.id) };
+    for (const each of [own, ...(yield* readersAsDependents(editor, view, what, new Set()))]) {
+      if (!found.has(each.what)) found.set(each.what, each);
+    }
+  }
+  return [...found.values()];
+}
+
+export function usedByView(editor: SchemaEditor, view: Descriptor, column: string): SqlError {
+  return notSupported('cannot alter type of a column used by a view or rule').with({
+    detail: `rule _RETURN on ${kindOf(view)} ${editor.shown(view)} depends on column "${column}"`,
+  });
 }

@@ -1,0 +1,68 @@
+/** CHECK constraints in an inheritance tree: a child has one constraint for all definitions that share a name. */
+import type { Steps } from '../../src/base/steps.ts';
+import type { CheckDescriptor } from '../catalog/descriptors.ts';
+import { isPartition } from '../catalog/family-tree.ts';
+import type { CheckConstraint } from '../parser/ast-schema.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { addConstraintAction } from './alter-constraints.ts';
+import type { Alteration } from './alteration.ts';
+import { bindCheck } from './create-table.ts';
+import { checkConflict, conditionOf } from './family-rules.ts';
+
+/** Gives a child a check of its parent. Returns false if the child has it already. */
+export function* inheritCheck(alteration: Alteration, check: CheckDescriptor): Steps<boolean> {
+  const { name, isNotValidated = false } = check;
+  const own = alteration.builder.checks.find((each) => each.name === name);
+  if (own !== undefined && conditionOf(own) === conditionOf(check)) {
+    mustAgree(alteration, own, { isNotValidated });
+    return false;
+  }
+  yield* addConstraintAction(alteration, {
+    kind: 'check',
+    name,
+    expr: parseExpression(conditionOf(check)),
+    noInherit: false,
+    notValid: isNotValidated,
+    position: 0,
+  });
+  setInherited(alteration, name, true);
+  return true;
+}
+
+/**
+ * ADD CONSTRAINT of a check that the table has only by inheritance makes it local too, so that it outlives the
+ * parent's. Returns false if the constraint is another one.
+ */
+export function* makeCheckLocal(alteration: Alteration, given: CheckConstraint): Steps<boolean> {
+  const { editor, before, builder } = alteration;
+  const own = builder.checks.find(({ name }) => name === given.name);
+  if (own?.isInherited !== true || isPartition(before)) return false;
+  if (conditionOf(own) !== conditionOf(yield* bindCheck(editor, builder, given.expr))) return false;
+  if (given.noInherit) throw checkConflict(own, 'inherited', `relation "${before.name}"`);
+  mustAgree(alteration, own, { isNotValidated: given.notValid });
+  noteMerged(alteration, own.name);
+  setInherited(alteration, own.name, undefined);
+  return true;
+}
+
+export function noteMerged({ editor }: Alteration, name: string): void {
+  editor.ports.notice('00000', `merging constraint "${name}" with inherited definition`);
+}
+
+/** A check that is inherited must reach all descendants, and be valid in them if it is valid in the parent. */
+function mustAgree(
+  { before }: Alteration,
+  own: CheckDescriptor,
+  { isNotValidated }: { readonly isNotValidated: boolean },
+): void {
+  const relation = `relation "${before.name}"`;
+  if (own.noInherit === true) throw checkConflict(own, 'non-inherited', relation);
+  if (own.isNotValidated === true && !isNotValidated)
+    throw checkConflict(own, 'NOT VALID', relation);
+}
+
+function setInherited({ builder }: Alteration, name: string, isInherited: true | undefined): void {
+  builder.checks = builder.checks.map((each) =>
+    each.name === name ? { ...each, isInherited } : each,
+  );
+}

@@ -1,0 +1,222 @@
+/**
+ * What ALTER TABLE does to one descendant of the table that it names. A column or check that a parent gains is added, or
+ * merged with the child's. One that a parent loses is dropped, unless it is local or another parent still has it.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import type { CheckDescriptor, ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { isPartition } from '../catalog/family-tree.ts';
+import { serialType } from '../catalog/type-names.ts';
+import type { AlterTableAction, ColumnConstraint } from '../parser/ast-schema.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { applyAction, applyInOrder } from './alter-table.ts';
+import type { Action, Alteration } from './alteration.ts';
+import { alterWith } from './alteration.ts';
+import { inheritCheck, noteMerged } from './family-checks.ts';
+import { ownWhatIsLeft, parentsOf, tableWithId } from './family-links.ts';
+import { columnNamed, passesCheck, refuseInPartitioned } from './family-refusals.ts';
+import { invalidTable, mustHaveSameType, passedChecks } from './family-rules.ts';
+import { dropOrphanedParts } from './partition-parts.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+/** What the statement has done to a table, as far as its children have to follow. */
+export interface TableChanges {
+  readonly before: TableDescriptor;
+  readonly drops: Drop[];
+  /** Each column as it was added, before later actions of the statement changed it. */
+  readonly columns: { readonly action: Action<'add column'>; readonly column: ColumnDescriptor }[];
+  readonly checks: CheckDescriptor[];
+  /** ENABLE and DISABLE TRIGGER, with the OIDs of the triggers that they have reached. */
+  readonly switches: { readonly action: Action<'switch triggers'>; readonly oids: number[] }[];
+}
+
+type Drop = Action<'drop column'> | Action<'drop constraint'>;
+
+interface Progress {
+  /** By table id: the named table, and the descendants that have been altered. */
+  readonly done: ReadonlyMap<number, TableChanges>;
+  readonly repeated: readonly AlterTableAction[];
+  readonly isOnly: boolean;
+}
+
+export function noChanges(before: TableDescriptor): TableChanges {
+  return { before, drops: [], columns: [], checks: [], switches: [] };
+}
+
+/** Applies an action, and notes in `changes` what follows from it for the children. */
+export function* applyAndRecord(
+  alteration: Alteration,
+  action: AlterTableAction,
+  changes: TableChanges,
+): Steps<boolean> {
+  const { before, builder } = alteration;
+  const checkCount = passedChecks(builder).length;
+  if (!(yield* applyAction(alteration, action))) return false;
+  if (action.kind === 'drop column' || action.kind === 'drop constraint') {
+    if (has(before, action)) changes.drops.push(action);
+  } else if (action.kind === 'add column') {
+    changes.columns.push({ action, column: builder.mustColumn(action.column.name) });
+  } else if (action.kind === 'add constraint') {
+    changes.checks.push(...passedChecks(builder).slice(checkCount));
+  } else if (action.kind === 'switch triggers') {
+    const reached = builder.triggers?.filter(({ name }) => name === (action.name ?? name)) ?? [];
+    changes.switches.push({ action, oids: reached.map(({ oid }) => oid) });
+  }
+  return true;
+}
+
+export function* alterDescendant(
+  editor: SchemaEditor,
+  id: number,
+  { done, repeated, isOnly }: Progress,
+): Steps<TableChanges> {
+  const child = yield* tableWithId(editor, id);
+  const parents = yield* parentsOf(editor, child);
+  const above = parents.flatMap((parent) => done.get(parent.id) ?? []);
+  const drops = above.flatMap((each) => each.drops);
+  const added = above.flatMap((each) => each.columns);
+  const checks = above.flatMap((each) => each.checks);
+  const switches = isPartition(child) && !isOnly ? above.flatMap((each) => each.switches) : [];
+  const changes = noChanges(child);
+  if ([repeated, drops, added, checks, switches].every((all) => all.length === 0)) return changes;
+  yield* editor.mustOwn(child);
+  editor.mustBeChecked(child, 'ALTER TABLE');
+
+  const isStillInherited = (drop: Drop): boolean =>
+    parents.some((parent) => {
+      const { before = parent, drops: dropped = [] } = done.get(parent.id) ?? {};
+      return has(before, drop) && !dropped.some((other) => isSameDrop(other, drop));
+    });
+  const strangers = parents.filter((parent) => !done.has(parent.id));
+  yield* alterWith(editor, child, function* (alteration): Steps<boolean> {
+    const { builder } = alteration;
+    if (isPartition(child)) yield* dropOrphanedParts(alteration, parents);
+    const actions = [...repeated];
+    for (const drop of new Set(drops)) {
+      if (isOnly) makeLocal(alteration, drop);
+      else if (!isLocal(child, drop) && !isStillInherited(drop)) actions.push(drop);
+    }
+    const definitions = new Map(added.map((each) => [inheritedDefinition(each), each.column]));
+    actions.push(...definitions.keys());
+    const validations = actions.filter(({ kind }) => kind === 'validate constraint');
+    const others = actions.filter((action) => !validations.includes(action));
+    yield* applyInOrder(alteration, others, function* (action): Steps<boolean> {
+      mustComeFromOneTree(child, strangers, action);
+      yield* refuseInPartitioned(editor, child, action);
+      // Dropping a column has taken its checks along, and with CASCADE the columns that are generated from it.
+      const isDrop = action.kind === 'drop column' || action.kind === 'drop constraint';
+      if (isDrop && !has(builder, action)) return false;
+      const column = action.kind === 'add column' ? definitions.get(action) : undefined;
+      if (column !== undefined && mergeColumn(alteration, column)) return false;
+      yield* applyAndRecord(alteration, action, changes);
+      if (column) builder.replaceColumn({ ...builder.mustColumn(column.name), isInherited: true });
+      return true;
+    });
+    for (const check of checks) {
+      if (yield* inheritCheck(alteration, check)) changes.checks.push(check);
+      else noteMerged(alteration, check.name);
+    }
+    for (const action of validations) yield* applyAction(alteration, action);
+    for (const each of switches) changes.switches.push(yield* switchCopies(alteration, each));
+    ownWhatIsLeft(builder, parents);
+    return true;
+  });
+  return changes;
+}
+
+function nameOf(drop: Drop): string {
+  return drop.kind === 'drop column' ? drop.column.name : drop.name.name;
+}
+
+function isSameDrop(a: Drop, b: Drop): boolean {
+  return a.kind === b.kind && nameOf(a) === nameOf(b);
+}
+
+/** Whether the table has the column, or the inheritable check. */
+function has(table: Pick<TableDescriptor, 'columns' | 'checks'>, drop: Drop): boolean {
+  if (drop.kind === 'drop constraint') return passesCheck(table, nameOf(drop));
+  return columnNamed(table, nameOf(drop)) !== undefined;
+}
+
+/** Whether the table has defined the column or check itself. A partition never has. */
+function isLocal(table: TableDescriptor, drop: Drop): boolean {
+  const parts = drop.kind === 'drop column' ? table.columns : table.checks;
+  const isInherited = parts.some((part) => part.name === nameOf(drop) && part.isInherited === true);
+  return !isInherited && !isPartition(table);
+}
+
+function makeLocal({ builder }: Alteration, drop: Drop): void {
+  const local = <T extends { readonly name: string }>(part: T): T =>
+    part.name === nameOf(drop) ? { ...part, isInherited: undefined } : part;
+  if (drop.kind === 'drop column') builder.columns = builder.columns.map(local);
+  else builder.checks = builder.checks.map(local);
+}
+
+/** `strangers`: the child's parents that the statement does not reach. What the child inherits from them must stay. */
+function mustComeFromOneTree(
+  child: TableDescriptor,
+  strangers: readonly TableDescriptor[],
+  action: AlterTableAction,
+): void {
+  const isShared = (name: string): boolean => strangers.some((each) => columnNamed(each, name));
+  if (action.kind === 'set type' && isShared(action.column.name)) {
+    const { name } = action.column;
+    throw invalidTable(`cannot alter inherited column "${name}" of relation "${child.name}"`);
+  }
+  if (action.kind === 'rename column' && isShared(action.from.name)) {
+    throw invalidTable(`cannot rename inherited column "${action.from.name}"`);
+  }
+  if (action.kind !== 'rename constraint') return;
+  if (strangers.some((each) => passesCheck(each, action.from.name))) {
+    throw invalidTable(`cannot rename inherited constraint "${action.from.name}"`);
+  }
+}
+
+/** A parent's new column without its keys and checks. A serial column takes its values from the parent's sequence. */
+function inheritedDefinition({
+  action,
+  column,
+}: TableChanges['columns'][number]): Action<'add column'> {
+  if (column.identity !== undefined) {
+    throw invalidTable('cannot recursively add identity column to table that has child tables');
+  }
+  const { type, position } = action.column;
+  const unnamed = { name: undefined, position };
+  const constraints: ColumnConstraint[] = action.column.constraints.filter(
+    ({ kind }) => kind === 'generated',
+  );
+  const isKey = action.column.constraints.some(
+    (each) => each.kind === 'unique' && each.isPrimaryKey,
+  );
+  if (column.isNotNull || isKey) constraints.push({ kind: 'not null', ...unnamed });
+  if (column.defaultSql !== undefined) {
+    const expr = parseExpression(column.defaultSql);
+    constraints.push({ kind: 'column default', expr, ...unnamed });
+  }
+  const plain = serialType(type) ? { ...type, schema: 'pg_catalog', name: column.type.name } : type;
+  return { ...action, column: { ...action.column, type: plain, constraints } };
+}
+
+/** Returns whether the child has the parent's new column already. */
+function mergeColumn({ editor, builder }: Alteration, column: ColumnDescriptor): boolean {
+  const own = columnNamed(builder, column.name);
+  if (own === undefined) return false;
+  mustHaveSameType(builder.name, own, column);
+  const message = `merging definition of column "${column.name}" for child "${builder.name}"`;
+  editor.ports.notice('00000', message);
+  return true;
+}
+
+/** A partition switches its copies of the parent's triggers, and leaves its own triggers as they are. */
+function* switchCopies(
+  alteration: Alteration,
+  { action, oids }: TableChanges['switches'][number],
+): Steps<TableChanges['switches'][number]> {
+  const { builder } = alteration;
+  const { triggers } = builder;
+  const copies = triggers?.filter(({ parentOid = 0 }) => oids.includes(parentOid)) ?? [];
+  if (action.includesKeys) yield* applyAction(alteration, action);
+  builder.triggers = triggers?.map((each) =>
+    copies.includes(each) ? { ...each, firing: action.firing } : each,
+  );
+  return { action, oids: copies.map(({ oid }) => oid) };
+}

@@ -1,0 +1,104 @@
+/**
+ * Views that need a part of a table or composite type without naming it as a column of a relation: a field of a row value,
+ * a column of a function's result, or the primary key that makes their GROUP BY valid. The catalog does not record these
+ * needs. They are found by binding each view as if the part were gone.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import { NamesThen } from '../catalog/stored-names.ts';
+import { queryOf } from '../binder/views.ts';
+import type { Descriptor, TableDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { ENUM_ARRAYS } from '../types/enumeration.ts';
+import { mapFields, withTypeNow } from '../types/made-types.ts';
+import { must } from '../../src/base/assert.ts';
+import { withNamesInTxn } from './names-in-txn.ts';
+import type { SchemaEditor } from './schema-change.ts';
+
+type Changed = TableDescriptor | TypeDescriptor;
+
+/** The views, materialized or not, that can be bound now and could not if the catalog had `changed`. */
+export function* viewsBrokenBy(
+  editor: SchemaEditor,
+  changed: Changed,
+  holders: readonly Descriptor[] = [],
+): Steps<Descriptor[]> {
+  const broken: Descriptor[] = [];
+  const asChanged = replacing(changed);
+  for (const view of yield* viewsNear(editor, [changed, ...holders])) {
+    if (yield* canBind(editor, view, asChanged)) continue;
+    if (yield* canBind(editor, view, (found) => found)) broken.push(view);
+  }
+  return broken;
+}
+
+/** The views that read the objects or hold their row types, directly or through other objects; oldest first. */
+function* viewsNear(editor: SchemaEditor, objects: readonly Descriptor[]): Steps<Descriptor[]> {
+  const { catalog } = editor.ports;
+  const views: Descriptor[] = [];
+  const ids = new Set(objects.map(({ id }) => id));
+  // The set grows during the loop.
+  for (const id of ids) {
+    const found = yield* catalog.descriptorInTxn(id);
+    if (found !== undefined && definitionOf(found) !== undefined) views.push(found);
+    for (const reader of yield* catalog.readersOf(id)) ids.add(reader);
+    for (const holder of yield* catalog.readersOf(ENUM_ARRAYS + id)) ids.add(holder);
+  }
+  return views.sort((a, b) => a.id - b.id);
+}
+
+/** Descriptors embed the types of their columns, so those that hold the changed row type change with it. */
+function replacing(changed: Changed): (found: Descriptor) => Descriptor {
+  const typeNow = withTypeNow(must(typeOfDescriptor(changed)));
+  return (found) => {
+    if (found.id === changed.id) return changed;
+    if (found.kind === 'table') return { ...found, columns: mapFields(found.columns, typeNow) };
+    if (found.kind === 'view') return { ...found, columns: mapFields(found.columns, typeNow) };
+    if (found.kind !== 'type' || found.attributes === undefined) return found;
+    return { ...found, attributes: mapFields(found.attributes, typeNow) };
+  };
+}
+
+function* canBind(
+  editor: SchemaEditor,
+  reader: Descriptor,
+  replace: (found: Descriptor) => Descriptor,
+): Steps<boolean> {
+  const view = must(definitionOf(reader));
+  const { expressions } = editor.ports;
+  yield* editor.ports.yieldIfDue();
+  return yield* withNamesInTxn(
+    editor,
+    (names) => {
+      try {
+        expressions.view(queryOf(view), new NamesThen(names, view.uses ?? []));
+        return true;
+      } catch (error) {
+        if (error instanceof SqlError) return false;
+        throw error;
+      }
+    },
+    (found) => withoutFamily(replace(found)),
+  );
+}
+
+/** For binding in the middle of a statement, when a parent may have changed and its children not yet. */
+export function withoutFamily(found: Descriptor): Descriptor {
+  return found.kind === 'table' && found.family ? { ...found, family: undefined } : found;
+}
+
+/** The query of a view is stored as text, which does not follow when a field that it names is renamed. */
+export function* mustKeepViews(
+  editor: SchemaEditor,
+  renamed: Changed,
+  column: string,
+  holders: readonly Descriptor[] = [],
+): Steps<void> {
+  const [view] = yield* viewsBrokenBy(editor, renamed, holders);
+  if (view === undefined) return;
+  throw notSupported(
+    `cannot rename column "${column}" because ${kindOf(view)} ${editor.shown(view)} uses it as a field of a row`,
+    'Drop the view, and create it again afterwards.',
+  );
+}
