@@ -5,7 +5,7 @@ import type {
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { hasOption } from '../catalog/descriptors.ts';
+import { hasOption } from '../catalog/view-options.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';

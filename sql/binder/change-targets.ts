@@ -12,7 +12,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from '../catalog/descriptors.ts';
-import { hasOption } from '../catalog/descriptors.ts';
+import { hasOption } from '../catalog/view-options.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -1,8 +1,8 @@
 /** A view where it is read: its query, with the columns that the view has. */
 import type { ProjectItem, Rel, RelColumn } from '../algebra/rel.ts';
 import type { ViewDescriptor } from '../catalog/descriptors.ts';
-import { hasOption } from '../catalog/descriptors.ts';
 import { NamesThen } from '../catalog/stored-names.ts';
+import { hasOption } from '../catalog/view-options.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { Query } from '../parser/ast.ts';
 import { parseStatements } from '../parser/parse.ts';

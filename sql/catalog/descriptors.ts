@@ -370,14 +370,6 @@ export interface ViewColumn {
   readonly acl?: Acl | undefined;
 }
 
-/** Of those that are on or off. */
-export function hasOption({ options = [] }: ViewDescriptor, name: string): boolean {
-  return options.some((option) => {
-    const [given, value = ''] = option.split('=');
-    return given === name && /^(true|on|yes|t|y|1)$/i.test(value);
-  });
-}
-
 /** A relation that a view or policy reads, as it was when that was made. */
 export interface ViewUse {
   readonly relationId: number;

@@ -4,6 +4,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { reasonAgainstChecks } from '../binder/view-writes.ts';
+import { BOOLEAN_VIEW_OPTIONS, booleanOf } from '../catalog/view-options.ts';
 import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { CheckOption, CreateView } from '../parser/ast-schema.ts';
@@ -82,7 +83,15 @@ type GivenOptions = Pick<CreateView, 'checkOption' | 'options' | 'query'>;
 function checkOptionOf({ checkOption, options, query }: GivenOptions): CheckOption | undefined {
   let found = checkOption;
   for (const { name, value } of options) {
-    if (['security_barrier', 'security_invoker'].includes(name)) continue;
+    if (options.filter((each) => each.name === name).length > 1) {
+      const message = `parameter "${name}" specified more than once`;
+      throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+    }
+    if (BOOLEAN_VIEW_OPTIONS.includes(name)) {
+      if (booleanOf(value ?? 'true') !== undefined) continue;
+      const message = `invalid value for boolean option "${name}": ${value}`;
+      throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+    }
     if (name !== 'check_option') {
       throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, `unrecognized parameter "${name}"`);
     }

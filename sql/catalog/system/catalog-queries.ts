@@ -247,7 +247,9 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     from: `FROM pg_catalog.pg_statistic s JOIN pg_catalog.pg_class c ON c.oid = s.starelid
       JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum = s.staattnum
       JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-      WHERE has_column_privilege(c.oid, a.attnum, 'select') AND NOT c.relrowsecurity`,
+      WHERE has_column_privilege(c.oid, a.attnum, 'select')
+        AND (NOT c.relrowsecurity OR NOT row_security_active(c.oid))`,
+    isBarrier: true,
   },
   pg_roles: { columns: ROLE, from: 'FROM pg_catalog.pg_authid r' },
   pg_user: { columns: USER, from: 'FROM pg_catalog.pg_authid r WHERE r.rolcanlogin' },

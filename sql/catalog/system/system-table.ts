@@ -124,6 +124,7 @@ function viewOf(definition: Definition, query: ViewQuery): ViewDescriptor {
     name,
     version: 1,
     sql: viewSql(query),
+    options: query.isBarrier === true ? ['security_barrier=true'] : undefined,
     columns: columns.map(columnOfText),
   };
 }

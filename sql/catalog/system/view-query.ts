@@ -5,6 +5,8 @@ export interface ViewQuery {
   readonly from: string;
   /** Further rows, with the same columns. */
   readonly and?: ViewQuery;
+  /** Its condition hides rows from the user, so the user's own conditions must run after it. */
+  readonly isBarrier?: boolean;
 }
 
 export function viewSql({ columns, from, and }: ViewQuery): string {
