@@ -142,7 +142,7 @@ export class PrivilegeAnswers implements PrivilegeHooks {
     }
     if (isAclKind(letter)) return this.#texts(defaultAcl(letter, owner));
     const message = `unrecognized object type abbreviation: ${letter}`;
-    throw new SqlError(SQLSTATE.INTERNAL_ERROR, message);
+    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
   }
 
   /** An item of a list, privilege by privilege. */

@@ -26,7 +26,7 @@ export function vectorUpdater(
   if (sources.length === 0) {
     const message =
       'tsvector_update_trigger: arguments must be tsvector_field, ts_config, text_field1, ...)';
-    throw new SqlError(SQLSTATE.INTERNAL_ERROR, message);
+    throw new SqlError(SQLSTATE.TRIGGER_PROTOCOL_VIOLATED, message);
   }
   const placeOf = (
     name: string,

@@ -391,11 +391,14 @@ function withMember(
 ): RolesDescriptor {
   const [outer, inner] = [role.oid, member.oid];
   if (outer === DATABASE_OWNER) {
-    throw new SqlError(SQLSTATE.INTERNAL_ERROR, `role "${role.name}" cannot have explicit members`);
+    throw new SqlError(
+      SQLSTATE.INVALID_GRANT_OPERATION,
+      `role "${role.name}" cannot have explicit members`,
+    );
   }
   if (inner === DATABASE_OWNER) {
     const message = `role "${member.name}" cannot be a member of any role`;
-    throw new SqlError(SQLSTATE.INTERNAL_ERROR, message);
+    throw new SqlError(SQLSTATE.INVALID_GRANT_OPERATION, message);
   }
   if (rightsOf(roles, outer).reaches(inner)) {
     const message = `role "${role.name}" is a member of role "${member.name}"`;
