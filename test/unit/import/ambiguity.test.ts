@@ -2,8 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { sampleFile, understand } from '../../support/import-samples.ts';
 
-const read = (content, options = {}) => understand(sampleFile('doubt.csv', content), options);
-const column = (values, separator = ',') =>
+const read = (content: string | Buffer, options = {}) =>
+  understand(sampleFile('doubt.csv', content), options);
+const column = (values: string[], separator = ',') =>
   ['id', ...values.map((_, i) => i)]
     .map((id, i) => `${id}${separator}"${['v', ...values][i]}"\n`)
     .join('');
@@ -48,7 +49,8 @@ describe('types', () => {
   });
 
   it('follows the flags', async () => {
-    const value = async (text, options) => (await read(column([text]), options)).rows[0][1];
+    const value = async (text: string, options: object) =>
+      (await read(column([text]), options)).rows[0]?.[1];
     expect(await value('4.1.16', { dates: 'dmy' })).toBe('2016-01-04');
     expect(await value('22/03/14', { dates: 'ymd' })).toBe('2022-03-14');
     expect(await value('10.200.100.250', { decimal: ',' })).toBe('10200100250');
@@ -73,7 +75,7 @@ describe('types', () => {
 });
 
 describe('encodings', () => {
-  function encoded(text, encoding) {
+  function encoded(text: string, encoding: string) {
     const all = Uint8Array.from({ length: 256 }, (_, i) => i);
     const characters = new TextDecoder(encoding).decode(all, { stream: true });
     return Buffer.from(Array.from(text, (character) => characters.indexOf(character)));
@@ -113,7 +115,7 @@ describe('encodings', () => {
     ]);
     const outcome = await read(bytes).then(
       () => 'imported',
-      (error) => error.message,
+      (error: unknown) => (error as Error).message,
     );
     expect(outcome).toMatch(/^line 4, value .*--encoding/);
     expect((await read(bytes, { encoding })).rows[2]).toEqual(['3', text]);

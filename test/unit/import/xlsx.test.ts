@@ -159,7 +159,7 @@ it.each([
   await expect(understand(sampleFile('wrong.xlsx', content))).rejects.toThrow(message);
 });
 
-const oneCell = (cell: string, properties?: string): string =>
+const oneCell = (cell: string, properties = ''): string =>
   sampleFile(
     'cell.xlsx',
     zipFile(workbook({ sheets: { A: row(inline('v')) + row(cell) }, properties })),
