@@ -1,0 +1,14 @@
+/** The parser fuzzers by name. */
+import { importFiles } from './import-target.ts';
+import type { Target } from './target.ts';
+import { jsonPath, sql, types } from './text-targets.ts';
+import { copy, wire } from './wire-targets.ts';
+
+export const TARGETS: Readonly<Record<string, Target>> = {
+  wire,
+  sql,
+  copy,
+  types,
+  'json-path': jsonPath,
+  import: importFiles,
+};

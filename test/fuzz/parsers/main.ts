@@ -1,0 +1,62 @@
+/**
+ * `npm run fuzz:parsers`: sends damaged input to our parsers, and prints each input that gave an internal error or took
+ * too long. Exit code 1 if there was one.
+ */
+import process from 'node:process';
+import { parseArgs } from 'node:util';
+import { seededRandom } from '../../../src/sim/world.ts';
+import { TARGETS } from './all-targets.ts';
+import type { Attempt } from './target.ts';
+
+/** Processor time, so that other work on the machine does not count. */
+const SLOW_MS = 2000;
+const SHOWN_CHARS = 400;
+
+const { values } = parseArgs({
+  options: {
+    target: { type: 'string', multiple: true, default: Object.keys(TARGETS) },
+    seed: { type: 'string', default: '1' },
+    minutes: { type: 'string', default: '1' },
+    trace: { type: 'boolean', default: false },
+  },
+});
+
+/** Long inputs are mostly repetitions, which are shown as a count. */
+function shown(input: string): string {
+  const short = input.replace(
+    /(.{1,100}?)\1{20,}/gs,
+    (all, part: string) => `«${part}×${all.length / part.length}»`,
+  );
+  return JSON.stringify(short.slice(0, SHOWN_CHARS));
+}
+
+for (const name of values.target) {
+  const target = TARGETS[name];
+  if (target === undefined) throw new Error(`--target takes ${Object.keys(TARGETS).join(', ')}`);
+  const endMs = performance.now() + Number(values.minutes) * 60_000;
+  const seen = new Set<string>();
+  let seed = Number(values.seed);
+  let inputCount = 0;
+  const report = (problem: string, input: string): void => {
+    process.exitCode = 1;
+    if (!seen.has(problem))
+      console.log(`--target ${name} --seed ${seed}: ${problem}\n  ${shown(input)}`);
+    seen.add(problem);
+  };
+  const attempt: Attempt = async (input, work) => {
+    inputCount++;
+    if (values.trace) console.log(seed, shown(input));
+    const before = process.cpuUsage();
+    await work().catch((error: unknown) => report(String(error).slice(0, SHOWN_CHARS), input));
+    const { user, system } = process.cpuUsage(before);
+    const cpuMs = Math.round((user + system) / 1000);
+    if (cpuMs > SLOW_MS) report(`took ${cpuMs} ms`, input);
+  };
+  do {
+    await target(seededRandom(seed), attempt);
+    seed++;
+  } while (performance.now() < endMs);
+  console.log(
+    `${name}: ${inputCount} inputs, seeds ${values.seed} to ${seed - 1}, ${seen.size} problems`,
+  );
+}

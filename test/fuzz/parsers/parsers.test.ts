@@ -1,0 +1,21 @@
+/** A few seeded rounds of each parser fuzzer: every input gives a result or a coded error. */
+import { expect, it } from 'vitest';
+import { seededRandom } from '../../../src/sim/world.ts';
+import { TARGETS } from './all-targets.ts';
+
+const SEEDS = [1, 2, 3];
+
+it.each(Object.entries(TARGETS))('%s', async (_, target) => {
+  const problems: string[] = [];
+  let inputCount = 0;
+  for (const seed of SEEDS) {
+    await target(seededRandom(seed), async (input, work) => {
+      inputCount++;
+      await work().catch((error: unknown) => {
+        problems.push(`seed ${seed}: ${String(error).slice(0, 200)}: ${input.slice(0, 200)}`);
+      });
+    });
+  }
+  expect(problems).toEqual([]);
+  expect(inputCount).toBeGreaterThan(100);
+});

@@ -1,0 +1,70 @@
+/** Fuzzers for SQL text, the input functions of types, and JSON paths. */
+import { JSON_PATHS, LITERALS, SCRIPTS, STATEMENTS, UNSUITABLE } from './corpus.ts';
+import { mutateText, pick } from './mutate.ts';
+import type { Target } from './target.ts';
+import { orRefused, withServer } from './target.ts';
+
+const STATEMENTS_MAX = 150;
+const VALUES_PER_ROUND = 300;
+
+/** Runs a part of a script, and changed copies of each statement before it, so that their names resolve. */
+export const sql: Target = (random, attempt) =>
+  withServer(async (client) => {
+    const script = pick(random, SCRIPTS);
+    const first = random.int(0, Math.max(0, script.length - STATEMENTS_MAX));
+    for (const [i, original] of script.slice(0, first + STATEMENTS_MAX).entries()) {
+      if (i < first && /^(?:select|explain)\b/i.test(original)) continue;
+      const changed = Array.from({ length: i < first ? 0 : 2 }, () =>
+        mutateText(random, original, pick(random, [script, STATEMENTS])),
+      );
+      for (const text of [...changed, original]) {
+        if (UNSUITABLE.test(text) || !client.isOpen) continue;
+        await attempt(text, async () => {
+          if ((await orRefused(client.query(text))) === undefined) await client.query('ROLLBACK');
+        });
+      }
+    }
+  });
+
+/** A value that a type accepts must also print as text that the type accepts. */
+export const types: Target = (random, attempt) =>
+  withServer(async (client) => {
+    await client.query('CREATE EXTENSION hstore; CREATE EXTENSION citext');
+    const { rows } = await client.execute(
+      'SELECT name FROM unnest($1::text[]) name WHERE to_regtype(name) IS NOT NULL',
+      [`{${[...LITERALS.keys()].filter((name) => !/^(?:reg|record)/.test(name)).join(',')}}`],
+    );
+    for (let i = 0; i < VALUES_PER_ROUND; i++) {
+      const type = pick(random, rows)[0] ?? '';
+      const literals = LITERALS.get(type) ?? [];
+      const text = mutateText(random, pick(random, literals), literals);
+      await attempt(`${type} ${text}`, async () => {
+        const result = await orRefused(client.execute(`SELECT $1::${type}`, [text]));
+        const printed = result?.rows[0]?.[0];
+        if (printed !== undefined) await client.execute(`SELECT $1::${type}`, [printed]);
+      });
+    }
+  });
+
+const DOCUMENTS = [
+  '{"a": {"b": [1, 2.5, null, "x"]}, "x": "2024-01-31", "y": true}',
+  '[0, -1e20, "abc", [[], {}], {"a": 1}]',
+  '"12:30:00+01"',
+  '7',
+];
+
+export const jsonPath: Target = (random, attempt) =>
+  withServer(async (client) => {
+    for (let i = 0; i < VALUES_PER_ROUND; i++) {
+      const text = mutateText(random, pick(random, JSON_PATHS), JSON_PATHS);
+      const document = pick(random, DOCUMENTS);
+      await attempt(`${text} on ${document}`, async () => {
+        const parsed = await orRefused(client.execute('SELECT $1::jsonpath', [text]));
+        const printed = parsed?.rows[0]?.[0];
+        if (printed === undefined) return;
+        await client.execute('SELECT $1::jsonpath', [printed]);
+        const query = `SELECT jsonb_path_query_array($1, $2, '{"x": 1}')`;
+        await orRefused(client.execute(query, [document, text]));
+      });
+    }
+  });
