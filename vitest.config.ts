@@ -1,72 +1,74 @@
 /**
- * Tests run in two groups, one after the other. Those in virtual time come out the same however busy the machine is: they
- * take all cores, with the other tests of units beside them. Those with real processes come last, and leave a core free. A
- * worker loads the product once for all its files.
+ * The test tiers (docs/testing.md). Every test file is in exactly one. Tests with real
+ * processes run last and leave a core free; all others give the same result however busy the machine is.
  */
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
+import { SlowestFiles } from './test/support/slowest-files.ts';
 
-const VIRTUAL = [
-  'test/{sim,golden,compliance,property}/**/*.test.ts',
-  'test/unit/{base,check,cluster,kv,sim,sql,storage}/**/*.test.ts',
+/** Files in the folders of the quick tier that take more than about ten seconds. */
+const TOO_SLOW = [
+  'test/golden/sql/waiting-*.test.ts',
+  'test/property/{mvcc/mvcc-store,mvcc/cached-scans,raft/raft,raftlog/raft-log,check/check-history}.test.ts',
+  'test/property/sql/{lookups,many-rows,optimizer,pipelining,points,spilled-operators}.test.ts',
+  'test/unit/bench/**/*.test.ts',
+  'test/unit/cluster/gateway/write-spill.test.ts',
+  'test/unit/sql/{exec/node-memory,exec/spilling,introspection/system-catalog,plan/complexity}.test.ts',
+  'test/unit/storage/raftlog/raft-log-recovery.test.ts',
 ];
+const SMOKE = ['test/e2e/smoke.test.ts', 'test/sim/determinism.test.ts'];
+const QUICK = [
+  'test/{unit,golden,compliance,property}/**/*.test.ts',
+  'test/tidy.test.ts',
+  ...SMOKE,
+];
+const SLOW = [...TOO_SLOW, 'test/fuzz/**/*.test.ts'];
+const SIM = ['test/sim/**/*.test.ts'];
 
-const UNITS = ['test/unit/**/*.test.ts'];
-
-// NB: not by `extends`, with which `--maxWorkers` would not reach a project.
+// These options are repeated in each project because `--maxWorkers` does not reach a project that uses `extends`.
 const SHARED = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
   setupFiles: ['test/support/equal-bytes.ts'],
+  // A worker loads the product once for all its files.
   isolate: false,
   restoreMocks: true,
   unstubEnvs: true,
   // Transformed modules are kept on disk, which halves the start of every run after the first.
   experimental: { fsModuleCache: true },
+  sequence: { groupOrder: 1 },
+  benchmark: { include: [] },
 };
 
-/** Short files may run long, and one that began last would leave the other workers idle. */
+function tier(name: string, include: string[], exclude: string[]) {
+  return { ...SHARED, name, include, exclude: [...configDefaults.exclude, ...exclude] };
+}
+
+/** Vitest orders files by size. Scripts are small files that run long, and would leave one worker busy at the end. */
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number =>
-      /\/test\/(sim|golden|compliance)\//.test(moduleId) ? 0 : 1;
-    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+      /\/test\/golden\/|scripts|simulation|mutants/.test(moduleId) ? 0 : 1;
+    const sorted = await super.sort(files);
+    // The files of a project stay together, so that its workers are reused.
+    return sorted.sort((a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b));
   }
 }
 
 export default defineConfig({
   test: {
-    reporters: ['default'],
+    reporters: process.env['CI'] === undefined ? ['default'] : ['default', new SlowestFiles()],
     maxWorkers: '100%',
     sequence: { sequencer: LongFirst },
     projects: [
+      { test: tier('quick', QUICK, TOO_SLOW) },
+      { test: tier('slow', SLOW, []) },
+      { test: tier('sim', SIM, SMOKE) },
       {
         test: {
-          ...SHARED,
-          name: 'virtual',
-          include: VIRTUAL,
-          sequence: { groupOrder: 1 },
-          benchmark: { include: [] },
-        },
-      },
-      {
-        test: {
-          ...SHARED,
-          name: 'units',
-          include: UNITS,
-          exclude: [...configDefaults.exclude, ...VIRTUAL],
-          sequence: { groupOrder: 1 },
-          benchmark: { include: [] },
-        },
-      },
-      {
-        test: {
-          ...SHARED,
-          name: 'real',
-          include: ['test/**/*.test.ts'],
-          exclude: [...configDefaults.exclude, ...VIRTUAL, ...UNITS],
+          ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM]),
           maxWorkers: Math.max(1, availableParallelism() - 1),
           sequence: { groupOrder: 2 },
           benchmark: { include: ['bench/micro/**/*.bench.ts'] },

@@ -128,7 +128,7 @@ describe('tidy', () => {
   });
 
   it('every source file that a document names is there', () => {
-    const known = [...sources, ...tests];
+    const known = [...sources, ...tests, 'vitest.config.ts'];
     const wrong = docs.flatMap((file) =>
       [...proseOf(file).matchAll(/`([\w./-]+\.ts)`/g)].flatMap(([, name = '']) =>
         known.some((each) => `/${each}`.endsWith(`/${name}`)) ? [] : [`${file}: no ${name}`],

@@ -92,26 +92,26 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-19', workloads: ['pasts'], faults: ['isolation', 'transfer'], seed: 13 },
 ];
 
-/** Scripts of test/golden/txn that tell another story without the rule. */
-const STORIES: readonly (readonly [Rule, string])[] = [
-  ['RANGE-2', 'split'],
-  ['TXN-1', 'snapshot-read'],
-  ['TXN-2', 'snapshot-read'],
-  ['TXN-3', 'latest-read'],
-  ['TXN-4', 'snapshot-read'],
-  ['TXN-5', 'latest-read'],
-  ['TXN-6', 'lock-lost'],
-  ['TXN-7', 'conflict-told'],
-  ['TXN-8', 'lost-answer'],
-  ['TXN-9', 'one-range'],
-  ['TXN-10', 'coordinator-dies'],
-  ['TXN-11', 'lost-answer'],
-  ['TXN-13', 'conflict-unseen'],
-  ['TXN-14', 'write-skew'],
-  ['TXN-15', 'pipelined'],
-  ['TXN-16', 'follower-read'],
-  ['TXN-17', 'deferred'],
-  ['TXN-18', 'foreign-key'],
+/** Scripts of test/golden/txn, each with a step that it shows only when the rule is broken. */
+const STORIES: readonly (readonly [Rule, string, string])[] = [
+  ['RANGE-2', 'split', 'ann -> A: prepare apple = 0, unless apple changed after t4'],
+  ['TXN-1', 'snapshot-read', 'ann -> A: read apple at t1'],
+  ['TXN-2', 'snapshot-read', 'ann -> A: read apple at t2'],
+  ['TXN-3', 'latest-read', '20  A -> ann: apple = 10'],
+  ['TXN-4', 'snapshot-read', '20  P -> ben: pear = 9, quince = 10'],
+  ['TXN-5', 'latest-read', 'it never came: A gathers'],
+  ['TXN-6', 'lock-lost', "A proposes ann's prepare at t3: has locked apple"],
+  ['TXN-7', 'conflict-told', "A proposes ann's prepare at t3: has read apple"],
+  ['TXN-8', 'lost-answer', '8045  ann -> A: it is aborted'],
+  ['TXN-9', 'one-range', '20  ann: COMMIT'],
+  ['TXN-10', 'coordinator-dies', '3372  P -> node 1: aborted'],
+  ['TXN-11', 'lost-answer', '8045  ann: ERROR 40001'],
+  ['TXN-13', 'conflict-unseen', "A proposes ann's commit at t5: apple = 0, banana = 0"],
+  ['TXN-14', 'write-skew', "A proposes ben's prepare at t5: apple = 0"],
+  ['TXN-15', 'pipelined', "A proposes ann's commit at t3: banana = 1"],
+  ['TXN-16', 'follower-read', ' 0  ann: apple 10, banana 10'],
+  ['TXN-17', 'deferred', '60  A -> ann: committed at t7'],
+  ['TXN-18', 'foreign-key', "A proposes ann's prepare at t5: has read the presence of banana"],
 ];
 
 /** The output of a story in which the rule is broken once the cluster is up; or why it could not be told to its end. */
@@ -156,8 +156,9 @@ describe('a rule that is broken', () => {
     expect(found, `${attack.rule} survives ${SEEDS_MAX} seeds`).toBeDefined();
   });
 
-  it.each(STORIES)('%s, in the story %s', async (rule, name) => {
+  it.each(STORIES)('%s, in the story %s', async (rule, name, step) => {
     const script = readFileSync(path.join(ROOT, `test/golden/txn/${name}.txt`), 'utf8');
-    expect(await retold(script, rule)).not.toBe(script);
+    expect(script).not.toContain(step);
+    expect(await retold(script, rule)).toContain(step);
   });
 });

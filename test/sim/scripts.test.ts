@@ -1,47 +1,40 @@
-/** The golden SQL scripts over a whole cluster: what they say does not depend on where rows and clients are. */
-import { readFileSync, readdirSync } from 'node:fs';
+/** SQL scripts over a cluster with one range: their output does not depend on which node the client uses. */
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { describe, it } from 'vitest';
-import type { ClusterHostOptions } from '../support/cluster-host.ts';
 import { clusterHost } from '../support/cluster-host.ts';
-import { ROOT } from '../support/project-root.ts';
-import { runGolden } from '../support/sql-golden.ts';
+import { ALL_SCRIPTS, SCRIPTS_DIR, describeSqlScripts } from '../support/script-shards.ts';
 
-const DIR = path.join(ROOT, 'test/golden/sql');
-const scripts = readdirSync(DIR).filter((name) => name.endsWith('.txt'));
+const ABOUT_LOCKS = ['anomalies.txt', 'row-locks.txt', 'savepoints.txt'];
 
-const ABOUT_LOCKS = new Set(['anomalies.txt', 'row-locks.txt', 'savepoints.txt']);
+/** The scripts that run at the leader's node. A name that no script has fails its test. */
+const AT_LEADER = `
+  advisory-locks array-parts catalogs change-clauses clock comments dates deferred drop-public edges enums extremes
+  function-texts functions-indexed inheritance inverted-plans joins json-functions json-operators leader-preference
+  merge names object-identities own-aggregates partition-changes partition-keys patterns plans policies prepared
+  range-types rare-functions replicas roles routine-rights settings shown-expressions text-search time-with-zone
+  triggers trigrams types views window-clauses`
+  .trim()
+  .split(/\s+/)
+  .map((name) => `${name}.txt`);
 
-const PLACES: readonly [string, ClusterHostOptions][] = [
-  ['at the leader', { at: 'leader' }],
-  ['at another node', { at: 'other' }],
-  ['over many ranges', { at: 'other', isSplit: true }],
-  ['with changes that are deferred', { at: 'leader', settings: { deferAfterWaits: 0 } }],
-];
-
-/** Only blocks defer changes. Who waits for whom is another matter where these wait for their COMMIT. */
+/** Only transaction blocks defer changes. Deferring changes who waits for whom, which scripts about locks print. */
 function mayDefer(file: string): boolean {
-  const hasBlocks = /\b(begin|start transaction)\b/i.test(
-    readFileSync(path.join(DIR, file), 'utf8'),
-  );
-  return hasBlocks && !ABOUT_LOCKS.has(file);
+  const text = readFileSync(path.join(SCRIPTS_DIR, file), 'utf8');
+  return /\b(begin|start transaction)\b/i.test(text) && !ABOUT_LOCKS.includes(file);
 }
 
-/**
- * All run over many ranges. In one range those about locks run at both places, and of the others a third, by their names: at the
- * leader, where changes are deferred if they have blocks. With SIM_ALL_PLACES all run everywhere.
- */
-function runsAt(file: string, { at, isSplit, settings }: ClusterHostOptions): boolean {
-  if (isSplit === true) return true;
-  const isDeferring = settings !== undefined;
-  if (isDeferring && !mayDefer(file)) return false;
-  if (process.env['SIM_ALL_PLACES'] !== undefined || ABOUT_LOCKS.has(file)) return true;
-  return file.length % 3 === 0 && at === 'leader' && isDeferring === mayDefer(file);
-}
+const isEverywhere = process.env['SIM_ALL_PLACES'] !== undefined;
 
-describe.each(PLACES)('sql scripts %s', (_, options) => {
-  for (const file of scripts.sort()) {
-    if (!runsAt(file, options)) continue;
-    it(file, async () => runGolden(path.join(DIR, file), await clusterHost(options)));
-  }
-});
+describeSqlScripts(
+  'sql scripts at the leader',
+  isEverywhere ? ALL_SCRIPTS : [...ABOUT_LOCKS, ...AT_LEADER.filter((file) => !mayDefer(file))],
+  () => clusterHost({ at: 'leader' }),
+);
+describeSqlScripts('sql scripts at another node', isEverywhere ? ALL_SCRIPTS : ABOUT_LOCKS, () =>
+  clusterHost({ at: 'other' }),
+);
+describeSqlScripts(
+  'sql scripts with changes that are deferred',
+  (isEverywhere ? ALL_SCRIPTS : AT_LEADER).filter(mayDefer),
+  () => clusterHost({ at: 'leader', settings: { deferAfterWaits: 0 } }),
+);

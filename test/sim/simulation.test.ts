@@ -1,4 +1,4 @@
-/** The simulator on a fixed set of seeds: whatever they draw, everything holds; and a seed is a run. */
+/** The simulator on a fixed set of seeds: whatever they draw, everything holds. */
 import { describe, expect, it } from 'vitest';
 import type { Probe } from '../../src/base/probe.ts';
 import { PROBES } from '../../src/base/probe.ts';
@@ -97,13 +97,6 @@ describe('the simulator', () => {
     });
     expect(failure, story.join('\n')).toBeUndefined();
     expect(reached).toContain('row program: passed the turn of another');
-  });
-
-  it('does the same thing twice for the same seed', async () => {
-    const first = await expectOk(77, ['lists', 'bank']);
-    const second = await expectOk(77, ['lists', 'bank']);
-    expect(second.traceHash).toBe(first.traceHash);
-    expect(second.transactions).toEqual(first.transactions);
   });
 });
 

@@ -1,0 +1,18 @@
+/** A short run of the simulator, twice: nothing fails, and a seed determines the whole run. */
+import { expect, it } from 'vitest';
+import { simulate } from '../../src/sim/simulation.ts';
+import { WORKLOADS } from '../../src/sim/workloads/index.ts';
+
+async function run() {
+  const workloads = ['lists', 'bank'].flatMap((name) => WORKLOADS[name]?.() ?? []);
+  const report = await simulate({ seed: 77, minutes: 0.25, workloads, thinkMs: 300 });
+  expect(report.failure, report.story.join('\n')).toBeUndefined();
+  return report;
+}
+
+it('the simulator does the same thing twice for the same seed', async () => {
+  const first = await run();
+  const second = await run();
+  expect(second.traceHash).toBe(first.traceHash);
+  expect(second.transactions).toEqual(first.transactions);
+});

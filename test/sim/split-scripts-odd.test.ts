@@ -1,0 +1,7 @@
+/** Half of the SQL scripts, over a cluster in which every table is split into ranges. */
+import { clusterHost } from '../support/cluster-host.ts';
+import { describeSqlScripts, scriptsOfShard } from '../support/script-shards.ts';
+
+describeSqlScripts('sql scripts over many ranges', scriptsOfShard('odd'), () =>
+  clusterHost({ at: 'other', isSplit: true }),
+);
