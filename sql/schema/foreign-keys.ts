@@ -24,6 +24,7 @@ import { TableBuilder } from '../catalog/table-builder.ts';
 import { persistenceOf } from '../catalog/table-kinds.ts';
 import { mustLetRefer } from './generated-columns.ts';
 import { isPartitioned, readTree } from '../catalog/family-tree.ts';
+import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { mustKeepRows } from './temporary-objects.ts';
 
 const KEY_COLUMNS_MAX = 32;
@@ -98,7 +99,10 @@ function* referencedTable(
 ): Steps<TableDescriptor> {
   const self = builder.finish();
   const { searchPath } = editor.ports;
-  for (const schema of name.schema === undefined ? searchPath : [name.schema]) {
+  // The temporary schema joins the search path only once it has an object.
+  const isFirstTemporary = isTemporary(self) && !searchPath.includes(self.schema);
+  const path = isFirstTemporary ? [self.schema, ...searchPath] : searchPath;
+  for (const schema of name.schema === undefined ? path : [name.schema]) {
     if (schema === self.schema && name.name === self.name) return self;
     const found = yield* editor.find({ ...name, schema });
     if (found === undefined) continue;
