@@ -16,6 +16,7 @@ import type { IndexOf } from './partition-parts.ts';
 import { indexesIn, isSameIndex } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { settleFamilies } from './family-passing.ts';
+import { mustLetHaveParent } from './triggers/trigger-rules.ts';
 
 export function* changeRelatives(
   editor: SchemaEditor,
@@ -60,6 +61,7 @@ function* attach(
   yield* mustNotCircle(editor, parent, child);
   const bound = yield* boundOf({ editor, parent, name: child.name, spec });
   mustFit(parent, child);
+  mustLetHaveParent(child, 'a partition');
   const passed = passedChecks(parent).map(({ name }) => name);
   yield* changeTable(editor, child.id, (builder) => {
     builder.columns = builder.columns.map((column) => ({ ...column, isInherited: true }));
@@ -149,6 +151,7 @@ function* inherit(
   yield* mustNotCircle(editor, parent, child);
   if (childIdsOf(parent).includes(child.id)) throw inheritedTwice(parent);
   mustFit(parent, child);
+  mustLetHaveParent(child, 'an inheritance child');
   yield* link(editor, parent.id, child.id);
 }
 

@@ -1,4 +1,5 @@
 /** Which triggers a relation can have. */
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartition, isPartitioned } from '../../catalog/family-tree.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -26,6 +27,21 @@ export function checkTrigger(relation: Triggered, statement: CreateTrigger): voi
       throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, `column "${name}" specified more than once`);
     }
   }
+}
+
+/** A change through a parent fills only the parent's transition tables, so a child's row trigger would get none. */
+export function mustLetHaveParent(
+  { name, triggers = [] }: TableDescriptor,
+  role: 'a partition' | 'an inheritance child',
+): void {
+  const trigger = triggers.find((t) => t.isForEachRow && (t.oldTable ?? t.newTable) !== undefined);
+  if (trigger === undefined) return;
+  const where = role === 'a partition' ? 'on partitions' : 'in inheritance hierarchies';
+  throw notSupported(
+    `trigger "${trigger.name}" prevents table "${name}" from becoming ${role}`,
+  ).with({
+    detail: `ROW triggers with transition tables are not supported ${where}.`,
+  });
 }
 
 function wrongKind({ name }: Triggered, kind: string, detail: string): SqlError {
