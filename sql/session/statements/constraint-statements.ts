@@ -1,5 +1,7 @@
 /** SET CONSTRAINTS. */
 import type { Steps } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { isPartition } from '../../catalog/family-tree.ts';
 import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -26,7 +28,7 @@ export function* setConstraints(
   if (names.length > 0) {
     const { schema } = yield* systemCatalog(ctx);
     const { searchPath } = ctx.settings.config;
-    chosen = new Set(names.flatMap((name) => deferrableOids(schema, name, searchPath)));
+    chosen = new Set(names.flatMap((name) => deferrableOids(schema, name, searchPath, isDeferred)));
   }
   block.deferred.set(chosen, isDeferred);
   if (!isDeferred) yield* checkDeferred(ctx, block, false);
@@ -38,6 +40,7 @@ function deferrableOids(
   schema: SchemaSnapshot,
   { schema: wanted, name }: QualifiedName,
   searchPath: readonly string[],
+  isDeferring: boolean,
 ): number[] {
   if (wanted !== undefined && schema.schemaOid(wanted) === 0) {
     throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${wanted}" does not exist`);
@@ -45,21 +48,46 @@ function deferrableOids(
   for (const place of wanted === undefined ? searchPath : [wanted]) {
     const found = schema.tables
       .filter((table) => table.schema === place)
-      .flatMap((table): (TimedConstraint & { readonly name: string })[] => [
-        ...table.foreignKeys,
-        ...table.checks,
-        ...(table.triggers ?? []).flatMap(({ name: trigger, constraint }) => {
-          return constraint === undefined ? [] : { ...constraint, name: trigger };
-        }),
-        ...[table.primary, ...table.indexes]
-          .filter((index) => index.isConstraint)
-          .map(({ name: index, constraintOid: oid, timing }) => ({ name: index, oid, timing })),
-      ])
+      .flatMap(constraintsOf)
       .filter((constraint) => constraint.name === name);
     if (found.length === 0) continue;
     const deferrable = found.filter(({ timing }) => timing !== undefined);
-    if (deferrable.length > 0) return deferrable.map(({ oid = 0 }) => oid);
+    if (deferrable.length > 0 || !isDeferring)
+      return withCopies(schema, deferrable).map(({ oid = 0 }) => oid);
     throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `constraint "${name}" is not deferrable`);
   }
   throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `constraint "${name}" does not exist`);
+}
+
+interface NamedConstraint extends TimedConstraint {
+  readonly name: string;
+  /** The OID by which the copies in partitions name this constraint: that of its index or trigger, if it has one. */
+  readonly objectOid: number | undefined;
+  readonly parentOid?: number | undefined;
+}
+
+function constraintsOf(table: TableDescriptor): NamedConstraint[] {
+  return [
+    ...table.foreignKeys.map((key) => ({ ...key, objectOid: key.oid })),
+    ...table.checks.map(({ name }) => ({ name, objectOid: undefined })),
+    ...(table.triggers ?? []).flatMap(({ name, constraint, oid: objectOid, parentOid }) =>
+      constraint === undefined ? [] : { ...constraint, name, objectOid, parentOid },
+    ),
+    ...[table.primary, ...table.indexes]
+      .filter((index) => index.isConstraint)
+      .map((index) => ({ ...index, oid: index.constraintOid, objectOid: index.oid })),
+  ];
+}
+
+/** Adds the copies that partitions have, at any depth, whatever their names and schemas. */
+function withCopies(schema: SchemaSnapshot, named: readonly NamedConstraint[]): NamedConstraint[] {
+  const copies = new Map<number | undefined, NamedConstraint[]>();
+  for (const each of schema.tables.filter(isPartition).flatMap(constraintsOf)) {
+    if (each.parentOid === undefined) continue;
+    if (copies.get(each.parentOid)?.push(each) === undefined) copies.set(each.parentOid, [each]);
+  }
+  const all = [...named];
+  // The list grows during the loop.
+  for (const { objectOid } of all) all.push(...(copies.get(objectOid) ?? []));
+  return all;
 }
