@@ -160,6 +160,10 @@ export class ClusterTxn implements SessionTxn {
     });
   }
 
+  wrote(key: Key): boolean {
+    return this.#writes.get(key) !== undefined;
+  }
+
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor {
     return this.#scan(span, table, options, () => this.#writes);
   }

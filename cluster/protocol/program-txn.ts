@@ -11,6 +11,10 @@ export abstract class ProgramTxn {
     return notInProgram();
   }
 
+  wrote(): boolean {
+    return notInProgram();
+  }
+
   scan(): KvCursor {
     return notInProgram();
   }

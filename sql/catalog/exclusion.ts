@@ -8,7 +8,7 @@ export function isExclusion({ columns }: IndexDescriptor): boolean {
   return columns[0]?.exclusion !== undefined;
 }
 
-/** Whether rows are looked at when they have been written: see deferrable-keys.ts and exclusion.ts in sql/exec. */
+/** Whether rows are looked at when they have been written: see sql/exec/key-rechecks.ts. */
 export function isCheckedAfterwards(index: IndexDescriptor): boolean {
   return index.timing !== undefined || isExclusion(index);
 }

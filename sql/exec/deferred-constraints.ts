@@ -1,14 +1,12 @@
 /**
- * What a transaction has left unchecked: constraints that are DEFERRED are looked at when it commits, or when SET
- * CONSTRAINTS says IMMEDIATE. Only what does not hold yet is kept, by the keys of rows: what becomes of them meanwhile
- * counts. Lists are never changed but at their end, so that a savepoint is a length.
+ * The events that a transaction has deferred. They fire at COMMIT, or when SET CONSTRAINTS makes their constraint
+ * immediate. A check that passes when its statement ends is not kept. The list only grows at its end, so a savepoint is
+ * a length.
  */
-import type { Key } from '../../src/base/span.ts';
 import type { ConstraintTiming } from '../catalog/descriptors.ts';
 import type { Row } from '../types/datum.ts';
-import type { GoneRow } from './referential-changes.ts';
-import type { Firing } from './triggers/trigger-host.ts';
 import { rowBytes } from '../types/datum-size.ts';
+import type { RowEvent } from './triggers/trigger-host.ts';
 
 /** A constraint as far as its time is concerned. */
 export interface TimedConstraint {
@@ -16,20 +14,22 @@ export interface TimedConstraint {
   readonly timing?: ConstraintTiming | undefined;
 }
 
-/**
- * Rows of `table` whose foreign key leads nowhere; a row that is gone, of which it is not known who refers to it; or one
- * that has its key in common with others; or what a constraint trigger is to fire for.
- */
-export type Unchecked = {
+/** Names the handler of a deferred event by ids, because descriptors may change before it fires. */
+export type Deferral = {
   readonly constraint: TimedConstraint;
-  /** Whose constraint it is. */
+  /** The table that has the constraint. */
   readonly table: number;
 } & (
-  | { readonly kind: 'key'; readonly row: Row }
-  | { readonly kind: 'trigger'; readonly firing: Firing }
-  | { readonly kind: 'reference'; readonly rowKeys: readonly Key[] }
-  | { readonly kind: 'gone'; readonly referenced: number; readonly row: GoneRow }
+  | { readonly kind: 'key' }
+  | { readonly kind: 'reference' }
+  | { readonly kind: 'trigger'; readonly cause: RowEvent }
+  | { readonly kind: 'referrers'; readonly referenced: number; readonly cause: 'delete' | 'update' }
 );
+
+export interface DeferredEvent {
+  readonly deferral: Deferral;
+  readonly event: Row;
+}
 
 /** What SET CONSTRAINTS has said, the last of it last. */
 interface Setting {
@@ -39,7 +39,7 @@ interface Setting {
 }
 
 export interface DeferredMark {
-  readonly unchecked: readonly Unchecked[];
+  readonly unchecked: readonly DeferredEvent[];
   readonly count: number;
   readonly bytes: number;
   readonly settings: readonly Setting[];
@@ -57,7 +57,7 @@ const ENTRY_BYTES = 64;
 export class DeferredConstraints {
   readonly #memory: Memory;
   #bytes = 0;
-  #unchecked: Unchecked[] = [];
+  #unchecked: DeferredEvent[] = [];
   #settings: readonly Setting[] = [];
 
   constructor(memory: Memory) {
@@ -76,22 +76,12 @@ export class DeferredConstraints {
 
   /** Whether a change of the table's schema would take away what is to be checked. */
   concerns(tableId: number): boolean {
-    return this.#unchecked.some((each) => {
-      return tableId === (each.kind === 'gone' ? each.referenced : each.table);
+    return this.#unchecked.some(({ deferral }) => {
+      return tableId === (deferral.kind === 'referrers' ? deferral.referenced : deferral.table);
     });
   }
 
-  /** Whether it is still to be seen if the row refers to anything. */
-  isUnchecked(constraint: TimedConstraint, rowKey: Key): boolean {
-    return this.#unchecked.some(
-      (each) =>
-        each.kind === 'reference' &&
-        each.constraint.oid === constraint.oid &&
-        each.rowKeys.includes(rowKey),
-    );
-  }
-
-  add(unchecked: Unchecked): void {
+  add(unchecked: DeferredEvent): void {
     const bytes = bytesOf(unchecked);
     this.#memory.mustTake(bytes, 'a deferred check');
     this.#bytes += bytes;
@@ -104,9 +94,9 @@ export class DeferredConstraints {
   }
 
   /** Takes what is to be checked now: all of it, or that of constraints that are deferred no more. */
-  take(isCommitting: boolean): readonly Unchecked[] {
-    const isDue = ({ constraint }: Unchecked): boolean =>
-      isCommitting || !this.isDeferred(constraint);
+  take(isCommitting: boolean): readonly DeferredEvent[] {
+    const isDue = ({ deferral }: DeferredEvent): boolean =>
+      isCommitting || !this.isDeferred(deferral.constraint);
     const due = this.#unchecked.filter(isDue);
     if (due.length > 0) this.#unchecked = this.#unchecked.filter((each) => !isDue(each));
     this.#resize(due.reduce((bytes, each) => bytes - bytesOf(each), this.#bytes));
@@ -138,19 +128,6 @@ export class DeferredConstraints {
   }
 }
 
-function bytesOf(unchecked: Unchecked): number {
-  switch (unchecked.kind) {
-    case 'key':
-      return entryBytes(unchecked.row);
-    case 'trigger':
-      return entryBytes(unchecked.firing.old, unchecked.firing.new);
-    case 'gone':
-      return entryBytes(unchecked.row.before, unchecked.row.after);
-    case 'reference':
-      return entryBytes(unchecked.rowKeys);
-  }
-}
-
-function entryBytes(first: Row = [], second: Row = []): number {
-  return ENTRY_BYTES + rowBytes(first) + rowBytes(second);
+function bytesOf({ event }: DeferredEvent): number {
+  return ENTRY_BYTES + rowBytes(event);
 }

@@ -3,21 +3,18 @@
  * the unique index. What happens to the rows of a partition is told to the tables above it, as if it had happened there.
  */
 import { must } from '../../src/base/assert.ts';
-import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { KvTxn } from '../../src/kv/kv-client.ts';
 import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/family-tree.ts';
-import { isPartitioned, membersOf, ordinalsIn, rowAt } from '../catalog/family-tree.ts';
+import { isPartitioned, membersOf } from '../catalog/family-tree.ts';
 import { tablesBelow, treeOf } from '../catalog/family-tree.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import type { Row } from '../types/datum.ts';
 import { noRowKey } from './partition-routes.ts';
 import type { RelatedTables } from './referential-work.ts';
 import { codecOf } from './table-codec.ts';
-import type { MovedRow, RowWatcher } from './table-writer.ts';
 
 /** Whether a foreign key refers to a table that it is a partition of. */
 export function isReferredToAbove({ family }: TableDescriptor): boolean {
@@ -61,49 +58,4 @@ export function* referredToAbove(
     found.push(must(parent));
   }
   return found;
-}
-
-export interface Above {
-  readonly table: TableDescriptor;
-  readonly watcher: RowWatcher;
-}
-
-export class PartitionWatcher implements RowWatcher {
-  readonly #own: RowWatcher;
-  readonly #above: readonly (Above & { readonly ordinals: readonly number[] })[];
-
-  constructor(table: TableDescriptor, own: RowWatcher, above: readonly Above[]) {
-    this.#own = own;
-    this.#above = above.map((each) => ({ ...each, ordinals: ordinalsIn(table, each.table) }));
-  }
-
-  inserted(row: Row, key: Key): void {
-    this.#own.inserted(row, key);
-  }
-
-  updated(before: Row, after: Row, keys: { readonly before: Key; readonly after: Key }): void {
-    this.#own.updated(before, after, keys);
-    for (const { watcher, ordinals } of this.#above) {
-      watcher.updated(rowAt(before, ordinals), rowAt(after, ordinals), keys);
-    }
-  }
-
-  /** A row that moves has been updated, for a table that has both partitions. */
-  removed(row: Row, moved?: MovedRow): void {
-    this.#own.removed(row);
-    for (const { table, watcher, ordinals } of this.#above) {
-      const before = rowAt(row, ordinals);
-      if (moved?.table.family?.places?.some(({ parentId }) => parentId === table.id) !== true) {
-        watcher.removed(before);
-        continue;
-      }
-      const key = noRowKey(table);
-      const after = rowAt(moved.row, ordinalsIn(moved.table, table));
-      watcher.updated(before, after, { before: key, after: key });
-    }
-  }
-
-  rest(): Steps<void> {
-    return this.#own.rest();
-  }
 }

@@ -1,107 +1,250 @@
-/** Finds the rows that refer to others by a foreign key: by an index, or by going through the whole table. */
-import type { Key } from '../../src/base/span.ts';
+/**
+ * Finds the rows that refer to a given row by a foreign key: through an index, or by scanning the referencing table.
+ *
+ * One search serves many events. It looks for the referrers of the rows of later events too, and caches them. Each
+ * answer is still exact at the moment it is asked for:
+ *
+ * - A cached row that the transaction has written is read again.
+ * - Rows that referential actions write are added to the cache (`noteWritten`).
+ * - The cache is dropped when a routine writes to the table.
+ */
+import type { Key, Span } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvRow, KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { Member } from '../catalog/family-tree.ts';
+import { columnIdIn, isPartitioned, membersOf } from '../catalog/family-tree.ts';
 import type { Row } from '../types/datum.ts';
-import type { ReadContext } from '../types/format-context.ts';
-import type { ForeignKeyLink } from './foreign-key-link.ts';
-import type { ExecPorts } from './operator.ts';
-import { Breather } from './operator.ts';
+import { ForeignKeyLink } from './foreign-key-link.ts';
+import { KeyMap } from './key-map.ts';
+import { MemoryBudget, datumBytes, rowBytes } from './memory-budget.ts';
+import type { EventContext } from './referential-work.ts';
 import { IndexCodec, codecOf } from './table-codec.ts';
 
-export interface ReferrerPorts extends ExecPorts {
-  readonly txn: KvTxn;
-  readonly ctx: ReadContext;
+/** A table that holds referencing rows: the table of the foreign key, or one of its partitions. */
+interface Holder {
+  readonly link: ForeignKeyLink;
+  /** Defined for a partition. */
+  readonly member: Member | undefined;
 }
 
-/** A row that refers to one of those asked for. */
 export interface Referrer {
+  readonly holder: Holder;
   readonly key: Key;
+  /** In the layout of the holder. */
   readonly row: Row;
-  /** Under which key the row is found that it refers to. */
-  readonly to: Key;
 }
 
-/** For so many rows the index is searched for each of them; for more, everything is gone through once. */
+/** Returns false to end the search. `referenced` is the key that the row refers to. */
+type Visit = (referrer: Referrer, referenced: Key) => boolean;
+
+/** Shows the referenced rows of the current event and of later ones, until `visit` returns false. */
+export type UpcomingRows = (visit: (row: Row) => boolean) => Steps<void>;
+
+/** Up to this many referenced rows are looked up in the index one by one. For more, the table is scanned once. */
 const SEARCHES_MAX = 1000;
 
-/** `rows`: those referred to, by `ForeignKeyLink.keyOf`, as they were. */
-export function* eachReferrer(
-  ports: ReferrerPorts,
-  link: ForeignKeyLink,
-  rows: ReadonlyMap<Key, Row>,
-  visit: (referrers: readonly Referrer[]) => void,
-): Steps<void> {
-  const { txn, ctx } = ports;
-  const codec = codecOf(link.from);
-  const visitAll = (found: readonly KvRow[]): void => {
-    const referrers: Referrer[] = [];
-    for (const each of found) {
-      const row = codec.readRow(each);
-      const to = link.referenceOf(row, ctx);
-      if (typeof to === 'object' && rows.has(to.key)) {
-        referrers.push({ key: each.key, row, to: to.key });
+export class Referrers {
+  readonly #context: EventContext;
+  readonly #link: ForeignKeyLink;
+  readonly #holders: ReadonlyMap<number, Holder>;
+  readonly #upcoming: UpcomingRows;
+  readonly #budget: MemoryBudget;
+  /** By referenced key. It may list a row twice, and rows that have changed since. */
+  readonly #cache = new KeyMap<Referrer[]>();
+  /** The referenced keys whose lists `noteWritten` has extended. */
+  readonly #unordered = new Set<Key>();
+  /** The host's `writeCount` when the cache was last known to be complete. */
+  #writeCount = 0;
+  /** How many referenced rows the next search covers. It shrinks when a cache was useless or too large. */
+  #window = Infinity;
+
+  /** `tree`: the partitions of the referencing table. */
+  constructor(
+    context: EventContext,
+    link: ForeignKeyLink,
+    tree: Member | undefined,
+    upcoming: UpcomingRows,
+  ) {
+    this.#context = context;
+    this.#link = link;
+    this.#holders = holdersOf(link, tree);
+    this.#upcoming = upcoming;
+    this.#budget = MemoryBudget.ofNode('foreign key', context.ports);
+  }
+
+  /** Shows the rows that refer to a row now. `visit` must not write. */
+  *each(key: Key, referenced: Row, visit: Visit, limit?: 1): Steps<void> {
+    if (this.#isOutdated()) this.#dropCache(1);
+    if (this.#cache.get(key) === undefined) yield* this.#fillCache();
+    const cached = this.#cache.get(key);
+    if (cached === undefined) {
+      yield* this.#search([referenced], (each) => each === key, visit, limit);
+      return;
+    }
+    const { ports, queue } = this.#context;
+    let previous: Key | undefined;
+    if (this.#unordered.delete(key)) cached.sort(byKey);
+    for (const listed of cached) {
+      if (listed.key === previous) continue;
+      previous = listed.key;
+      const isWritten = ports.txn.wrote(listed.key);
+      const referrer = isWritten ? yield* this.#readAgain(listed, key) : listed;
+      if (referrer !== undefined && !visit(referrer, key)) return;
+      if (queue.breather.isDue()) yield* queue.breather.giveWay();
+    }
+  }
+
+  /** A referential action has written a row of some table. */
+  noteWritten(tableId: number, key: Key, row: Row): void {
+    const holder = this.#holders.get(tableId);
+    if (holder === undefined || this.#budget.isEmpty) return;
+    const referenced = this.#referenceOf(holder, row);
+    if (referenced === undefined || this.#cache.get(referenced) === undefined) return;
+    this.#unordered.add(referenced);
+    if (!this.#tryCache({ holder, key, row }, referenced)) this.#dropCache(this.#cache.size / 4);
+  }
+
+  close(): void {
+    this.#dropCache(this.#window);
+  }
+
+  #isOutdated(): boolean {
+    const host = this.#context.ports.tables.triggers;
+    const since = this.#writeCount;
+    this.#writeCount = host.writeCount;
+    if (host.writeCount === since || this.#budget.isEmpty) return false;
+    return [...this.#holders.keys()].some((id) => host.hasWritten(id, since));
+  }
+
+  #dropCache(window: number): void {
+    this.#cache.clear();
+    this.#unordered.clear();
+    this.#budget.reset();
+    this.#window = window;
+  }
+
+  /** Leaves the cache empty if only one referenced row is to be searched for, or if there is no memory for more. */
+  *#fillCache(): Steps<void> {
+    this.#dropCache(this.#window);
+    while (this.#window >= 2) {
+      const rows: Row[] = [];
+      let count = 0;
+      yield* this.#upcoming((row) => {
+        const key = this.#link.keyOf(row);
+        if (key === undefined || this.#cache.get(key) !== undefined) return true;
+        if (!this.#budget.tryAdd(datumBytes(key))) return false;
+        this.#cache.set(key, []);
+        if (rows.length <= SEARCHES_MAX) rows.push(row);
+        return ++count < this.#window;
+      });
+      if (count < 2) return this.#dropCache(this.#window);
+      const isWanted = (key: Key): boolean => this.#cache.get(key) !== undefined;
+      if (yield* this.#search(rows, isWanted, (...found) => this.#tryCache(...found))) break;
+      this.#dropCache(count / 4);
+    }
+    this.#window = Math.max(1, this.#window) * 2;
+  }
+
+  #tryCache(referrer: Referrer, referenced: Key): boolean {
+    const list = this.#cache.get(referenced);
+    if (list === undefined) return true;
+    list.push(referrer);
+    return this.#budget.tryAdd(rowBytes(referrer.row) + datumBytes(referrer.key));
+  }
+
+  /** Undefined: the row is gone, or refers to something else. */
+  *#readAgain({ holder, key }: Referrer, referenced: Key): Steps<Referrer | undefined> {
+    const codec = codecOf(holder.link.from);
+    const value = yield* wait(this.#context.ports.txn.get(key, codec.fence));
+    if (value === undefined) return undefined;
+    const row = codec.readRow({ key, value });
+    return this.#referenceOf(holder, row) === referenced ? { holder, key, row } : undefined;
+  }
+
+  #referenceOf({ link }: Holder, row: Row): Key | undefined {
+    const reference = link.referenceOf(row, this.#context.ports.ctx);
+    return typeof reference === 'object' ? reference.key : undefined;
+  }
+
+  /** Returns false if `visit` has ended the search. With more than `SEARCHES_MAX` rows, `rows` may be incomplete. */
+  *#search(
+    rows: readonly Row[],
+    isWanted: (referenced: Key) => boolean,
+    visit: Visit,
+    limit?: 1,
+  ): Steps<boolean> {
+    const { ports, queue } = this.#context;
+    for (const holder of this.#holders.values()) {
+      const { link } = holder;
+      const codec = codecOf(link.from);
+      const usesIndex = link.isIndexed && rows.length <= SEARCHES_MAX;
+      const spans = usesIndex ? rows.map((row) => link.spanFor(row, ports.ctx)) : [codec.span];
+      const isSecondary = usesIndex && link.secondaryIndex !== undefined;
+      const options = limit !== undefined && usesIndex && link.isCovered ? { limit } : {};
+      for (const span of distinct(spans)) {
+        const cursor = ports.txn.scan(span, codec.fence, options);
+        try {
+          for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
+            for (const stored of isSecondary ? yield* this.#rowsOf(link, batch) : batch) {
+              const row = codec.readRow(stored);
+              const referenced = this.#referenceOf(holder, row);
+              const isFound = referenced !== undefined && isWanted(referenced);
+              if (isFound && !visit({ holder, key: stored.key, row }, referenced)) return false;
+              if (queue.breather.isDue()) yield* queue.breather.giveWay();
+            }
+          }
+        } finally {
+          cursor.close();
+        }
+        yield* queue.breather.after(1);
       }
     }
-    if (referrers.length > 0) visit(referrers);
-  };
-  const breather = new Breather(ports);
-  const isSearched = link.isIndexed && rows.size <= SEARCHES_MAX;
-  const spans = isSearched ? [...rows.values()].map((row) => link.spanFor(row, ctx)) : [codec.span];
-  const secondary = isSearched ? link.secondaryIndex : undefined;
-  for (const span of spans) {
-    if (span === undefined) continue;
-    const cursor = txn.scan(span, codec.fence);
-    try {
-      for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
-        visitAll(secondary === undefined ? batch : yield* rowsOf(ports, link, batch));
-        yield* breather.after(batch.length);
-      }
-    } finally {
-      cursor.close();
-    }
+    return true;
+  }
+
+  /** The rows that index entries point to. */
+  *#rowsOf({ from }: ForeignKeyLink, entries: readonly KvRow[]): Steps<KvRow[]> {
+    const codec = codecOf(from);
+    const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
+    const values = yield* wait(this.#context.ports.txn.getMany(keys, codec.fence));
+    return keys.flatMap((key, i) => {
+      const value = values[i];
+      return value === undefined ? [] : [{ key, value }];
+    });
   }
 }
 
-/** The rows of index entries. */
-function* rowsOf(
-  { txn }: ReferrerPorts,
-  link: ForeignKeyLink,
-  entries: readonly KvRow[],
-): Steps<KvRow[]> {
-  const codec = codecOf(link.from);
-  const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
-  const values = yield* wait(txn.getMany(keys, codec.fence));
-  return keys.flatMap((key, i) => {
-    const value = values[i];
-    return value === undefined ? [] : [{ key, value }];
-  });
+function byKey(a: Referrer, b: Referrer): number {
+  return a.key < b.key ? -1 : Number(a.key > b.key);
 }
 
-/** The first of the rows that is referred to, by its key in `rows`. */
-export function* firstReferred(
-  ports: ReferrerPorts,
-  link: ForeignKeyLink,
-  rows: ReadonlyMap<Key, Row>,
-): Steps<Key | undefined> {
-  if (link.isCovered && rows.size <= SEARCHES_MAX) {
-    for (const [key, row] of rows) if (yield* hasEntry(ports, link, row)) return key;
-    return undefined;
+/** Several referenced rows have the same span if the index has only some columns of the foreign key. */
+function distinct(spans: readonly (Span | undefined)[]): Iterable<Span> {
+  return new Map(
+    spans.flatMap((span) => (span === undefined ? [] : [[span.start, span]])),
+  ).values();
+}
+
+const partitionHolders = new WeakMap<
+  ForeignKeyLink,
+  { readonly tree: Member; readonly holders: ReadonlyMap<number, Holder> }
+>();
+
+/** By table id. */
+function holdersOf(link: ForeignKeyLink, tree: Member | undefined): ReadonlyMap<number, Holder> {
+  const { from, key, to } = link;
+  if (tree === undefined) return new Map([[from.id, { link, member: undefined }]]);
+  const known = partitionHolders.get(link);
+  if (known?.tree === tree) return known.holders;
+  const holders = new Map<number, Holder>();
+  for (const member of membersOf(tree)) {
+    const { table } = member;
+    if (isPartitioned(table)) continue;
+    const columnIds = key.columnIds.map((id) => columnIdIn(table, from, id));
+    const own = new ForeignKeyLink(table, { ...key, columnIds }, to, link.tree);
+    holders.set(table.id, { link: own, member });
   }
-  const found = new Set<Key>();
-  yield* eachReferrer(ports, link, rows, (referrers) => {
-    for (const { to } of referrers) found.add(to);
-  });
-  for (const key of rows.keys()) if (found.has(key)) return key;
-  return undefined;
-}
-
-function* hasEntry({ txn, ctx }: ReferrerPorts, link: ForeignKeyLink, row: Row): Steps<boolean> {
-  const span = link.spanFor(row, ctx);
-  if (span === undefined) return false;
-  const cursor = txn.scan(span, codecOf(link.from).fence, { limit: 1 });
-  const found = yield* wait(cursor.next());
-  cursor.close();
-  return found !== undefined;
+  partitionHolders.set(link, { tree, holders });
+  return holders;
 }

@@ -23,6 +23,7 @@ import {
 } from '../errors/sql-error.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Datum, Row } from '../types/datum.ts';
+import { isIdentical } from '../types/identity.ts';
 import type { DetailContext, RowShapes } from './constraint-details.ts';
 import { keyDetail, rowDetail } from './constraint-details.ts';
 import { tryPutPacked } from './packed-insert.ts';
@@ -54,15 +55,22 @@ export interface RowApprover {
   remove(key: Key, before: Row): Steps<boolean>;
 }
 
+/** The keys of an updated row. */
+export interface UpdatedKeys {
+  readonly after: Key;
+  /** The transaction had written the row before this update. */
+  readonly wasWritten: boolean;
+}
+
 /** Hears of every row that is written. */
 export interface RowWatcher {
   readonly approver?: RowApprover | undefined;
   /** `key`: its key. */
   inserted(row: Row, key: Key): void;
-  updated(before: Row, after: Row, keys: { readonly before: Key; readonly after: Key }): void;
+  updated(before: Row, after: Row, keys: UpdatedKeys): void;
   removed(row: Row, moved?: MovedRow): void;
-  /** A batch is complete. */
-  rest(): Steps<void>;
+  /** Called when the reported rows and their index entries have been written. */
+  afterWrite(): MaybePromise<void>;
 }
 
 export interface WriterPorts {
@@ -209,7 +217,7 @@ export class TableWriter {
     const isPut =
       (watcher ?? written) === undefined && (yield* tryPutPacked(txn, this.codec, rows));
     if (!isPut) yield* wait(eachMaybe(rows, (row) => this.#putNew(row)));
-    if (watcher !== undefined) yield* watcher.rest();
+    if (watcher !== undefined) yield* wait(watcher.afterWrite());
   }
 
   /** Up to the first row that fails its checks: what a row before it collides with comes first. */
@@ -277,15 +285,21 @@ export class TableWriter {
 
   /** Inserts a row that `conflictOf` has found to be new. */
   insertChecked(row: Row): MaybePromise<void> {
-    return this.#putNew(row);
+    return this.#afterWrite(this.#putNew(row));
+  }
+
+  #afterWrite(written: MaybePromise<void>): MaybePromise<void> {
+    const { watcher } = this.#ports;
+    return watcher === undefined ? written : thenMaybe(written, () => watcher.afterWrite());
   }
 
   /** Replaces a row; `key` is its key now. The caller has locked it. */
   *update(key: Key, before: Row, after: Row): Steps<void> {
     if (this.#ports.checks.length === 0) this.checkRow(after, 'update');
     else yield* evaluating(() => this.checkRow(after, 'update'));
-    const { txn } = this.#ports;
+    const { txn, watcher } = this.#ports;
     const { codec } = this;
+    const wasWritten = watcher !== undefined && txn.wrote(key);
     const oldPieces = codec.piecesOfKey(key);
     const newPieces = codec.primaryPieces(after);
     const isMoved = oldPieces !== newPieces;
@@ -301,8 +315,10 @@ export class TableWriter {
       if (index.index.isInverted) yield* this.#moveEntries(index, before, after, move);
       else yield* this.#moveEntry(index, before, after, move);
     }
-    this.#ports.watcher?.updated(before, after, { before: key, after: newKey });
     this.#ports.written?.add(key).add(newKey);
+    if (watcher === undefined) return;
+    watcher.updated(before, after, { after: newKey, wasWritten });
+    yield* wait(watcher.afterWrite());
   }
 
   /* ---------- one row, as plain calls ---------- */
@@ -325,7 +341,7 @@ export class TableWriter {
       const entries = index.entries(before, pieces);
       done = thenMaybe(done, () => eachMaybe(entries, ({ key }) => txn.delete(key, fence)));
     }
-    return done;
+    return this.#afterWrite(done);
   }
 
   /** As `insert` of one row. */
@@ -390,7 +406,8 @@ export class TableWriter {
     after: Row,
     { oldPieces, newPieces }: Move,
   ): Steps<void> {
-    if (oldPieces === newPieces && index.ordinals.every((i) => before[i] === after[i])) return;
+    const isSame = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
+    if (oldPieces === newPieces && index.ordinals.every(isSame)) return;
     const gone = new Set(index.entries(before, oldPieces).map(({ key }) => key));
     const added = index.entries(after, newPieces).filter(({ key }) => !gone.delete(key));
     yield* wait(eachMaybe([...gone], (key) => this.#ports.txn.delete(key, this.codec.fence)));

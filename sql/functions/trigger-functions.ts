@@ -5,7 +5,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { TriggerEvent } from '../parser/ast-routine.ts';
 import type { Row } from '../types/datum.ts';
-import { encodeText } from '../types/text-format.ts';
+import { isIdentical } from '../types/identity.ts';
 import type { EvalContext } from './eval-context.ts';
 import { vectorUpdater } from './search/update-trigger.ts';
 
@@ -24,18 +24,17 @@ export interface TriggerFunction {
   run(call: TriggerCall, ctx: EvalContext): Row | undefined;
 }
 
-function suppressRedundant(call: TriggerCall, ctx: EvalContext): Row | undefined {
+function suppressRedundant(call: TriggerCall): Row | undefined {
   const { trigger, table, old, new: row } = call;
   if (old === undefined || row === undefined || trigger.timing !== 'before') {
     const message =
       'suppress_redundant_updates_trigger: must be called before update, for each row';
     throw new SqlError(SQLSTATE.TRIGGER_PROTOCOL_VIOLATED, message);
   }
-  const isSame = table.columns.every(({ type, generatedSql }, i) => {
-    const [a = null, b = null] = [old[i], row[i]];
-    if (a === b || generatedSql !== undefined) return true;
-    return a !== null && b !== null && encodeText(type, a, ctx) === encodeText(type, b, ctx);
-  });
+  const isSame = table.columns.every(
+    ({ generatedSql }, i) =>
+      generatedSql !== undefined || isIdentical(old[i] ?? null, row[i] ?? null),
+  );
   return isSame ? undefined : row;
 }
 

@@ -284,7 +284,12 @@ function openScan(scan: CompiledScan, frame: Frame, whole?: CompiledScan, sieve?
         : new TentativeScan(spec, input, execution, () => openScan(whole, frame));
   } else {
     const written = frame.execution.together?.written;
-    const locking = { txn: txnOf(frame), lock: lockOptionsOf(lock, frame), written };
+    const locking = {
+      txn: txnOf(frame),
+      lock: lockOptionsOf(lock, frame),
+      written,
+      reads: execution.reads,
+    };
     operator = new LockedPointsOperator(spec, { access, predicate }, locking);
   }
   for (const { condition, isActing: acts } of scan.behind) {

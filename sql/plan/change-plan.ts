@@ -81,7 +81,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
     return (frame) => withReferences(change, frame);
   };
   if (isTableOfView(table)) {
-    const run = runWith((_frame, { triggers }) => wait(new ViewWriter(table, triggers)));
+    const run = runWith((_frame, _work, scope) => wait(new ViewWriter(table, scope)));
     return { ...node, point: undefined, run };
   }
   if (tree !== undefined) {
@@ -93,7 +93,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
       viewChecks: ofViews,
       shapes,
     };
-    const run = runWith((frame, work) => wait(familyWriter(family, frame, work)));
+    const run = runWith((...given) => wait(familyWriter(family, ...given)));
     return { ...node, point: undefined, run };
   }
   if (!isLinked && table.triggers === undefined) {
@@ -101,8 +101,8 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
       write(frame, writerFor(table, rules, frame, undefined));
     return { ...node, run: (frame) => counted(run(frame), table, frame) };
   }
-  const run = runWith(function* (frame, work): Steps<RowWriter> {
-    return writerFor(table, rules, frame, yield* work.changesOf(table));
+  const run = runWith(function* (frame, work, scope): Steps<RowWriter> {
+    return writerFor(table, rules, frame, yield* work.watcherOf(scope, table));
   });
   return { ...node, point: undefined, run: (frame) => counted(run(frame), table, frame) };
 }

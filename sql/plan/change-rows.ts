@@ -176,18 +176,8 @@ class Inserter {
     const approved = approver === undefined ? made : yield* approver.insert(made);
     if (approved === undefined) return undefined;
     const row = this.#writer.completed(approved);
-    yield* this.#mustPass(row);
+    yield* mustPass(this.#work.policies, row, this.#frame);
     return row;
-  }
-
-  *#mustPass(row: Row): Steps<void> {
-    try {
-      yield* mustPass(this.#work.policies, row, this.#frame);
-    } catch (error) {
-      // What a row before it collides with comes first.
-      yield* this.flush();
-      throw error;
-    }
   }
 
   *add(row: Row): Steps<void> {
@@ -259,13 +249,15 @@ class Inserter {
     // NB: a row that was met by its own key is locked already.
     const value = known ?? (yield* this.#lockedValue(key));
     const before = this.#writer.rowOf({ key, value });
-    const changer = changerOf(this.#writer, frame);
+    const changer = new RowChanger(this.#writer, this.#txn, frame.execution.related.triggers);
     const both = [...before, ...row];
     const { where } = update;
     // NB: before anything else is asked of a row that the user may not see.
     yield* mustPass(update.ofOld, before, frame);
     if (where !== undefined && !(yield* evaluating(() => where(both, frame) === true))) return;
     const given = yield* evaluating(() => assigned(before, update.set, both, frame));
+    // The expressions may have read, and so run, a change in the statement's WITH.
+    if (this.#touched.has(key)) return;
     const after = yield* changer.updated({ key, row: before }, given);
     if (after === undefined) return;
     yield* mustPass(update.ofNew, after, frame);
@@ -434,7 +426,8 @@ function readsBefore({ execution }: Frame): boolean {
 }
 
 export function changerOf(writer: RowWriter, frame: Frame): RowChanger {
-  return new RowChanger(writer, transactionOf(frame), frame.execution.related.triggers);
+  const { related, firstWriteCount } = frame.execution;
+  return new RowChanger(writer, transactionOf(frame), related.triggers, firstWriteCount);
 }
 
 function transactionOf({ execution }: Frame): KvTxn {

@@ -20,7 +20,7 @@ import type { Row } from '../types/datum.ts';
 import type { Changed, SetWork, TargetSlots } from './change-rows.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import type { PlanNode } from './plan-node.ts';
-import type { TableChange } from '../exec/triggers/statement-triggers.ts';
+import type { ChangeScope, TableChange } from '../exec/triggers/statement-triggers.ts';
 
 /** A check constraint over a table's rows. */
 export interface TableCheck {
@@ -34,7 +34,11 @@ export function compileSet(set: readonly Assignment[], env: RowEnv): SetWork[] {
   return set.map(({ ordinal, expr }) => ({ ordinal, value: env.compile(expr) }));
 }
 
-export type WriterIn = (frame: Frame, work: ReferentialWork) => Steps<RowWriter>;
+export type WriterIn = (
+  frame: Frame,
+  work: ReferentialWork,
+  scope: ChangeScope,
+) => Steps<RowWriter>;
 
 interface WatchedChange {
   readonly named: TableChange;
@@ -45,17 +49,13 @@ interface WatchedChange {
 /** Runs a change between its statement triggers, and then what foreign keys and other triggers ask for. */
 export function* withReferences(change: WatchedChange, frame: Frame): Steps<Changed> {
   const work = referentialWork(frame);
-  const changed = yield* work.triggers.around(change.named, () => written(change, frame, work));
+  const scope = work.scopeOf(change.named);
+  frame.execution.firstWriteCount ??= work.ports.tables.triggers.writeCount;
+  yield* scope.begin();
+  const changed = yield* change.write(frame, yield* change.writerOf(frame, work, scope));
+  scope.end();
   if (frame.execution.together === undefined) yield* work.finish();
   return changed;
-}
-
-function* written(
-  { writerOf, write }: WatchedChange,
-  frame: Frame,
-  work: ReferentialWork,
-): Steps<Changed> {
-  return yield* write(frame, yield* writerOf(frame, work));
 }
 
 /** As its triggers see it. */
@@ -68,6 +68,7 @@ export function tableChangeOf(change: Change): TableChange {
     tree,
     events: EVENTS.filter((event) => steps.some(({ kind }) => kind === event)),
     columns: set.map(({ ordinal }) => must(table.columns[ordinal]).name),
+    isMerge: change.kind === 'merge',
   };
 }
 
@@ -88,6 +89,8 @@ export function referentialWork(frame: Frame): ReferentialWork {
       tables,
       txn: txnOf(frame),
       reads: execution.reads,
+      hasSeveralChanges: together !== undefined,
+      newRowId: () => execution.kv.uniqueInt(),
       pause: () => execution.pause(),
       slice: execution.slice,
       memory: execution.memory,

@@ -8,6 +8,7 @@ import type { RowShapes } from '../exec/constraint-details.ts';
 import { FamilyWriter } from '../exec/family-writer.ts';
 import { checksKeys, checksNewRows } from '../exec/referential-work.ts';
 import type { RowWriter, TableWriter } from '../exec/table-writer.ts';
+import type { ChangeScope } from '../exec/triggers/statement-triggers.ts';
 import type { TableCheck } from './change-writing.ts';
 import { compiledChecks, writerFor } from './change-writing.ts';
 import type { PlanBuilder } from './plan-builder.ts';
@@ -30,6 +31,7 @@ export function familyWriter(
   { tree, isOnlyInserting, checksOf, viewChecks, shapes }: FamilyChange,
   frame: Frame,
   references: ReferentialWork,
+  scope: ChangeScope,
 ): RowWriter {
   const { execution } = frame;
   return new FamilyWriter(tree, {
@@ -43,8 +45,8 @@ export function familyWriter(
     count: (tableId, rows) => execution.related.countChanges(tableId, rows),
     *writerOf(table): Steps<TableWriter> {
       const isLinked = isOnlyInserting ? checksNewRows(table) : checksKeys(table);
-      const isWatched = isLinked || references.triggers.watches(table);
-      const watcher = isWatched ? yield* references.changesOf(table) : undefined;
+      const isWatched = isLinked || scope.watches(table);
+      const watcher = isWatched ? yield* references.watcherOf(scope, table) : undefined;
       return writerFor(table, { checks: checksOf(table), shapes }, frame, watcher);
     },
   });

@@ -104,13 +104,7 @@ class Merger {
       if (rule !== undefined && rule.step.kind !== 'nothing') chosen.push({ row, rule });
     }
     yield* this.#lock(chosen);
-    try {
-      for (const each of chosen) if (yield* this.#do(each)) this.count++;
-    } catch (error) {
-      // What a row before it collides with comes first.
-      if (error instanceof SqlError) yield* this.flush();
-      throw error;
-    }
+    for (const each of chosen) if (yield* this.#do(each)) this.count++;
   }
 
   *flush(): Steps<void> {

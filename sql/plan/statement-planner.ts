@@ -84,6 +84,8 @@ export interface Execution extends ExecPorts {
   /** Whether scans run at the leaders of their ranges (fragments/spread.ts). Missing: never. */
   readonly spreading?: Spreading;
   together?: ChangesTogether | undefined;
+  /** `TriggerHost.writeCount` before the statement fired its first trigger. */
+  firstWriteCount?: number | undefined;
   /** For each clause AS OF SYSTEM TIME what its tables are read from, by its index. */
   past?: readonly PastSource[] | undefined;
   /** To be ended by who opens the plan. */

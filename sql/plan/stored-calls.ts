@@ -188,6 +188,10 @@ export class StoredCalls implements RoutineHost {
     return error instanceof SqlError && !NOT_CAUGHT.test(error.sqlState) ? error : undefined;
   }
 
+  writeBuffered(): void {
+    // These functions write no rows.
+  }
+
   notice(): void {
     // There is nobody to be told.
   }

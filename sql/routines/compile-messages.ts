@@ -43,6 +43,7 @@ export function compileRaise(compiler: Compiler, statement: Raise): void {
     };
     if (level === 'exception') throw new SqlError(sqlState as SqlState, message, fields);
     const severity = level.toUpperCase() as Notice['severity'];
+    activation.host.writeBuffered();
     activation.host.notice({
       severity,
       sqlState,

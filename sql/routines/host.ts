@@ -85,6 +85,8 @@ export interface RoutineHost {
   endTransaction(how: 'commit' | 'rollback', andChain: boolean): Steps<void>;
   /** What a handler sees of a failure; undefined: the transaction, or the statement around, cannot go on. */
   catchable(error: unknown): SqlError | undefined;
+  /** Within an evaluation: writes the rows that INSERTs have buffered, so that their errors come before what follows. */
+  writeBuffered(): void;
   notice(notice: Notice): void;
   /** One that no cursor has. */
   cursorName(): string;

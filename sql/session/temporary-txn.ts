@@ -79,6 +79,11 @@ export class TemporaryTxn implements SessionTxn {
     return keys.map((key) => this.#store.rows.get(key) !== undefined);
   }
 
+  /** The store does not record which transaction has written a row, so every temporary key counts. */
+  wrote(key: Key): boolean {
+    return isTemporaryId(tableIdOf(key) ?? 0) || this.#txn.wrote(key);
+  }
+
   scan(span: Span, table: Fence, options?: ScanOptions): KvCursor {
     if (!isOwn(table)) return this.#txn.scan(span, table, options);
     return scanIn(this.#store.rows.state(), span, options);

@@ -154,6 +154,8 @@ export interface KvTxn {
    * set (TXN-18): others may change the row, and only who deletes it is in conflict.
    */
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]>;
+  /** False guarantees that the transaction has neither put nor deleted the key. Nothing joins the read set. */
+  wrote(k: Key): boolean;
   /** The span joins the read set as far as it was read. */
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor;
 

@@ -105,6 +105,21 @@ export function kvSuite(name: string, make: () => Promise<KvClient> | KvClient):
       await txn.commit();
     });
 
+    it('knows which keys it has written, up to a rollback', async () => {
+      const kv = await make();
+      await put(kv, ['read', '1'], ['deleted', '1']);
+      const txn = begin(kv);
+      await txn.get(k('read'), NONE);
+      await txn.put(k('put'), bytes('1'), NONE);
+      await txn.delete(k('deleted'), NONE);
+      const mark = txn.mark();
+      await txn.put(k('undone'), bytes('1'), NONE);
+      txn.rollbackTo(mark);
+      const names = ['read', 'put', 'deleted', 'undone'];
+      expect(names.filter((name) => txn.wrote(k(name)))).toEqual(['put', 'deleted']);
+      await txn.commit();
+    });
+
     it('TXN-18: relies on the presence of a row, whatever becomes of its value', async () => {
       const kv = await make();
       const table = { tableId: TABLE, version: 0 };

@@ -159,6 +159,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return viewed;
   }
 
+  wrote(k: Key): boolean {
+    return this.#buffer.get(k) !== undefined;
+  }
+
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
     return this.#kv.answer(() =>
       keys.map((k) => {

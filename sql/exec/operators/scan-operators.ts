@@ -6,7 +6,14 @@ import type { PackedPart } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvCursor, KvRow, KvTxn, LockedRow, LockOptions } from '../../../src/kv/kv-client.ts';
+import type {
+  KvCursor,
+  KvReads,
+  KvRow,
+  KvTxn,
+  LockedRow,
+  LockOptions,
+} from '../../../src/kv/kv-client.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
@@ -307,18 +314,20 @@ export class LockedPointsOperator implements Operator {
   readonly #txn: KvTxn;
   readonly #lock: LockOptions;
   readonly #written: ReadonlySet<Key> | undefined;
+  readonly #reads: KvReads | undefined;
   #isDone = false;
 
   constructor(
     spec: ScanSpec,
     input: Omit<ScanInput, 'limit' | 'source'>,
-    locking: LockPorts & { readonly lock: LockOptions },
+    locking: LockPorts & { readonly lock: LockOptions; readonly reads: KvReads | undefined },
   ) {
     this.#spec = spec;
     this.#input = input;
     this.#txn = locking.txn;
     this.#lock = locking.lock;
     this.#written = locking.written;
+    this.#reads = locking.reads;
   }
 
   *next(): Steps<Batch | undefined> {
@@ -329,7 +338,11 @@ export class LockedPointsOperator implements Operator {
     const locked = yield* lockRows(this.#txn, access.keys, this.#spec.codec, this.#lock);
     const { predicate } = this.#input;
     const batch: Batch = [];
-    for (const { key, value } of locked) {
+    const reads = this.#reads;
+    for (const { key, value: latest } of locked) {
+      // The statement does not see what its own triggers and functions have written.
+      const isOwn = reads !== undefined && this.#txn.wrote(key);
+      const value = isOwn ? yield* wait(reads.get(key, this.#spec.codec.fence)) : latest;
       if (value === undefined || this.#written?.has(key) === true) continue;
       const row = decodeRow(this.#spec, { key, value });
       if (predicate === undefined || predicate(row)) batch.push(row);

@@ -24,18 +24,18 @@ interface RowAsRead {
   readonly slots?: readonly number[];
 }
 
-/** To be made before the rows are read. */
 export class RowChanger {
   readonly #txn: KvTxn;
   readonly #host: TriggerHost;
   readonly #writer: RowWriter;
   readonly #since: number;
 
-  constructor(writer: RowWriter, txn: KvTxn, host: TriggerHost) {
+  /** `since`: the host's `writeCount` in the state that the rows are read from. */
+  constructor(writer: RowWriter, txn: KvTxn, host: TriggerHost, since = host.writeCount) {
     this.#txn = txn;
     this.#host = host;
     this.#writer = writer;
-    this.#since = host.writeCount;
+    this.#since = since;
   }
 
   /** The row as it is to be written, complete; undefined: it stays as it is. */

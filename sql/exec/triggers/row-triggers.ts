@@ -1,99 +1,138 @@
-/** The row triggers of one table in one statement: asked before a row is written, and told afterwards. */
+/** Row triggers: BEFORE and INSTEAD OF triggers approve a row before it is written; AFTER triggers are queued. */
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { TriggerEvent } from '../../parser/ast-routine.ts';
+import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import type { Row } from '../../types/datum.ts';
-import type { MovedRow, RowApprover, RowWatcher } from '../table-writer.ts';
-import type { Listeners, StatementTriggers } from './statement-triggers.ts';
-import type { Firing } from './trigger-host.ts';
+import type { Deferral } from '../deferred-constraints.ts';
+import type { EventContext } from '../referential-work.ts';
+import type { RowApprover } from '../table-writer.ts';
+import type { EventHandler } from './event-queue.ts';
+import type { ChangeScope } from './statement-triggers.ts';
+import type { Firing, RowEvent, Transition } from './trigger-host.ts';
 
-type RowEvent = Exclude<TriggerEvent, 'truncate'>;
-type ByEvent = Readonly<Record<RowEvent, Listeners>>;
-
-function byEvent(of: (event: RowEvent) => Listeners): ByEvent {
-  return { insert: of('insert'), update: of('update'), delete: of('delete') };
-}
-
-/** BEFORE triggers, or those INSTEAD OF. Each is given what the one before has made of the row. */
+/** BEFORE or INSTEAD OF triggers. Each one gets the row that the previous one has returned. */
 export class ApprovingTriggers implements RowApprover {
-  readonly #statement: StatementTriggers;
-  readonly #listeners: ByEvent;
+  readonly #scope: ChangeScope;
+  readonly #table: TableDescriptor;
+  readonly #triggers: Readonly<Record<RowEvent, readonly TriggerDescriptor[]>>;
 
-  constructor(
-    statement: StatementTriggers,
-    table: TableDescriptor,
-    timing: 'before' | 'instead of',
-  ) {
-    this.#statement = statement;
-    this.#listeners = byEvent((event) => statement.ofRows(table, timing, event));
+  constructor(scope: ChangeScope, table: TableDescriptor, timing: 'before' | 'instead of') {
+    this.#scope = scope;
+    this.#table = table;
+    this.#triggers = {
+      insert: scope.triggersOf(table, timing, 'insert', true),
+      update: scope.triggersOf(table, timing, 'update', true),
+      delete: scope.triggersOf(table, timing, 'delete', true),
+    };
   }
 
   get isEmpty(): boolean {
-    return Object.values(this.#listeners).every(({ triggers }) => triggers.length === 0);
+    return Object.values(this.#triggers).every(({ length }) => length === 0);
   }
 
   insert(row: Row): Steps<Row | undefined> {
-    return this.#ask(this.#listeners.insert, { new: row });
+    const { length } = this.#triggers.insert;
+    return this.#ask('insert', { new: length === 0 ? row : this.#hidingGenerated(row) });
   }
 
   update(_key: Key, before: Row, after: Row): Steps<Row | undefined> {
-    return this.#ask(this.#listeners.update, { old: before, new: after });
+    return this.#ask('update', { old: before, new: after });
   }
 
   *remove(_key: Key, before: Row): Steps<boolean> {
-    return (yield* this.#ask(this.#listeners.delete, { old: before })) !== undefined;
+    return (yield* this.#ask('delete', { old: before })) !== undefined;
   }
 
-  *#ask(
-    { table, event, triggers }: Listeners,
-    rows: Pick<Firing, 'old' | 'new'>,
-  ): Steps<Row | undefined> {
-    const { host, reads } = this.#statement;
+  *#ask(event: RowEvent, rows: Pick<Firing, 'old' | 'new'>): Steps<Row | undefined> {
+    const { tables, reads } = this.#scope.ports;
+    const { triggers: host } = tables;
     let row = rows.new;
-    for (const trigger of triggers) {
-      const firing = { table, event, old: rows.old, new: row };
+    for (const trigger of this.#triggers[event]) {
+      const firing = { table: this.#table, event, old: rows.old, new: row };
       if (trigger.when !== undefined && !(yield* host.holds(trigger, firing))) continue;
+      if (event === 'update' && row && typeof trigger.routine === 'number')
+        firing.new = this.#hidingGenerated(row);
       const given = yield* host.fire(trigger, firing, reads);
       if (given === undefined) return undefined;
       if (row !== undefined) row = given;
     }
     return row ?? rows.old;
   }
+
+  /** Generated columns are computed after all BEFORE triggers. Until then they are NULL. */
+  #hidingGenerated(row: Row): Row {
+    const { columns } = this.#table;
+    return row.map((value, i) => (columns[i]?.generatedSql === undefined ? value : null));
+  }
 }
 
-/** Stands before the watcher of the table's foreign keys. */
-export class TriggerWatcher implements RowWatcher {
-  readonly approver: RowApprover | undefined;
-  readonly #statement: StatementTriggers;
-  readonly #after: ByEvent;
-  readonly #next: RowWatcher;
+/** An event is the number of the change's group (statement-triggers.ts), the old row if any, and the new row if any. */
+export class AfterRowTrigger implements EventHandler {
+  readonly deferral: Deferral | undefined;
+  /** WHEN is evaluated when the row has been written, not when the trigger fires. */
+  readonly selectsAtOnce: boolean;
+  readonly #context: EventContext;
+  readonly #table: TableDescriptor;
+  readonly #trigger: TriggerDescriptor;
+  readonly #cause: RowEvent;
 
-  constructor(statement: StatementTriggers, table: TableDescriptor, next: RowWatcher) {
-    const before = new ApprovingTriggers(statement, table, 'before');
-    this.approver = before.isEmpty ? undefined : before;
-    this.#statement = statement;
-    this.#after = byEvent((event) => statement.ofRows(table, 'after', event));
-    this.#next = next;
+  constructor(
+    context: EventContext,
+    table: TableDescriptor,
+    trigger: TriggerDescriptor,
+    cause: RowEvent,
+  ) {
+    const { constraint } = trigger;
+    this.deferral = constraint && { kind: 'trigger', constraint, table: table.id, cause };
+    this.selectsAtOnce = trigger.when !== undefined;
+    this.#context = context;
+    this.#table = table;
+    this.#trigger = trigger;
+    this.#cause = cause;
   }
 
-  inserted(row: Row, key: Key): void {
-    this.#next.inserted(row, key);
-    this.#statement.add(this.#after.insert, undefined, row);
+  changed(group: number, old: Row = [], row: Row = []): void {
+    this.#context.queue.add(this, [group, ...old, ...row]);
   }
 
-  updated(before: Row, after: Row, keys: { readonly before: Key; readonly after: Key }): void {
-    this.#next.updated(before, after, keys);
-    this.#statement.add(this.#after.update, before, after);
+  *select(events: readonly Row[]): Steps<readonly boolean[]> {
+    if (this.#trigger.when === undefined) return events.map(() => true);
+    const { ports, queue } = this.#context;
+    const selected: boolean[] = [];
+    for (const event of events) {
+      selected.push(yield* ports.tables.triggers.holds(this.#trigger, this.#firingOf(event)));
+      yield* queue.breather.after(1);
+    }
+    return selected;
   }
 
-  removed(row: Row, moved?: MovedRow): void {
-    this.#next.removed(row, moved);
-    this.#statement.add(this.#after.delete, row, undefined);
-    if (moved !== undefined) this.#statement.addMove(this.#after.update, row, moved);
+  mustDefer(): Steps<boolean> {
+    this.#context.ports.tables.triggers.mustLetDefer();
+    return wait(true);
   }
 
-  rest(): Steps<void> {
-    return this.#next.rest();
+  *fire(event: Row): Steps<void> {
+    const { ports, groups } = this.#context;
+    const transition = groups.transitionFor(this.#trigger, event[0] as number);
+    yield* ports.tables.triggers.fire(
+      this.#trigger,
+      this.#firingOf(event, transition),
+      ports.reads,
+    );
+  }
+
+  #firingOf(event: Row, transition?: Transition): Firing {
+    const width = this.#table.columns.length;
+    const start = this.#cause === 'update' ? width + 1 : 1;
+    return {
+      table: this.#table,
+      event: this.#cause,
+      old: this.#cause === 'insert' ? undefined : event.slice(1, width + 1),
+      new: this.#cause === 'delete' ? undefined : event.slice(start, start + width),
+      transition,
+      isQueued: true,
+    };
   }
 }

@@ -1,238 +1,228 @@
 /**
- * The triggers that one statement fires, with the changes in its WITH and those that foreign keys make. BEFORE triggers
- * fire on the spot. AFTER triggers wait in one queue, in the order of their events, until all rows are written and foreign
- * keys have been served; those of deferred constraints go on to wait for the commit.
+ * Statement triggers and transition tables. One statement may make several changes: its own, those in its WITH, and
+ * referential actions. Changes of the same kind to the same table share their statement triggers, as in PostgreSQL:
+ *
+ * - BEFORE triggers fire for the first of the changes.
+ * - AFTER triggers are queued by each change, which cancels those that an earlier change has queued.
+ * - The changes share transition tables until a trigger has seen these. The next change then starts over.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/family-tree.ts';
+import { membersById } from '../../catalog/family-tree.ts';
+import { generatedFrom } from '../../catalog/generated.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { recordOf } from '../../catalog/row-types.ts';
 import type { TriggerEvent, TriggerTiming } from '../../parser/ast-routine.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import type { DeferredConstraints } from '../deferred-constraints.ts';
 import { MemoryBudget } from '../memory-budget.ts';
-import type { ExecPorts } from '../operator.ts';
-import { Breather } from '../operator.ts';
-import { RowStore } from '../spill/row-store.ts';
-import type { Firing, Transition, TriggerHost } from './trigger-host.ts';
-import type { MovedRow } from '../table-writer.ts';
-import type { KvReads } from '../../../src/kv/kv-client.ts';
+import type { ReferentialPorts } from '../referential-work.ts';
+import type { EventHandler, EventQueue } from './event-queue.ts';
+import type { Transition } from './trigger-host.ts';
 
-/** What a statement may do to the table that it names. */
+/** What a change may do to the table that it names. */
 export interface TableChange {
   readonly table: TableDescriptor;
   readonly tree?: Member | undefined;
   readonly events: readonly TriggerEvent[];
-  /** The names of those that it sets. */
+  /** The names of the columns that it sets. */
   readonly columns: readonly string[];
+  readonly isMerge?: boolean;
 }
 
-/** Row triggers of one table that fire for the same. */
-export interface Listeners {
-  readonly table: TableDescriptor;
-  readonly event: TriggerEvent;
-  readonly triggers: readonly TriggerDescriptor[];
-}
-
-/** One way in which a table that a statement names is changed. */
-interface Begun extends Listeners {
+/** The changes that share statement triggers. */
+interface ChangeGroup {
+  readonly number: number;
   readonly transition: Transition | undefined;
-  /** How many events of rows are before its own in the queue. */
-  place: number;
+  /** A trigger has seen the transition tables. */
+  isClosed: boolean;
+  /** How many of its changes have ended. Only the AFTER event of the last one fires. */
+  endCount: number;
 }
 
-export interface TriggerPorts extends ExecPorts {
-  readonly host: TriggerHost;
-  readonly deferred: () => DeferredConstraints;
-  /** The tables as they were before the statement. */
-  readonly reads?: KvReads | undefined;
-}
-
-export class StatementTriggers {
-  readonly #ports: TriggerPorts;
-  readonly #begun: Begun[] = [];
-  /** By the id of a table that has rows: the last change that reaches it, and as what. */
-  readonly #reached = new Map<number, { change: TableChange; member: Member | undefined }>();
-  readonly #listeners: Listeners[] = [];
-  readonly #numbers = new Map<Listeners, number>();
-  /** Each event is the number of its listeners, the old row and the new one. */
-  #queue: RowStore | undefined;
+/** The groups of one statement. */
+export class ChangeGroups {
+  readonly #ports: ReferentialPorts;
+  readonly #all: ChangeGroup[] = [];
+  #latest: Map<string, ChangeGroup> | undefined;
   #budget: MemoryBudget | undefined;
 
-  constructor(ports: TriggerPorts) {
+  constructor(ports: ReferentialPorts) {
     this.#ports = ports;
   }
 
-  get host(): TriggerHost {
-    return this.#ports.host;
+  /** The group that a change joins. */
+  join(table: TableDescriptor, event: TriggerEvent): { group: ChangeGroup; isFirst: boolean } {
+    const name = `${table.id} ${event}`;
+    const known = this.#latest?.get(name);
+    if (known?.isClosed === false) return { group: known, isFirst: false };
+    const isKept = table.triggers?.some((t) => t.events.includes(event) && hasTransition(t));
+    const transition = isKept === true ? { old: [], new: [] } : undefined;
+    const group = { number: this.#all.length, transition, isClosed: false, endCount: 0 };
+    this.#all.push(group);
+    (this.#latest ??= new Map()).set(name, group);
+    return { group, isFirst: true };
   }
 
-  get reads(): KvReads | undefined {
-    return this.#ports.reads;
+  at(number: number): ChangeGroup {
+    return must(this.#all[number]);
   }
 
-  /** Runs a change between its statement triggers. */
-  *around<T>(change: TableChange, run: () => Steps<T>): Steps<T> {
-    const { table, tree, events } = change;
-    this.#reach(change, tree);
-    if (table.triggers === undefined) return yield* run();
-    const begun: Begun[] = [];
-    for (const event of events) begun.push(yield* this.#begin(table, event));
-    const result = yield* run();
-    for (const each of begun.reverse()) {
-      each.place = this.#queue?.count ?? 0;
-      this.#begun.push(...this.#begun.splice(this.#begun.indexOf(each), 1));
+  /** The transition tables for a trigger that is about to fire. */
+  transitionFor(trigger: TriggerDescriptor, number: number): Transition | undefined {
+    if (!hasTransition(trigger)) return undefined;
+    const group = this.at(number);
+    group.isClosed = true;
+    return group.transition;
+  }
+
+  /** Counts a row that a transition table keeps. */
+  charge(row: Row): void {
+    (this.#budget ??= MemoryBudget.ofNode('transition tables', this.#ports)).addRow(row);
+  }
+
+  close(): void {
+    this.#budget?.reset();
+  }
+}
+
+function hasTransition({ oldTable, newTable }: TriggerDescriptor): boolean {
+  return (oldTable ?? newTable) !== undefined;
+}
+
+/** The triggers of one change. A referential action uses the same scope for each of its events. */
+export class ChangeScope {
+  readonly change: TableChange;
+  readonly ports: ReferentialPorts;
+  readonly groups: ChangeGroups;
+  /** Set while a row is between its deletion from one partition and its insertion into another. */
+  move: { readonly tableId: number; readonly complete: () => void } | undefined;
+  readonly #queue: EventQueue;
+  readonly #joined: Partial<Record<TriggerEvent, ChangeGroup>> = {};
+  readonly #after: Partial<Record<TriggerEvent, AfterStatement>> = {};
+
+  constructor(
+    change: TableChange,
+    ports: ReferentialPorts,
+    queue: EventQueue,
+    groups: ChangeGroups,
+  ) {
+    this.change = change;
+    this.ports = ports;
+    this.groups = groups;
+    this.#queue = queue;
+  }
+
+  /** Fires the BEFORE STATEMENT triggers. */
+  *begin(): Steps<void> {
+    const { table, events } = this.change;
+    if (table.triggers === undefined) return;
+    for (const event of events) {
+      const { group, isFirst } = this.groups.join(table, event);
+      this.#joined[event] = group;
+      if (!isFirst) continue;
+      for (const trigger of this.triggersOf(table, 'before', event, false)) {
+        yield* this.fireForStatement(trigger, event, group.number);
+      }
     }
-    return result;
   }
 
-  #reach(change: TableChange, member: Member | undefined): void {
-    this.#reached.set((member ?? change).table.id, { change, member });
-    for (const child of member?.children ?? []) this.#reach(change, child);
-  }
-
-  /** Once for each table and event. */
-  *#begin(table: TableDescriptor, event: TriggerEvent): Steps<Begun> {
-    const known = this.#begunOf(table, event);
-    if (known !== undefined) return known;
-    const isKept = table.triggers?.some(({ events, oldTable, newTable }) => {
-      return events.includes(event) && (oldTable ?? newTable) !== undefined;
-    });
-    const begun: Begun = {
-      table,
-      event,
-      triggers: this.#firing(table, 'after', event, false),
-      transition: isKept === true ? { old: [], new: [] } : undefined,
-      place: 0,
-    };
-    this.#begun.push(begun);
-    for (const trigger of this.#firing(table, 'before', event, false)) {
-      yield* this.#fire(trigger, { table, event });
+  /** Queues the AFTER STATEMENT triggers. */
+  end(): void {
+    const { table, events } = this.change;
+    if (table.triggers === undefined) return;
+    for (const event of events.toReversed()) {
+      const group = must(this.#joined[event]);
+      const after = (this.#after[event] ??= new AfterStatement(this, event));
+      group.endCount++;
+      if (after.triggers.length > 0) this.#queue.add(after, [group.number, group.endCount]);
     }
-    return begun;
   }
 
-  #begunOf({ id }: TableDescriptor, event: TriggerEvent): Begun | undefined {
-    return this.#begun.find((each) => each.table.id === id && each.event === event);
+  *fireForStatement(trigger: TriggerDescriptor, event: TriggerEvent, group: number): Steps<void> {
+    const { tables, reads } = this.ports;
+    const { table } = this.change;
+    const { triggers: host } = tables;
+    if (trigger.when !== undefined && !(yield* host.holds(trigger, { table, event }))) return;
+    const transition = this.groups.transitionFor(trigger, group);
+    yield* host.fire(trigger, { table, event, transition }, reads);
   }
 
-  /** Whether it has to be told of the rows of a table. */
-  watches({ id, triggers }: TableDescriptor): boolean {
-    return (triggers ?? this.#reached.get(id)?.change.table.triggers) !== undefined;
+  /** Whether triggers need to know of the rows that the change writes to a table. */
+  watches({ triggers }: TableDescriptor): boolean {
+    return (triggers ?? this.change.table.triggers) !== undefined;
   }
 
-  ofRows(table: TableDescriptor, timing: TriggerTiming, event: TriggerEvent): Listeners {
-    return { table, event, triggers: this.#firing(table, timing, event, true) };
-  }
-
-  #firing(
+  /** The enabled triggers of the changed table or of one below it, in the order of their names. */
+  triggersOf(
     table: TableDescriptor,
     timing: TriggerTiming,
     event: TriggerEvent,
     isForEachRow: boolean,
   ): readonly TriggerDescriptor[] {
-    const set = this.#reached.get(table.id)?.change.columns ?? [];
-    const isSet = (name: string): boolean => set.includes(name) || mayChangeUnsaid(table, name);
-    const isMeant = ({ columns }: TriggerDescriptor): boolean =>
-      event !== 'update' || columns.length === 0 || columns.some(isSet);
-    const role = this.#ports.host.isReplica ? 'replica' : 'origin';
-    return (table.triggers ?? []).filter(
+    if (table.triggers === undefined) return [];
+    const isSet = (name: string): boolean => isAssigned(table, name, this.change);
+    const role = this.ports.tables.triggers.isReplica ? 'replica' : 'origin';
+    return table.triggers.filter(
       (trigger) =>
         trigger.timing === timing &&
         trigger.isForEachRow === isForEachRow &&
         trigger.events.includes(event) &&
         (trigger.firing === role || trigger.firing === 'always') &&
-        isMeant(trigger),
+        (event !== 'update' || trigger.columns.length === 0 || trigger.columns.some(isSet)),
     );
   }
 
-  /** A row has been written. `after`: those that are to hear of it. */
-  add(after: Listeners, old: Row | undefined, row: Row | undefined): void {
-    this.#keep(after, old, row);
-    if (after.triggers.length === 0) return;
-    let number = this.#numbers.get(after);
-    if (number === undefined) this.#numbers.set(after, (number = this.#listeners.push(after) - 1));
-    this.#queue ??= new RowStore(new MemoryBudget('triggers', this.#ports), this.#ports);
-    this.#queue.add([number, ...(old ?? []), ...(row ?? [])]);
+  /** The number of the group whose transition tables get the rows of an event, or -1. */
+  groupOf(event: TriggerEvent): number {
+    return this.#joined[event]?.number ?? -1;
   }
 
-  /** A row has left its partition: to the table that the statement names it has been updated. */
-  addMove(from: Listeners, old: Row, { table, row }: MovedRow): void {
-    this.#keep(from, old, undefined);
-    this.#keep({ ...from, table }, undefined, row);
-  }
-
-  /** For the transition tables of the table that the statement names. */
-  #keep({ table, event }: Listeners, old: Row | undefined, row: Row | undefined): void {
-    const { change, member } = this.#reached.get(table.id) ?? {};
-    const transition = change && this.#begunOf(change.table, event)?.transition;
-    if (change === undefined || transition === undefined) return;
-    const budget = (this.#budget ??= MemoryBudget.ofNode('transition tables', this.#ports));
-    const keep = (rows: Datum[], own: Row): void => {
-      budget.addRow(own);
-      rows.push(recordOf(change.table, member ? rowOfRoot(change.table, member, own) : own));
-    };
-    if (old !== undefined) keep(transition.old, old);
-    if (row !== undefined) keep(transition.new, row);
-  }
-
-  /** Fires what waits. */
-  *finish(): Steps<void> {
-    const queue = this.#queue;
-    const breather = new Breather(this.#ports);
-    let at = 0;
-    for (const { table, event, triggers, transition, place } of this.#begun) {
-      for (; at < place; at++) yield* this.#fireQueued(at, breather);
-      for (const trigger of triggers) yield* this.#fire(trigger, { table, event, transition });
-    }
-    for (; at < (queue?.count ?? 0); at++) yield* this.#fireQueued(at, breather);
-    if (queue !== undefined) yield* this.#ports.host.settle();
-    queue?.close();
-    this.#budget?.reset();
-  }
-
-  *#fireQueued(at: number, breather: Breather): Steps<void> {
-    const kept = yield* must(this.#queue).get(at);
-    const { table, event, triggers } = must(this.#listeners[kept[0] as number]);
-    const width = table.columns.length;
-    const firing: Firing = {
-      table,
-      event,
-      old: event === 'insert' ? undefined : kept.slice(1, width + 1),
-      new: event === 'delete' ? undefined : kept.slice(kept.length - width),
-      transition: this.#begunOf(table, event)?.transition,
-      isQueued: true,
-    };
-    for (const trigger of triggers) yield* this.#fire(trigger, firing);
-    yield* breather.after(1);
-  }
-
-  *#fire(trigger: TriggerDescriptor, firing: Firing): Steps<void> {
-    const { host, deferred, reads } = this.#ports;
-    if (trigger.when !== undefined && !(yield* host.holds(trigger, firing))) return;
-    const { constraint } = trigger;
-    if (constraint === undefined || !deferred().isDeferred(constraint)) {
-      yield* host.fire(trigger, firing, reads);
-      return;
-    }
-    host.mustLetDefer();
-    deferred().add({
-      kind: 'trigger',
-      constraint,
-      table: firing.table.id,
-      firing: { ...firing, isQueued: false },
-    });
+  /** Adds a row of `table` to a transition table of the table that the change names. */
+  capture(table: TableDescriptor, event: TriggerEvent, side: keyof Transition, row: Row): void {
+    const transition = this.#joined[event]?.transition;
+    if (transition === undefined) return;
+    const { table: root, tree } = this.change;
+    const member = tree && membersById(tree).get(table.id);
+    this.groups.charge(row);
+    transition[side].push(recordOf(root, member ? rowOfRoot(root, member, row) : row));
   }
 }
 
-/** A generated column, where a trigger may change what it is made of. */
-function mayChangeUnsaid({ columns, triggers = [] }: TableDescriptor, name: string): boolean {
-  const isGenerated = columns.find((each) => each.name === name)?.generatedSql !== undefined;
-  const changesRows = ({ timing, isForEachRow, events }: TriggerDescriptor): boolean =>
-    timing === 'before' && isForEachRow && events.includes('update');
-  return isGenerated && triggers.some(changesRows);
+/** An event is the number of the group, and the group's `endCount` when the event was queued. */
+class AfterStatement implements EventHandler {
+  readonly triggers: readonly TriggerDescriptor[];
+  readonly #scope: ChangeScope;
+  readonly #event: TriggerEvent;
+
+  constructor(scope: ChangeScope, event: TriggerEvent) {
+    this.triggers = scope.triggersOf(scope.change.table, 'after', event, false);
+    this.#scope = scope;
+    this.#event = event;
+  }
+
+  *fire([number, endCount]: Row): Steps<void> {
+    const group = this.#scope.groups.at(number as number);
+    if (group.endCount !== endCount) return;
+    for (const trigger of this.triggers) {
+      yield* this.#scope.fireForStatement(trigger, this.#event, group.number);
+    }
+  }
+}
+
+/** For UPDATE OF. A generated column counts if one of its inputs is set or a BEFORE trigger may set one, and in MERGE. */
+function isAssigned(table: TableDescriptor, name: string, change: TableChange): boolean {
+  const { columns: set, isMerge = false } = change;
+  if (set.includes(name)) return true;
+  const { columns, triggers = [] } = table;
+  const column = columns.find((each) => each.name === name);
+  if (column?.generatedSql === undefined) return false;
+  return (
+    isMerge ||
+    triggers.some((t) => t.timing === 'before' && t.isForEachRow && t.events.includes('update')) ||
+    columns.some((each) => set.includes(each.name) && generatedFrom(columns, each).includes(column))
+  );
 }
 
 /** A member's row as the root of its tree has it. */

@@ -2,9 +2,12 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import type { TriggerEvent } from '../../parser/ast-routine.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { KvReads } from '../../../src/kv/kv-client.ts';
+
+export type RowEvent = Exclude<TriggerEvent, 'truncate'>;
 
 /** All rows that a statement has changed in one way, as values of its table's type. */
 export interface Transition {
@@ -41,23 +44,35 @@ export interface TriggerHost {
   holds(trigger: TriggerDescriptor, firing: Firing): Steps<boolean>;
   /** What its function gives; undefined: NULL. `reads`: what that sees unless it is volatile. */
   fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined>;
-  /** The last of those that have waited has fired. */
+  /** Writes the rows that queued triggers have inserted into a buffer. */
   settle(): Steps<void>;
+  /** Grows with each statement of a routine that may have changed the schema. */
+  readonly schemaEpoch: number;
   /** Grows with each statement of a routine that writes rows. */
   readonly writeCount: number;
   hasWritten(tableId: number, sinceCount: number): boolean;
 }
 
-/** Runs a statement that holds rows back. */
+/** Runs a statement that buffers new rows. If it fails, a violation among the buffered rows is the first error. */
 export function* holdingRows<T>(
   { unwritten }: Pick<TriggerHost, 'unwritten'>,
   holder: { flush(): Steps<void> },
   steps: Steps<T>,
 ): Steps<T> {
-  unwritten.push(() => holder.flush());
+  const flush: Flush = () => holder.flush();
+  unwritten.push(flush);
   try {
     return yield* steps;
+  } catch (error) {
+    if (isStatementError(error)) yield* flush();
+    throw error;
   } finally {
-    unwritten.pop();
+    // The changes in a WITH take turns, so this is not always the last entry.
+    unwritten.splice(unwritten.lastIndexOf(flush), 1);
   }
+}
+
+/** Whether the statement's own data or code has caused an error, and not a cancellation, a conflict or a limit. */
+export function isStatementError(error: unknown): boolean {
+  return error instanceof SqlError && !/^(40|5[3478])/.test(error.sqlState);
 }

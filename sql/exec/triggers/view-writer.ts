@@ -8,7 +8,7 @@ import type { TableCodec } from '../table-codec.ts';
 import { codecOf } from '../table-codec.ts';
 import type { RowApprover, RowWriter } from '../table-writer.ts';
 import { ApprovingTriggers } from './row-triggers.ts';
-import type { StatementTriggers } from './statement-triggers.ts';
+import type { ChangeScope } from './statement-triggers.ts';
 
 function noStoredRows(): never {
   throw notSupported('ON CONFLICT is not supported on a view with an INSTEAD OF trigger');
@@ -24,9 +24,9 @@ export class ViewWriter implements RowWriter {
   readonly approver: RowApprover;
   readonly failedRow = 0;
 
-  constructor(table: TableDescriptor, triggers: StatementTriggers) {
+  constructor(table: TableDescriptor, scope: ChangeScope) {
     this.table = table;
-    this.approver = new ApprovingTriggers(triggers, table, 'instead of');
+    this.approver = new ApprovingTriggers(scope, table, 'instead of');
   }
 
   completed(row: Row): Row {

@@ -1,10 +1,12 @@
 /**
- * A routine that runs one INSERT again and again, in a loop or as a trigger, has its rows written in batches: whether their
- * keys are free is asked once for many. They are held only while nothing can tell. Any other statement has them written
- * first, and so has the end of the routine, or of the triggers that wait. Nothing is held where a handler could catch the
+ * Buffers the rows of an INSERT that a routine runs repeatedly, in a loop or as a trigger, so that one request checks the
+ * keys of many rows. The rows are written before anything could reveal the delay: before any other statement, a message
+ * or an error, and when the routine or the queued triggers end. Nothing is buffered while a handler could catch the
  * failure of one row.
  */
+import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import { datumBytes } from '../../exec/memory-budget.ts';
 import type { RowWriter } from '../../exec/table-writer.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
@@ -15,10 +17,18 @@ const RUNS_ALONE = 2;
 const ROWS_MAX = 500;
 const BYTES_MAX = 1 << 20;
 
+/** The buffered rows of one table. */
+interface HeldRows {
+  readonly writer: RowWriter;
+  readonly rows: Row[];
+  /** The position of each row among the buffered rows of all tables. */
+  readonly places: number[];
+}
+
 export class HeldInserts {
   /** In the running statement of the client. */
   #runs = new WeakMap<Plan, number>();
-  readonly #held = new Map<number, { readonly writer: RowWriter; readonly rows: Row[] }>();
+  readonly #held = new Map<number, HeldRows>();
   #count = 0;
   #bytes = 0;
 
@@ -43,21 +53,32 @@ export class HeldInserts {
 
   readonly hold = (writer: RowWriter, rows: readonly Row[]): void => {
     const { id } = writer.table;
-    const held = this.#held.get(id) ?? { writer, rows: [] };
-    this.#held.set(id, held);
     for (const row of rows) {
       writer.checkRow(row);
+      const held = this.#held.get(id) ?? { writer, rows: [], places: [] };
+      this.#held.set(id, held);
       held.rows.push(row);
-      this.#count++;
+      held.places.push(this.#count++);
       for (const value of row) this.#bytes += datumBytes(value);
     }
   };
 
+  /** If several rows fail, the error is that of the row that was inserted first. */
   *write(): Steps<void> {
     const held = [...this.#held.values()];
     this.forget();
-    // NB: their checks have been asked as the user of then.
-    for (const { writer, rows } of held) yield* writer.insert(rows, false, true);
+    let first: { readonly place: number; readonly error: SqlError } | undefined;
+    for (const { writer, rows, places } of held) {
+      try {
+        // Their CHECK constraints were evaluated when they were buffered, as the user of that time.
+        yield* writer.insert(rows, false, true);
+      } catch (error) {
+        if (!(error instanceof SqlError)) throw error;
+        const place = must(places[writer.failedRow]);
+        if (place < (first?.place ?? Infinity)) first = { place, error };
+      }
+    }
+    if (first !== undefined) throw first.error;
   }
 
   /** Their statement has failed. */

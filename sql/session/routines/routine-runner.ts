@@ -45,6 +45,7 @@ import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
 import { fold } from '../../routines/folding.ts';
 import type { Firing } from '../../exec/triggers/trigger-host.ts';
+import { isStatementError } from '../../exec/triggers/trigger-host.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { ROW_END, indexPrefix } from '../../../src/kv/keyspace.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
@@ -255,6 +256,8 @@ export class RoutineRunner implements RoutineHost {
       if (running.length % DEPTH_AT_ONCE !== 0) yield* activation.run();
       else yield* wait(Promise.resolve().then(() => run(activation.run())));
     } catch (error) {
+      // A duplicate among the buffered rows is the first error.
+      if (isStatementError(error)) yield* this.inserts.write();
       this.inserts.forget();
       throw error;
     } finally {
@@ -365,12 +368,17 @@ export class RoutineRunner implements RoutineHost {
     } finally {
       // What it knows of the catalog may be old now.
       this.#evalContext = undefined;
+      this.#ctx.triggers.schemaEpoch++;
     }
   }
 
-  subtransaction(): Subtransaction {
+  writeBuffered(): void {
     if (this.#hasHeldRows) waitFor(this.#writeHeldRows());
     if (!this.inserts.isEmpty) waitFor(this.inserts.write());
+  }
+
+  subtransaction(): Subtransaction {
+    this.writeBuffered();
     this.#subtransactionCount++;
     const block = this.#block;
     const { settings } = this.#ctx;

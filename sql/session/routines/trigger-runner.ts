@@ -35,6 +35,7 @@ export class TriggerRunner implements TriggerHost {
   /** Of triggers that run within each other. */
   depth = 0;
   writeCount = 0;
+  schemaEpoch = 0;
   readonly unwritten: Flush[] = [];
   readonly #ctx: SessionContext;
   /** By table: `writeCount` when a routine of this transaction wrote it last. */

@@ -25,12 +25,16 @@ export type Keeping = 'no' | 'some' | 'all';
 
 const SOME_BYTES_MAX = 1 << 20;
 
+export type RowTest = (row: Row) => Steps<boolean>;
+
 type Sink = Pick<ResultSink, 'longRow' | 'row'>;
 
 export class CursorRows {
   readonly #stream: RowStream;
   readonly #width: number;
   readonly #breather: Breather;
+  /** Evaluated when a row is first fetched. */
+  readonly #skips: RowTest | undefined;
   #keeping: Keeping;
   #canGoBack: boolean;
   /** Given before, or read ahead by `finish`. */
@@ -51,7 +55,11 @@ export class CursorRows {
     stream: RowStream,
     width: number,
     keeping: Keeping,
-    ports: { readonly kept: RowStore; readonly breather: Breather },
+    ports: {
+      readonly kept: RowStore;
+      readonly breather: Breather;
+      readonly skips?: RowTest | undefined;
+    },
   ) {
     this.#stream = stream;
     this.#width = width;
@@ -59,6 +67,7 @@ export class CursorRows {
     this.#canGoBack = keeping !== 'no';
     this.#kept = ports.kept;
     this.#breather = ports.breather;
+    this.#skips = ports.skips;
   }
 
   get canGoBack(): boolean {
@@ -203,7 +212,8 @@ export class CursorRows {
 
   *#read(): Steps<Row | undefined> {
     if (this.#isRead) return undefined;
-    const row = yield* this.#stream.next();
+    let row = yield* this.#stream.next();
+    while (row && this.#skips && (yield* this.#skips(row))) row = yield* this.#stream.next();
     if (row === undefined) {
       this.#isRead = true;
       this.#stream.close();

@@ -16,6 +16,7 @@ import type { Batch, Operator } from '../../exec/operator.ts';
 import { Breather } from '../../exec/operator.ts';
 import type { RowReader } from '../../exec/table-codec.ts';
 import { codecOf } from '../../exec/table-codec.ts';
+import type { ChangeScope } from '../../exec/triggers/statement-triggers.ts';
 import type { ReferentialWork } from '../../exec/referential-work.ts';
 import { checksNewRows } from '../../exec/referential-work.ts';
 import { TableWriter } from '../../exec/table-writer.ts';
@@ -112,7 +113,7 @@ function* tableInForce(
   for (const each of tablesOf({ table, tree })) {
     const codec = codecOf(each);
     yield* wait(block.txn.get(codec.prefix, codec.fence));
-    if (checksNewRows(each)) yield* references.changesOf(each);
+    if (checksNewRows(each)) yield* references.constraintsOf(each);
   }
   return { table, tree };
 }
@@ -180,15 +181,15 @@ function* copyIn(
   const warn = (message: string, hint: string): void =>
     ctx.notice(mode.sink, { severity: 'WARNING', sqlState: SQLSTATE.WARNING, message, hint });
   const ports = { ...execPorts(ctx), format: evalContext, warn };
-  const change = { table, tree, events: ['insert'], columns: [] } as const;
-  const count = yield* references.triggers.around(change, function* (): Steps<number> {
-    const writer = yield* writerInto(ctx, into, ordinals, evalContext);
-    // NB: what the client sends comes once.
-    mode.pin();
-    const input = mode.sink.copyIn(format.format, ordinals.length);
-    const target = { writer, ordinals, defaults, where, triggers: ctx.triggers };
-    return yield* copyFrom(target, input, format, ports);
-  });
+  const scope = references.scopeOf({ table, tree, events: ['insert'], columns: [] });
+  yield* scope.begin();
+  const writer = yield* writerInto(ctx, { ...into, scope }, ordinals, evalContext);
+  // NB: what the client sends comes once.
+  mode.pin();
+  const input = mode.sink.copyIn(format.format, ordinals.length);
+  const target = { writer, ordinals, defaults, where, triggers: ctx.triggers };
+  const count = yield* copyFrom(target, input, format, ports);
+  scope.end();
   yield* ctx.routines.around(tablesOf(into), references.finish());
   if (tree === undefined) block.changes.add(table.id, count);
   return `COPY ${count}`;
@@ -196,7 +197,7 @@ function* copyIn(
 
 function* writerInto(
   ctx: SessionContext,
-  { table, tree, references }: CopyInto,
+  { table, tree, references, scope }: CopyInto & { readonly scope: ChangeScope },
   ordinals: readonly number[],
   format: SessionEvalContext,
 ): Steps<RowWriter> {
@@ -206,11 +207,11 @@ function* writerInto(
   const ports = { txn, lock: lockOptions(ctx), format, shapes, isInBlock };
   const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {
     const checks = relatedTables(ctx).checksOf(each, format);
-    const isWatched = checksNewRows(each) || references.triggers.watches(each);
-    const watcher = isWatched ? yield* references.changesOf(each) : undefined;
+    const isWatched = checksNewRows(each) || scope.watches(each);
+    const watcher = isWatched ? yield* references.watcherOf(scope, each) : undefined;
     return new TableWriter(each, { ...ports, checks, watcher });
   };
-  if (isTableOfView(table)) return new ViewWriter(table, references.triggers);
+  if (isTableOfView(table)) return new ViewWriter(table, scope);
   if (tree === undefined) return yield* writerOf(table);
   return new FamilyWriter(tree, {
     ...ports,

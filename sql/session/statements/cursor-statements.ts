@@ -6,7 +6,8 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CloseCursor, DeclareCursor, FetchCursor } from '../../parser/ast-statement.ts';
-import type { Keeping } from '../run/cursor-rows.ts';
+import { changedRowTest } from '../run/changed-rows.ts';
+import type { Keeping, RowTest } from '../run/cursor-rows.ts';
 import { CursorRows } from '../run/cursor-rows.ts';
 import { microsOf } from '../session-env.ts';
 import type { Opened, PlannedRunner } from '../run/planned-runner.ts';
@@ -40,7 +41,8 @@ export function* declareCursor(
     text: text.slice(parsed.start, parsed.end).trim(),
     createdMicros: microsOf(ctx.time.statementMs),
   });
-  portal.open(opened, cursorOf(ctx, opened, keepingOf(statement, opened.plan.isReversible)));
+  const keeping = keepingOf(statement, opened.plan.isReversible);
+  portal.open(opened, cursorOf(ctx, opened, keeping, changedRowTest(ctx.block?.txn, opened.plan)));
   portal.keys = opened.plan.cursorKeys;
   try {
     ctx.portals.add(portal);
@@ -55,10 +57,11 @@ function cursorOf(
   ctx: SessionContext,
   { rows, columns }: Pick<Opened, 'rows' | 'columns'>,
   keeping: Keeping,
+  skips?: RowTest,
 ): CursorRows {
   const { workMemBytes } = ctx.settings.config;
   const budget = ctx.portals.budget({ workMemBytes, memory: ctx.shared.memory.share() });
-  const ports = { kept: new RowStore(budget, ctx), breather: new Breather(ctx) };
+  const ports = { kept: new RowStore(budget, ctx), breather: new Breather(ctx), skips };
   return new CursorRows(rows, columns?.length ?? 0, keeping, ports);
 }
 

@@ -20,7 +20,7 @@ export function* checkDeferred(
     due = block.deferred.take(isCommitting)
   ) {
     const check = (): Steps<void> =>
-      ctx.routines.around([], referentialWork(ctx, block).check(due));
+      ctx.routines.around([], referentialWork(ctx, block).fireDeferred(due));
     if (!ctx.routines.isRunning) ctx.sequences.begin(sequenceNames(ctx));
     yield* restarting(ctx, check, () => true);
     if (ctx.sequences.isInUse) yield* ctx.sequences.end();
@@ -36,5 +36,6 @@ export function referentialWork(ctx: SessionContext, block: TransactionBlock): R
     isInBlock,
     ctx: new SessionEvalContext(ctx),
     tables: ctx.related,
+    newRowId: () => ctx.shared.kv.uniqueInt(),
   });
 }

@@ -102,9 +102,10 @@ function* truncating(
   truncate: () => Steps<void>,
 ): Steps<void> {
   if (tables.every(({ triggers }) => triggers === undefined)) return yield* truncate();
-  const { triggers } = referentialWork(ctx, block);
-  const changes = tables.map((table) => ({ table, events: ['truncate'], columns: [] }) as const);
-  for (const change of changes) yield* triggers.around(change, () => wait(undefined));
+  const work = referentialWork(ctx, block);
+  const scopes = tables.map((table) => work.scopeOf({ table, events: ['truncate'], columns: [] }));
+  for (const scope of scopes) yield* scope.begin();
   yield* truncate();
-  yield* triggers.finish();
+  for (const scope of scopes) scope.end();
+  yield* work.finish();
 }

@@ -1,0 +1,129 @@
+/**
+ * Deferrable unique keys and exclusion constraints. Their indexes accept conflicting entries, and an event checks later
+ * whether the conflict is still there. An event is the written row. That check joins the read set, so a concurrent
+ * transaction that adds a conflicting row aborts.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { Key } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { KvTxn } from '../../src/kv/kv-client.ts';
+import { isExclusion } from '../catalog/exclusion.ts';
+import { uniqueViolation } from '../errors/sql-error.ts';
+import type { Row } from '../types/datum.ts';
+import { isIdentical } from '../types/identity.ts';
+import { keyDetail } from './constraint-details.ts';
+import type { Deferral } from './deferred-constraints.ts';
+import { exclusionViolation } from './exclusion-errors.ts';
+import { exclusionOf } from './exclusion.ts';
+import type { EventContext, RelatedTables } from './referential-work.ts';
+import type { IndexCodec } from './table-codec.ts';
+import { codecOf, indexSpan } from './table-codec.ts';
+import type { EventHandler } from './triggers/event-queue.ts';
+
+/** How many later rows are considered when the row that an exclusion violation names is chosen. */
+const BLAMED_ROWS_MAX = 5000;
+
+export class KeyRecheck implements EventHandler {
+  readonly deferral: Deferral;
+  /** PostgreSQL checks a constraint that is not deferrable when the row is written, before any AFTER trigger. */
+  readonly firesFirst: boolean;
+  readonly selectsAtOnce: boolean;
+  readonly #context: EventContext;
+  readonly #index: IndexCodec;
+  readonly #isExclusion: boolean;
+  readonly #schemaEpoch: number;
+
+  constructor(context: EventContext, index: IndexCodec) {
+    const { constraintOid: oid, timing } = index.index;
+    this.#context = context;
+    this.#index = index;
+    this.#schemaEpoch = context.ports.tables.triggers.schemaEpoch;
+    this.#isExclusion = isExclusion(index.index);
+    this.deferral = { kind: 'key', constraint: { oid, timing }, table: index.table.id };
+    this.firesFirst = timing === undefined;
+    this.selectsAtOnce = !this.#isExclusion;
+  }
+
+  inserted(row: Row): void {
+    if (this.#index.has(row) && !this.#index.mayRepeat(row))
+      this.#context.queue.add(this, [...row]);
+  }
+
+  updated(before: Row, after: Row): void {
+    const { ordinals } = this.#index;
+    const isSame = ordinals.every((i) => isIdentical(before[i] ?? null, after[i] ?? null));
+    if (!isSame) this.inserted(after);
+  }
+
+  /** Only a row that conflicts with an earlier one needs an event. A later conflict has the event of the later row. */
+  *select(rows: readonly Row[]): Steps<readonly boolean[]> {
+    const { ports, queue } = this.#context;
+    if (this.#isExclusion) {
+      const found = yield* exclusionOf(this.#index).conflict(ports.txn, rows, queue.breather);
+      return rows.map(() => found !== undefined);
+    }
+    const keys = rows.map((row) => must(this.#index.entry(row, '')).key);
+    const counts = new Map<Key, number>();
+    for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
+    const selected: boolean[] = [];
+    for (const [i, key] of keys.entries()) {
+      // The first row with a key is a duplicate only if there are more rows with it than this batch has.
+      const own = counts.get(key);
+      counts.delete(key);
+      const row = must(rows[i]);
+      selected.push(
+        own === undefined || (yield* countWithKey(ports.txn, this.#index, row, own + 1)) > own,
+      );
+      yield* queue.breather.after(1);
+    }
+    return selected;
+  }
+
+  *fire(row: Row): Steps<void> {
+    const { ports, queue } = this.#context;
+    const { txn, tables, ctx: format } = ports;
+    const isCurrent = tables.triggers.schemaEpoch === this.#schemaEpoch;
+    const { table, constraint } = this.deferral;
+    const index = isCurrent ? this.#index : yield* currentIndex(tables, table, constraint.oid);
+    if (index === undefined) return;
+    if (!this.#isExclusion) {
+      if ((yield* countWithKey(txn, index, row, 2)) < 2) return;
+      const detail = keyDetail(index.table, index.index, row, format);
+      throw uniqueViolation(index.table, index.index.name, detail);
+    }
+    const exclusion = exclusionOf(index);
+    const own = yield* exclusion.conflict(txn, [row], queue.breather);
+    if (own === undefined) return;
+    // If two new rows conflict, the error names the later one first.
+    const rows: Row[] = [];
+    yield* queue.readAhead(this, (event) => rows.push(event) < BLAMED_ROWS_MAX);
+    const found = (yield* exclusion.conflict(txn, rows.reverse(), queue.breather)) ?? own;
+    throw yield* exclusionViolation(txn, index, found, { format, isNew: false });
+  }
+}
+
+/** The index of a constraint as it is now. Undefined: the constraint or its table has been dropped. */
+export function* currentIndex(
+  tables: RelatedTables,
+  tableId: number,
+  oid: number | undefined,
+): Steps<IndexCodec | undefined> {
+  const table = yield* tables.byId(tableId);
+  return table && codecOf(table).indexes.find(({ index }) => index.constraintOid === oid);
+}
+
+/** Counts the rows that have the key of `row`, and stops at `limit`. */
+function* countWithKey(txn: KvTxn, index: IndexCodec, row: Row, limit: number): Steps<number> {
+  const bound = { values: index.values(row), isInclusive: true };
+  const span = indexSpan(index.prefix, index.columns, bound, bound);
+  const cursor = txn.scan(span, codecOf(index.table).fence, { limit });
+  let count = 0;
+  while (count < limit) {
+    const rows = yield* wait(cursor.next());
+    if (rows === undefined) break;
+    count += rows.length;
+  }
+  cursor.close();
+  return count;
+}

@@ -1,0 +1,163 @@
+/**
+ * The referencing side of a foreign key: checks that a written row refers to a row that exists.
+ *
+ * A check is skipped if its row has been deleted, has moved to another key, or refers to something else by now. That is
+ * safe because every such write queues a check of its own: see `ReferenceCheck.updated`.
+ *
+ * The referenced row is read as a presence only (TXN-18), so transactions that refer to the same row do not conflict.
+ */
+import type { Key } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { Row } from '../types/datum.ts';
+import type { Deferral } from './deferred-constraints.ts';
+import type { ForeignKeyLink, Reference } from './foreign-key-link.ts';
+import { KeyMap } from './key-map.ts';
+import { MemoryBudget, datumBytes } from './memory-budget.ts';
+import type { EventContext } from './referential-work.ts';
+import { codecOf } from './table-codec.ts';
+import type { UpdatedKeys } from './table-writer.ts';
+import type { EventHandler } from './triggers/event-queue.ts';
+
+/** The key of the written row, the key that it refers to (NULL if no row can match), and a serial number. */
+type CheckEvent = readonly [rowKey: Key, referenced: Key | null, serial: number];
+
+/** Referenced keys that are looked up in one request. */
+const KEYS_AT_ONCE = 5000;
+/** The cache of looked-up keys is cleared when their length adds up to this many bytes. */
+const CACHED_BYTES_MAX = 4 << 20;
+
+export class ReferenceCheck implements EventHandler {
+  readonly deferral: Deferral;
+  readonly #context: EventContext;
+  readonly #link: ForeignKeyLink;
+  readonly #schemaEpoch: number;
+  /** Whether a referenced key exists. An entry is valid as long as the transaction has not written the key. */
+  readonly #exists = new Map<Key, boolean>();
+  #cachedBytes = 0;
+  #serial = 0;
+  /** For rows that a referential action has written again: the serial number of the only check that counts. */
+  #latest: { readonly serials: KeyMap<number>; readonly budget: MemoryBudget } | undefined;
+
+  constructor(context: EventContext, link: ForeignKeyLink) {
+    this.deferral = { kind: 'reference', constraint: link.key, table: link.from.id };
+    this.#context = context;
+    this.#link = link;
+    this.#schemaEpoch = context.ports.tables.triggers.schemaEpoch;
+  }
+
+  inserted(row: Row, key: Key): void {
+    this.#queue(key, this.#link.referenceOf(row, this.#context.ports.ctx));
+  }
+
+  /**
+   * As in PostgreSQL, an unchanged reference is checked if the transaction has written the row before. The check of
+   * that earlier write may still be waiting, and it would not find a row that has moved.
+   */
+  updated(before: Row, after: Row, keys: UpdatedKeys): void {
+    const { ports, queue } = this.#context;
+    const reference = this.#link.referenceOf(after, ports.ctx);
+    if (!keys.wasWritten && isSame(this.#link.referenceOf(before, ports.ctx), reference)) return;
+    this.#queue(keys.after, reference);
+    if (!keys.wasWritten || !queue.isRunning || reference === 'nothing') return;
+    this.#latest ??= { serials: new KeyMap(), budget: MemoryBudget.ofNode('foreign key', ports) };
+    this.#latest.budget.add(datumBytes(keys.after));
+    this.#latest.serials.set(keys.after, this.#serial);
+  }
+
+  /** Queues a deferred check, for what the row refers to now. */
+  *resume(rowKey: Key): Steps<void> {
+    const row = yield* this.#rowAt(this.#link, rowKey);
+    if (row !== undefined) this.inserted(row, rowKey);
+  }
+
+  #queue(rowKey: Key, reference: Reference): void {
+    if (reference !== 'nothing') {
+      this.#context.queue.add(this, [rowKey, keyIn(reference), ++this.#serial]);
+    }
+  }
+
+  /** Where the statement itself removes no referenced row, a check that passes now needs no place in the queue. */
+  *select(events: readonly Row[]): Steps<readonly boolean[]> {
+    if (this.#context.mayRemoveRows) return events.map(() => true);
+    const keys = events.map((event) => (event as CheckEvent)[1]);
+    yield* this.#lookUp(new Set(keys));
+    return keys.map((key) => key === null || this.#exists.get(key) !== true);
+  }
+
+  /** If the referenced row exists now, only its removal can break the constraint, and that has an event of its own. */
+  *mustDefer(event: Row): Steps<boolean> {
+    return !(yield* this.#passes(event as CheckEvent));
+  }
+
+  *fire(event: Row): Steps<void> {
+    if (yield* this.#passes(event as CheckEvent)) return;
+    const [rowKey, referenced, serial] = event as CheckEvent;
+    if (serial < (this.#latest?.serials.get(rowKey) ?? 0)) return;
+    const { ports, links } = this.#context;
+    // A trigger may have inserted the referenced row into a buffer.
+    yield* ports.tables.triggers.settle();
+    const { from, key } = this.#link;
+    const link = this.#isCurrent ? this.#link : yield* links.current(from.id, key.oid);
+    const row = link && (yield* this.#rowAt(link, rowKey));
+    if (link === undefined || row === undefined) return;
+    const reference = link.referenceOf(row, ports.ctx);
+    const now = keyIn(reference);
+    if (reference === 'nothing' || (link === this.#link && now !== referenced)) return;
+    const [exists] = now === null ? [false] : yield* link.haveRows(ports.txn, [now]);
+    if (exists !== true) throw link.notPresent(row, ports.ctx);
+  }
+
+  /** False: a trigger may have changed the schema since the link was made. */
+  get #isCurrent(): boolean {
+    return this.#context.ports.tables.triggers.schemaEpoch === this.#schemaEpoch;
+  }
+
+  *#passes([, referenced]: CheckEvent): Steps<boolean> {
+    if (referenced === null || !this.#isCurrent) return false;
+    const keys = new Set<Key | null>([referenced]);
+    if (!this.#exists.has(referenced)) {
+      let count = 0;
+      yield* this.#context.queue.readAhead(this, (event) => {
+        keys.add((event as CheckEvent)[1]);
+        return ++count < KEYS_AT_ONCE;
+      });
+    }
+    yield* this.#lookUp(keys);
+    return this.#exists.get(referenced) === true;
+  }
+
+  /** Afterwards the cache is right for all of these keys. */
+  *#lookUp(keys: ReadonlySet<Key | null>): Steps<void> {
+    const { txn } = this.#context.ports;
+    if (this.#cachedBytes > CACHED_BYTES_MAX) {
+      this.#exists.clear();
+      this.#cachedBytes = 0;
+    }
+    const unknown: Key[] = [];
+    for (const key of keys) {
+      if (key === null) continue;
+      if (!this.#exists.has(key)) this.#cachedBytes += datumBytes(key);
+      else if (!txn.wrote(key)) continue;
+      unknown.push(key);
+    }
+    if (unknown.length === 0) return;
+    const found = yield* this.#link.haveRows(txn, unknown);
+    for (const [i, key] of unknown.entries()) this.#exists.set(key, found[i] === true);
+  }
+
+  *#rowAt({ from }: ForeignKeyLink, key: Key): Steps<Row | undefined> {
+    const codec = codecOf(from);
+    const value = yield* wait(this.#context.ports.txn.get(key, codec.fence));
+    return value === undefined ? undefined : codec.readRow({ key, value });
+  }
+}
+
+function keyIn(reference: Reference): Key | null {
+  return typeof reference === 'object' ? reference.key : null;
+}
+
+function isSame(a: Reference, b: Reference): boolean {
+  if (typeof a === 'object' && typeof b === 'object') return a.key === b.key;
+  return a === b && a === 'nothing';
+}

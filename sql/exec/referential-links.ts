@@ -1,0 +1,89 @@
+/** Finds the foreign keys from and to a table, with descriptors of both tables that were in force together. */
+import type { Steps } from '../../src/base/steps.ts';
+import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import type { ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type { Member } from '../catalog/family-tree.ts';
+import { isPartitioned } from '../catalog/family-tree.ts';
+import { treeInForce } from './family-references.ts';
+import type { ForeignKeyLink } from './foreign-key-link.ts';
+import { linkOf } from './foreign-key-link.ts';
+import type { ReferentialPorts } from './referential-work.ts';
+
+export class ReferentialLinks {
+  readonly #ports: Pick<ReferentialPorts, 'tables' | 'txn'>;
+  #trees: Map<TableDescriptor, Member> | undefined;
+
+  constructor(ports: Pick<ReferentialPorts, 'tables' | 'txn'>) {
+    this.#ports = ports;
+  }
+
+  /** The foreign keys that the table's own rows must satisfy, in the order of their creation. */
+  *outgoing(table: TableDescriptor): Steps<ForeignKeyLink[]> {
+    const links: ForeignKeyLink[] = [];
+    for (const key of table.foreignKeys) links.push(yield* this.#linkFrom(table, key));
+    return links.sort(byCreation);
+  }
+
+  /**
+   * The foreign keys that refer to the table, in the order of their creation. The copies that partitions have of a
+   * key are left out: an action works on the whole partitioned table, so that it can move rows.
+   */
+  *incoming(table: TableDescriptor): Steps<ForeignKeyLink[]> {
+    const { tables } = this.#ports;
+    const referring = [table];
+    for (const { tableId, version } of table.referencedBy ?? []) {
+      const from = yield* tables.byId(tableId);
+      // An older descriptor may lack foreign keys, and no fence of this table would reveal that.
+      if (from === undefined || from.version < version) {
+        if (from === undefined) tables.forget(table.id);
+        throw new SchemaMismatch(tableId, version);
+      }
+      if (from.id !== table.id) referring.push(from);
+    }
+    const links: ForeignKeyLink[] = [];
+    for (const from of referring) {
+      for (const key of from.foreignKeys) {
+        if (key.referencedTableId !== table.id || key.parentOid !== undefined) continue;
+        links.push(linkOf(from, key, table, yield* this.treeOf(table)));
+      }
+    }
+    return links.sort(byCreation);
+  }
+
+  /** A foreign key as it is now. Undefined: the key or its table has been dropped. */
+  *current(tableId: number, oid: number | undefined): Steps<ForeignKeyLink | undefined> {
+    // A partition can have changed while its parent has not.
+    this.#trees = undefined;
+    const from = yield* this.#ports.tables.byId(tableId);
+    const key = from?.foreignKeys.find((each) => each.oid === oid);
+    return from === undefined || key === undefined ? undefined : yield* this.#linkFrom(from, key);
+  }
+
+  /** Undefined: the table is not partitioned. */
+  *treeOf(table: TableDescriptor): Steps<Member | undefined> {
+    if (!isPartitioned(table)) return undefined;
+    const { tables, txn } = this.#ports;
+    this.#trees ??= new Map();
+    const tree = this.#trees.get(table) ?? (yield* treeInForce(table, tables, txn));
+    this.#trees.set(table, tree);
+    return tree;
+  }
+
+  *#linkFrom(table: TableDescriptor, key: ForeignKeyDescriptor): Steps<ForeignKeyLink> {
+    const { tables } = this.#ports;
+    const { referencedTableId: id } = key;
+    if (id === table.id) return linkOf(table, key, table, yield* this.treeOf(table));
+    const to = yield* tables.byId(id);
+    const referrer = to?.referencedBy?.find(({ tableId }) => tableId === table.id);
+    if (to !== undefined && referrer !== undefined && referrer.version <= table.version) {
+      return linkOf(table, key, to, yield* this.treeOf(to));
+    }
+    // One of the two descriptors is older than the other.
+    tables.forget(table.id);
+    throw new SchemaMismatch(id, to?.version ?? 0);
+  }
+}
+
+function byCreation(a: ForeignKeyLink, b: ForeignKeyLink): number {
+  return (a.key.oid ?? 0) - (b.key.oid ?? 0);
+}

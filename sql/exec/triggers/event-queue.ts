@@ -1,0 +1,166 @@
+/**
+ * The work that a statement does after it has written its rows: foreign key checks, referential actions, rechecks of
+ * deferrable keys, and AFTER triggers. All of it waits in one queue and runs in PostgreSQL's order:
+ *
+ * - Events are queued row by row. The events of one row are ordered by trigger name (row-events.ts).
+ * - Events that a referential action causes go to the end of the same queue. So a cascade of any depth is a loop.
+ * - A statement in a trigger function has its own queue, which is empty again when that statement ends.
+ * - The queue runs in rounds: a round is the events that are waiting when it starts. At that moment the events of
+ *   deferred constraints move to the transaction's list (deferred-constraints.ts).
+ *
+ * Events fire one at a time. Handlers save round trips by reading ahead for later events, never by reordering them.
+ * The queue spills to a scratch file beyond `work_mem`.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { Deferral, DeferredConstraints } from '../deferred-constraints.ts';
+import { MemoryBudget, rowBytes } from '../memory-budget.ts';
+import type { ExecPorts } from '../operator.ts';
+import { Breather } from '../operator.ts';
+import { RowStore } from '../spill/row-store.ts';
+
+/** Handles one kind of event of one constraint or trigger. An event is a list of values whose layout is the handler's. */
+export interface EventHandler {
+  /** Undefined: the events cannot be deferred. */
+  readonly deferral?: Deferral | undefined;
+  /** Its events fire before all others of their round. */
+  readonly firesFirst?: boolean;
+  /** `select` depends on the moment, so it must run before the statement writes further rows. */
+  readonly selectsAtOnce?: boolean;
+  /** Says for each of some new events whether it has to be queued. */
+  select?(events: readonly Row[]): Steps<readonly boolean[]>;
+  /** Says whether an event has to be kept for the commit. Missing: it always has. */
+  mustDefer?(event: Row): Steps<boolean>;
+  fire(event: Row): Steps<void>;
+}
+
+/** New events are given to `select` in batches of at most this many events, or this many bytes. */
+const NEW_EVENTS_MAX = 5000;
+const NEW_BYTES_MAX = 4 << 20;
+
+export class EventQueue {
+  readonly breather: Breather;
+  readonly #ports: ExecPorts;
+  readonly #handlers: EventHandler[] = [];
+  readonly #numbers = new Map<EventHandler, number>();
+  /** Events that have not been selected yet. The last value of each event is the number of its handler. */
+  #new: Row[] = [];
+  #newBytes = 0;
+  #isSelectionDue = false;
+  #store: RowStore | undefined;
+  /** Position of the event that is being handled. Negative before the queue runs. */
+  #position = -1;
+
+  constructor(ports: ExecPorts) {
+    this.#ports = ports;
+    this.breather = new Breather(ports);
+  }
+
+  get isRunning(): boolean {
+    return this.#position >= 0;
+  }
+
+  /** Whether `select` has to be called before more rows are written. */
+  get isSelectionDue(): boolean {
+    return this.#isSelectionDue;
+  }
+
+  /** The queue takes over the array, and appends one value to it. */
+  add(handler: EventHandler, event: Datum[]): void {
+    let number = this.#numbers.get(handler);
+    if (number === undefined)
+      this.#numbers.set(handler, (number = this.#handlers.push(handler) - 1));
+    event.push(number);
+    this.#newBytes += rowBytes(event);
+    const isFull = this.#new.push(event) >= NEW_EVENTS_MAX || this.#newBytes >= NEW_BYTES_MAX;
+    this.#isSelectionDue ||= isFull || handler.selectsAtOnce === true;
+  }
+
+  /** Queues the new events that their handlers select, and drops the others. */
+  *select(): Steps<void> {
+    const events = this.#new;
+    if (events.length === 0) return;
+    this.#new = [];
+    this.#newBytes = 0;
+    this.#isSelectionDue = false;
+    const byHandler = new Map<EventHandler, Row[]>();
+    for (const event of events) {
+      const handler = this.#handlerOf(event);
+      if (handler.select === undefined) continue;
+      if (byHandler.get(handler)?.push(event) === undefined) byHandler.set(handler, [event]);
+    }
+    const dropped = new Set<Row>();
+    for (const [handler, own] of byHandler) {
+      const selected = yield* must(handler.select?.(own));
+      for (const [i, event] of own.entries()) if (selected[i] !== true) dropped.add(event);
+    }
+    if (dropped.size === events.length) return;
+    this.#store ??= new RowStore(new MemoryBudget('triggers', this.#ports), this.#ports);
+    for (const event of events) if (!dropped.has(event)) this.#store.add(event);
+  }
+
+  /** Shows the current event and the later ones of the same handler, until `visit` returns false. */
+  *readAhead(handler: EventHandler, visit: (event: Row) => boolean): Steps<void> {
+    const store = must(this.#store);
+    const number = this.#numbers.get(handler);
+    for (let at = this.#position; at < store.count; at++) {
+      const event = store.peek(at) ?? (yield* store.get(at));
+      if (event.at(-1) === number && !visit(event)) return;
+      if (this.breather.isDue()) yield* this.breather.giveWay();
+    }
+  }
+
+  /** Fires all events, including those that are added meanwhile. Without `deferred`, none is deferred. */
+  *run(deferred: DeferredConstraints | undefined): Steps<void> {
+    yield* this.select();
+    const store = this.#store;
+    if (store === undefined) return;
+    try {
+      for (let start = 0; start < store.count;) {
+        const end = store.count;
+        const done = yield* this.#startRound(start, end, deferred);
+        for (let at = start; at < end; at++) {
+          const event = store.peek(at) ?? (yield* store.get(at));
+          const handler = this.#handlerOf(event);
+          this.#position = at;
+          if (!done.has(handler)) yield* handler.fire(event);
+          yield* this.breather.after(1);
+        }
+        store.release(end);
+        start = end;
+        yield* this.select();
+      }
+    } finally {
+      store.close();
+    }
+  }
+
+  /** Handles the events that are deferred or fire first, and returns their handlers. */
+  *#startRound(
+    start: number,
+    end: number,
+    deferred: DeferredConstraints | undefined,
+  ): Steps<ReadonlySet<EventHandler>> {
+    const store = must(this.#store);
+    const isDeferred = ({ deferral }: EventHandler): boolean =>
+      deferral !== undefined && deferred?.isDeferred(deferral.constraint) === true;
+    const early = new Set(this.#handlers.filter((h) => h.firesFirst === true || isDeferred(h)));
+    for (let at = start; at < end && early.size > 0; at++) {
+      const event = store.peek(at) ?? (yield* store.get(at));
+      const handler = this.#handlerOf(event);
+      this.#position = at;
+      if (handler.firesFirst === true) yield* handler.fire(event);
+      else if (early.has(handler) && (yield* handler.mustDefer?.(event) ?? wait(true))) {
+        must(deferred).add({ deferral: must(handler.deferral), event: event.slice(0, -1) });
+      }
+      yield* this.breather.after(1);
+    }
+    return early;
+  }
+
+  #handlerOf(event: Row): EventHandler {
+    return must(this.#handlers[event.at(-1) as number]);
+  }
+}

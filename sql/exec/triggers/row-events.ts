@@ -1,0 +1,165 @@
+/**
+ * Turns the rows that one change writes to one table into events. PostgreSQL implements constraints as triggers and
+ * fires all triggers of a row in the order of their names. So each constraint has the place of its trigger's name here.
+ */
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { run } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { ordinalsIn, rowAt } from '../../catalog/family-tree.ts';
+import type { Row } from '../../types/datum.ts';
+import type { KeyRecheck } from '../key-rechecks.ts';
+import type { ReferentialActionHandler } from '../referential-actions.ts';
+import type { ReferenceCheck } from '../referential-checks.ts';
+import type { EventContext } from '../referential-work.ts';
+import type { MovedRow, RowApprover, RowWatcher, UpdatedKeys } from '../table-writer.ts';
+import { AfterRowTrigger, ApprovingTriggers } from './row-triggers.ts';
+import type { ChangeScope } from './statement-triggers.ts';
+import type { RowEvent } from './trigger-host.ts';
+
+/** A foreign key that refers to a table, or to a partitioned table above it. */
+export interface IncomingKey {
+  readonly referenced: TableDescriptor;
+  /** Where the rows of the written table have the referenced columns. */
+  readonly ordinals: readonly number[];
+  readonly onDelete: ReferentialActionHandler;
+  readonly onUpdate: ReferentialActionHandler;
+}
+
+/** The handlers for the constraints of one table. All changes of a statement share them. */
+export interface TableConstraints {
+  readonly incoming: readonly IncomingKey[];
+  readonly outgoing: readonly ReferenceCheck[];
+  readonly keys: readonly { readonly isPrimary: boolean; readonly recheck: KeyRecheck }[];
+}
+
+/** Queues the events of one trigger or constraint. */
+interface Listener {
+  readonly name: string;
+  inserted?(row: Row, key: Key): void;
+  updated?(before: Row, after: Row, keys: UpdatedKeys): void;
+  removed?(row: Row, moved: MovedRow | undefined): void;
+}
+
+export class RowEvents implements RowWatcher {
+  readonly approver: RowApprover | undefined;
+  readonly #context: EventContext;
+  readonly #scope: ChangeScope;
+  readonly #table: TableDescriptor;
+  readonly #incoming: readonly IncomingKey[];
+  readonly #listeners: readonly Listener[];
+
+  constructor(
+    context: EventContext,
+    scope: ChangeScope,
+    table: TableDescriptor,
+    constraints: TableConstraints,
+  ) {
+    this.#context = context;
+    this.#scope = scope;
+    this.#table = table;
+    this.#incoming = constraints.incoming;
+    const before = table.triggers && new ApprovingTriggers(scope, table, 'before');
+    this.approver = before?.isEmpty === false ? before : undefined;
+    this.#listeners = [...constraintListeners(constraints), ...this.#triggerListeners()].sort(
+      byName,
+    );
+  }
+
+  inserted(row: Row, key: Key): void {
+    const scope = this.#scope;
+    const move = scope.move?.tableId === this.#table.id ? scope.move : undefined;
+    scope.capture(this.#table, this.#capturedAs('insert', move), 'new', row);
+    for (const listener of this.#listeners) listener.inserted?.(row, key);
+    this.#context.noteWritten(this.#table.id, key, row);
+    scope.move = undefined;
+    move?.complete();
+  }
+
+  updated(before: Row, after: Row, keys: UpdatedKeys): void {
+    this.#scope.capture(this.#table, 'update', 'old', before);
+    this.#scope.capture(this.#table, 'update', 'new', after);
+    for (const listener of this.#listeners) listener.updated?.(before, after, keys);
+    this.#context.noteWritten(this.#table.id, keys.after, after);
+  }
+
+  removed(row: Row, moved?: MovedRow): void {
+    this.#scope.capture(this.#table, this.#capturedAs('delete', moved), 'old', row);
+    for (const listener of this.#listeners) listener.removed?.(row, moved);
+    this.#scope.move = moved && {
+      tableId: moved.table.id,
+      complete: () => this.#completeMove(row, moved),
+    };
+  }
+
+  afterWrite(): MaybePromise<void> {
+    const { queue } = this.#context;
+    return queue.isSelectionDue ? run(queue.select()) : undefined;
+  }
+
+  /** In transition tables a row that moves to another partition is an update, except in MERGE. */
+  #capturedAs(event: RowEvent, move: object | undefined): RowEvent {
+    return move === undefined || this.#scope.change.isMerge === true ? event : 'update';
+  }
+
+  /** A foreign key to a table that contains both partitions sees a moved row as an update. */
+  #completeMove(before: Row, moved: MovedRow): void {
+    for (const { referenced, ordinals, onUpdate } of this.#incoming) {
+      if (!isBelow(moved.table, referenced)) continue;
+      onUpdate.changed(ordinals, before, rowAt(moved.row, ordinalsIn(moved.table, this.#table)));
+    }
+  }
+
+  #triggerListeners(): Listener[] {
+    const [scope, table] = [this.#scope, this.#table];
+    if (table.triggers === undefined) return [];
+    const each = (event: RowEvent, listen: (handler: AfterRowTrigger) => Omit<Listener, 'name'>) =>
+      scope.triggersOf(table, 'after', event, true).map((trigger): Listener => {
+        const handler = new AfterRowTrigger(this.#context, table, trigger, event);
+        return { name: trigger.name, ...listen(handler) };
+      });
+    return [
+      ...each('insert', (handler) => ({
+        inserted: (row) => handler.changed(scope.groupOf('insert'), undefined, row),
+      })),
+      ...each('update', (handler) => ({
+        updated: (before, after) => handler.changed(scope.groupOf('update'), before, after),
+      })),
+      ...each('delete', (handler) => ({
+        removed: (row) => handler.changed(scope.groupOf('delete'), row),
+      })),
+    ];
+  }
+}
+
+/** PostgreSQL's names end with an OID. Here the order of creation is kept by the stable sort. */
+function constraintListeners({ incoming, outgoing, keys }: TableConstraints): Listener[] {
+  return [
+    ...incoming.map(({ referenced, ordinals, onDelete, onUpdate }): Listener => ({
+      name: 'RI_ConstraintTrigger_a_',
+      updated: (before, after) => onUpdate.changed(ordinals, before, after),
+      removed: (row, moved) => {
+        if (moved === undefined || !isBelow(moved.table, referenced))
+          onDelete.changed(ordinals, row);
+      },
+    })),
+    ...outgoing.map((check): Listener => ({
+      name: 'RI_ConstraintTrigger_c_',
+      inserted: (row, key) => check.inserted(row, key),
+      updated: (before, after, updatedKeys) => check.updated(before, after, updatedKeys),
+    })),
+    ...keys.map(({ isPrimary, recheck }): Listener => ({
+      name: isPrimary ? 'PK_ConstraintTrigger_' : 'Unique_ConstraintTrigger_',
+      inserted: (row) => recheck.inserted(row),
+      updated: (before, after) => recheck.updated(before, after),
+    })),
+  ];
+}
+
+function isBelow({ family }: TableDescriptor, { id }: TableDescriptor): boolean {
+  return family?.places?.some(({ parentId }) => parentId === id) === true;
+}
+
+function byName(a: Listener, b: Listener): number {
+  return a.name === b.name ? 0 : Buffer.compare(Buffer.from(a.name), Buffer.from(b.name));
+}
