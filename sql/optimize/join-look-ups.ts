@@ -23,7 +23,8 @@ export interface ScanFound {
 export function scanOf(rel: Rel): ScanFound | undefined {
   if (rel.kind === 'scan') return { scan: rel, conjuncts: [] };
   if (rel.kind === 'project' && rel.items.every(({ expr, column }) => isSame(expr, column.id))) {
-    return scanOf(rel.input);
+    // The conditions on the two sides of a barrier must not become one list.
+    return rel.isBarrier === true ? undefined : scanOf(rel.input);
   }
   if (rel.kind !== 'filter') return undefined;
   const inner = scanOf(rel.input);

@@ -27,6 +27,10 @@ export function* createTrigger(editor: SchemaEditor, statement: CreateTrigger): 
   const relation = yield* mustRelation(editor, statement.table);
   yield* editor.mustHave(relation, 't', []);
   checkTrigger(relation, statement);
+  if (isForEachRow && relation.kind === 'table' && isPartitioned(relation)) {
+    // Each partition gets a copy, which runs for whoever writes to that partition.
+    for (const each of yield* descendantsOf(editor, relation)) yield* editor.mustHave(each, 't', []);
+  }
   if (statement.orReplace && statement.constraint !== undefined) {
     throw notSupported('CREATE OR REPLACE CONSTRAINT TRIGGER is not supported');
   }

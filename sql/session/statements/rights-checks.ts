@@ -47,7 +47,7 @@ export function mustLock(ctx: SessionContext, table: TableDescriptor, mode: stri
   const rights = limitedRights(ctx);
   if (rights === undefined) return;
   const changing = mode === 'row exclusive' ? 'awdD' : 'wdD';
-  const enough = mode === 'access share' ? 'rawdD' : changing;
+  const enough = mode === 'access share' ? 'r' : changing;
   const has = relationPrivileges(rights, table);
   if (!Array.from(enough).some((letter) => has.includes(letter))) {
     throw permissionDenied('table', table.name);
