@@ -3,10 +3,9 @@
  * its own under one, none with anything in common but that directory's lock and this process. Waits until they serve,
  * writes `cluster.json`, prints how to connect, and supervises. Logs go to files.
  *
- * A node that ends is said, and started again after a pause; but not one that has ended with exit code 2: it could not
- * keep its promises, or repair its data. The others go on, and it is started again once `quorate rebuild` has been
- * run on it. One that ends with exit code 1 before all serve could not start: then all end. SIGINT, SIGTERM and SIGHUP
- * stop all nodes in order. When none is left this process ends, too.
+ * A node that ends is reported, and started again after a pause. It stays down if it ended with exit code 2, or with exit
+ * code 1 before the cluster served; the others go on. It is started again once `quorate rebuild` has been run on it, or
+ * its full disk has room again. SIGINT, SIGTERM and SIGHUP stop all nodes in order. When none is left this process ends.
  *
  * Members come and go (host-nodes.ts): a new directory gets a process, and a node that is struck off is forgotten.
  */
@@ -26,6 +25,8 @@ import { CANNOT_GO_ON, COULD_NOT_START, START_AGAIN } from './exit-codes.ts';
 import { checkPort } from './free-port.ts';
 import type { HostNode, Today } from './host-nodes.ts';
 import { knownNodes, nodeDirOf, todayIn } from './host-nodes.ts';
+import type { NodeFailure, OutputStart } from './node-failure.ts';
+import { failureOf, hasRoomAgain, lastWordsOf, outputStartOf } from './node-failure.ts';
 import { farewell, readConfig } from './node-file.ts';
 import { hasData, rebuildAdvice, rebuildCommand, takeRebuilt } from './rebuild.ts';
 import { askNode } from '../admin/ask-node.ts';
@@ -62,7 +63,6 @@ const READY_MAX_MS = 60_000;
 const STOP_MAX_MS = 15_000;
 /** Nodes that wait for others for longer are asked why. */
 const REASONS_AFTER_MS = 10_000;
-const STDERR_TAIL_BYTES = 4096;
 /** How often the directory of a node that stays down is looked at. */
 const REBUILD_LOOK_MS = 500;
 const MEMBERS_LOOK_MS = 250;
@@ -113,7 +113,7 @@ class Supervisor {
   readonly #pids = new Map<number, number>();
   /** Nodes that are to be started again when these go off. */
   readonly #pauses = new Map<number, NodeJS.Timeout>();
-  /** Nodes that stay down until they have been rebuilt. */
+  /** Nodes that stay down until they have been rebuilt, or their disk has room. */
   readonly #down = new Set<number>();
   #console: DemoConsole | undefined;
   #consoleUrl: string | undefined;
@@ -241,6 +241,21 @@ class Supervisor {
   }
 
   #spawn(node: HostNode): void {
+    try {
+      this.#startProcess(node);
+    } catch (error) {
+      const isExpected =
+        error instanceof ConfigError || (error instanceof Error && 'syscall' in error);
+      if (!isExpected) throw error;
+      const failure = failureOf(this.#nodeDir(node), error.message);
+      say(`node ${node.id} could not start: ${failure.cause}`);
+      this.#keepDown(node, failure);
+      // Not at once: the caller may be about to start the other nodes.
+      setImmediate(() => this.#stopIfHopeless());
+    }
+  }
+
+  #startProcess(node: HostNode): void {
     const { members, memoryBytes, passOn } = this.#options;
     const dir = this.#nodeDir(node);
     makeDataDirectory(dir);
@@ -248,6 +263,7 @@ class Supervisor {
     const known = readConfig(dir);
     const nodeCount = this.#options.nodes.length;
     const env = { ...process.env, [NODES_ON_HOST]: String(nodeCount) };
+    const outputStart = outputStartOf(dir);
     const output = fs.openSync(path.join(dir, 'stderr'), 'a');
     const child = spawn(
       process.execPath,
@@ -286,11 +302,11 @@ class Supervisor {
     fs.closeSync(output);
     this.#pids.set(node.id, child.pid ?? 0);
     this.#children.set(node.id, child);
-    child.once('exit', (code, signal) => this.#onExit(node, code, signal));
+    child.once('exit', (code, signal) => this.#onExit(node, code, signal, outputStart));
     this.#console?.onSpawned(node.id, child);
   }
 
-  #onExit(node: HostNode, code: number | null, signal: string | null): void {
+  #onExit(node: HostNode, code: number | null, signal: string | null, start: OutputStart): void {
     this.#children.delete(node.id);
     if (this.#isStopping) {
       if (this.#children.size === 0) this.#stopped?.();
@@ -299,40 +315,46 @@ class Supervisor {
     this.#followMembers();
     if (!this.#nodes.has(node.id)) return;
     const { restartAfterMs } = this.#options;
-    if (code === COULD_NOT_START && !this.#hasServed) {
-      say(`node ${node.id} could not start: ${lastError(this.#nodeDir(node))}`);
-      this.#exitCode = 1;
-      void this.#stop();
-      return;
-    }
+    const dir = this.#nodeDir(node);
+    const failure = failureOf(dir, lastWordsOf(dir, start));
+    const isDiskFull = failure.neededBytes !== undefined;
     const how = signal === null ? `exit code ${code ?? 0}` : signal;
     const ended = `node ${node.id} (pid ${this.#pids.get(node.id) ?? 0}) ended: ${how}`;
-    if (this.#console?.keepsDown(node.id) === true) {
+    if (code === COULD_NOT_START && (!this.#hasServed || isDiskFull)) {
+      say(`node ${node.id} could not start: ${failure.cause}`);
+      if (!isDiskFull) say('  it stays down: remove the cause, and start this command again');
+      this.#keepDown(node, failure);
+    } else if (this.#console?.keepsDown(node.id) === true) {
       say(`${ended}, as the console has asked`);
     } else if (code === CANNOT_GO_ON) {
-      const dir = this.#nodeDir(node);
-      const why = lastError(dir).replace(`; ${rebuildAdvice(dir)}`, '');
-      say(`${ended}; it stays down: ${why}`);
-      if (this.#memberCount > 1) {
+      say(`${ended}; it stays down: ${failure.cause.replace(`; ${rebuildAdvice(dir)}`, '')}`);
+      if (this.#memberCount > 1 && !isDiskFull) {
         say(
           `  if its disk is sound, this has it made anew from the others: ${rebuildCommand(dir)}`,
         );
       }
-      this.#down.add(node.id);
-      this.#awaitRebuild(node);
+      this.#keepDown(node, failure);
     } else if (code === START_AGAIN) {
-      say(`${ended}: ${lastError(this.#nodeDir(node))}`);
+      say(`${ended}: ${failure.cause}`);
       this.#spawn(node);
       this.#writeClusterFile();
-    } else if (restartAfterMs === 0) {
-      say(ended);
     } else {
-      say(`${ended}; starting it again in ${restartAfterMs / 1000} s`);
-      this.#startLater(node);
+      const said = code === COULD_NOT_START ? `${ended} (${failure.cause})` : ended;
+      say(restartAfterMs === 0 ? said : `${said}; starting it again in ${restartAfterMs / 1000} s`);
+      if (restartAfterMs > 0) this.#startLater(node);
     }
-    if (this.#children.size > 0 || this.#pauses.size > this.#down.size) return;
-    if (this.#console?.keepsAnyDown === true) return;
-    say('no node is left');
+    this.#stopIfHopeless();
+  }
+
+  #stopIfHopeless(): void {
+    const isAnyLeft =
+      this.#children.size > 0 ||
+      this.#pauses.size > this.#down.size ||
+      this.#console?.keepsAnyDown === true;
+    const lacksMajority = this.#down.size * 2 >= this.#memberCount;
+    const givesUp = lacksMajority && this.#options.isGivingUp && !this.#hasServed;
+    if (this.#isStopping || (isAnyLeft && !givesUp)) return;
+    say(isAnyLeft ? 'too few nodes could start to form a majority' : 'no node is left');
     this.#exitCode = 1;
     void this.#stop();
   }
@@ -345,18 +367,25 @@ class Supervisor {
     this.#pauses.set(node.id, setTimeout(start, this.#options.restartAfterMs));
   }
 
-  #awaitRebuild(node: HostNode): void {
+  #keepDown(node: HostNode, failure: NodeFailure): void {
+    const dir = this.#nodeDir(node);
+    const restarts = this.#options.restartAfterMs > 0;
+    if (failure.neededBytes !== undefined) {
+      const free = `${Math.ceil(failure.neededBytes / 2 ** 20)} MiB`;
+      const then = restarts ? `it is started again once ${free} are free` : 'then start it again';
+      say(`  its disk is full: enlarge it, or delete other files, but none in ${dir}; ${then}`);
+    }
     const look = (): void => {
-      if (!takeRebuilt(this.#nodeDir(node))) {
-        this.#awaitRebuild(node);
+      if (takeRebuilt(dir)) say(`node ${node.id} is started again, to be rebuilt from the others`);
+      else if (restarts && hasRoomAgain(dir, failure)) {
+        say(`node ${node.id} is started again: its disk has room`);
+      } else {
+        this.#pauses.set(node.id, setTimeout(look, REBUILD_LOOK_MS));
         return;
       }
-      this.#pauses.delete(node.id);
-      this.#down.delete(node.id);
-      say(`node ${node.id} is started again, to be rebuilt from the others`);
-      this.#spawn(node);
-      this.#writeClusterFile();
+      this.#startNow(node.id);
     };
+    this.#down.add(node.id);
     this.#pauses.set(node.id, setTimeout(look, REBUILD_LOOK_MS));
   }
 
@@ -396,14 +425,19 @@ class Supervisor {
       pid: this.#pids.get(id) ?? 0,
       ...node,
     }));
-    fs.writeFileSync(`${file}.new`, JSON.stringify({ nodes }, undefined, 2) + '\n');
-    fs.renameSync(`${file}.new`, file);
+    try {
+      fs.writeFileSync(`${file}.new`, JSON.stringify({ nodes }, undefined, 2) + '\n');
+      fs.renameSync(`${file}.new`, file);
+    } catch (error) {
+      say(`${file} is out of date: ${String(error)}`);
+    }
   }
 
   #greet(): void {
     const { dataDir } = this.#options;
     say('the cluster serves. Connect to any node:');
     for (const node of this.#nodes.values()) {
+      if (this.#down.has(node.id)) continue;
       process.stdout.write(`  psql -h ${node.host} -p ${node.sqlPort} -U quorate quorate\n`);
     }
     if (this.#consoleUrl !== undefined) {
@@ -427,13 +461,6 @@ class Supervisor {
     while (this.#children.size > 0 && performance.now() < deadline) await sleep(20);
     for (const child of this.#children.values()) child.kill('SIGKILL');
   }
-}
-
-/** What the node's process said last, without its name. */
-function lastError(dir: string): string {
-  const text = fs.readFileSync(path.join(dir, 'stderr'), 'utf8').slice(-STDERR_TAIL_BYTES);
-  const lines = text.split('\n').filter((line) => line !== '');
-  return (lines.at(-1) ?? 'it did not say why').replace(/^quorate: /, '');
 }
 
 /** The id that all nodes of this directory share; made once. */

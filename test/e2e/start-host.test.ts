@@ -155,7 +155,7 @@ describe('the nodes of one host', () => {
     expect(memory?.heapLimitBytes).toBeLessThan(768 * MIB);
   });
 
-  it('all end when one of them cannot start, and it is said why', async () => {
+  it('go on when one of them cannot start, and it is said why', async () => {
     start.child.kill('SIGTERM');
     expect(await start.exit).toBe(0);
     const single = path.join(dir, 'node2');
@@ -172,9 +172,14 @@ describe('the nodes of one host', () => {
     // It has its peer port as well, which would be found out before anything is started.
     const [peerPort = 0] = await freePorts(3);
     const members = [1, 2, 3].map((id) => `${id}=${HOST}:${peerPort + id - 1}`).join(',');
-    const refused = await refusal([...host, ...ports.slice(0, 4), '--init-nodes', members]);
-    expect(refused).toContain(`node 2 could not start: another process is running on ${single}\n`);
-    for (const { pid } of nodesIn(dir)) expect(isRunning(pid)).toBe(false);
+    start = new Start([...host, ...ports.slice(0, 4), '--init-nodes', members]);
+    await start.serving();
+    expect(start.output).toContain(
+      `node 2 could not start: another process is running on ${single}\n`,
+    );
+    expect(nodesIn(dir).map(({ pid }) => isRunning(pid))).toEqual([true, false, true]);
+    start.child.kill('SIGTERM');
+    expect(await start.exit).toBe(0);
     holder.child.kill('SIGTERM');
     expect(await holder.exit).toBe(0);
   });

@@ -1,0 +1,93 @@
+/**
+ * Why a supervised node has ended. Its last words are in the file `stderr`, or in `log` if there was no room for them
+ * there; on a disk that is quite full they are nowhere, and the free space tells.
+ */
+import fs from 'node:fs';
+import path from 'node:path';
+import { diskSpaceOf } from '../env/node/process-usage.ts';
+
+const MIB = 2 ** 20;
+const TAIL_BYTES = 16 << 10;
+const NO_SPACE = /No space left on device|Disk quota exceeded|ENOSPC|EDQUOT/;
+
+/** The sizes of a node's files before its process started: what lies before them is of earlier processes. */
+export interface OutputStart {
+  readonly stderr: number;
+  readonly log: number;
+}
+
+export interface NodeFailure {
+  readonly cause: string;
+  /** Present if the disk was full: with this much free the node is worth starting again. */
+  readonly neededBytes?: number;
+}
+
+export function outputStartOf(dir: string): OutputStart {
+  return { stderr: sizeOf(path.join(dir, 'stderr')), log: sizeOf(path.join(dir, 'log')) };
+}
+
+export function lastWordsOf(dir: string, start: OutputStart): string | undefined {
+  const printed = linesSince(path.join(dir, 'stderr'), start.stderr).at(-1);
+  const logged = linesSince(path.join(dir, 'log'), start.log).flatMap(fatalErrorIn).at(-1);
+  // A fatal error is logged first, and then printed.
+  return logged?.split('\n')[0] ?? printed?.replace(/^quorate: /, '');
+}
+
+export function failureOf(dir: string, lastWords: string | undefined): NodeFailure {
+  const { freeBytes, sizeBytes } = spaceOf(dir);
+  const isNamed = NO_SPACE.test(lastWords ?? '');
+  if (!isNamed && freeBytes >= MIB) return { cause: lastWords ?? 'it did not say why' };
+  const neededBytes = freeBytes + Math.min(64 * MIB, sizeBytes / 8);
+  if (isNamed && lastWords !== undefined) return { cause: lastWords, neededBytes };
+  const full = `No space left on device for ${dir}`;
+  return { cause: lastWords === undefined ? full : `${full} (it said: ${lastWords})`, neededBytes };
+}
+
+export function hasRoomAgain(dir: string, { neededBytes }: NodeFailure): boolean {
+  const { freeBytes, sizeBytes } = spaceOf(dir);
+  return neededBytes !== undefined && sizeBytes > 0 && freeBytes >= neededBytes;
+}
+
+function spaceOf(dir: string): ReturnType<typeof diskSpaceOf> {
+  try {
+    return diskSpaceOf(dir);
+  } catch {
+    return { freeBytes: Infinity, sizeBytes: 0 };
+  }
+}
+
+function fatalErrorIn(line: string): string[] {
+  try {
+    const { msg, error } = JSON.parse(line) as { msg?: unknown; error?: unknown };
+    return msg === 'node: cannot go on' && typeof error === 'string' ? [error] : [];
+  } catch {
+    // The line was cut off.
+    return [];
+  }
+}
+
+/** 0 if the file cannot be looked at. */
+function sizeOf(file: string): number {
+  try {
+    return fs.statSync(file).size;
+  } catch {
+    return 0;
+  }
+}
+
+function linesSince(file: string, offset: number): string[] {
+  const size = sizeOf(file);
+  const from = Math.max(offset, size - TAIL_BYTES);
+  if (from >= size) return [];
+  const tail = Buffer.alloc(size - from);
+  const fd = fs.openSync(file, 'r');
+  try {
+    fs.readSync(fd, tail, 0, tail.length, from);
+  } finally {
+    fs.closeSync(fd);
+  }
+  return tail
+    .toString()
+    .split('\n')
+    .filter((line) => line !== '');
+}

@@ -1,0 +1,35 @@
+/** What the supervisor finds out about a node that has ended. */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import {
+  failureOf,
+  hasRoomAgain,
+  lastWordsOf,
+  outputStartOf,
+} from '../../../src/bin/node-failure.ts';
+
+const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-failure-'));
+afterAll(() => fs.rmSync(dir, { recursive: true }));
+
+const write = (name: string, text: string): void => fs.appendFileSync(path.join(dir, name), text);
+
+it('ignores what earlier processes said', () => {
+  write('stderr', 'quorate: the raft log is corrupt\n');
+  const start = outputStartOf(dir);
+  expect(failureOf(dir, lastWordsOf(dir, start))).toEqual({ cause: 'it did not say why' });
+  write('stderr', 'quorate: port 1 is taken\n');
+  expect(failureOf(dir, lastWordsOf(dir, start))).toEqual({ cause: 'port 1 is taken' });
+});
+
+it('finds a full disk in the log when nothing was printed', () => {
+  const start = outputStartOf(dir);
+  const error = 'node 2 cannot go on: IO error: 000019.ldb: No space left on device';
+  write('log', `${JSON.stringify({ msg: 'node: cannot go on', error })}\n{"level":30,"ti`);
+  const failure = failureOf(dir, lastWordsOf(dir, start));
+  expect(failure.cause).toBe(error);
+  expect(failure.neededBytes).toBeGreaterThan(0);
+  expect(hasRoomAgain(dir, { cause: error, neededBytes: Number.MAX_SAFE_INTEGER })).toBe(false);
+  expect(hasRoomAgain(dir, { cause: error, neededBytes: 1 })).toBe(true);
+});
