@@ -31,6 +31,7 @@ import type {
 import type { HeldName, HoldOptions, KvHold } from '../../src/kv/kv-hold.ts';
 import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
 import type { LockQueue } from '../../src/kv/lock-queue.ts';
+import type { SpaceAdmin } from '../../src/kv/space-admin.ts';
 import type { Attempted } from './routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import { ClusterHold } from './locks/cluster-hold.ts';
@@ -51,7 +52,10 @@ const ADMIN_TRIES = 50;
 const CLOSED_MS = 5000;
 
 /** What takes a view of all nodes, and is made with this client. */
-type WholeCluster = ClusterAdmin & Pick<KvClient, 'sizeOf'>;
+interface WholeCluster {
+  readonly placement: ClusterAdmin & Pick<KvClient, 'sizeOf'>;
+  readonly space: SpaceAdmin;
+}
 
 export class ClusterKvClient implements KvClient {
   readonly nodeId: NodeId;
@@ -288,11 +292,15 @@ export class ClusterKvClient implements KvClient {
   }
 
   get cluster(): ClusterAdmin {
-    return this.#whole();
+    return this.#whole().placement;
+  }
+
+  get space(): SpaceAdmin {
+    return this.#whole().space;
   }
 
   sizeOf(span: Span): Promise<number> {
-    return this.#whole().sizeOf(span);
+    return this.#whole().placement.sizeOf(span);
   }
 
   async #describeAt(at: Key, signal: AbortSignal): Promise<RangeInfo> {

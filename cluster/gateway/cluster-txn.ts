@@ -58,6 +58,7 @@ import { revalidate } from './revalidation.ts';
 import { FollowerReads } from './reads/follower-reads.ts';
 import { SpreadScan, hasSeveralLeaders } from './reads/spread-scan.ts';
 import { SpilledKeys } from './spilled-keys.ts';
+import { checkDiskRoom, isRowKey } from './txn-disk-use.ts';
 import { TxnFences } from './txn-fences.ts';
 import { TxnCursor } from './reads/txn-cursor.ts';
 import type { TxnServices } from './txn-services.ts';
@@ -92,6 +93,9 @@ export class ClusterTxn implements SessionTxn {
   #markedReads = 0;
   readonly #snapshot: TxnSnapshot;
   #keySets: KvKeySet[] | undefined;
+  /** The first row that it has put, and the position of that write. */
+  #firstPut: Key | undefined;
+  #firstPutSeq = 0;
   #outcome: TxnEnd = 'abandoned';
   #isEnded = false;
 
@@ -447,14 +451,14 @@ export class ClusterTxn implements SessionTxn {
     }
     this.#beforeWrite(table);
     this.#writes.set(k, value);
-    this.#checkSize();
+    this.#checkSize(k, value === null ? 'delete' : 'put');
   }
 
   putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
     return thenMaybe(this.#flush(table), () => {
       this.#beforeWrite(table);
       this.#writes.setAll(part);
-      this.#checkSize();
+      if (part.from < part.to) this.#checkSize(part.rows.key(part.from), 'put');
     });
   }
 
@@ -462,8 +466,10 @@ export class ClusterTxn implements SessionTxn {
     const unchanged = await unchangedRows(this.#services.versions, parts, await this.#readTs());
     this.#beforeWrite(table);
     for (const span of unchanged.spans) this.#reads.addSpan(span);
-    for (const part of unchanged.parts) this.#writes.setAll(part, unchanged.isBulk);
-    this.#checkSize();
+    for (const part of unchanged.parts) {
+      this.#writes.setAll(part, unchanged.isBulk);
+      if (part.from < part.to) this.#checkSize(part.rows.key(part.from), 'put');
+    }
     return unchanged.isAll;
   }
 
@@ -482,7 +488,12 @@ export class ClusterTxn implements SessionTxn {
     }
   }
 
-  #checkSize(): void {
+  #checkSize(key: Key, write: 'put' | 'delete'): void {
+    if (this.#firstPut === undefined && write === 'put' && isRowKey(key)) {
+      this.#firstPut = key;
+      this.#firstPutSeq = this.#writes.seq;
+    }
+    checkDiskRoom(this.#services, key, this.#writes.sizeBytes, write);
     if (this.#writes.sizeBytes > this.#options.txnMaxBytes) {
       const max = this.#options.txnMaxBytes;
       throw new KvError('too_large', `Its writes exceed txn_max_bytes, which is ${max} bytes.`);
@@ -514,6 +525,8 @@ export class ClusterTxn implements SessionTxn {
   /* ---------- deferred programs (TXN-17) ---------- */
 
   mayDefer(table: TableFence): boolean {
+    // A deferred statement would write without a check of the free disk space.
+    if (this.#services.disks.isTight) return false;
     // Whoever has lost before takes the surer way.
     return this.#options.hasLostLately !== true && this.#deferred.mayAdd(table);
   }
@@ -564,6 +577,7 @@ export class ClusterTxn implements SessionTxn {
 
   #dropWrites(mark: KvMark): void {
     this.#writes.rollbackTo(mark.writeSeq);
+    if (mark.writeSeq < this.#firstPutSeq) this.#firstPut = undefined;
     this.#deferred.rollbackTo(mark.writeSeq);
     this.#fences.rollbackTo(mark.writeSeq);
   }
@@ -591,7 +605,7 @@ export class ClusterTxn implements SessionTxn {
     this.#live();
     if (!this.hasWrites) return this.#commitReads();
     const ts = this.#readTs();
-    const committing = thenMaybe(ts, (readTs) => this.#commitWrites(readTs));
+    const committing = thenMaybe(ts, (readTs) => this.#commitWithRoom(readTs));
     if (!isPromise(committing)) {
       this.#outcome = 'committed';
       this.#end();
@@ -610,6 +624,21 @@ export class ClusterTxn implements SessionTxn {
         throw error;
       },
     );
+  }
+
+  #commitWithRoom(readTs: Timestamp): MaybePromise<Timestamp> {
+    const { disks, router } = this.#services;
+    const { sizeBytes } = this.#writes;
+    if (this.#firstPut === undefined || !disks.isCounted(sizeBytes)) {
+      return this.#commitWrites(readTs);
+    }
+    return disks.admit(router.find(this.#firstPut).replicas, sizeBytes, {
+      checkLive: () => {
+        this.#live();
+        if (this.#cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
+      },
+      commit: () => this.#commitWrites(readTs),
+    });
   }
 
   #commitWrites(readTs: Timestamp): MaybePromise<Timestamp> {

@@ -71,6 +71,8 @@ function attemptOf(
 ): Attempt | undefined {
   const { router, clock, self } = services;
   if (program.lockTimeoutMs > LOCK_TIMEOUT_MAX_MS) return undefined;
+  // Only a transaction checks its writes against the free disk space.
+  if (services.disks.isTight) return undefined;
   const target = targetOf(services, program);
   const readTs = target === undefined ? undefined : clock.reading();
   if (target === undefined || readTs === undefined) return undefined;

@@ -7,6 +7,7 @@ import type { Env } from '../../src/env/env.ts';
 import type { NodeInfo } from '../../src/kv/kv-client.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
+import type { DiskWatch } from '../space/disk-watch.ts';
 import type { RangeRouter } from './routing/range-router.ts';
 import type { RangeSender } from './routing/range-sender.ts';
 import type { ContentionGate } from './contention-gate.ts';
@@ -49,6 +50,7 @@ export interface TxnServices {
   readonly snapshots: OpenSnapshots;
   readonly wakeUps: WakeUps;
   readonly writeRoom: WriteRoom;
+  readonly disks: DiskWatch;
   /** All members, as this one knows them. */
   readonly nodes: () => readonly NodeInfo[];
 }

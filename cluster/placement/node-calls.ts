@@ -18,13 +18,14 @@ export function nodeCall<Q, A>(
   { self, transport }: CallPorts,
   method: string,
   answer: (question: Q) => MaybePromise<A>,
+  timeoutMs = ANSWER_MAX_MS,
 ): NodeCall<Q, A> {
   transport.register(method, (question) => answer(question as Q));
   return async (node, question) => {
     if (node === self) return answer(question);
     if (!transport.isUp(node)) return undefined;
     try {
-      return (await transport.call(node, method, question, { timeoutMs: ANSWER_MAX_MS })) as A;
+      return (await transport.call(node, method, question, { timeoutMs })) as A;
     } catch (error) {
       if (error instanceof TransportError) return undefined;
       throw error;

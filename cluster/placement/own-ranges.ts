@@ -137,16 +137,20 @@ export class OwnRanges {
     const { env, store, settings } = this.#ports;
     const atMs = env.clock.monotonicMs();
     const due = led
-      .filter(({ group, known: { size } }) => {
+      .filter(({ group, known: { size, counted } }) => {
         if (size?.index !== group.state.appliedIndex) return true;
-        const mayShrink = size.bytes >= settings.rangeBytes * SHRINKING_SHARE;
+        const bytes = Math.max(size.bytes, counted?.bytes ?? 0);
+        const mayShrink = bytes >= settings.rangeBytes * SHRINKING_SHARE;
         return mayShrink && atMs - size.atMs > settings.mergeAfterMs / 4;
       })
       .sort((a, b) => (a.known.size?.atMs ?? 0) - (b.known.size?.atMs ?? 0));
     for (const each of due.slice(0, SIZES_MAX)) {
       if (!this.#isStill(each)) continue;
       const { appliedIndex: index, descriptor } = each.group.state;
-      each.known.size = { bytes: await store.sizeOf(descriptor), index, atMs };
+      const bytes = await store.sizeOf(descriptor);
+      // A dropped index goes without a commit, so nothing else would have the rows counted again.
+      if (bytes < (each.known.size?.bytes ?? 0) / 2) each.known.counted = undefined;
+      each.known.size = { bytes, index, atMs };
     }
   }
 

@@ -76,6 +76,8 @@ export interface ReplicaHost {
   wake(rangeId: RangeId): void;
   /** Below which no open transaction reads; undefined: not known (snapshot-floor.ts). */
   snapshotFloor(): Timestamp | undefined;
+  /** Whether the disk of one of the range's replicas is nearly full: then no history is kept that nobody reads. */
+  isDiskNearlyFull(range: RangeDescriptor): boolean;
   /** Runs a statement that another node has sent here; false: it cannot be run here. */
   readonly runProgram: ProgramRunner;
 }
@@ -102,7 +104,7 @@ const CEILING_REFILL_MS = 1000;
 /** The threshold rises by so much at least: so many entries it costs. */
 const THRESHOLD_STEP_MS = 2000;
 /** The same where that wakes the range, and leaves versions above the threshold. */
-const QUIET_STEP_MS = 600_000;
+const QUIET_STEP_MS = 30_000;
 /** Versions that no transaction reads are kept for so long: reads of the latest versions may still be on their way. */
 const UNREAD_MARGIN_MS = 1000;
 const SNAPSHOT_READS_RECENT_MS = 2000;
@@ -392,24 +394,48 @@ export class Replica {
 
   /** In steps, so that it costs few entries; a range in which nothing happens any more is left alone. */
   #raiseThreshold(leader: LeaderState): void {
-    const { hlc, env } = this.host;
     const { threshold, maxTs } = this.state;
+    const target = this.#thresholdAllowed(leader);
+    const isPatient = target < maxTs && this.raft.isQuiet();
+    const isDue = target >= addMs(threshold, isPatient ? QUIET_STEP_MS : THRESHOLD_STEP_MS);
+    if (isDue && maxTs > threshold) this.#proposeThreshold(leader, target);
+  }
+
+  /** As leader: raises the threshold as far as is allowed, without waiting for the next step. True if it was proposed. */
+  raiseThresholdNow(): boolean {
+    return this.state.maxTs > this.state.threshold && this.raiseThresholdTo(TS_ZERO);
+  }
+
+  /** The same, but only once it can reach `ts`, and also in a range that has no newer versions. */
+  raiseThresholdTo(ts: Timestamp): boolean {
+    const leader = this.#leaderState;
+    if (leader?.isServing !== true || leader.isHandingOver) return false;
+    const { threshold } = this.state;
+    const target = this.#thresholdAllowed(leader);
+    const isDue = target > threshold && target >= ts && (ts === TS_ZERO || threshold < ts);
+    return isDue && !leader.hasProposed('collect') && this.#proposeThreshold(leader, target);
+  }
+
+  #thresholdAllowed(leader: LeaderState): Timestamp {
+    const { hlc, env } = this.host;
     const now = env.clock.monotonicMs();
     const clock = hlc.read();
     leader.ages.note(now, clock);
     leader.history.note(now, clock);
     const byAge = leader.ages.aged(now);
     const floor = this.host.snapshotFloor();
-    const unread =
-      floor === undefined
-        ? TS_ZERO
-        : minTimestamp(addMs(floor, -UNREAD_MARGIN_MS), leader.history.aged(now));
-    const target = maxTimestamp(byAge, unread);
-    const isPatient = target < maxTs && this.raft.isQuiet();
-    const isDue = target >= addMs(threshold, isPatient ? QUIET_STEP_MS : THRESHOLD_STEP_MS);
-    if (!isDue || maxTs <= threshold || leader.isSplitting) return;
+    if (floor === undefined) return byAge;
+    const byHistory = leader.history.aged(now);
+    const unread = addMs(floor, -UNREAD_MARGIN_MS);
+    const keepsHistory = !this.host.isDiskNearlyFull(this.state.descriptor);
+    return maxTimestamp(byAge, keepsHistory ? minTimestamp(unread, byHistory) : unread);
+  }
+
+  #proposeThreshold(leader: LeaderState, threshold: Timestamp): boolean {
+    if (leader.isSplitting) return false;
     // It gives out no timestamp, so that its own need not lie above those given out.
-    this.propose(leader, { kind: 'collect', ts: threshold, threshold: target }, () => undefined);
+    const command = { kind: 'collect', ts: this.state.threshold, threshold } as const;
+    return this.propose(leader, command, () => undefined);
   }
 
   /* ---------- waiting ---------- */

@@ -36,6 +36,10 @@ export class Checkpoints {
   /** One was asked for since the last has frozen its table. */
   #isWanted = false;
   #endedCount = 0;
+  /** Callers of `takeNext` that do not want the work spread over time. */
+  #urgentCount = 0;
+  /** As the last checkpoint has them. */
+  #thresholds = new WeakMap<RaftGroup, Timestamp>();
   #unrecordedSinceMs: number | undefined;
 
   constructor(ports: CheckpointPorts) {
@@ -47,6 +51,26 @@ export class Checkpoints {
   /** Old versions deleted since the start. */
   get versionsCollected(): number {
     return this.#collector.deletedTotal;
+  }
+
+  get isCollecting(): boolean {
+    return this.#collector.isRunning;
+  }
+
+  /** Some threshold has risen since the last checkpoint, so the collector does not go by it yet. */
+  get hasUnrecordedThresholds(): boolean {
+    for (const group of this.#ports.groups()) {
+      if (group.state.threshold > (this.#thresholds.get(group) ?? TS_ZERO)) return true;
+    }
+    return false;
+  }
+
+  /** Lets go of the log entries that the last checkpoint holds, as far as the peers have caught up since. */
+  releaseLog(): void {
+    for (const group of this.#ports.groups()) {
+      const index = group.hasData ? group.recordedIndex : undefined;
+      if (index !== undefined && this.#thresholds.has(group)) group.compactTo(index);
+    }
   }
 
   /** Nothing is being written. */
@@ -82,12 +106,14 @@ export class Checkpoints {
   }
 
   /** One that begins after this call. */
-  async takeNext(): Promise<void> {
+  async takeNext({ isUrgent = false } = {}): Promise<void> {
+    this.#urgentCount += Number(isUrgent);
     const count = this.#endedCount + (this.#isRunning ? 2 : 1);
     while (this.#isRunning && this.#endedCount < count) {
       await this.#ports.env.scheduler.sleep(IDLE_LOOK_MS);
     }
     if (this.#endedCount < count) await this.take();
+    this.#urgentCount -= Number(isUrgent);
   }
 
   /** Ranges that splits have made, and that have committed nothing yet, get into one. False: it has not come to that. */
@@ -126,12 +152,14 @@ export class Checkpoints {
           return writes;
         },
         (key) => this.#thresholdOf(key),
+        () => this.#urgentCount > 0,
       );
       for (const [group, index] of applied) {
         group.recordedIndex = index;
         this.unrecorded.delete(group);
         group.compactTo(index);
       }
+      this.#thresholds = new WeakMap(thresholds);
       this.#collector.want(thresholds);
       for (const range of merged) await departures.onRecorded(range);
       if (this.#isWanted) this.schedule();

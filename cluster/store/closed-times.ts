@@ -166,7 +166,9 @@ export class ClosedTimes {
   }
 
   #take(from: NodeId, announcement: Announcement): void {
-    const { store, transport } = this.#ports;
+    const { store, transport, onPublished } = this.#ports;
+    // A node that leads nothing would otherwise hold all thresholds below the last write that it has applied.
+    onPublished(announcement.ts);
     if (!this.#book.take(from, announcement)) {
       transport.cast(from, 'ranges.missed', true);
       return;

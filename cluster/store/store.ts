@@ -324,6 +324,10 @@ export class Store {
     return this.#host.mvcc.sizeOf(span);
   }
 
+  groupsIn(span: Span): readonly RaftGroup[] {
+    return this.#finder.overlapping(span, Infinity);
+  }
+
   /** Of the first ranges here that have keys of the span. */
   descriptorsIn(span: Span, countMax = Infinity): RangeDescriptor[] {
     return this.#finder.overlapping(span, countMax).map(({ state }) => state.descriptor);

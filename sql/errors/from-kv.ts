@@ -91,6 +91,11 @@ function sqlErrorOf(error: KvError): SqlError {
           hint: 'Lock fewer rows in one transaction, or run it again later.',
         },
       );
+    case 'disk_full':
+      return new SqlError(SQLSTATE.DISK_FULL, `could not write: ${error.message}`, {
+        ...cause,
+        hint: 'Free space with TRUNCATE, DROP or DELETE in small transactions, or enlarge the disk.',
+      });
     case 'too_old':
       return new SqlError(SQLSTATE.SNAPSHOT_TOO_OLD, 'snapshot too old', {
         ...cause,

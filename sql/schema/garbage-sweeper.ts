@@ -1,64 +1,59 @@
 /**
- * Removes what dropped, truncated and rewritten indexes have left behind: their entries, by ordinary transactions of
- * bounded size, some time after they were given up. Nothing can see these entries, save transactions with older
- * snapshots, and those read the versions before the removal. The node that leads the catalog's range does it; if two
- * do it for a moment they only meet in conflicts. A sweep that fails or is cut short is taken up again.
+ * Has the entries of dropped, truncated and rewritten indexes removed. The transaction that gives up an index leaves a
+ * record in the catalog. The node that leads the catalog's range passes these records on to all nodes, each of which
+ * removes its own copy once `--history` has passed (`SpaceAdmin.purge`). The record is deleted when all have done so.
+ * A sweep that fails or is cut short is taken up again.
  *
  * Indexes that were being filled when their gateway went down are dropped, too (index-build.ts): what nobody fills at two
- * looks in a row was left behind.
+ * sweeps in a row was left behind.
  */
-import { run } from '../../src/base/steps.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { keyAfter, prefixSpan } from '../../src/base/span.ts';
-import type { KvClient, KvTxn } from '../../src/kv/kv-client.ts';
+import { must } from '../../src/base/assert.ts';
+import type { Key } from '../../src/base/span.ts';
+import { prefixSpan } from '../../src/base/span.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { KvClient, SessionTxn } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import { indexPrefix } from '../../src/kv/keyspace.ts';
-import { GARBAGE_SPAN, buildKey, garbageKey } from '../catalog/catalog-keys.ts';
-import type { Garbage } from '../catalog/descriptor-codec.ts';
+import type { DroppedSpan } from '../../src/kv/space-admin.ts';
+import { GARBAGE_SPAN, buildKey } from '../catalog/catalog-keys.ts';
 import { decodeGarbage } from '../catalog/descriptor-codec.ts';
 import type { IndexBuild } from './index-build.ts';
 import { abandonIfLeft, buildsIn } from './index-build.ts';
 
 export interface SweeperEnv {
-  readonly clock: { monotonicMs(): number };
   readonly scheduler: { after(delayMs: number, fn: () => void): { cancel(): void } };
 }
 
-export interface SweeperOptions {
-  /** How long an index is left alone after it was first seen to be garbage. */
-  readonly restMs: number;
-  /** Between looking for garbage. */
-  readonly periodMs: number;
-}
-
-export const SWEEPER_DEFAULTS: SweeperOptions = { restMs: 600_000, periodMs: 60_000 };
-
-/** Entries removed by one transaction, and the pause after it: foreground work goes first. */
-const BATCH_ENTRIES = 1000;
-const PAUSE_MS = 50;
+/** Between two looks for records, which read the recent past: that needs no message and wakes no range. */
+const LOOK_MS = 2000;
+/** Every so many looks is a whole sweep. */
+const SWEEP_LOOKS = 30;
+/** Spans that the nodes are asked about at a time, the oldest first. */
+const SPANS_MAX = 1000;
 const TXN_BYTES = 1 << 24;
 
 export class GarbageSweeper {
   readonly #kv: KvClient;
   readonly #env: SweeperEnv;
-  readonly #options: SweeperOptions;
   readonly #abort = new AbortController();
-  /** When each index was first seen here. */
-  #seen = new Map<Key, number>();
-  /** Indexes that were being filled at the last look, by their build keys. */
+  /** By the keys of their records, each with the first snapshot that had the record, and in that order. */
+  readonly #dropped = new Map<Key, DroppedSpan>();
+  /** Indexes that were being filled at the last sweep, by their build keys. */
   #builds = new Set<Key>();
   #timer: { cancel(): void } | undefined;
+  #lookCount = 0;
 
-  constructor(kv: KvClient, env: SweeperEnv, options: SweeperOptions = SWEEPER_DEFAULTS) {
+  constructor(kv: KvClient, env: SweeperEnv) {
     this.#kv = kv;
     this.#env = env;
-    this.#options = options;
   }
 
   start(): void {
-    this.#again();
+    this.#timer = this.#env.scheduler.after(LOOK_MS, () => {
+      void this.#lookOrFail().finally(() => {
+        if (!this.#abort.signal.aborted) this.start();
+      });
+    });
   }
 
   stop(): void {
@@ -66,33 +61,33 @@ export class GarbageSweeper {
     this.#abort.abort();
   }
 
-  /** Looks once, and sweeps what is due. */
+  /** Looks once, at the present state of the catalog. */
   async sweep(): Promise<void> {
-    const [range] = await this.#kv.listRanges(GARBAGE_SPAN, this.#abort.signal);
-    if (range?.leader !== this.#kv.nodeId) {
-      this.#seen.clear();
-      this.#builds.clear();
-      return;
-    }
+    if (!(await this.#leadsCatalog())) return;
     await this.#dropLeftBuilds();
-    for (const garbage of await this.#due()) await this.#remove(garbage);
-  }
-
-  #again(): void {
-    this.#timer = this.#env.scheduler.after(this.#options.periodMs, () => {
-      void this.#sweepOrFail().finally(() => {
-        if (!this.#abort.signal.aborted) this.#again();
-      });
-    });
+    await this.#readRecords(undefined);
+    await this.#purge();
   }
 
   /** What fails for reasons of the cluster is tried again next time: a range without leader, a lost conflict. */
-  async #sweepOrFail(): Promise<void> {
+  async #lookOrFail(): Promise<void> {
     try {
-      await this.sweep();
+      await (++this.#lookCount % SWEEP_LOOKS === 0 ? this.sweep() : this.#look());
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
     }
+  }
+
+  async #look(): Promise<void> {
+    await this.#readRecords(this.#kv.closedTime());
+    if (this.#dropped.size > 0 && (await this.#leadsCatalog())) await this.#purge();
+  }
+
+  async #leadsCatalog(): Promise<boolean> {
+    const [range] = await this.#kv.listRanges(GARBAGE_SPAN, this.#abort.signal);
+    if (range?.leader === this.#kv.nodeId) return true;
+    this.#builds.clear();
+    return false;
   }
 
   async #dropLeftBuilds(): Promise<void> {
@@ -105,56 +100,45 @@ export class GarbageSweeper {
     }
   }
 
-  async #due(): Promise<readonly Garbage[]> {
-    const now = this.#env.clock.monotonicMs();
-    const found = await this.#inTxn(function* (txn): Steps<Map<Key, Garbage>> {
-      const rows = new Map<Key, Garbage>();
+  /** Every node reads them, so a new leader of the catalog knows for how long they have been there. */
+  async #readRecords(asOf: Timestamp | undefined): Promise<void> {
+    const found = new Set<Key>();
+    await this.#inTxn(asOf, async (txn) => {
       const cursor = txn.scan(GARBAGE_SPAN, undefined);
-      for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
-        for (const { key, value } of batch) rows.set(key, decodeGarbage(value));
+      for (let batch = await cursor.next(); batch; batch = await cursor.next()) {
+        for (const { key, value } of batch) {
+          found.add(key);
+          if (this.#dropped.has(key)) continue;
+          const { tableId, indexId } = decodeGarbage(value);
+          const { start, end } = prefixSpan(indexPrefix(tableId, indexId));
+          this.#dropped.set(key, { start, end, ts: must(txn.snapshotTs) });
+        }
       }
-      return rows;
     });
-    const before = this.#seen;
-    this.#seen = new Map([...found.keys()].map((key) => [key, before.get(key) ?? now]));
-    const { restMs } = this.#options;
-    return [...found].flatMap(([key, garbage]) => {
-      return now - (this.#seen.get(key) ?? now) >= restMs ? [garbage] : [];
+    for (const key of this.#dropped.keys()) if (!found.has(key)) this.#dropped.delete(key);
+  }
+
+  async #purge(): Promise<void> {
+    const asked = [...this.#dropped].slice(0, SPANS_MAX);
+    if (asked.length === 0) return;
+    const isGone = await this.#kv.space.purge(asked.map(([, span]) => span));
+    const keys = asked.filter((_, i) => isGone[i]).map(([key]) => key);
+    if (keys.length === 0) return;
+    await this.#inTxn(undefined, async (txn) => {
+      for (const key of keys) await txn.delete(key, undefined);
     });
   }
 
-  async #remove({ tableId, indexId }: Garbage): Promise<void> {
-    const { start, end } = prefixSpan(indexPrefix(tableId, indexId));
-    // NB: goes on behind the last batch: what has been removed before it would have to be skipped each time.
-    for (let from: Key | undefined = start; from !== undefined;) {
-      const span: Span = { start: from, end };
-      const last: Key | undefined = await this.#inTxn(function* (txn): Steps<Key | undefined> {
-        const cursor = txn.scan(span, undefined, { limit: BATCH_ENTRIES });
-        const rows = yield* wait(cursor.next());
-        cursor.close();
-        for (const { key } of rows ?? []) yield* wait(txn.delete(key, undefined));
-        if (rows === undefined) yield* wait(txn.delete(garbageKey(tableId, indexId), undefined));
-        return rows?.at(-1)?.key;
-      });
-      from = last === undefined ? undefined : keyAfter(last);
-      if (from !== undefined) await this.#pause();
-    }
-  }
-
-  async #inTxn<T>(work: (txn: KvTxn) => Steps<T>): Promise<T> {
-    const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#abort.signal });
+  async #inTxn(
+    asOf: Timestamp | undefined,
+    work: (txn: SessionTxn) => Promise<void>,
+  ): Promise<void> {
+    const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#abort.signal, asOf });
     try {
-      const result = await run(work(txn));
+      await work(txn);
       await txn.commit();
-      return result;
     } finally {
       txn.rollback();
     }
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#env.scheduler.after(PAUSE_MS, resolve);
-    });
   }
 }

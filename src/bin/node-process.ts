@@ -7,6 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import type { NodeAddress } from '../../cluster/membership/roster.ts';
+import { engineSizesOn } from '../../cluster/space/disk-shares.ts';
 import { Counters } from '../base/counters.ts';
 import { QuorateError } from '../base/errors.ts';
 import { nodeId } from '../base/ids.ts';
@@ -24,7 +25,7 @@ import { NodeDisk } from '../env/node/node-disk.ts';
 import { nodeRandom } from '../env/node/node-random.ts';
 import { nodeScheduler } from '../env/node/node-scheduler.ts';
 import { pinoLogger } from '../env/node/pino-logger.ts';
-import { heapLimitBytes, watchProcess } from '../env/node/process-usage.ts';
+import { diskSpaceOf, heapLimitBytes, watchProcess } from '../env/node/process-usage.ts';
 import { NodeScratchFiles } from '../env/node/scratch-files.ts';
 import { RefusalLog } from '../env/node/refusal-log.ts';
 import { TcpNetwork } from '../env/node/tcp-network.ts';
@@ -140,7 +141,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   repair.finish(node).catch(onFatal);
   finishRecovery(dir, node, log).catch(onFatal);
   known.catchUp(node, started.join, certificates).catch(onFatal);
-  const sweeper = new GarbageSweeper(node.kv, { clock: nodeClock, scheduler: nodeScheduler });
+  const sweeper = new GarbageSweeper(node.kv, { scheduler: nodeScheduler });
   sweeper.start();
   const autoAnalyze = sessions.autoAnalyze({
     isAnalyzing: config.settings.autovacuum,
@@ -255,7 +256,7 @@ async function openNode(
   const engine = new LevelEngine(stateDir, {
     ...LEVEL_ENGINE_DEFAULTS,
     cacheBytes: blockCacheBytes,
-    writeBufferBytes,
+    ...engineSizesOn(diskSpaceOf(dir), { ...LEVEL_ENGINE_DEFAULTS, writeBufferBytes }),
     afterSync: driveCacheFlush(stateDir),
   });
   const usage = watchProcess(dir);

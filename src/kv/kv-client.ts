@@ -15,6 +15,7 @@ import type { LockQueue, TableUse } from './lock-queue.ts';
 import type { HeldName, HoldOptions, KvHold, LockGroup } from './kv-hold.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { ScanPieces } from './scan-programs.ts';
+import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
 
 export interface KvRow {
@@ -407,4 +408,5 @@ export interface KvClient {
   transferLeader(range: RangeId, to: NodeId, signal: AbortSignal): Promise<void>;
   nodes(): readonly NodeInfo[];
   readonly cluster: ClusterAdmin;
+  readonly space: SpaceAdmin;
 }

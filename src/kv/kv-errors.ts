@@ -24,6 +24,8 @@ export type KvErrorCode =
   | 'too_large'
   /** A leader holds no more row locks for the transaction (54000). */
   | 'too_many_locks'
+  /** The disk of a replica has no room for the transaction's writes (53100). */
+  | 'disk_full'
   /** Below the collected versions (snapshot too old, 72000). */
   | 'too_old'
   | 'cancelled';
@@ -61,6 +63,7 @@ const DEFAULT_FLAGS: Readonly<Record<KvErrorCode, Partial<ErrorFlags>>> = {
   unavailable: {},
   too_large: {},
   too_many_locks: {},
+  disk_full: {},
   too_old: {},
   cancelled: {},
 };

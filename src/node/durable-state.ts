@@ -3,6 +3,7 @@ import type { RangeId } from '../base/ids.ts';
 import { isBroken } from '../base/mutant.ts';
 import type { Timestamp } from '../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../base/timestamp.ts';
+import { segmentBytesOn } from '../../cluster/space/disk-shares.ts';
 import type { GroupLog } from '../../cluster/store/raft-group.ts';
 import { checkpointedIndexes } from '../../cluster/store/checkpoints.ts';
 import { CheckedEngine } from '../../storage/engine/checked-engine.ts';
@@ -62,6 +63,7 @@ export async function openDurableState(
       isGroupCommit: settings.groupCommit,
       syncEntriesMax: settings.raftBatch < RAFT_BATCH_MAX ? settings.raftBatch : Infinity,
       segmentBytes: settings.logSegmentBytes,
+      segmentBytesMax: () => segmentBytesOn(ports.usage().disk),
     },
     env,
     checkpointed,

@@ -2,6 +2,7 @@
 import type { NodeId } from '../base/ids.ts';
 import type { Env } from '../env/env.ts';
 import type { NodeInfo } from '../kv/kv-client.ts';
+import type { SpaceAdmin } from '../kv/space-admin.ts';
 import type { Hlc } from '../../cluster/clock/hlc.ts';
 import type { QuorumClock } from '../../cluster/clock/quorum-clock.ts';
 import { ClusterKvClient } from '../../cluster/gateway/cluster-kv-client.ts';
@@ -23,6 +24,7 @@ import type { RangeLocator } from '../../cluster/membership/range-locator.ts';
 import type { RosterKeeper } from '../../cluster/membership/roster-keeper.ts';
 import { isFounding } from '../../cluster/membership/roster.ts';
 import type { Placement } from '../../cluster/placement/placement.ts';
+import type { DiskWatch } from '../../cluster/space/disk-watch.ts';
 import type { ClosedTimes } from '../../cluster/store/closed-times.ts';
 import type { Store } from '../../cluster/store/store.ts';
 import type { MajorityWatch } from '../../cluster/transport/majority-watch.ts';
@@ -48,8 +50,9 @@ interface GatewayParts {
   readonly snapshots: OpenSnapshots;
   readonly closedTimes: ClosedTimes;
   readonly nodeInfo: (node: NodeId) => NodeInfo;
+  readonly disks: DiskWatch;
   /** Is made later, with the gateway. */
-  readonly placement: () => Placement;
+  readonly whole: () => { readonly placement: Placement; readonly space: SpaceAdmin };
 }
 
 export interface Gateway {
@@ -85,6 +88,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     }),
     ids: new IdSource(self, hlc),
     writeRoom: { memoryBytes: txnMemoryOf(settings), scratch: parts.scratch },
+    disks: parts.disks,
     gate: new ContentionGate(env),
     contendedTables: new ContendedTables(env.clock, settings.deferAfterWaits),
     snapshots: parts.snapshots,
@@ -98,7 +102,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     nodes: () => roster.current.nodes.map(({ id }) => parts.nodeInfo(id)),
   };
   const holdWatch = new HoldWatch({ env, self, clock, transport });
-  return { kv: new ClusterKvClient(services, holdWatch, parts.placement), recovery, census };
+  return { kv: new ClusterKvClient(services, holdWatch, parts.whole), recovery, census };
 }
 
 function makeRouter(parts: GatewayParts, sender: RangeSender): RangeRouter {

@@ -57,6 +57,8 @@ import { Strays } from '../../cluster/membership/strays.ts';
 import { Upkeep } from '../../cluster/membership/upkeep.ts';
 import { takesReplicas } from '../../cluster/placement/disk-room.ts';
 import { Placement } from '../../cluster/placement/placement.ts';
+import { ClusterSpace } from '../../cluster/space/cluster-space.ts';
+import { DiskWatch } from '../../cluster/space/disk-watch.ts';
 import { Distances } from '../../cluster/transport/distances.ts';
 import { PeerEcho } from '../../cluster/transport/peer-echo.ts';
 import { MajorityWatch } from '../../cluster/transport/majority-watch.ts';
@@ -114,6 +116,8 @@ export class QuorateNode {
   readonly #closedTimes: ClosedTimes;
   readonly #gateway: Gateway;
   readonly #fitness: FitnessWatch;
+  readonly #disks: DiskWatch;
+  readonly #space: ClusterSpace;
   #isReady = false;
   #isDraining = false;
   #isStopping = false;
@@ -205,7 +209,9 @@ export class QuorateNode {
       appliedTs: () => (isFounding(this.roster.current) ? this.#mvcc.highestTs() : this.hlc.read()),
     });
     this.#transfers = this.#makeTransfers();
+    this.#disks = this.#makeDiskWatch();
     this.store = this.#makeStore(ceiling, durable.recovered);
+    this.#space = this.#makeSpace();
     this.#closedTimes = new ClosedTimes({
       env,
       transport,
@@ -313,6 +319,32 @@ export class QuorateNode {
     return new Upkeep({ env, store, roster, admin, changes, strays, onFatal: this.#onFatal });
   }
 
+  #makeDiskWatch(): DiskWatch {
+    return new DiskWatch({
+      env: this.#env,
+      self: this.#self,
+      transport: this.transport,
+      peers: () => this.roster.peers,
+      space: () => this.#ports.usage().disk,
+      unflushedBytes: () => this.#mvcc.unflushed().bytes,
+      isFreeing: (roomBytes) => this.#space.reclaimer.isFreeing(roomBytes),
+    });
+  }
+
+  #makeSpace(): ClusterSpace {
+    return new ClusterSpace({
+      env: this.#env,
+      self: this.#self,
+      transport: this.transport,
+      peers: () => this.roster.peers,
+      store: this.store,
+      mvcc: this.#mvcc,
+      log: this.#log,
+      disk: this.#disks,
+      onFatal: this.#onFatal,
+    });
+  }
+
   #makeTransfers(): SnapshotTransfer {
     return new SnapshotTransfer({
       env: this.#env,
@@ -397,6 +429,7 @@ export class QuorateNode {
           else this.store.group(range)?.replica.releaseLocksOf(gateway);
         },
         snapshotFloor: () => this.#floor.lowest(),
+        isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
         recover: (attemptId, anchor, span) =>
           void this.#gateway.recovery.recoverAt(attemptId, anchor, span),
@@ -443,7 +476,8 @@ export class QuorateNode {
       snapshots: this.#snapshots,
       closedTimes: this.#closedTimes,
       nodeInfo: (node) => this.#nodeInfo(node),
-      placement: () => this.placement,
+      disks: this.#disks,
+      whole: () => ({ placement: this.placement, space: this.#space }),
     });
   }
 
@@ -491,6 +525,7 @@ export class QuorateNode {
     await this.transport.start();
     this.#membership.start();
     this.store.start();
+    this.#disks.start();
     this.#floor.start();
     this.#closedTimes.start();
     this.#upkeep.start();
@@ -504,6 +539,8 @@ export class QuorateNode {
     if (this.#isStopping) return;
     this.#log.sealIfIdle().catch(this.#onFatal);
     this.#fitness.look();
+    this.#disks.forgetSilent();
+    this.#space.reclaimer.look();
     this.#env.scheduler.after(WATCH_MS, () => this.#watch());
   }
 
@@ -592,8 +629,11 @@ export class QuorateNode {
     this.#closedTimes.stop();
     this.#upkeep.stop();
     this.placement.stop();
+    this.#disks.stop();
+    const reclaimed = this.#space.reclaimer.stop();
     await this.#sql.close();
     await this.store.stop();
+    await reclaimed;
     await this.transport.stop();
     this.#isClosing = true;
     await this.#log.close();

@@ -2,6 +2,7 @@
  * A whole cluster in one process, over simulated ports: the production nodes, their logs and version stores, on disks
  * that crash and a network that fails.
  */
+import type { DiskSpace } from '../../cluster/placement/disk-room.ts';
 import { QuorateNode } from '../node/quorate-node.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { Admission } from '../node/node-ports.ts';
@@ -53,6 +54,8 @@ export interface Machine {
   storageDelayMs: (() => number) | undefined;
   /** What it is told at its next start, over what all are told. */
   settings: Partial<NodeSettings>;
+  /** What its node is told about the size of its disk; it does not limit what is written. */
+  diskSpace?: DiskSpace;
   /** The operator has said that it is to go on with what it has. */
   isLossAccepted: boolean;
   /** Its disk has been made to fail: the process is to end by itself, which is a crash and no bug. */
@@ -243,7 +246,7 @@ export class EmbeddedCluster {
       disk: machine.disk,
       engine: new TimedEngine(machine.engine, storageTime),
       ...scratch,
-      usage: () => NO_USAGE,
+      usage: () => ({ ...NO_USAGE, disk: machine.diskSpace ?? NO_USAGE.disk }),
       makeSessions: (kv) => {
         machine.sessions = new SqlSessionFactory(kv, process.env, {
           planner: new Planner(),

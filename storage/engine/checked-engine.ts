@@ -154,6 +154,10 @@ export class CheckedEngine implements Engine {
     return this.#engine.approximateSize(start, end);
   }
 
+  async compact(start: string, end: string): Promise<void> {
+    await this.#engine.compact?.(start, end);
+  }
+
   #opened(key: string, value: Buffer | undefined): Buffer | undefined {
     return value === undefined ? undefined : this.#intact(key, value);
   }

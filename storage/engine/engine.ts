@@ -100,4 +100,9 @@ export interface Engine {
   iterate(start: string, end: string, options?: IterateOptions): EngineCursor;
   /** Bytes on disk, roughly; what was written last may be missing. */
   approximateSize(start: string, end: string): Promise<number>;
+  /**
+   * Writes what is buffered to files, and rewrites the files of the span without what was deleted or replaced. Changes
+   * nothing that is read. Absent where a deletion frees its space at once.
+   */
+  compact?(start: string, end: string): Promise<void>;
 }

@@ -160,6 +160,11 @@ export class LevelEngine implements Engine {
     const from = Buffer.from(start, 'latin1');
     return this.#level.approximateSize(from, Buffer.from(end, 'latin1')).catch(fail);
   }
+
+  async compact(start: string, end: string): Promise<void> {
+    const from = Buffer.from(start, 'latin1');
+    await this.#level.compactRange(from, Buffer.from(end, 'latin1')).catch(fail);
+  }
 }
 
 class LevelEngineSnapshot implements EngineSnapshot {

@@ -12,6 +12,7 @@ import type { EngineWrite } from '../engine/engine.ts';
 import type { BulkPart } from './bulk-rows.ts';
 import { spanOfPart } from './bulk-rows.ts';
 import type { ExtentEngine } from './extent-engine.ts';
+import type { Extent } from './extent.ts';
 import type { GarbageLists } from './garbage-list.ts';
 import { PendingGarbage } from './garbage-list.ts';
 import type { HeadCache } from './head-cache.ts';
@@ -73,6 +74,11 @@ export class BatchWriter {
     if (version.value === undefined) this.list(engineKey, version.ts);
   }
 
+  /** The key's head is replaced without a look at it. No collection will follow that has its space freed. */
+  noteOverwrite(key: Key): void {
+    this.#target.engine.debt.note(headKey(key));
+  }
+
   /** All its rows as heads, in a batch of their own; false where they cannot be. */
   async tryPutPart(part: BulkPart): Promise<boolean> {
     await this.flush();
@@ -103,6 +109,13 @@ export class BatchWriter {
   async dropDamaged(engineKey: string, within: Span): Promise<void> {
     await this.#target.engine.dropDamaged(engineKey, within);
     this.#target.heads.forgetSpan(within);
+  }
+
+  /** As `ExtentEngine.drop`, in a batch of its own. */
+  async dropExtent(extent: Extent): Promise<void> {
+    await this.#target.engine.drop(extent);
+    this.#target.heads.forgetSpan(extent);
+    await turn(this.#scheduler);
   }
 
   /** Durable when it resolves. */

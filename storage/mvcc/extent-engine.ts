@@ -5,6 +5,7 @@
  *   - An extent is added only where there is no other, and none of its rows has a head, in one batch.
  *   - A head that is put later is an entry of its own, a *loose* one, and hides the row of the extent.
  *   - The batch that deletes a head writes its block anew without the row, and takes away an extent that has none left.
+ *   - Hidden rows are never read again. They are taken out when an extent has many (`dropHiddenRows`).
  *
  * So a point read looks for the loose head first: if a batch has just deleted that, the block is without the row, too.
  * Which extents there are is kept in memory, some 200 bytes for a megabyte of rows, and follows when a batch has ended.
@@ -28,6 +29,7 @@ import { EngineError, unlessDamaged } from '../engine/engine.ts';
 import { readEntries } from '../engine/read-entries.ts';
 import type { BulkPart } from './bulk-rows.ts';
 import { spanOfPart } from './bulk-rows.ts';
+import { CompactionDebt } from './compaction-debt.ts';
 import { ExtentCursor, ExtentSnapshot } from './extent-cursor.ts';
 import type { Extent } from './extent.ts';
 import { decodeExtent, firstEndingAbove, makeExtent, recordOf } from './extent.ts';
@@ -50,11 +52,15 @@ const INDEX_BYTES_MAX = 4 << 20;
 /** Loose heads between the rows of a new extent, for each of these, at most: all are looked at in one turn. */
 const BETWEEN_SHARE = 1 / 8;
 
+/** Hidden rows that one batch takes out of an extent. */
+const HIDDEN_AT_ONCE = 2000;
+
 type ExtentSizes = Pick<MvccOptions, 'blockBytes' | 'extentBytesMin'>;
 
 export class ExtentEngine implements Engine {
   /** The engine below: of all heads it shows the loose ones. */
   readonly loose: Engine;
+  readonly debt: CompactionDebt;
   readonly #sizes: ExtentSizes;
   /** In key order. Replaced, not changed: snapshots keep theirs. */
   #extents: readonly Extent[] = [];
@@ -62,9 +68,12 @@ export class ExtentEngine implements Engine {
   /** By the extent's number, oldest first. They never change. */
   readonly #indexes = new Map<number, ChunkWrites>();
   #indexBytes = 0;
+  /** By the extent's number: loose heads that this process has put into its span, and so may hide a row. */
+  readonly #hiddenCounts = new Map<number, number>();
 
   constructor(loose: Engine, sizes: ExtentSizes) {
     this.loose = loose;
+    this.debt = new CompactionDebt(loose);
     this.#sizes = sizes;
   }
 
@@ -92,17 +101,69 @@ export class ExtentEngine implements Engine {
   async batch(writes: readonly EngineWrite[], options: BatchOptions): Promise<void> {
     const deleted = new Map<Extent, Set<Key>>();
     for (const { key, value } of writes) {
-      const extent = value === undefined ? this.#extentOf(key) : undefined;
-      if (extent !== undefined)
+      const extent = this.#extentOf(key);
+      if (extent === undefined) continue;
+      if (value === undefined) {
         deleted.set(extent, (deleted.get(extent) ?? new Set<Key>()).add(keyOfHead(key)));
+      } else {
+        this.#hiddenCounts.set(extent.number, (this.#hiddenCounts.get(extent.number) ?? 0) + 1);
+      }
     }
-    if (deleted.size === 0) return this.loose.batch(writes, options);
+    if (deleted.size === 0) return this.#write(writes, options);
     const all = [...writes];
     const rests = new Map(
       [...deleted].map(([extent, keys]) => [extent, this.#without(extent, keys, all)]),
     );
-    await this.loose.batch(all, options);
+    await this.#write(all, options);
     this.#replace(rests);
+  }
+
+  /** Deletes an extent with all its rows, durably. Loose heads among them stay. */
+  async drop(extent: Extent): Promise<void> {
+    const rest = { ...extent, rowCount: 0 };
+    const blocks = Array.from({ length: must(this.indexOf(extent)).count }, (_, place) => ({
+      key: blockKey(extent.number, place),
+      value: undefined,
+    }));
+    await this.#write([...blocks, ...recordOf(rest)], { sync: true });
+    this.#replace(new Map([[extent, rest]]));
+  }
+
+  async #write(writes: readonly EngineWrite[], options: BatchOptions): Promise<void> {
+    await this.loose.batch(writes, options);
+    for (const { key, value } of writes) {
+      if (value === undefined || decodeBlockKey(key) !== undefined) this.debt.note(key);
+    }
+  }
+
+  /** The numbers of the extents in which half of the rows or more may be hidden. */
+  mostlyHidden(): number[] {
+    return this.#extents
+      .filter(({ number, rowCount }) => (this.#hiddenCounts.get(number) ?? 0) * 2 >= rowCount)
+      .map(({ number }) => number);
+  }
+
+  /** Takes the hidden rows out of an extent, durably; no other batch is written meanwhile. */
+  async dropHiddenRows(number: number): Promise<void> {
+    this.#hiddenCounts.delete(number);
+    let extent = this.#extents.find((each) => each.number === number);
+    if (extent === undefined) return;
+    const { start, end } = headSpan(extent);
+    const cursor = this.loose.iterate(start, end);
+    try {
+      while (extent.rowCount > 0) {
+        const heads = await cursor.nextBatch(HIDDEN_AT_ONCE);
+        if (heads.length === 0) break;
+        const writes: EngineWrite[] = [];
+        const rest = this.#without(extent, new Set(heads.map(([key]) => keyOfHead(key))), writes);
+        if (rest.rowCount === extent.rowCount) continue;
+        await this.#write(writes, { sync: true });
+        this.#replace(new Map([[extent, rest]]));
+        extent = rest;
+      }
+    } finally {
+      await cursor.close();
+    }
   }
 
   /** The keys of which an entry holds versions, or may; undefined: it is about something else. */
@@ -228,6 +289,9 @@ export class ExtentEngine implements Engine {
     this.#extents = this.#extents
       .map((extent) => rests.get(extent) ?? extent)
       .filter(({ rowCount }) => rowCount > 0);
+    for (const { number, rowCount } of rests.values()) {
+      if (rowCount === 0) this.#hiddenCounts.delete(number);
+    }
   }
 
   #blockAt(engineKey: string): { extent: Extent; place: number } | undefined {

@@ -16,6 +16,7 @@ import { assert } from '../../src/base/assert.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Engine, EngineWrite } from '../engine/engine.ts';
+import { readEntries } from '../engine/read-entries.ts';
 import { decodeTimestamp, encodeTimestamp, listKey, listNumber, LISTS_SPAN } from './mvcc-key.ts';
 
 const LENGTH_BYTES = 4;
@@ -27,26 +28,44 @@ export interface GarbageList {
   readonly engineKeys: readonly string[];
 }
 
-/** Gives out the numbers of lists, and reads them back. One for each engine. */
+/** Lists that one step of the collection takes, and the number of the list behind them. */
+export interface DueLists {
+  readonly lists: readonly GarbageList[];
+  readonly next: number;
+}
+
+/** A step reads lists until it has this many bytes or entries. */
+const STEP_BYTES = 256 << 10;
+const STEP_ENTRIES = 4096;
+
+/**
+ * Gives out the numbers of lists, and reads them back. One for each engine. It keeps in memory when each list is due, some
+ * 50 bytes for a batch; of the lists that an earlier process wrote it learns that when it first reads them.
+ */
 export class GarbageLists {
   readonly #engine: Engine;
+  readonly #dues = new Map<number, Timestamp>();
   /** None below is in the engine. */
-  #first = 0;
+  #first: number;
+  /** The numbers of the lists that are not in `#dues` yet. */
+  readonly #unread: { from: number; readonly end: number };
   #next: number;
 
   static async open(engine: Engine): Promise<GarbageLists> {
     const { start, end } = LISTS_SPAN;
-    const cursor = engine.iterate(start, end, { reverse: true, limit: 1 });
-    try {
-      const [last] = await cursor.nextBatch(1);
-      return new GarbageLists(engine, last === undefined ? 0 : listNumber(last[0]) + 1);
-    } finally {
-      await cursor.close();
-    }
+    const numberAt = async (reverse: boolean): Promise<number | undefined> => {
+      const [found] = await readEntries(engine.iterate(start, end, { reverse, limit: 1 }));
+      return found && listNumber(found[0]);
+    };
+    const last = await numberAt(true);
+    if (last === undefined) return new GarbageLists(engine, 0, 0);
+    return new GarbageLists(engine, (await numberAt(false)) ?? 0, last + 1);
   }
 
-  private constructor(engine: Engine, next: number) {
+  private constructor(engine: Engine, first: number, next: number) {
     this.#engine = engine;
+    this.#first = first;
+    this.#unread = { from: first, end: next };
     this.#next = next;
   }
 
@@ -56,21 +75,45 @@ export class GarbageLists {
   }
 
   add(entries: PendingGarbage): EngineWrite {
+    this.#dues.set(this.#next, entries.due);
     return { key: listKey(this.#next++), value: entries.encode() };
   }
 
-  /** The oldest list numbered `from` or more, below `end`. */
-  async read(from: number, end: number): Promise<GarbageList | undefined> {
-    const start = Math.max(from, this.#first);
-    if (start >= end) return undefined;
-    const cursor = this.#engine.iterate(listKey(start), listKey(end), { limit: 1 });
-    try {
-      const [found] = await cursor.nextBatch(1);
-      if (from <= this.#first) this.#first = found === undefined ? end : listNumber(found[0]);
-      return found === undefined ? undefined : decode(listNumber(found[0]), found[1]);
-    } finally {
-      await cursor.close();
+  /** The list has been deleted from the engine. */
+  forget(number: number): void {
+    this.#dues.delete(number);
+  }
+
+  /** Whether some list may be due at this threshold. */
+  hasDue(threshold: Timestamp): boolean {
+    if (this.#unread.from < this.#unread.end) return true;
+    for (const due of this.#dues.values()) if (due <= threshold) return true;
+    return false;
+  }
+
+  /** The oldest lists that are due, among those numbered from `from` and below `end`. */
+  async readDue(from: number, end: number, threshold: Timestamp): Promise<DueLists> {
+    const lists: GarbageList[] = [];
+    let next = Math.max(from, this.#first);
+    for (
+      let bytes = 0, count = 0;
+      next < end && bytes < STEP_BYTES && count < STEP_ENTRIES;
+      next++
+    ) {
+      const isUnread = next >= this.#unread.from && next < this.#unread.end;
+      const isWanted = isUnread || (this.#dues.get(next) ?? Infinity) <= threshold;
+      const [value] = isWanted ? await this.#engine.getMany([listKey(next)]) : [];
+      if (value !== undefined) {
+        const list = decode(next, value);
+        this.#dues.set(next, list.due);
+        if (list.due <= threshold) lists.push(list);
+        bytes += value.length;
+        count += list.engineKeys.length;
+      } else if (isWanted) this.#dues.delete(next);
+      if (next === this.#unread.from && isUnread) this.#unread.from++;
+      if (next === this.#first && !this.#dues.has(next)) this.#first++;
     }
+    return { lists, next };
   }
 }
 
@@ -82,6 +125,10 @@ export class PendingGarbage {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  get due(): Timestamp {
+    return this.#due;
   }
 
   get isEmpty(): boolean {

@@ -15,6 +15,7 @@ import type { TableCursor } from './entry-blocks.ts';
 import { EntryBlocks } from './entry-blocks.ts';
 import { MemEntries } from './mem-entries.ts';
 import { MergedCursor } from './merged-cursor.ts';
+import type { Unflushed } from './mvcc-types.ts';
 import type { MemVersion, VersionId } from './version-rows.ts';
 import { NO_ROW, RowVersion } from './version-rows.ts';
 
@@ -39,6 +40,7 @@ export class MemoryTable {
   #keyBytes = 0;
   /** Of versions that were removed. */
   #deadBytes = 0;
+  #deletions: { first: Timestamp; last: Timestamp } | undefined;
 
   constructor(floorTs: Timestamp) {
     this.floorTs = floorTs;
@@ -47,6 +49,16 @@ export class MemoryTable {
   /** Estimated bytes of memory. Versions that were removed count until the table is empty, or gone. */
   get bytes(): number {
     return this.#keyBytes + this.#entries.versions.bytes + this.#bulk.bytes;
+  }
+
+  /** Estimated bytes that a checkpoint of it writes. */
+  get storedBytes(): number {
+    return this.bytes - this.#numbers.size * ENTRY_BYTES;
+  }
+
+  /** The lowest and the highest timestamp of its tombstones; undefined if it has none. */
+  get deletions(): Unflushed['deletions'] {
+    return this.#deletions;
   }
 
   /** Keys. One that was written again after it had come in bulk counts twice. */
@@ -92,6 +104,7 @@ export class MemoryTable {
       older = versions.olderThan(older);
     }
     const row = versions.add(value, id, isHistorical, older);
+    if (value === null) this.#noteDeletion(id.ts);
     if (entry === undefined) this.#addEntry(key, row);
     else if (newer !== NO_ROW) versions.linkOlder(newer, row);
     else {
@@ -108,7 +121,9 @@ export class MemoryTable {
   tryTake(part: Buffer, id: VersionId, from?: Key): boolean {
     const span = chunkSpan(part);
     if (this.entriesIn({ start: from ?? span.start, end: span.end }) > 0) return false;
-    if (!this.#bulk.tryAdd(new ChunkWrites(part), id, span)) return false;
+    const writes = new ChunkWrites(part);
+    if (!this.#bulk.tryAdd(writes, id, span)) return false;
+    if (writes.hasDeletions) this.#noteDeletion(id.ts);
     if (this.#isStaged(part)) {
       this.#taken.add(part);
       this.#keyBytes -= part.length;
@@ -129,6 +144,12 @@ export class MemoryTable {
       cursor.move();
     }
     return keys;
+  }
+
+  #noteDeletion(ts: Timestamp): void {
+    const deletions = (this.#deletions ??= { first: ts, last: ts });
+    if (ts < deletions.first) deletions.first = ts;
+    else if (ts > deletions.last) deletions.last = ts;
   }
 
   #isStaged(part: Buffer): boolean {

@@ -141,6 +141,7 @@ async function writeKey(
     if (out.isFull) await out.flush();
   }
   if (becomesHead) out.putHead(key, newest.info());
+  if (last !== undefined) out.noteOverwrite(key);
 }
 
 function isNewerThan(version: MemVersion, head: VersionInfo): boolean {

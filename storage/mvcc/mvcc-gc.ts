@@ -1,32 +1,38 @@
 /**
- * Garbage collection of versions: one list of garbage (garbage-list.ts) at a time, engine only, under the store's writer
- * lock, so that no checkpoint moves versions meanwhile. Of a list that is due at a key's threshold,
- *   - a version in the history goes: what replaced it lies at or below the threshold, and is there or was itself
- *     replaced by such a one, so every reader allowed sees something newer;
- *   - a head goes if it is a tombstone at or below the threshold still, nothing older is in the history, and no memory
- *     table knows its key: a backfilled version there may lie below it, and must not come to light.
- * What may not go yet is listed anew, if it is there; the same batch deletes the list. So a list costs its entries once,
- * and a pass ends at the first list that is due at nobody's threshold.
+ * Garbage collection of versions: a few lists of garbage (garbage-list.ts) at a time, engine only, under the store's writer
+ * lock, so that no checkpoint moves versions meanwhile. Of the lists that are due at the highest threshold,
+ *   - a version in the history goes if its list is due at its key's threshold, or if a newer head is at or below that
+ *     threshold. Either way every reader that is allowed sees something newer. The second case is needed because the
+ *     threshold of an idle range stops rising, and a list may be due later because of other ranges;
+ *   - a head goes if it is a tombstone at or below its key's threshold, nothing older is in the history, and no memtable
+ *     has a version that it hides: a backfilled one may lie below it.
+ * What may not go yet is listed again, in the batch that deletes the lists.
  */
 import type { Key } from '../../src/base/span.ts';
-import { prefixEnd } from '../../src/base/span.ts';
+import { keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { Engine } from '../engine/engine.ts';
+import { readEntries } from '../engine/read-entries.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { GarbageList, GarbageLists } from './garbage-list.ts';
 import {
   decodeHistoryKey,
+  headKey,
   headTimestamp,
   headValue,
-  historyPrefix,
+  historySpan,
   isHeadKey,
   keyOfHead,
   listKey,
 } from './mvcc-key.ts';
 import type { CollectCursor, CollectStep, Thresholds } from './mvcc-types.ts';
 
+/** Heads that are read at a time: one may be as large as a row. */
+const HEADS_AT_ONCE = 256;
+
 export interface CollectInput {
   readonly thresholds: Thresholds;
+  /** Whether a memtable may have a version of the key that only the engine's tombstone hides. */
   readonly isInMemory: (key: Key) => boolean;
 }
 
@@ -36,84 +42,109 @@ interface CollectTarget {
   readonly out: BatchWriter;
 }
 
+/** An entry of a list. */
+interface Listed {
+  readonly engineKey: string;
+  readonly key: Key;
+  readonly due: Timestamp;
+  readonly threshold: Timestamp;
+}
+
+interface Sorted {
+  /** Older versions that may go. */
+  readonly replaced: Listed[];
+  /** Heads that are tombstones at or below their thresholds. */
+  readonly tombstones: Listed[];
+  /** Still in the engine, and not garbage yet. */
+  readonly early: Listed[];
+}
+
 export async function collectStep(
   { engine, lists, out }: CollectTarget,
   input: CollectInput,
   from: CollectCursor | undefined,
 ): Promise<CollectStep> {
-  const { next, end } = from ?? { next: 0, end: lists.end };
-  const list = await lists.read(next, end);
-  if (list === undefined || list.due > input.thresholds.highest) return { deletedCount: 0 };
-  const { replaced, tombstones, early } = sortOut(list, input.thresholds);
-  // First, so that what lies under tombstones of the same list is gone.
-  for (const engineKey of replaced) out.delete(engineKey);
+  const { next: first, end } = from ?? { next: 0, end: lists.end };
+  const { lists: due, next } = await lists.readDue(first, end, input.thresholds.highest);
+  const listed = due.flatMap((list) => entriesOf(list, input.thresholds));
+  const { replaced, tombstones, early } = await sortOut(engine, listed);
+  // First, so that what lies under tombstones of the same lists is gone.
+  for (const { engineKey } of replaced) out.delete(engineKey);
   await out.flush();
-  const bare: string[] = [];
-  const kept = await present(engine, early);
-  for (const engineKey of await stillTombstones(engine, tombstones, list.due)) {
-    const key = keyOfHead(engineKey);
-    const stays = input.isInMemory(key) || (await hasHistory(engine, key));
-    (stays ? kept : bare).push(engineKey);
+  const withHistory = await keysWithHistory(engine, tombstones);
+  const kept = early;
+  const bare: Listed[] = [];
+  for (const entry of tombstones) {
+    (withHistory.has(entry.key) || input.isInMemory(entry.key) ? kept : bare).push(entry);
   }
-  if (kept.length < list.engineKeys.length) {
-    for (const engineKey of bare) out.delete(engineKey);
-    for (const engineKey of kept) out.list(engineKey, list.due);
-    out.delete(listKey(list.number));
+  if (kept.length < listed.length) {
+    for (const { engineKey } of bare) {
+      out.delete(engineKey);
+      // Each may rewrite a block of an extent.
+      if (out.isFull) await out.flush();
+    }
+    for (const entry of kept) out.list(entry.engineKey, entry.due);
+    for (const { number } of due) out.delete(listKey(number));
     await out.flush();
+    for (const { number } of due) lists.forget(number);
   }
   const deletedCount = replaced.length + bare.length;
-  return { deletedCount, resume: { next: list.number + 1, end } };
+  return next < end ? { deletedCount, resume: { next, end } } : { deletedCount };
 }
 
-interface Sorted {
-  /** Older versions. */
-  readonly replaced: readonly string[];
-  /** Heads that were tombstones when they were listed. */
-  readonly tombstones: readonly string[];
-  /** Not due yet. */
-  readonly early: readonly string[];
-}
-
-function sortOut({ due, engineKeys }: GarbageList, thresholds: Thresholds): Sorted {
-  const replaced: string[] = [];
-  const tombstones: string[] = [];
-  const early: string[] = [];
-  for (const engineKey of engineKeys) {
-    const isHead = isHeadKey(engineKey);
-    const key = isHead ? keyOfHead(engineKey) : decodeHistoryKey(engineKey).key;
-    if (due > thresholds.of(key)) early.push(engineKey);
-    else if (isHead) tombstones.push(engineKey);
-    else replaced.push(engineKey);
-  }
-  return { replaced, tombstones, early };
-}
-
-/** Without those above `due`: they are listed with the batch that wrote them. */
-async function stillTombstones(
-  engine: Engine,
-  engineKeys: readonly string[],
-  due: Timestamp,
-): Promise<readonly string[]> {
-  if (engineKeys.length === 0) return [];
-  const found = await engine.getMany(engineKeys);
-  return engineKeys.filter((_, index) => {
-    const head = found[index];
-    return head !== undefined && headValue(head) === undefined && headTimestamp(head) <= due;
+function entriesOf({ due, engineKeys }: GarbageList, thresholds: Thresholds): Listed[] {
+  return engineKeys.map((engineKey) => {
+    const key = isHeadKey(engineKey) ? keyOfHead(engineKey) : decodeHistoryKey(engineKey).key;
+    return { engineKey, key, due, threshold: thresholds.of(key) };
   });
 }
 
-async function present(engine: Engine, engineKeys: readonly string[]): Promise<string[]> {
-  if (engineKeys.length === 0) return [];
-  const found = await engine.getMany(engineKeys);
-  return engineKeys.filter((_, index) => found[index] !== undefined);
+/** Leaves out what is gone from the engine, and heads that are rows again or are listed with a later batch. */
+async function sortOut(engine: Engine, listed: readonly Listed[]): Promise<Sorted> {
+  const sorted: Sorted = { replaced: [], tombstones: [], early: [] };
+  const doubtful: Listed[] = [];
+  for (const entry of listed) {
+    const isDue = entry.due <= entry.threshold && !isHeadKey(entry.engineKey);
+    (isDue ? sorted.replaced : doubtful).push(entry);
+  }
+  for (let from = 0; from < doubtful.length; from += HEADS_AT_ONCE) {
+    await sortByHeads(engine, doubtful.slice(from, from + HEADS_AT_ONCE), sorted);
+  }
+  return sorted;
 }
 
-async function hasHistory(engine: Engine, key: Key): Promise<boolean> {
-  const prefix = historyPrefix(key);
-  const cursor = engine.iterate(prefix, prefixEnd(prefix as Key), { limit: 1 });
-  try {
-    return (await cursor.nextBatch(1)).length > 0;
-  } finally {
-    await cursor.close();
+async function sortByHeads(engine: Engine, entries: Listed[], into: Sorted): Promise<void> {
+  const heads = await engine.getMany(entries.map(({ key }) => headKey(key)));
+  const older: Listed[] = [];
+  for (const [i, entry] of entries.entries()) {
+    const head = heads[i];
+    const ts = head === undefined ? Infinity : headTimestamp(head);
+    if (!isHeadKey(entry.engineKey)) {
+      const isReplaced = ts <= entry.threshold && decodeHistoryKey(entry.engineKey).ts < ts;
+      (isReplaced ? into.replaced : older).push(entry);
+    } else if (head !== undefined && headValue(head) === undefined && ts <= entry.due) {
+      (ts <= entry.threshold ? into.tombstones : into.early).push(entry);
+    }
   }
+  if (older.length === 0) return;
+  const found = await engine.getMany(older.map(({ engineKey }) => engineKey));
+  into.early.push(...older.filter((_, i) => found[i] !== undefined));
+}
+
+/** Each look-up finds the next key that has a history, and so answers for all keys before it. */
+async function keysWithHistory(engine: Engine, entries: readonly Listed[]): Promise<Set<Key>> {
+  const keys = entries.map(({ key }) => key).sort();
+  const last = keys.at(-1);
+  const found = new Set<Key>();
+  let next: Key | undefined;
+  for (const key of keys) {
+    if (next === undefined || next < key) {
+      const { start, end } = historySpan({ start: key, end: keyAfter(last ?? key) });
+      const [entry] = await readEntries(engine.iterate(start, end, { limit: 1 }));
+      if (entry === undefined) break;
+      next = decodeHistoryKey(entry[0]).key;
+    }
+    if (next === key) found.add(key);
+  }
+  return found;
 }

@@ -90,6 +90,11 @@ export function isHeadKey(engineKey: string): boolean {
   return engineKey.startsWith(HEAD);
 }
 
+/** A head or an older version. */
+export function isVersionKey(engineKey: string): boolean {
+  return isHeadKey(engineKey) || engineKey.startsWith(HISTORY);
+}
+
 export function keyOfHead(engineKey: string): Key {
   return engineKey.slice(1) as Key;
 }

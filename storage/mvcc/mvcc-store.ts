@@ -66,11 +66,13 @@ import {
   stagedSpan,
   stagedToEngine,
 } from './mvcc-key.ts';
+import { purgeStep } from './mvcc-purge.ts';
 import { hasNewerHead, newerMem, newerOf, readHistory, scanLayers } from './mvcc-scan.ts';
 import type {
   ApplyOptions,
   CollectCursor,
   CollectStep,
+  CompactionEffort,
   Installation,
   LocalWrite,
   MvccOptions,
@@ -79,6 +81,7 @@ import type {
   MvccWrite,
   PackedScanResult,
   Thresholds,
+  Unflushed,
   VersionInfo,
   VersionStream,
 } from './mvcc-types.ts';
@@ -386,6 +389,7 @@ export class MvccStore implements Mvcc {
   async checkpoint(
     collectLocal: () => readonly LocalWrite[],
     thresholdOf: (key: Key) => Timestamp = () => TS_ZERO,
+    isUrgent: () => boolean = () => false,
   ): Promise<void> {
     assert(!this.#isCheckpointing, 'a checkpoint is running');
     this.#isCheckpointing = true;
@@ -397,7 +401,7 @@ export class MvccStore implements Mvcc {
         const out = this.#newWriter();
         const options = {
           isEngineEmpty: this.#isEngineEmpty,
-          pace: this.#paceOf(table),
+          pace: this.#paceOf(table, isUrgent),
           thresholdOf,
         };
         await writeTable(this.#engine, table, out, options);
@@ -463,14 +467,59 @@ export class MvccStore implements Mvcc {
   }
 
   collect(thresholds: Thresholds, from?: CollectCursor): Promise<CollectStep> {
-    const isInMemory = (key: Key): boolean =>
-      this.#tables().some((table) => table.newest(key) !== undefined);
+    const isInMemory = (key: Key): boolean => {
+      if (this.#active.newest(key) !== undefined) return true;
+      // A tombstone in the frozen table hides what that table has, and both go together.
+      const frozen = this.#frozen?.newest(key);
+      return frozen !== undefined && (frozen.value !== undefined || frozen.isHistorical);
+    };
     return this.#exclusive(async () => {
       const target = { engine: this.#engine, lists: this.#lists, out: this.#newWriter() };
       const step = collectStep(target, { thresholds, isInMemory }, from);
       // The list stays, for a pass behind the repair.
       return (await step.catch(unlessDamaged)) ?? { deletedCount: 0 };
     });
+  }
+
+  hasGarbageDue(threshold: Timestamp): boolean {
+    return this.#lists.hasDue(threshold);
+  }
+
+  unflushed(): Unflushed {
+    const frozenBytes = this.#isFrozenFlushed ? 0 : (this.#frozen?.storedBytes ?? 0);
+    const { size, storedBytes, deletions } = this.#active;
+    return { hasVersions: size > 0, bytes: storedBytes + frozenBytes, deletions };
+  }
+
+  async purge({ start, end }: Span, isAllowed: () => boolean): Promise<boolean> {
+    const step = async (span: Span): Promise<Key | undefined | false> => {
+      if (!isAllowed()) return false;
+      this.#pages.removeSpan(span);
+      try {
+        return await purgeStep(this.#engine, this.#newWriter(), span);
+      } catch (error) {
+        unlessDamaged(error);
+        return false;
+      }
+    };
+    let next: Key | undefined | false = start;
+    while (typeof next === 'string') {
+      const span: Span = { start: next, end };
+      next = await this.#exclusive(() => step(span));
+    }
+    return next === undefined;
+  }
+
+  async flushEngine(): Promise<void> {
+    await this.#engine.loose.compact?.(KEY_MAX, KEY_MAX);
+  }
+
+  async compact(effort: CompactionEffort, isStopped: () => boolean): Promise<void> {
+    for (const number of this.#engine.mostlyHidden()) {
+      if (isStopped()) return;
+      await this.#exclusive(() => this.#engine.dropHiddenRows(number).catch(unlessDamaged));
+    }
+    await this.#engine.debt.pay(effort, isStopped);
   }
 
   clearStaged(range: RangeId): Promise<void> {
@@ -561,11 +610,13 @@ export class MvccStore implements Mvcc {
     return table;
   }
 
-  #paceOf(table: MemoryTable): CheckpointPace {
+  #paceOf(table: MemoryTable, isUrgent: () => boolean): CheckpointPace {
     const { tableBytesMax, spreadMs } = this.#options;
     const share = Math.min(1, table.bytes / tableBytesMax);
     return new CheckpointPace(this.#scheduler, spreadMs * share, () =>
-      this.#isHurried || this.#lock.isAwaited ? 0 : tableBytesMax - this.#active.bytes,
+      this.#isHurried || this.#lock.isAwaited || isUrgent()
+        ? 0
+        : tableBytesMax - this.#active.bytes,
     );
   }
 

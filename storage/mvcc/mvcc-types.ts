@@ -109,6 +109,18 @@ export interface Thresholds {
   of(key: Key): Timestamp;
 }
 
+/** How much a compaction may cost for the space that it frees; `thorough`: any amount. */
+export type CompactionEffort = 'busy' | 'idle' | 'thorough';
+
+/** What is in memory and in no checkpoint yet. */
+export interface Unflushed {
+  readonly hasVersions: boolean;
+  /** Roughly what it will take on disk. */
+  readonly bytes: number;
+  /** The lowest and the highest timestamp of the tombstones in the active table. */
+  readonly deletions: { readonly first: Timestamp; readonly last: Timestamp } | undefined;
+}
+
 /** Where a pass of the collection goes on, and ends: numbers of lists. */
 export interface CollectCursor {
   readonly next: number;

@@ -14,6 +14,7 @@ import type {
   ApplyOptions,
   CollectCursor,
   CollectStep,
+  CompactionEffort,
   Installation,
   LocalWrite,
   MvccScanOptions,
@@ -21,6 +22,7 @@ import type {
   MvccWrite,
   PackedScanResult,
   Thresholds,
+  Unflushed,
   VersionInfo,
   VersionStream,
 } from './mvcc-types.ts';
@@ -87,10 +89,12 @@ export interface Mvcc {
    * `clear` or `collect` is being written), writes the versions, and last, in one synced batch, the local state.
    * Resolves when durable; a rejection is final for this store. One at a time. `thresholdOf` says below which timestamp
    * nobody reads a key any more, now and later, whatever becomes of this node: what only they would see is left out.
+   * While `isUrgent`, the work is not spread over time.
    */
   checkpoint(
     collectLocal: () => readonly LocalWrite[],
     thresholdOf?: (key: Key) => Timestamp,
+    isUrgent?: () => boolean,
   ): Promise<void>;
   /** From now on checkpoints do not spread their work over time: the store is to be closed. */
   hurry(): void;
@@ -118,6 +122,18 @@ export interface Mvcc {
    * asked while no other writer is at work, and may name only what a durable checkpoint holds.
    */
   collect(thresholds: Thresholds, from?: CollectCursor): Promise<CollectStep>;
+  /** Whether `collect` may find something to delete at this threshold. */
+  hasGarbageDue(threshold: Timestamp): boolean;
+  unflushed(): Unflushed;
+  /**
+   * Removes the engine's versions of a span that nobody may read, now or after a restart. `isAllowed` is asked before each
+   * step, while no other writer is at work. False: it said no, or a damaged entry was met.
+   */
+  purge(span: Span, isAllowed: () => boolean): Promise<boolean>;
+  /** Call before deletions that `compact` is to free: the engine cannot drop an entry that shares a file with its deletion. */
+  flushEngine(): Promise<void>;
+  /** Frees the disk space of what was deleted from the engine or replaced there. */
+  compact(effort: CompactionEffort, isStopped: () => boolean): Promise<void>;
   /** Who is asked about versions that do not verify. True: it sees to them, and their reader gets a `DamagedEntry`. */
   watchDamage(takesOn: (span: Span) => boolean): void;
   /** Bytes of all versions, roughly. */

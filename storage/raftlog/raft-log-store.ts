@@ -58,6 +58,8 @@ export interface LogBatch {
 
 export interface LogOptions {
   readonly segmentBytes: number;
+  /** New segments are no larger than this says at the time. */
+  readonly segmentBytesMax: () => number;
   /** Off: every append has a write and a sync of its own. */
   readonly isGroupCommit: boolean;
   /** Of one range in one sync, at most, but where an append holds more. */
@@ -87,6 +89,7 @@ export class LogError extends QuorateError<'log_failed' | 'log_closed'> {
 
 const DEFAULTS: LogOptions = {
   segmentBytes: 64 << 20,
+  segmentBytesMax: () => Infinity,
   isGroupCommit: true,
   syncEntriesMax: Number.POSITIVE_INFINITY,
   segmentsMax: 4,
@@ -160,6 +163,8 @@ export class RaftLogStore {
   #queue: Queued[] = [];
   #isFlushing = false;
   #isCleaning = false;
+  /** No segment is kept for peers that lag. */
+  #isTrimming = false;
   /** What still holds this one is too much to be copied: checkpoints will let it go. */
   #uncleanable: Segment | undefined;
   /** Something may be freed once the flush that runs has ended. */
@@ -182,7 +187,8 @@ export class RaftLogStore {
   ): Promise<OpenedLog> {
     const full = { ...DEFAULTS, ...options };
     const recovered = await recoverLog(disk, checkpointed);
-    const segments = await SegmentPool.open(disk, full.segmentBytes, recovered.segments);
+    const segmentBytes = (): number => Math.min(full.segmentBytes, full.segmentBytesMax());
+    const segments = await SegmentPool.open(disk, segmentBytes, recovered.segments);
     const store = new RaftLogStore(full, segments, ports, recovered.syncBatch + 1);
     store.#ceiling = recovered.clockCeiling;
     store.#ceilingIn = recovered.ceilingIn;
@@ -253,6 +259,26 @@ export class RaftLogStore {
     this.#ranges.delete(rangeId);
     this.#uncleanable = undefined;
     this.#maybeFree();
+  }
+
+  /** Removes the spares, and every segment that holds nothing that is needed. Peers that lag will need a snapshot. */
+  async trim(): Promise<void> {
+    if (this.#failure !== undefined) return;
+    this.#isTrimming = true;
+    try {
+      // Segments that are written meanwhile are left for the next time.
+      for (let left = this.#segments.count; left > 0; left--) {
+        this.#maybeFree();
+        // Freeing waits for the flush that runs.
+        await this.append({ ranges: [] });
+        const oldest = this.#segments.oldest();
+        if (oldest === undefined || oldest === this.#uncleanable || this.#isCleaning) break;
+        await this.#tryClean(oldest);
+      }
+    } finally {
+      this.#isTrimming = false;
+    }
+    await this.#segments.removeSpares();
   }
 
   /** Resolves when nothing is queued or being flushed. */
@@ -494,7 +520,8 @@ export class RaftLogStore {
     for (;;) {
       const oldest = this.#segments.oldest();
       if (oldest === undefined || this.#isNeeded(oldest)) return;
-      if (this.#segments.count <= this.#options.segmentsMax && this.#isReadable(oldest)) return;
+      const hasRoom = !this.#isTrimming && this.#segments.count <= this.#options.segmentsMax;
+      if (hasRoom && this.#isReadable(oldest)) return;
       for (const range of this.#ranges.values()) forget(range, oldest);
       this.#segments.freeOldest();
     }
@@ -519,12 +546,18 @@ export class RaftLogStore {
     const oldest = must(this.#segments.oldest());
     if (oldest === this.#uncleanable) return;
     this.#isCleaning = true;
-    this.#scheduler.defer(() => {
-      this.#clean(oldest)
-        .then(() => (this.#isCleaning = false))
-        // The log has failed, which is known, or an entry is damaged, which the next start will say.
-        .catch((error: unknown) => this.#log.error({ error: String(error) }, 'log: not cleaned'));
-    });
+    this.#scheduler.defer(() => void this.#tryClean(oldest));
+  }
+
+  async #tryClean(oldest: Segment): Promise<void> {
+    this.#isCleaning = true;
+    try {
+      await this.#clean(oldest);
+      this.#isCleaning = false;
+    } catch (error) {
+      // The log has failed, which is known, or an entry is damaged, which the next start will say.
+      this.#log.error({ error: String(error) }, 'log: not cleaned');
+    }
   }
 
   async #clean(oldest: Segment): Promise<void> {

@@ -62,23 +62,31 @@ export class Segment {
   }
 }
 
+interface Spare {
+  readonly name: string;
+  readonly sizeBytes: number;
+}
+
 export class SegmentPool {
   readonly #disk: Disk;
-  readonly #segmentBytes: number;
+  /** The size of a new segment: less while the disk is short of space. */
+  readonly #segmentBytes: () => number;
   /** Oldest first; the last one is written to. */
   readonly #segments: Segment[];
-  readonly #spares: string[] = [];
+  readonly #spares: Spare[] = [];
   #spareNumber = 0;
   #making: Promise<void> | undefined;
   /** Making one ahead of need has failed: whoever needs the segment tries again, and meets the failure. */
   #isMakingFailed = false;
+  /** After the spares were removed, none is made until the log has grown to here: an idle log would only keep it. */
+  #trimmed: { readonly segment: Segment; readonly until: number } | undefined;
   /** The segments being let go, one after the other; never rejects. */
   #freeing: Promise<boolean> = Promise.resolve(true);
 
   /** `recovered`: the segments found, oldest first; the last is written on where its records end. */
   static async open(
     disk: Disk,
-    segmentBytes: number,
+    segmentBytes: () => number,
     recovered: readonly Segment[],
   ): Promise<SegmentPool> {
     const pool = new SegmentPool(disk, segmentBytes, [...recovered]);
@@ -93,13 +101,17 @@ export class SegmentPool {
   async #adopt(name: string, number: number): Promise<void> {
     this.#spareNumber = Math.max(this.#spareNumber, number);
     const file = await this.#disk.open(name);
-    const size = await file.size();
+    const sizeBytes = await file.size();
     await file.close();
-    if (size === this.#segmentBytes && this.#spares.length < SPARES_MAX) this.#spares.push(name);
+    if (this.#isWorthKeeping(sizeBytes)) this.#spares.push({ name, sizeBytes });
     else await this.#disk.remove(name);
   }
 
-  private constructor(disk: Disk, segmentBytes: number, segments: Segment[]) {
+  #isWorthKeeping(sizeBytes: number): boolean {
+    return this.#spares.length < SPARES_MAX && sizeBytes === this.#segmentBytes();
+  }
+
+  private constructor(disk: Disk, segmentBytes: () => number, segments: Segment[]) {
     this.#disk = disk;
     this.#segmentBytes = segmentBytes;
     this.#segments = segments;
@@ -117,23 +129,26 @@ export class SegmentPool {
   /** A new segment, with room for a record of this size, that begins at `start`. */
   async next(start: LogPosition, recordBytes: number): Promise<Segment> {
     const number = (this.#segments.at(-1)?.number ?? 0) + 1;
-    const sizeBytes = Math.max(this.#segmentBytes, SEGMENT_HEADER_BYTES + recordBytes);
+    const neededBytes = SEGMENT_HEADER_BYTES + recordBytes;
     const name = segmentName(number);
     await this.#making;
-    const spare = sizeBytes === this.#segmentBytes ? this.#spares.shift() : undefined;
-    await this.#dedicate(spare ?? (await this.#makeSpare(sizeBytes)), name, number, start);
+    const isAtHand = (this.#spares[0]?.sizeBytes ?? 0) >= neededBytes;
+    const spare = isAtHand
+      ? must(this.#spares.shift())
+      : await this.#makeSpare(Math.max(this.#segmentBytes(), neededBytes));
+    await this.#dedicate(spare.name, name, number, start);
     const file = await this.#disk.open(name);
-    const segment = new Segment(number, file, sizeBytes, SEGMENT_HEADER_BYTES);
+    const segment = new Segment(number, file, spare.sizeBytes, SEGMENT_HEADER_BYTES);
     this.#segments.push(segment);
     return segment;
   }
 
-  async #makeSpare(sizeBytes: number): Promise<string> {
-    const spare = `spare-${++this.#spareNumber}`;
-    const file = await this.#disk.create(spare, sizeBytes);
+  async #makeSpare(sizeBytes: number): Promise<Spare> {
+    const name = `spare-${++this.#spareNumber}`;
+    const file = await this.#disk.create(name, sizeBytes);
     await file.close();
     this.#isMakingFailed = false;
-    return spare;
+    return { name, sizeBytes };
   }
 
   /** Makes a spare a segment: the header is durable before the name is. */
@@ -148,10 +163,11 @@ export class SegmentPool {
   prepareNext(): void {
     const current = this.#segments.at(-1);
     if (current === undefined || current.position * 2 < current.sizeBytes) return;
+    if (current === this.#trimmed?.segment && current.position < this.#trimmed.until) return;
     if (this.#spares.length > 0 || this.#making !== undefined || this.#isMakingFailed) return;
-    this.#making = this.#makeSpare(this.#segmentBytes)
+    this.#making = this.#makeSpare(this.#segmentBytes())
       .then(
-        (name) => void this.#spares.push(name),
+        (spare) => void this.#spares.push(spare),
         () => void (this.#isMakingFailed = true),
       )
       .finally(() => (this.#making = undefined));
@@ -179,13 +195,22 @@ export class SegmentPool {
   async #free(segment: Segment): Promise<void> {
     const name = segmentName(segment.number);
     await segment.file.close();
-    if (segment.sizeBytes !== this.#segmentBytes || this.#spares.length >= SPARES_MAX) {
+    if (!this.#isWorthKeeping(segment.sizeBytes)) {
       await this.#disk.remove(name);
       return;
     }
     const spare = `spare-${++this.#spareNumber}`;
     await this.#disk.rename(name, spare);
-    this.#spares.push(spare);
+    this.#spares.push({ name: spare, sizeBytes: segment.sizeBytes });
+  }
+
+  /** Gives their space back, once the segments that are being let go have become spares. */
+  async removeSpares(): Promise<void> {
+    const segment = this.#segments.at(-1);
+    this.#trimmed = segment && { segment, until: (segment.position + segment.sizeBytes) / 2 };
+    await this.#making;
+    await this.#freeing;
+    for (const { name } of this.#spares.splice(0)) await this.#disk.remove(name);
   }
 
   async close(): Promise<void> {

@@ -16,7 +16,7 @@ const TABLE = `CREATE EXTENSION citext; CREATE TABLE t (k int PRIMARY KEY, v int
   INSERT INTO t SELECT i, 0, 'A' FROM generate_series(1, 100) i`;
 
 async function start(): Promise<{ at: Setting; admin: Client; user: Client }> {
-  const at = await Setting.start(1);
+  const at = await Setting.start(1, { historyMs: 1000 });
   const admin = await at.world.settle(at.connect(at.leader));
   await at.all(admin, ['CREATE DATABASE shop']);
   const user = await at.world.settle(at.connect(at.others[0], 'shop'));
@@ -49,10 +49,9 @@ it('sessions of any node keep a database from being copied, renamed and dropped,
   expect(await at.all(admin, drop)).toEqual(['DROP DATABASE', 'DROP DATABASE']);
   expect(await at.all(other, ['COMMIT'])).toEqual(['57P01']);
   expect(await keysIn(at, TABLES_SPAN)).toBe(200);
-  const { clock, scheduler } = must(at.cluster.at(at.leader).process).env;
-  const kv = must(at.cluster.kv(at.leader));
-  const sweeper = new GarbageSweeper(kv, { clock, scheduler }, { restMs: 0, periodMs: 0 });
-  await at.world.settle(sweeper.sweep());
+  const { env } = must(at.cluster.at(at.leader).process);
+  new GarbageSweeper(must(at.cluster.kv(at.leader)), env).start();
+  await at.world.run(30_000);
   expect(await keysIn(at, TABLES_SPAN)).toBe(0);
 });
 

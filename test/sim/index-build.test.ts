@@ -144,7 +144,6 @@ describe('an index of a large table', () => {
     client = await connect(setting.leader);
     expect(await run('CREATE INDEX t_lost ON t (n)')).toBe('42P07');
     const sweeper = new GarbageSweeper(must(cluster.kv(setting.leader)), {
-      clock: { monotonicMs: () => world.nowMs },
       scheduler: { after: () => ({ cancel: () => undefined }) },
     });
     await world.settle(sweeper.sweep());

@@ -6,6 +6,7 @@
  *
  * Not done: shared locks of retries (they only help progress), prepared transactions, collection of old versions.
  */
+import type { SpaceAdmin } from '../../src/kv/space-admin.ts';
 import { BTree } from './btree.ts';
 import { nodeId, rangeId } from '../../src/base/ids.ts';
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
@@ -71,6 +72,20 @@ export class LocalKv implements KvClient, LocalStore {
   readonly nodeId: NodeId;
   readonly locks = new LocalLocks();
   readonly cluster = localCluster(this);
+  /** Keeps no history of what was dropped. */
+  readonly space: SpaceAdmin = {
+    purge: (spans) => {
+      for (const span of spans) {
+        this.visit(span, TS_MAX, false, (key) => {
+          for (const version of this.#versions.get(key) ?? [])
+            Object.assign(version, { value: null });
+          return true;
+        });
+      }
+      return Promise.resolve(spans.map(() => true));
+    },
+    vacuum: () => Promise.resolve(),
+  };
   readonly holds = new Set<LocalHold>();
   readonly #options: LocalKvOptions;
   /** Versions of a key, oldest first, never empty. */

@@ -102,6 +102,7 @@ export class ReplicaBench {
         settings: { leaseMs: 900, retentionMs: 3_600_000, historyMs: 0 },
         suspendWatch: this.suspendWatch,
         snapshotFloor: () => this.snapshotFloor,
+        isDiskNearlyFull: () => false,
         runProgram: () => false,
         recover: (attemptId) => this.recovered.push(attemptId),
         neighbours: () => [],

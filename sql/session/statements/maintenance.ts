@@ -1,5 +1,6 @@
-/** VACUUM and ANALYZE. There is nothing to vacuum here; what ANALYZE finds the planner goes by. */
+/** VACUUM and ANALYZE. VACUUM has all nodes free what `--history` has passed, of whichever table. */
 import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
 import type { Analyze, Vacuum } from '../../parser/ast-statement.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -21,6 +22,8 @@ export function* maintain(
   const isOff = (value = 'on'): boolean => /^(false|off|0)$/i.test(value);
   const isAnalyzing =
     kind === 'analyze' || options.some(({ name, value }) => name === 'analyze' && !isOff(value));
+  const isSkipped = tables.length > 0 && relations.length === 0;
+  if (kind === 'vacuum' && !isSkipped) yield* wait(ctx.shared.kv.space.vacuum(ctx.signal));
   if (!isAnalyzing) return;
   if (tables.length === 0) {
     const all = yield* withCatalog(ctx, (catalog) => catalog.all());

@@ -17,7 +17,7 @@ const SIZES = { blockBytes: 16, extentBytesMin: 0 };
 const SYNC = { sync: true };
 
 const step = fc.record({
-  kind: fc.constantFrom('add', 'add', 'put', 'delete', 'open cursor', 'restart'),
+  kind: fc.constantFrom('add', 'add', 'put', 'delete', 'open cursor', 'restart', 'drop hidden'),
   from: fc.nat(KEYS.length - 1),
   count: fc.integer({ min: 1, max: 20 }),
   stride: fc.integer({ min: 1, max: 3 }),
@@ -63,6 +63,8 @@ it('reads the same, by cursors that were opened long before too, and leaves noth
             { reverse, limit },
           ] as const;
           cursors.push([engine.iterate(...asked), plain.iterate(...asked)]);
+        } else if (kind === 'drop hidden') {
+          for (const number of engine.mostlyHidden()) await engine.dropHiddenRows(number);
         } else if (kind === 'restart') {
           await compareCursors();
           engine = new ExtentEngine(below, SIZES);

@@ -39,19 +39,8 @@ async function rowsOf(table: TableDescriptor, txn: KvTxn): Promise<Datum[][]> {
 
 /** Keys of tables, after everything that was given up has been swept. */
 async function keyCount(kv: LocalKv): Promise<number> {
-  const time = { nowMs: 0 };
-  const scheduler = {
-    after: (delayMs: number, fn: () => void) => {
-      time.nowMs += delayMs;
-      queueMicrotask(fn);
-      return { cancel: () => undefined };
-    },
-  };
-  const env = { clock: { monotonicMs: () => time.nowMs }, scheduler };
-  const sweeper = new GarbageSweeper(kv, env, { restMs: 1000, periodMs: 100 });
-  await sweeper.sweep();
-  time.nowMs += 1000;
-  await sweeper.sweep();
+  const scheduler = { after: () => ({ cancel: () => undefined }) };
+  await new GarbageSweeper(kv, { scheduler }).sweep();
   return storedKeys(kv);
 }
 

@@ -1,0 +1,24 @@
+/**
+ * Checks the writes of one transaction against the free space at the replicas (cluster/space/disk-watch.ts). Only rows
+ * and index entries count. The catalog is always written, so that DROP and TRUNCATE work on a nearly full disk.
+ */
+import type { Key } from '../../src/base/span.ts';
+import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
+import type { TxnServices } from './txn-services.ts';
+
+type DiskServices = Pick<TxnServices, 'disks' | 'router'>;
+
+export function isRowKey(key: Key): boolean {
+  return key >= TABLES_SPAN.start;
+}
+
+/** Throws `disk_full`. `txnBytes`: all that the transaction has written so far. */
+export function checkDiskRoom(
+  { disks, router }: DiskServices,
+  key: Key,
+  txnBytes: number,
+  write: 'put' | 'delete',
+): void {
+  if (disks.fitsEverywhere(txnBytes) || !isRowKey(key)) return;
+  disks.check(router.find(key).replicas, txnBytes, write);
+}

@@ -1,0 +1,74 @@
+/**
+ * A node's part in reclaiming disk space, put together, and the calls by which SQL reaches the same part of all nodes.
+ * Nodes of older versions do not answer them: they count as not done, so dropped spans stay on record until they do.
+ */
+import type { NodeId } from '../../src/base/ids.ts';
+import { KvError } from '../../src/kv/kv-errors.ts';
+import type { DroppedSpan, SpaceAdmin } from '../../src/kv/space-admin.ts';
+import type { CallPorts, NodeCall } from '../placement/node-calls.ts';
+import { nodeCall } from '../placement/node-calls.ts';
+import { DroppedSpans } from './dropped-spans.ts';
+import type { ReclaimerPorts } from './space-reclaimer.ts';
+import { SpaceReclaimer } from './space-reclaimer.ts';
+
+export interface SpacePorts extends CallPorts, Omit<ReclaimerPorts, 'dropped'> {
+  readonly peers: () => readonly NodeId[];
+}
+
+/** Time for new thresholds to be committed, and applied at the followers. */
+const APPLY_MS = 400;
+/** VACUUM waits this long for another node, which goes on afterwards all the same. */
+const VACUUM_MAX_MS = 600_000;
+
+export class ClusterSpace implements SpaceAdmin {
+  readonly reclaimer: SpaceReclaimer;
+  readonly #ports: SpacePorts;
+  readonly #purge: NodeCall<readonly DroppedSpan[], readonly boolean[]>;
+  readonly #raise: NodeCall<null, boolean>;
+  readonly #vacuum: NodeCall<null, boolean>;
+
+  constructor(ports: SpacePorts) {
+    const { store, mvcc } = ports;
+    const dropped = new DroppedSpans(store, mvcc);
+    this.#ports = ports;
+    this.reclaimer = new SpaceReclaimer({ ...ports, dropped });
+    this.#purge = nodeCall(ports, 'space.purge', (spans: readonly DroppedSpan[]) =>
+      dropped.request(spans),
+    );
+    this.#raise = nodeCall(ports, 'space.raise', () =>
+      [...store.groups()].map(({ replica }) => replica.raiseThresholdNow()).includes(true),
+    );
+    const vacuum = (): Promise<boolean> => this.reclaimer.vacuum().then(() => true);
+    this.#vacuum = nodeCall(ports, 'space.vacuum', vacuum, VACUUM_MAX_MS);
+  }
+
+  async purge(spans: readonly DroppedSpan[]): Promise<readonly boolean[]> {
+    const answers = await this.#askAll(this.#purge, spans);
+    return spans.map((_, i) => answers.every((answer) => answer?.[i] === true));
+  }
+
+  vacuum(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const cancel = (): void => reject(new KvError('cancelled', 'cancelled'));
+      if (signal.aborted) {
+        cancel();
+        return;
+      }
+      signal.addEventListener('abort', cancel, { once: true });
+      this.#vacuumAll()
+        .finally(() => signal.removeEventListener('abort', cancel))
+        .then(resolve, reject);
+    });
+  }
+
+  async #vacuumAll(): Promise<void> {
+    const raised = await this.#askAll(this.#raise, null);
+    if (raised.includes(true)) await this.#ports.env.scheduler.sleep(APPLY_MS);
+    await this.#askAll(this.#vacuum, null);
+  }
+
+  #askAll<Q, A>(call: NodeCall<Q, A>, question: Q): Promise<(A | undefined)[]> {
+    const { self, peers } = this.#ports;
+    return Promise.all([self, ...peers()].map((node) => call(node, question)));
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * Refuses new data before a disk is full. Each node measures its *room*: the free space, less its reserve and less what
+ * the next checkpoint will write. It tells its peers, so every gateway knows the room at all replicas of a key.
+ *
+ * A write needs room at each replica whose node is up. Deletions may use most of the reserve as well. This protects
+ * availability only: figures are up to 100 ms old, and a node whose disk does fill up still ends safely (LOG-2).
+ */
+import type { NodeId } from '../../src/base/ids.ts';
+import type { Env } from '../../src/env/env.ts';
+import { KvError } from '../../src/kv/kv-errors.ts';
+import type { DiskSpace } from '../placement/disk-room.ts';
+import type { Transport } from '../transport/transport.ts';
+import { reserveOf } from './disk-shares.ts';
+
+const MIB = 2 ** 20;
+const METHOD = 'disk.room';
+/** With more room than this a node measures rarely and tells nothing. */
+const AMPLE_BYTES = 16 * 1024 * MIB;
+/** Below this a node keeps its log and its memtable small. */
+const SHORT_BYTES = 256 * MIB;
+/** Below this every write is checked, also single rows. */
+const TIGHT_BYTES = 64 * MIB;
+/** Written bytes are in the log, in the engine, and for a while in a second copy there. */
+const COPIES = 3;
+/** The share of the reserve that deletions may use; a transaction up to `SMALL_BYTES` may always delete. */
+const DELETION_SHARE = 0.9;
+const SMALL_BYTES = MIB;
+/** Commits below this share of the room are not accounted for one by one. */
+const UNCOUNTED_SHARE = 1 / 4096;
+/** The share of its reserve that a node is expected to free, and how long a commit waits for that. */
+const FREEING_SHARE = 0.5;
+const WAIT_MAX_MS = 10_000;
+const MEASURE_MS = 100;
+const TELL_MS = 1000;
+const FORGET_MS = 5000;
+/** After this a commit shows in the figures of all its replicas. */
+const SETTLE_MS = 300;
+
+interface Room {
+  readonly roomBytes: number;
+  readonly reserveBytes: number;
+  /** A checkpoint or a compaction is about to make more room: commits wait for it instead of failing. */
+  readonly isFreeing: boolean;
+}
+
+export interface DiskWatchPorts {
+  readonly env: Env;
+  readonly self: NodeId;
+  readonly transport: Pick<Transport, 'register' | 'cast' | 'isUp'>;
+  readonly peers: () => readonly NodeId[];
+  readonly space: () => DiskSpace;
+  /** What the next checkpoint will write, roughly. */
+  readonly unflushedBytes: () => number;
+  readonly isFreeing: (roomBytes: number) => boolean;
+}
+
+export class DiskWatch {
+  readonly #ports: DiskWatchPorts;
+  /** The nodes that are up and lack ample room, this one included. */
+  readonly #rooms = new Map<NodeId, Room & { readonly atMs: number }>();
+  #leastBytes = Infinity;
+  #freeBytes = Infinity;
+  #told = { roomBytes: Infinity, isFreeing: false, atMs: -Infinity };
+  /** The cost of this gateway's commits that the figures may not show yet. */
+  #admittedBytes = 0;
+  #wasNearlyFull = false;
+  #isStopped = false;
+
+  constructor(ports: DiskWatchPorts) {
+    this.#ports = ports;
+    ports.transport.register(METHOD, (body, { from }) => this.#note(from, body as Room));
+  }
+
+  start(): void {
+    if (this.#isStopped) return;
+    const space = this.#ports.space();
+    // Simulated and in-memory disks have no size.
+    if (space.sizeBytes === 0) return;
+    this.#measure(space);
+    const pauseMs = this.roomBytes < AMPLE_BYTES ? MEASURE_MS : TELL_MS;
+    this.#ports.env.scheduler.after(pauseMs, () => this.start());
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /* ---------- this node's disk ---------- */
+
+  get freeBytes(): number {
+    return this.#freeBytes;
+  }
+
+  get roomBytes(): number {
+    return this.#rooms.get(this.#ports.self)?.roomBytes ?? Infinity;
+  }
+
+  get isShort(): boolean {
+    return this.roomBytes < SHORT_BYTES;
+  }
+
+  get isNearlyFull(): boolean {
+    return this.isNearlyFullAt(this.#ports.self);
+  }
+
+  /* ---------- all disks ---------- */
+
+  /** True somewhat before small writes are refused, because large ones already are. */
+  isNearlyFullAt(node: NodeId): boolean {
+    const room = this.#rooms.get(node);
+    return room !== undefined && room.roomBytes < room.reserveBytes / 4;
+  }
+
+  /** Writes must not take the routes that pass no check. */
+  get isTight(): boolean {
+    return this.#leastBytes < TIGHT_BYTES;
+  }
+
+  /** Whether a transaction of this size fits on every node. If not, `check` decides. */
+  fitsEverywhere(txnBytes: number): boolean {
+    return txnBytes * COPIES < this.#leastBytes;
+  }
+
+  /** Throws `disk_full` unless a transaction of this size may put, or delete, a key with these replicas. */
+  check(replicas: readonly NodeId[], txnBytes: number, write: 'put' | 'delete'): void {
+    if (write === 'delete' && txnBytes <= SMALL_BYTES) return;
+    for (const node of replicas) {
+      const room = this.#rooms.get(node);
+      if (room === undefined) continue;
+      const share = write === 'delete' ? DELETION_SHARE : room.isFreeing ? FREEING_SHARE : 0;
+      if (txnBytes * COPIES >= room.roomBytes + room.reserveBytes * share)
+        throw noRoom(node, write);
+    }
+  }
+
+  /** Whether a commit of this size has to go through `admit`. */
+  isCounted(txnBytes: number): boolean {
+    return txnBytes * COPIES >= this.#leastBytes * UNCOUNTED_SHARE;
+  }
+
+  /**
+   * Runs a commit of new data once it fits beside the other commits of this gateway. Until the figures show those, and
+   * while a node is freeing space, it waits rather than fails. `checkLive` throws if the wait is to end.
+   */
+  async admit<T>(
+    replicas: readonly NodeId[],
+    txnBytes: number,
+    { checkLive, commit }: { checkLive: () => void; commit: () => T | Promise<T> },
+  ): Promise<T> {
+    const { scheduler, clock } = this.#ports.env;
+    const cost = txnBytes * COPIES;
+    const roomAt = (node: NodeId): number => this.#rooms.get(node)?.roomBytes ?? Infinity;
+    const deadlineMs = clock.monotonicMs() + WAIT_MAX_MS;
+    while (replicas.some((node) => this.#admittedBytes + cost >= roomAt(node))) {
+      this.check(replicas, txnBytes, 'put');
+      const full = replicas.find((node) => cost >= roomAt(node));
+      if (full !== undefined && clock.monotonicMs() > deadlineMs) throw noRoom(full, 'put');
+      await scheduler.sleep(MEASURE_MS);
+      checkLive();
+    }
+    this.#admittedBytes += cost;
+    try {
+      return await commit();
+    } finally {
+      scheduler.after(SETTLE_MS, () => (this.#admittedBytes -= cost));
+    }
+  }
+
+  #measure(space: DiskSpace): void {
+    const { env, self, transport, peers, unflushedBytes, isFreeing } = this.#ports;
+    const reserveBytes = reserveOf(space);
+    const roomBytes = space.freeBytes - reserveBytes - unflushedBytes();
+    this.#freeBytes = space.freeBytes;
+    const room = { roomBytes, reserveBytes, isFreeing: isFreeing(roomBytes) };
+    this.#note(self, room);
+    if (this.isNearlyFull !== this.#wasNearlyFull) {
+      this.#wasNearlyFull = this.isNearlyFull;
+      env.log.warn(room, this.isNearlyFull ? 'disk: nearly full' : 'disk: has room again');
+    }
+    const atMs = env.clock.monotonicMs();
+    const hasChanged =
+      Math.abs(roomBytes - this.#told.roomBytes) > Math.abs(roomBytes) / 32 ||
+      room.isFreeing !== this.#told.isFreeing;
+    if (roomBytes >= AMPLE_BYTES || (!hasChanged && atMs - this.#told.atMs < TELL_MS)) return;
+    this.#told = { ...room, atMs };
+    for (const peer of peers()) transport.cast(peer, METHOD, room);
+  }
+
+  #note(from: NodeId, room: Room): void {
+    this.#rooms.set(from, { ...room, atMs: this.#ports.env.clock.monotonicMs() });
+    this.forgetSilent();
+  }
+
+  /** Called now and then. A node that is down keeps nobody from writing. */
+  forgetSilent(): void {
+    const { env, self, transport } = this.#ports;
+    const now = env.clock.monotonicMs();
+    this.#leastBytes = Infinity;
+    for (const [node, room] of this.#rooms) {
+      const isSilent = node !== self && (!transport.isUp(node) || now - room.atMs > FORGET_MS);
+      if (isSilent || room.roomBytes >= AMPLE_BYTES) this.#rooms.delete(node);
+      else this.#leastBytes = Math.min(this.#leastBytes, room.roomBytes);
+    }
+  }
+}
+
+function noRoom(node: NodeId, write: 'put' | 'delete'): KvError {
+  const what = write === 'put' ? 'new data' : 'so many deletions in one transaction';
+  return new KvError('disk_full', `the disk of node ${node} has no room for ${what}`);
+}

@@ -1,0 +1,194 @@
+/**
+ * Gives disk space back without waiting for further writes. When the thresholds of this node's ranges have passed some
+ * garbage, it runs a *round*:
+ *
+ *   1. a checkpoint, which makes the thresholds durable and brings the tombstones of the memtable into the engine;
+ *   2. the removal of dropped indexes (dropped-spans.ts), and the collection of old versions (version-collector.ts);
+ *   3. a compaction of the engine's files where much was deleted;
+ *   4. the removal of log segments that no range needs, unless the log is busy and would soon create them again.
+ *
+ * A checkpoint copies a deleted row into the history unless the threshold has passed its tombstone. That takes space
+ * instead of freeing it, so a round prefers to wait until all deletions in the memtable have passed.
+ */
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { maxTimestamp, minTimestamp, TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
+import type { Env } from '../../src/env/env.ts';
+import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
+import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
+import type { Store } from '../store/store.ts';
+import type { DiskWatch } from './disk-watch.ts';
+import type { DroppedSpans } from './dropped-spans.ts';
+
+export interface ReclaimerPorts {
+  readonly env: Env;
+  readonly store: Store;
+  readonly mvcc: Mvcc;
+  readonly log: RaftLogStore;
+  readonly disk: DiskWatch;
+  readonly dropped: DroppedSpans;
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** The least time between rounds; and the same where only old versions wait and writes cause checkpoints anyway. */
+const PAUSE_MS = 15_000;
+const BUSY_PAUSE_MS = 75_000;
+/** How long deletions that have passed wait for later ones in the same memtable. */
+const DELETIONS_WAIT_MS = 20_000;
+/** A memtable, or the log between two looks, with less than this has had next to no writes. */
+const IDLE_TABLE_BYTES = 1 << 20;
+const IDLE_LOG_BYTES = 16 << 10;
+const LOOK_MS = 1000;
+const POLL_MS = 20;
+
+interface ThresholdBounds {
+  /** Every version at or below it has been passed by the threshold of its range. */
+  readonly lowest: Timestamp;
+  readonly highest: Timestamp;
+}
+
+export class SpaceReclaimer {
+  readonly #ports: ReclaimerPorts;
+  /** What is running; never rejects. */
+  #running: Promise<void> | undefined;
+  #isStopped = false;
+  #lookedMs = -Infinity;
+  #roundEndedMs: number;
+  /** Since when the oldest deletion in the memtable has been past a threshold. */
+  #passedSinceMs: number | undefined;
+  /** `versionsCollected` at the last compaction. */
+  #compactedCount = 0;
+  #logBytes = 0;
+  #isTrimDue = false;
+
+  constructor(ports: ReclaimerPorts) {
+    this.#ports = ports;
+    this.#roundEndedMs = ports.env.clock.monotonicMs();
+  }
+
+  /** Called several times a second. */
+  look(): void {
+    const { env, store, log, disk } = this.#ports;
+    const now = env.clock.monotonicMs();
+    if (this.#running !== undefined || this.#isStopped) return;
+    if (!disk.isShort && now - this.#lookedMs < LOOK_MS) return;
+    this.#lookedMs = now;
+    const isLogIdle = log.stats().bytes - this.#logBytes < IDLE_LOG_BYTES;
+    this.#logBytes = log.stats().bytes;
+    const hasCollected = store.checkpoints.versionsCollected > this.#compactedCount;
+    if (this.#isCheckpointDue(now)) this.#run(() => this.#round(true, disk.isNearlyFull));
+    else if (hasCollected && this.#hasPaused(now, PAUSE_MS))
+      this.#run(() => this.#round(false, false));
+    else if (this.#isTrimDue && isLogIdle) this.#run(() => this.#trimLog());
+  }
+
+  /** Whether a node with this much room is about to have more. */
+  isFreeing(roomBytes: number): boolean {
+    return this.#running !== undefined || this.#takesMuchOf(roomBytes);
+  }
+
+  /** Frees at once all that the thresholds have passed. Does next to nothing if there is none. */
+  async vacuum(): Promise<void> {
+    while (this.#running !== undefined) await this.#running;
+    const { mvcc, dropped } = this.#ports;
+    const { lowest, highest } = this.#thresholds();
+    const hasGarbage =
+      (mvcc.unflushed().deletions?.first ?? TS_MAX) <= highest ||
+      this.#hasMemtablePassed(lowest) ||
+      this.#hasDueLists(highest) ||
+      dropped.ready().length > 0;
+    if (!this.#isStopped) this.#run(() => this.#round(hasGarbage, true));
+    await Promise.resolve(this.#running);
+  }
+
+  /** Resolves when the step that is running has ended. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#ports.mvcc.hurry();
+    await this.#running;
+  }
+
+  #run(work: () => Promise<void>): void {
+    this.#running = work()
+      .catch(this.#ports.onFatal)
+      .finally(() => (this.#running = undefined));
+  }
+
+  #hasPaused(now: number, pauseMs: number): boolean {
+    return now - this.#roundEndedMs >= (this.#ports.disk.isNearlyFull ? LOOK_MS : pauseMs);
+  }
+
+  #isCheckpointDue(now: number): boolean {
+    const { mvcc, disk, dropped } = this.#ports;
+    const { lowest, highest } = this.#thresholds();
+    const { bytes, deletions } = mvcc.unflushed();
+    const hasPassed = deletions !== undefined && deletions.first <= highest;
+    this.#passedSinceMs = hasPassed ? (this.#passedSinceMs ?? now) : undefined;
+    const haveAllPassed = deletions === undefined || deletions.last <= lowest;
+    const isOverdue = now - (this.#passedSinceMs ?? now) >= DELETIONS_WAIT_MS;
+    if (!haveAllPassed && !isOverdue && disk.isShort) return false;
+    if (disk.isShort && this.#takesMuchOf(disk.roomBytes)) return true;
+    if (!this.#hasPaused(now, PAUSE_MS)) return false;
+    if ((hasPassed && (haveAllPassed || isOverdue)) || dropped.ready().length > 0) return true;
+    if (this.#hasMemtablePassed(lowest)) return true;
+    const pauseMs = bytes < IDLE_TABLE_BYTES ? PAUSE_MS : BUSY_PAUSE_MS;
+    return this.#hasPaused(now, pauseMs) && this.#hasDueLists(highest);
+  }
+
+  /** The log holds a second copy of the memtable, which a checkpoint frees. */
+  #takesMuchOf(roomBytes: number): boolean {
+    return this.#ports.mvcc.unflushed().bytes > Math.max(IDLE_TABLE_BYTES, roomBytes / 2);
+  }
+
+  /** The memtable has had no write for as long as the history lasts. Its rows may replace much larger ones. */
+  #hasMemtablePassed(lowest: Timestamp): boolean {
+    const { mvcc } = this.#ports;
+    return mvcc.unflushed().hasVersions && mvcc.highestTs() <= lowest;
+  }
+
+  /** Whether another checkpoint would let the collector delete more. */
+  #hasDueLists(highest: Timestamp): boolean {
+    const { mvcc, store } = this.#ports;
+    return store.checkpoints.hasUnrecordedThresholds && mvcc.hasGarbageDue(highest);
+  }
+
+  #thresholds(): ThresholdBounds {
+    let lowest = TS_MAX;
+    let highest = TS_ZERO;
+    for (const { state } of this.#ports.store.groups()) {
+      if (state.threshold < state.maxTs) lowest = minTimestamp(lowest, state.threshold);
+      highest = maxTimestamp(highest, state.threshold);
+    }
+    return { lowest, highest };
+  }
+
+  async #round(needsCheckpoint: boolean, isThorough: boolean): Promise<void> {
+    const { env, store, mvcc, disk, dropped } = this.#ports;
+    const { checkpoints } = store;
+    const isStopped = (): boolean => this.#isStopped;
+    // A checkpoint that runs out of space would end the node.
+    if (needsCheckpoint && disk.freeBytes > mvcc.unflushed().bytes / 2) {
+      const ready = dropped.ready();
+      await mvcc.flushEngine();
+      await checkpoints.takeNext({ isUrgent: true });
+      this.#isTrimDue = true;
+      if (disk.isShort) await this.#trimLog();
+      for (const span of ready) await dropped.purge(span, isStopped);
+      // The frozen memtable still has the purged rows, and a merge would count them.
+      if (ready.length > 0) await checkpoints.takeNext({ isUrgent: true });
+    }
+    while (checkpoints.isCollecting && !isStopped()) await env.scheduler.sleep(POLL_MS);
+    this.#compactedCount = checkpoints.versionsCollected;
+    const isIdle = mvcc.highestTs() <= this.#thresholds().lowest;
+    await mvcc.compact(isThorough ? 'thorough' : isIdle ? 'idle' : 'busy', isStopped);
+    if (this.#isTrimDue && isThorough) await this.#trimLog();
+    this.#roundEndedMs = env.clock.monotonicMs();
+  }
+
+  async #trimLog(): Promise<void> {
+    const { store, log } = this.#ports;
+    if (this.#isStopped) return;
+    this.#isTrimDue = false;
+    store.checkpoints.releaseLog();
+    await log.trim();
+  }
+}

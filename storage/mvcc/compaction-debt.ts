@@ -1,0 +1,77 @@
+/**
+ * The regions of the engine in which entries were deleted and whose files have not been compacted since. LevelDB frees
+ * the bytes of a deleted entry only when it rewrites the file, and without further writes it never does.
+ *
+ * A region is the span of the deleted keys that share a prefix; for versions that is about one index. The record is kept
+ * in memory only: after a restart such space is left to LevelDB's own compactions.
+ */
+import type { Engine } from '../engine/engine.ts';
+import { unlessDamaged } from '../engine/engine.ts';
+import { readEntries } from '../engine/read-entries.ts';
+import { isVersionKey } from './mvcc-key.ts';
+import type { CompactionEffort } from './mvcc-types.ts';
+
+const PREFIX_BYTES = 7;
+/** Beyond this, new regions share the prefix of one byte. */
+const REGIONS_MAX = 256;
+/** A region of this size is compacted whatever that frees, and a larger one if it frees about this share. */
+const CHEAP_BYTES = 16 << 20;
+const DEAD_SHARE_MIN = 1 / 4;
+/** An idle node rewrites up to this much for each deleted entry: it may have been far larger than those that remain. */
+const IDLE_BYTES_PER_ENTRY = 64 << 10;
+const SAMPLE_ENTRIES = 32;
+
+interface Region {
+  first: string;
+  last: string;
+  deletedCount: number;
+}
+
+export class CompactionDebt {
+  readonly #engine: Engine;
+  readonly #regions = new Map<string, Region>();
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+  }
+
+  /** The entry was deleted, or may have replaced another. */
+  note(key: string): void {
+    let prefix = key.slice(0, isVersionKey(key) ? PREFIX_BYTES : 1);
+    if (this.#regions.size >= REGIONS_MAX && !this.#regions.has(prefix)) prefix = key.slice(0, 1);
+    const region = this.#regions.get(prefix);
+    if (region === undefined) {
+      this.#regions.set(prefix, { first: key, last: key, deletedCount: 1 });
+      return;
+    }
+    region.deletedCount++;
+    if (key < region.first) region.first = key;
+    else if (key > region.last) region.last = key;
+  }
+
+  /** Compacts the regions where that is worth the effort. Stops early once `isStopped`. */
+  async pay(effort: CompactionEffort, isStopped: () => boolean): Promise<void> {
+    for (const [prefix, region] of [...this.#regions]) {
+      if (isStopped()) return;
+      if (effort !== 'thorough' && !(await this.#isWorthwhile(region, effort))) continue;
+      this.#regions.delete(prefix);
+      await this.#engine.compact?.(region.first, region.last + '\0');
+    }
+  }
+
+  /** Takes the deleted entries to be as large as those that remain. */
+  async #isWorthwhile(
+    { first, last, deletedCount }: Region,
+    effort: CompactionEffort,
+  ): Promise<boolean> {
+    const sizeBytes = await this.#engine.approximateSize(first, last + '\0');
+    if (sizeBytes <= CHEAP_BYTES) return true;
+    if (effort === 'idle' && sizeBytes <= deletedCount * IDLE_BYTES_PER_ENTRY) return true;
+    const cursor = this.#engine.iterate(first, last + '\0', { limit: SAMPLE_ENTRIES });
+    const sample = await readEntries(cursor).catch(unlessDamaged);
+    if (sample === undefined) return false;
+    if (sample.length < SAMPLE_ENTRIES) return true;
+    const sampleBytes = sample.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    return (deletedCount * sampleBytes) / SAMPLE_ENTRIES >= sizeBytes * DEAD_SHARE_MIN;
+  }
+}

@@ -1,0 +1,187 @@
+/** Space comes back without further writes, and a nearly full disk refuses new data but not its removal. */
+import { describe, expect, it } from 'vitest';
+import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
+import { GARBAGE_SPAN } from '../../sql/catalog/catalog-keys.ts';
+import { must } from '../../src/base/assert.ts';
+import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
+import type { NodeSettings } from '../../src/node/config.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
+
+const MIB = 2 ** 20;
+const HISTORY_MS = 20_000;
+const LOAD = [
+  'CREATE TABLE t (id int PRIMARY KEY, pad text, n int)',
+  // A large transaction, whose rows are stored as extents, and a small one.
+  "INSERT INTO t SELECT i, repeat('x', 4000), i FROM generate_series(1, 600) i",
+  "INSERT INTO t SELECT i, repeat('y', 4000), i FROM generate_series(601, 650) i",
+  "UPDATE t SET pad = repeat('z', 4000) WHERE id % 20 = 0",
+  'ALTER TABLE t SPLIT AT VALUES (300)',
+];
+const LOADED_BYTES = 2_500_000;
+
+async function start(settings: Partial<NodeSettings> = {}): Promise<[Setting, Client]> {
+  const at = await Setting.start(2, { historyMs: HISTORY_MS, checkpointSpreadMs: 0, ...settings });
+  for (const { id } of at.cluster.machines) startSweeper(at, id);
+  return [at, await at.world.settle(at.connect(at.others[0]))];
+}
+
+function startSweeper({ cluster }: Setting, id: number): void {
+  new GarbageSweeper(must(cluster.kv(id)), must(cluster.at(id).process).env).start();
+}
+
+async function load(at: Setting, client: Client): Promise<void> {
+  await at.all(client, LOAD);
+  await at.world.run(1000);
+  for (const { node } of at.cluster.machines) {
+    await at.world.settle(must(node).store.checkpoints.takeNext());
+  }
+  for (const bytes of await storedBytes(at)) expect(bytes).toBeGreaterThan(LOADED_BYTES);
+}
+
+/** Of each node's engine. */
+function storedBytes({ cluster }: Setting): Promise<number[]> {
+  return Promise.all(cluster.machines.map(({ engine }) => engine.approximateSize('', '\xff')));
+}
+
+async function expectReclaimed(at: Setting): Promise<void> {
+  for (const bytes of await storedBytes(at)) expect(bytes).toBeLessThan(LOADED_BYTES / 20);
+  expect(at.cluster.fatal).toEqual([]);
+}
+
+describe('the space of removed rows', () => {
+  it.each([
+    ['DELETE FROM t', 'SELECT 1 0'],
+    ['TRUNCATE t', 'SELECT 1 0'],
+    ['DROP TABLE t', '42P01'],
+    ['ALTER TABLE t ALTER pad TYPE text USING left(pad, 1)', 'SELECT 1 650'],
+  ])('comes back after the history has passed, and not before: %s', async (removal, count) => {
+    const [at, client] = await start();
+    await load(at, client);
+    await at.world.run(3000);
+    await at.all(client, [removal]);
+    await at.world.run(HISTORY_MS - 5000);
+    const past = "SELECT sum(length(pad)) FROM t AS OF SYSTEM TIME '-17s'";
+    expect(await at.all(client, ['VACUUM', past])).toEqual(['VACUUM', 'SELECT 1 2600000']);
+    await at.world.run(45_000);
+    await expectReclaimed(at);
+    expect(await at.all(client, ['SELECT count(*) FROM t'])).toEqual([count]);
+    for (const { node, disk } of at.cluster.machines) {
+      expect(await at.world.settle(must(node).store.sizeOf(TABLES_SPAN))).toBeLessThan(100_000);
+      const files = await at.world.settle(disk.list());
+      expect(files.filter((name) => /^(log|spare)-/.test(name))).toHaveLength(1);
+    }
+  });
+
+  it('comes back at once with VACUUM', async () => {
+    const [at, client] = await start({ historyMs: 1000 });
+    await load(at, client);
+    await at.all(client, ['DELETE FROM t']);
+    await at.world.run(5000);
+    expect(await at.all(client, ['VACUUM t'])).toEqual(['VACUUM']);
+    await expectReclaimed(at);
+  });
+
+  it.each(['DELETE FROM t', 'TRUNCATE t'])('leaves ranges that are merged: %s', async (removal) => {
+    const [at, client] = await start({ historyMs: 1000, rangeBytes: MIB, mergeAfterMs: 10_000 });
+    const rangeCount = (): number => [...must(at.cluster.at(1).node).store.groups()].length;
+    await at.all(client, LOAD.slice(0, 2));
+    await at.world.run(30_000, () => rangeCount() >= 4);
+    expect(rangeCount()).toBeGreaterThanOrEqual(4);
+    await at.all(client, [removal]);
+    await at.world.run(150_000, () => rangeCount() === 1);
+    expect(rangeCount()).toBe(1);
+    expect(await at.all(client, ['SELECT count(*) FROM t'])).toEqual(['SELECT 1 0']);
+  });
+
+  it('stays while an open transaction reads a truncated table', async () => {
+    const [at, client] = await start({ historyMs: 1000 });
+    await load(at, client);
+    const reader = await at.world.settle(at.connect(at.others[1]));
+    await at.all(reader, ['BEGIN', 'SELECT count(*) FROM t WHERE id = 1']);
+    expect(await at.all(client, ['TRUNCATE t'])).toEqual(['TRUNCATE TABLE']);
+    await at.world.run(40_000);
+    expect(await at.all(reader, ['SELECT count(*) FROM t', 'COMMIT'])).toEqual([
+      'SELECT 1 650',
+      'COMMIT',
+    ]);
+    await at.world.run(30_000);
+    await expectReclaimed(at);
+  });
+
+  it('comes back at a node that was down, and the fences of a truncated table survive', async () => {
+    const [at, client] = await start({ historyMs: 1000 });
+    await load(at, client);
+    const [, victim] = at.others;
+    await at.all(client, ['TRUNCATE t']);
+    at.cluster.crash(victim, 0.5);
+    await at.world.run(90_000);
+    await at.cluster.boot(victim);
+    startSweeper(at, victim);
+    await at.world.run(60_000);
+    await expectReclaimed(at);
+    const txn = must(at.cluster.kv(victim)).begin({
+      txnMaxBytes: 1,
+      signal: new AbortController().signal,
+    });
+    const records = Promise.resolve(txn.scan(GARBAGE_SPAN, undefined).next());
+    expect(await at.world.settle(records)).toBeUndefined();
+    txn.rollback();
+    const used = ['INSERT INTO t VALUES (1), (400)', 'SELECT id FROM t ORDER BY id'];
+    expect(await at.all(client, used)).toEqual(['INSERT 0 2', 'SELECT 2 1 400']);
+  });
+});
+
+describe('a nearly full disk', () => {
+  /** Restarts a follower with a disk of 100 MiB, of which 48 are its reserve. */
+  async function withSmallDisk(): Promise<[Setting, Client, (freeMib: number) => Promise<void>]> {
+    const [at, client] = await start({ historyMs: 600_000 });
+    await load(at, client);
+    const [, id] = at.others;
+    const setFree = async (freeMib: number): Promise<void> => {
+      at.cluster.at(id).diskSpace = { freeBytes: freeMib * MIB, sizeBytes: 100 * MIB };
+      await at.world.run(500);
+    };
+    at.cluster.crash(id);
+    await setFree(90);
+    await at.cluster.boot(id);
+    await at.world.run(2000);
+    return [at, client, setFree];
+  }
+
+  it('refuses new data at every gateway, allows its removal, and gives up the history', async () => {
+    const [at, client, setFree] = await withSmallDisk();
+    const writes = ['INSERT INTO t VALUES (0)', 'UPDATE t SET n = 0 WHERE id = 1'];
+    const again = [...writes, 'DELETE FROM t WHERE id = 0'];
+    // The second run of a statement takes the route that runs it at the leader.
+    await at.all(client, [...again, ...again]);
+    await setFree(40);
+    const more = ['CREATE INDEX ON t (n)', 'CREATE TABLE u AS SELECT * FROM t'];
+    for (const { id } of at.cluster.machines) {
+      const other = await at.world.settle(at.connect(id, 'quorate', 'u', 10 + id));
+      expect(await at.all(other, [...writes, ...more])).toEqual(Array(4).fill('53100'));
+    }
+    expect(await at.all(client, ['DELETE FROM t WHERE id > 100', 'TRUNCATE t'])).toEqual([
+      'DELETE 550',
+      'TRUNCATE TABLE',
+    ]);
+    await at.world.run(40_000);
+    await expectReclaimed(at);
+    await setFree(80);
+    expect(await at.all(client, [writes[0]!, 'DROP TABLE t'])).toEqual([
+      'INSERT 0 1',
+      'DROP TABLE',
+    ]);
+  });
+
+  it('refuses a transaction that is larger than the room, and nothing once its node is down', async () => {
+    const [at, client, setFree] = await withSmallDisk();
+    await setFree(52);
+    const copy = 'INSERT INTO t SELECT -id, pad FROM t';
+    expect(await at.all(client, [copy, `${copy} WHERE id = 1`])).toEqual(['53100', 'INSERT 0 1']);
+    await setFree(0);
+    at.cluster.crash(must(at.cluster.machines.find(({ diskSpace }) => diskSpace)).id);
+    await at.world.run(6000);
+    expect(await at.all(client, [`${copy} WHERE id = 2`])).toEqual(['INSERT 0 1']);
+  });
+});
