@@ -4,6 +4,7 @@
  */
 import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
+import { saslprep } from '../base/saslprep.ts';
 
 const NONCE_BYTES = 18;
 const KEY_BYTES = 32;
@@ -29,7 +30,7 @@ export class ScramClient {
       /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(message) ?? [];
     if (!nonce.startsWith(this.#nonce)) throw new Error('the server answers somebody else');
     const salted = await promisify(pbkdf2)(
-      this.#password.normalize('NFKC'),
+      saslprep(this.#password),
       Buffer.from(salt, 'base64'),
       Number(iterations),
       KEY_BYTES,

@@ -3,6 +3,7 @@
  * takes thousands of hashes, so that guessing is slow: the event loop turns in between. One that is a verifier already,
  * as dumps have it, is kept as it is.
  */
+import { saslprep } from '../../../src/base/saslprep.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { HmacSha256 } from '../../functions/hmac-sha256.ts';
@@ -34,7 +35,7 @@ export function* verifierOf(
   salt: Uint8Array,
   pause: () => Promise<void>,
 ): Steps<string> {
-  const mac = new HmacSha256(Buffer.from(prepared(password), 'utf8'));
+  const mac = new HmacSha256(Buffer.from(saslprep(password), 'utf8'));
   // PBKDF2, of one block.
   let last = mac.of(Buffer.concat([salt, Buffer.from([0, 0, 0, 1])]));
   const salted = Buffer.from(last);
@@ -48,15 +49,4 @@ export function* verifierOf(
   const server = keys.of(Buffer.from('Server Key'));
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
   return `SCRAM-SHA-256$${ITERATIONS}:${base64(salt)}$${base64(stored)}:${base64(server)}`;
-}
-
-/** SASLprep, as far as it changes anything: odd blanks, what is not seen, and forms of one character. */
-export function prepared(password: string): string {
-  return password
-    .replaceAll(/[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000]/gu, ' ')
-    .replaceAll(
-      /\u00ad|\u034f|\u1806|[\u180b-\u180d]|\u200c|\u200d|\u2060|[\ufe00-\ufe0f]|\ufeff/gu,
-      '',
-    )
-    .normalize('NFKC');
 }

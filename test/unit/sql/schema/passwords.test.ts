@@ -11,6 +11,19 @@ it.each([
   ['x'.repeat(100), 'x'.repeat(100)],
   // SASLprep
   ['a\u00a0b\u00adc\u2168', 'a bcIX'],
+  ['I\u2764\ufe0fyou', 'I\u2764you'],
+  ['\u05d0\u00b2\u05d1', '\u05d02\u05d1'],
+  // A password that SASLprep prohibits is hashed as it is.
+  ...[
+    'e\u0301\u{1f600}',
+    '\u00bd\u20bf',
+    '\u05d0\u00b2',
+    '\u05d0a\u00b2\u05d1',
+    '\u00ad\u200d',
+    '\t\u00b2',
+    // Unicode 3.2 lacks it, although it has the character that it is normalized to.
+    '\u1d2c',
+  ].map((password): [string, string] => [password, password]),
 ])('of %j', async (password, prepared) => {
   const salted = pbkdf2Sync(prepared, SALT, 4096, 32, 'sha256');
   const keyOf = (name: string): Buffer => createHmac('sha256', salted).update(name).digest();

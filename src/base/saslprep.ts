@@ -1,0 +1,39 @@
+/**
+ * SASLprep (RFC 4013) as PostgreSQL and libpq apply it to passwords. They differ from the RFC, and from the libraries
+ * that follow it, in two ways: characters are checked before they are normalized, and a password that fails the check is
+ * used as it is.
+ */
+import { LEFT_TO_RIGHT, PROHIBITED, RIGHT_TO_LEFT } from './stringprep-tables.ts';
+
+const SPACES = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000]/gu;
+const INVISIBLE =
+  /\u00ad|\u034f|\u1806|[\u180b-\u180d]|\u200c|\u200d|\u2060|[\ufe00-\ufe0f]|\ufeff/gu;
+
+/** The text that is hashed. */
+export function saslprep(password: string): string {
+  const prepared = normalizedPassword(password);
+  return prepared === password || isAllowed(mapped(password)) ? prepared : password;
+}
+
+/** Without the check. Versions up to c7906ddc hashed this text. */
+export function normalizedPassword(password: string): string {
+  return mapped(password).normalize('NFKC');
+}
+
+function mapped(password: string): string {
+  return password.replaceAll(SPACES, ' ').replaceAll(INVISIBLE, '');
+}
+
+function isAllowed(text: string): boolean {
+  if (text === '' || new RegExp(classOf(PROHIBITED), 'u').test(text)) return false;
+  const rightToLeft = classOf(RIGHT_TO_LEFT);
+  if (!new RegExp(rightToLeft, 'u').test(text)) return true;
+  const isEnclosed = [`^${rightToLeft}`, `${rightToLeft}$`].every((end) =>
+    new RegExp(end, 'u').test(text),
+  );
+  return isEnclosed && !new RegExp(classOf(LEFT_TO_RIGHT), 'u').test(text);
+}
+
+function classOf(ranges: string): string {
+  return `[${ranges.replaceAll(/[0-9a-f]+/g, '\\u{$&}').replaceAll(/\s/g, '')}]`;
+}
