@@ -11,7 +11,7 @@ import { ownedObject, rightsOf, roleNamed } from '../catalog/roles/rights.ts';
 import type { Database, Role, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { databaseNamed, databaseWithOid } from '../catalog/roles/databases.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../functions/databases.ts';
 import { newestById } from '../catalog/txn-catalog.ts';
 import { fromKv } from '../errors/from-kv.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -52,7 +52,13 @@ function notKnown(): SqlError {
   return fatal(SQLSTATE.CANNOT_CONNECT_NOW, 'it cannot be found out now which roles there are');
 }
 
-export function applicantOf({ env }: SharedState, roles: RolesDescriptor, user: string): Applicant {
+/** `others`: see `databaseFor`. */
+export function applicantOf(
+  { env }: SharedState,
+  roles: RolesDescriptor,
+  user: string,
+  others: readonly string[] | undefined,
+): Applicant {
   const role = roleNamed(roles, user);
   const secret = parseVerifier(role?.password ?? '');
   const isExpired =
@@ -76,6 +82,10 @@ export function applicantOf({ env }: SharedState, roles: RolesDescriptor, user: 
   return {
     noPassword,
     isMemberOf,
+    databaseNames(database) {
+      const found = resolveDatabase(roles, { database, user }, others);
+      return found?.oid === FIRST_DATABASE ? FIRST_DATABASE_NAMES : [found?.name ?? database];
+    },
     isSuperuser: role?.isSuperuser ?? true,
     provePassword: ({ binding, isBound }) => new ScramExchange({ ...options, binding, isBound }),
     isPassword: (password, stretch) => isPassword(password, options, stretch),
@@ -90,16 +100,27 @@ function saltKeyOf({ saltKey, roles }: RolesDescriptor): string {
   return saltKey ?? roles.find(({ password }) => password !== undefined)?.password ?? '';
 }
 
-/** `others`: more names of the first database; undefined: any. */
-export function databaseFor(
+function resolveDatabase(
   roles: RolesDescriptor,
-  { database, user }: SessionOptions,
+  { database, user }: Pick<SessionOptions, 'database' | 'user'>,
   others: readonly string[] | undefined,
-): Database {
+): Database | undefined {
   // Clients that name no database ask for one called like the user.
   const meansFirst = database === user || (others?.includes(database) ?? true);
   const first = meansFirst ? databaseWithOid(roles, FIRST_DATABASE) : undefined;
-  const found = databaseNamed(roles, database) ?? first;
+  return databaseNamed(roles, database) ?? first;
+}
+
+/** `others`: more names of the first database; undefined: any. */
+export function databaseFor(
+  roles: RolesDescriptor,
+  options: SessionOptions,
+  others: readonly string[] | undefined,
+): Database {
+  const { database, admittedTo } = options;
+  const resolved = resolveDatabase(roles, options, others);
+  // A database may be created, renamed or dropped while the client proves its password.
+  const found = resolved?.name === (admittedTo ?? resolved?.name) ? resolved : undefined;
   if (found === undefined) {
     throw fatal(SQLSTATE.INVALID_CATALOG_NAME, `database "${database}" does not exist`);
   }

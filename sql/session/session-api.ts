@@ -96,6 +96,8 @@ export interface SessionOptions {
   /** Otherwise a name that no role has is let in as well, and may do everything. */
   readonly mustBeRole?: boolean | undefined;
   readonly database: string;
+  /** The real name of the database that the login rules were matched with. `database` has to lead to it. */
+  readonly admittedTo?: string;
   /** Startup parameters other than user and database: become settings. */
   readonly parameters: ReadonlyMap<string, string>;
   /** Settings that the node gives its sessions: what is said of the role, and by the client, goes before them. */
@@ -203,6 +205,8 @@ export interface PipelineSink {
 export interface Applicant {
   /** Of the role itself, or of one that is a member of it: not by being a superuser. */
   isMemberOf(role: string): boolean;
+  /** The fixed names of the database that this name leads to, the real one first. If there is none, the name itself. */
+  databaseNames(requested: string): readonly string[];
   /** As is a name that no role has, where it is let in. */
   readonly isSuperuser: boolean;
   /** Why no password will do, for the log; undefined: there is one. */

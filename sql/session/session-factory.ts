@@ -130,8 +130,9 @@ export class SqlSessionFactory implements SessionFactory {
   applicant(user: string): MaybePromise<Applicant> {
     this.#checkReady();
     const roles = knownRoles(this.#shared);
-    if (!isPromise(roles)) return applicantOf(this.#shared, roles, user);
-    return roles.then((found) => applicantOf(this.#shared, found, user));
+    const { databases } = this.#options;
+    if (!isPromise(roles)) return applicantOf(this.#shared, roles, user, databases);
+    return roles.then((found) => applicantOf(this.#shared, found, user, databases));
   }
 
   async open(options: SessionOptions): Promise<Session> {

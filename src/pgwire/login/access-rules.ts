@@ -34,7 +34,8 @@ export interface AccessRules {
 /** Who connects, as far as rules ask. */
 export interface Caller {
   readonly user: string;
-  readonly database: string;
+  /** The names of the database that the client reaches, whatever name it used. The first is the real one. */
+  readonly databaseNames: readonly string[];
   /** Undefined: it came by a Unix socket. */
   readonly address: IpAddress | undefined;
   readonly isEncrypted: boolean;
@@ -69,15 +70,15 @@ function isOfConnection({ type, address: range }: AccessRule, caller: Caller): b
 }
 
 function isOfDatabase({ text, isQuoted }: RuleWord, caller: Caller): boolean {
-  const { user, database } = caller;
+  const { user, databaseNames: names } = caller;
   if (!isQuoted) {
     if (text === 'all') return true;
-    if (text === 'sameuser') return user === database;
-    if (text === 'samerole' || text === 'samegroup') return caller.isMemberOf(database);
+    if (text === 'sameuser') return names.includes(user);
+    if (text === 'samerole' || text === 'samegroup') return names.some(caller.isMemberOf);
     // Of replication connections, which there are none of.
     if (text === 'replication') return false;
   }
-  return text === database;
+  return names.includes(text);
 }
 
 function isOfUser({ text, isQuoted }: RuleWord, { user, isMemberOf }: Caller): boolean {

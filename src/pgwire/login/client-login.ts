@@ -72,7 +72,10 @@ export type Startup = Extract<StartupMessage, { kind: 'startup' }>;
 export interface Admitted {
   readonly startup: Startup;
   readonly user: string;
+  /** As the client named it. */
   readonly database: string;
+  /** The real name of that database. */
+  readonly admittedTo: string;
   readonly mustBeRole: boolean;
   readonly isSuperuser: boolean;
   readonly encryption: SessionEncryption | undefined;
@@ -204,7 +207,7 @@ export class ClientLogin {
     const rules = host.rules();
     const caller: Caller = {
       user,
-      database,
+      databaseNames: applicant.databaseNames(database),
       address: addressOf(socket),
       isEncrypted: this.#encryption !== undefined,
       isMemberOf: (role) => applicant.isMemberOf(role),
@@ -217,7 +220,16 @@ export class ClientLogin {
     const encryption = this.#encryption;
     const shown = encryption === undefined ? undefined : shownOf(encryption);
     const { isSuperuser } = applicant;
-    const admitted = { startup, user, database, mustBeRole, isSuperuser, encryption: shown };
+    const [admittedTo = database] = caller.databaseNames;
+    const admitted = {
+      startup,
+      user,
+      database,
+      admittedTo,
+      mustBeRole,
+      isSuperuser,
+      encryption: shown,
+    };
     if (rule.method !== 'scram-sha-256') return this.#ports.open(admitted);
     this.#proving = { admitted, applicant, exchange: undefined, isFirst: true };
     this.#whyItLeaves = KNOWS_NO_PASSWORD;
@@ -246,7 +258,8 @@ export class ClientLogin {
 
   #refusal(caller: Caller, rule: AccessRule | undefined): SqlError {
     const { socket, host } = this.#ports;
-    const { user, database, isEncrypted } = caller;
+    const { user, isEncrypted } = caller;
+    const [database = ''] = caller.databaseNames;
     const from = `host "${socket.address ?? '[local]'}"`;
     const how = isEncrypted ? 'SSL encryption' : 'no encryption';
     const who = `${from}, user "${user}", database "${database}", ${how}`;

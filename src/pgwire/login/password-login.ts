@@ -33,7 +33,7 @@ export async function logInToMonitor(
   const applicant = await host.sessions.applicant(user);
   const rule = ruleFor(host.rules(), {
     user,
-    database: DATABASE,
+    databaseNames: applicant.databaseNames(DATABASE),
     address,
     isEncrypted,
     isMemberOf: (role) => applicant.isMemberOf(role),

@@ -10,7 +10,7 @@ function callerOf(text: string): Caller {
   const [, ssl, user = '', from = '', database = ''] = /^(ssl )?(.*)@(.*)\/(.*)$/.exec(text) ?? [];
   return {
     user,
-    database,
+    databaseNames: [database],
     address: parseIp(from),
     isEncrypted: ssl !== undefined,
     isMemberOf: (role) => role === 'staff' && user === 'ann',
