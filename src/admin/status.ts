@@ -2,7 +2,7 @@
 export interface RangeStatus {
   readonly rangeId: number;
   readonly generation: number;
-  /** Hexadecimal. */
+  /** Hexadecimal, without the values of columns: several ranges of an index show the same bounds. */
   readonly start: string;
   readonly end: string;
   /** Absent where a node of an older version speaks: then all nodes are. */

@@ -64,6 +64,13 @@ export function indexPrefixOf(key: Key): Key | undefined {
   return key.slice(0, indexAt + 1 + key.charCodeAt(indexAt)) as Key;
 }
 
+/** The part of a key that contains no user data: no column values, and no name of an advisory lock. */
+export function withoutValues(key: Key): Key {
+  if (key.startsWith(HOLDS_SPAN.start)) return HOLDS_SPAN.start;
+  const hasIndex = key.length > 2 + key.charCodeAt(1);
+  return (hasIndex ? indexPrefixOf(key) : undefined) ?? key;
+}
+
 /**
  * Where a range that begins at `rangeStart` keeps the schema fence of a table: at the table's start, or at the
  * range's own start when the table began in an earlier range. Never the key of a row.

@@ -22,6 +22,7 @@ import type { NodeConfig } from './config.ts';
 import type { Membership } from './membership.ts';
 import type { MemoryShares } from './memory-shares.ts';
 import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
+import { withoutValues } from '../kv/keyspace.ts';
 
 export interface NodeParts {
   readonly config: NodeConfig;
@@ -83,8 +84,8 @@ function rangeStatus({ state, raft }: RaftGroup, why: string | undefined): Range
   return {
     rangeId: state.rangeId,
     generation: state.descriptor.generation,
-    start: formatKey(state.descriptor.start),
-    end: formatKey(state.descriptor.end),
+    start: formatKey(withoutValues(state.descriptor.start)),
+    end: formatKey(withoutValues(state.descriptor.end)),
     voters: state.descriptor.replicas,
     isLeader: raft.isLeader,
     term: raft.term,

@@ -1,0 +1,16 @@
+/** The bounds of ranges in `/status` contain no user data. */
+import { expect, it } from 'vitest';
+import type { Key } from '../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
+import { HOLDS_SPAN, indexPrefix, tablePrefix, withoutValues } from '../../../src/kv/keyspace.ts';
+
+it('cuts off the values of columns and the names of advisory locks', () => {
+  const index = indexPrefix(70_000, 2);
+  expect(withoutValues(`${index}ann@example.org` as Key)).toBe(index);
+  expect(withoutValues(`${HOLDS_SPAN.start}payroll` as Key)).toBe(HOLDS_SPAN.start);
+});
+
+it('leaves bounds without values as they are', () => {
+  const bounds = [KEY_MIN, KEY_MAX, tablePrefix(70_000), indexPrefix(70_000, 2)];
+  expect(bounds.map(withoutValues)).toEqual(bounds);
+});
