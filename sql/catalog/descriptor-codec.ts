@@ -91,13 +91,13 @@ export function decodeDescriptor(bytes: Uint8Array): Descriptor {
   return descriptor.kind === 'table' ? withDerivedOids(descriptor) : descriptor;
 }
 
-/** The first that has all that is in it. */
 function hasToDoWithRoutines(relation: TableDescriptor | ViewDescriptor): boolean {
   if (relation.triggers !== undefined || routinesAmong(typesHeldBy(relation)).length > 0)
     return true;
   return relation.kind === 'table' && relation.ignoresForeignKeys === true;
 }
 
+/** The highest format that any part of the descriptor needs. */
 function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'roles') return FORMAT_OF_ROLES;
   if (descriptor.kind === 'type') {
@@ -108,28 +108,29 @@ function formatOf(descriptor: Descriptor): number {
   if (descriptor.kind === 'sequence') return FORMAT;
   if (isSearchObject(descriptor)) return FORMAT_WITH_INVERTED;
   if (descriptor.kind === 'routine' || descriptor.kind === 'overloads') return FORMAT_OF_ROUTINES;
-  if (hasToDoWithRoutines(descriptor)) return FORMAT_OF_ROUTINES;
-  if (descriptor.kind === 'table' && descriptor.family !== undefined) return FORMAT_OF_FAMILIES;
-  if (hasDerivedParts(descriptor)) return FORMAT_WITH_DERIVED;
-  if (descriptor.kind === 'table' && descriptor.indexes.some((index) => index.isInverted)) {
-    return FORMAT_WITH_INVERTED;
-  }
-  const hasExclusion = descriptor.kind === 'table' && descriptor.indexes.some(isExclusion);
-  if (hasExclusion || descriptor.columns.some(({ type }) => isOfMoreTypes(type))) {
-    return FORMAT_WITH_MORE_TYPES;
-  }
-  if (hasOwnTypes(descriptor)) return FORMAT_WITH_OWN_TYPES;
-  if (descriptor.columns.some(({ type }) => type.collation !== undefined)) {
-    return FORMAT_WITH_COLLATIONS;
-  }
-  const hasRowSecurity = descriptor.kind === 'table' && descriptor.rowSecurity !== undefined;
-  if (hasRowSecurity) return FORMAT_WITH_ROW_SECURITY;
-  if (descriptor.columns.some(({ type }) => hasOwnParts(type))) return FORMAT_WITH_ENUMS;
-  if (descriptor.kind === 'view') return FORMAT_OF_VIEWS;
-  if (!descriptor.indexes.every(isPlainIndex)) return FORMAT_WITH_PARTS;
-  if (hasDeferrableKeys(descriptor)) return FORMAT_WITH_DEFERRABLE_KEYS;
-  const hasReferences = descriptor.foreignKeys.length > 0 || descriptor.referencedBy !== undefined;
-  return hasReferences ? FORMAT_WITH_REFERENCES : FORMAT;
+  const ofParts = [
+    hasDerivedParts(descriptor) && FORMAT_WITH_DERIVED,
+    descriptor.columns.some(({ type }) => isOfMoreTypes(type)) && FORMAT_WITH_MORE_TYPES,
+    hasOwnTypes(descriptor) && FORMAT_WITH_OWN_TYPES,
+    hasToDoWithRoutines(descriptor) && FORMAT_OF_ROUTINES,
+    descriptor.columns.some(({ type }) => type.collation !== undefined) && FORMAT_WITH_COLLATIONS,
+    descriptor.columns.some(({ type }) => hasOwnParts(type)) && FORMAT_WITH_ENUMS,
+    ...(descriptor.kind === 'view' ? [FORMAT_OF_VIEWS] : formatsOfTable(descriptor)),
+  ];
+  return Math.max(FORMAT, ...ofParts.filter((format) => format !== false));
+}
+
+function formatsOfTable(table: TableDescriptor): readonly (number | false)[] {
+  const { indexes } = table;
+  return [
+    table.family !== undefined && FORMAT_OF_FAMILIES,
+    indexes.some((index) => index.isInverted) && FORMAT_WITH_INVERTED,
+    indexes.some(isExclusion) && FORMAT_WITH_MORE_TYPES,
+    table.rowSecurity !== undefined && FORMAT_WITH_ROW_SECURITY,
+    !indexes.every(isPlainIndex) && FORMAT_WITH_PARTS,
+    hasDeferrableKeys(table) && FORMAT_WITH_DEFERRABLE_KEYS,
+    (table.foreignKeys.length > 0 || table.referencedBy !== undefined) && FORMAT_WITH_REFERENCES,
+  ];
 }
 
 function hasDerivedParts(relation: TableDescriptor | ViewDescriptor): boolean {
