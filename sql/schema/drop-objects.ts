@@ -41,6 +41,7 @@ import { kindOf } from '../catalog/table-kinds.ts';
 import { dropStatistics } from './column-groups.ts';
 import { dependentsOfRoutine } from './routines/routine-changes.ts';
 import { removeRoutine, shownRoutine } from './routines/stored-routines.ts';
+import type { Ownable } from '../catalog/descriptors.ts';
 import { isOwnable } from '../catalog/descriptors.ts';
 import { isMultirange } from './range-types.ts';
 import { isSearchObject } from '../catalog/search-objects.ts';
@@ -175,6 +176,17 @@ function* dependentsOfTable(
   }
   dependents.push(...(yield* readersAsDependents(editor, table, target, gone)));
   dependents.push(...(yield* holdersAsDependents(editor, table, gone)));
+  for (const sequence of yield* editor.sequencesOf(table.columns)) {
+    const readers = yield* readersAsDependents(
+      editor,
+      sequence,
+      `sequence ${editor.shown(sequence)}`,
+      gone,
+    );
+    dependents.push(
+      ...readers.filter(({ what }) => dependents.every((each) => each.what !== what)),
+    );
+  }
   return dependents;
 }
 
@@ -226,6 +238,62 @@ function* dropOneSequence(
   yield* editor.dropSequence(sequence);
 }
 
+/** Drops objects of any kinds as one set: they may depend on each other. The caller has checked the privileges. */
+export function* dropTogether(
+  editor: SchemaEditor,
+  objects: readonly Ownable[],
+  cascade: boolean,
+): Steps<void> {
+  const gone = new Set(objects.map(({ id }) => id));
+  for (const { id } of objects.filter((object) => isDroppedAlone(object, gone))) {
+    // Dropping another one may have changed or removed it.
+    const object = yield* editor.ports.catalog.descriptorInTxn(id);
+    if (object === undefined || !isOwnable(object)) continue;
+    const dependents = yield* dependentsOfOther(editor, object, gone);
+    yield* dropDependents(editor, shownObject(editor, object), dependents, cascade);
+    yield* dropOne(editor, object, { cascade, gone });
+  }
+}
+
+/** False for a part of another object, and for what belongs to the system. */
+function isDroppedAlone(object: Ownable, gone: ReadonlySet<number>): boolean {
+  if (isFixedOid(object.id)) return false;
+  if (object.kind === 'sequence') return object.ownedBy === undefined;
+  if (object.kind === 'type') return !isMultirange(object);
+  if (object.kind === 'view') return object.extensionOid === undefined;
+  return object.kind !== 'table' || !gone.has(object.family?.places?.[0]?.parentId ?? 0);
+}
+
+function shownObject(editor: SchemaEditor, object: Ownable): string {
+  if (object.kind === 'routine') return shownRoutine(editor, object);
+  return `${kindOf(object)} ${editor.shown(object)}`;
+}
+
+/** A relation deals with its dependents here. Those of other objects have to be gone: see `dependentsOfOther`. */
+function dropOne(editor: SchemaEditor, object: Ownable, how: HowToDrop): Steps<void> {
+  if (object.kind === 'type') return dropType(editor, object);
+  if (object.kind === 'routine') return removeRoutine(editor, object);
+  if (isSearchObject(object)) return dropSearchObject(editor, object);
+  if (object.kind === 'collation') return dropCollation(editor, object);
+  const found: Found = { kind: object.kind, schema: object.schema, descriptor: object };
+  return dropFound(editor, found, object.name, how);
+}
+
+/** The dependents of an object that is not a relation. */
+function* dependentsOfOther(
+  editor: SchemaEditor,
+  object: Ownable,
+  gone: ReadonlySet<number>,
+): Steps<readonly Dependent[]> {
+  if (object.kind === 'type') {
+    const others = yield* dependentsOf(editor, object, gone);
+    return [...others, ...(yield* typedTablesOf(editor, object, gone))];
+  }
+  if (object.kind === 'routine') return yield* dependentsOfRoutine(editor, object, gone);
+  if (isSearchObject(object)) return yield* dependentsOfSearchObject(editor, object, gone);
+  return object.kind === 'collation' ? yield* dependentsOfCollation(editor, object, gone) : [];
+}
+
 function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps<void> {
   const { catalog, txn } = editor.ports;
   if (!(yield* catalog.hasSchema(name))) {
@@ -248,51 +316,17 @@ function* dropSchema(editor: SchemaEditor, statement: Drop, name: string): Steps
   const on = `schema ${name}`;
   const extensions = (yield* catalog.extensions()).filter((each) => each.schema === name);
   const dependents = objects
-    .filter((object) => object.kind !== 'sequence' || object.ownedBy === undefined)
-    .filter(({ id }) => !isFixedOid(id))
-    .filter((object) => object.kind !== 'type' || !isMultirange(object))
-    .filter(
-      (object) => object.kind !== 'table' || !gone.has(object.family?.places?.[0]?.parentId ?? 0),
-    )
-    .filter((object) => object.kind !== 'view' || object.extensionOid === undefined)
+    .filter((object) => isDroppedAlone(object, gone))
     .map((object): Dependent => {
-      const what = `${kindOf(object)} ${editor.shown(object)}`;
-      if (object.kind === 'type') {
-        return { what, on, drop: () => dropType(editor, object) };
-      }
-      if (object.kind === 'routine') {
-        return {
-          what: shownRoutine(editor, object),
-          on,
-          drop: () => removeRoutine(editor, object),
-        };
-      }
-      if (isSearchObject(object)) return { what, on, drop: () => dropSearchObject(editor, object) };
-      if (object.kind === 'collation') {
-        return { what, on, drop: () => dropCollation(editor, object) };
-      }
-      const found: Found = { kind: object.kind, schema: name, descriptor: object };
-      const drop = (): Steps<void> => dropFound(editor, found, object.name, how);
-      return { what, on, drop };
+      return { what: shownObject(editor, object), on, drop: () => dropOne(editor, object, how) };
     });
   for (const extension of extensions) {
     const drop = (): Steps<void> => removeExtension(editor, extension);
     dependents.push({ what: `extension ${extension.name}`, on, drop });
     dependents.push(...(yield* readersOfExtension(editor, extension, gone)));
   }
-  for (const object of objects) {
-    if (object.kind === 'type') {
-      dependents.push(...(yield* dependentsOf(editor, object, gone)));
-      dependents.push(...(yield* typedTablesOf(editor, object, gone)));
-    }
-    if (object.kind === 'routine')
-      dependents.push(...(yield* dependentsOfRoutine(editor, object, gone)));
-    if (isSearchObject(object))
-      dependents.push(...(yield* dependentsOfSearchObject(editor, object, gone)));
-    if (object.kind === 'collation') {
-      dependents.push(...(yield* dependentsOfCollation(editor, object, gone)));
-    }
-  }
+  for (const object of objects)
+    dependents.push(...(yield* dependentsOfOther(editor, object, gone)));
   yield* dropDependents(editor, `schema ${name}`, dependents, statement.cascade);
   // Read as a span: an object that someone creates in the schema at the same time is a conflict.
   const cursor = txn.scan(catalog.keys.namesIn(name), undefined, { limit: 1 });
@@ -330,10 +364,8 @@ function* empty(
     yield* editor.writeTable(builder.finish());
     yield* editor.discard(table, [table.primary, ...table.indexes]);
     if (!statement.restartIdentity) continue;
-    for (const column of table.columns) {
-      if (column.ownedSequenceId === undefined) continue;
-      const sequence = yield* catalog.descriptorInTxn(column.ownedSequenceId);
-      if (sequence?.kind === 'sequence') yield* editor.restartSequence(sequence);
+    for (const sequence of yield* editor.sequencesOf(table.columns)) {
+      yield* editor.restartSequence(sequence);
     }
   }
 }

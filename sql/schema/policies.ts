@@ -21,6 +21,7 @@ import { withNamesInTxn } from './names-in-txn.ts';
 import { mustRole } from './roles/role-names.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-names.ts';
+import { roleWithOid } from '../catalog/roles/rights.ts';
 
 type Conditions = Pick<PolicyDescriptor, 'using' | 'check'>;
 
@@ -292,12 +293,20 @@ export function policyAsDependent(
   return { what, on, drop };
 }
 
-/** DROP OWNED: the role is nobody to a policy any more, and one that was for no other goes. */
+/** DROP OWNED: removes the role from the policies of tables that the user owns. A policy without roles is dropped. */
 export function* withoutRoleInPolicies(editor: SchemaEditor, role: number): Steps<void> {
   for (const table of yield* editor.ports.catalog.all()) {
     if (table.kind !== 'table') continue;
     const policies = policiesOf(table);
     if (!policies.some(({ roles }) => roles.includes(role))) continue;
+    if (!(yield* editor.rights()).owns(table)) {
+      const roleName = roleWithOid(yield* editor.ports.catalog.roles(), role)?.name ?? '';
+      for (const { name } of policies.filter(({ roles }) => roles.includes(role))) {
+        const message = `role "${roleName}" could not be removed from policy "${name}" for table "${table.name}"`;
+        editor.ports.warn(SQLSTATE.PRIVILEGE_NOT_REVOKED, message);
+      }
+      continue;
+    }
     const left = policies.flatMap((policy) => {
       const roles = policy.roles.filter((each) => each !== role);
       return roles.length === 0 ? [] : [{ ...policy, roles }];

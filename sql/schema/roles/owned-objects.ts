@@ -3,21 +3,21 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { OwnedObjects } from '../../parser/ast-roles.ts';
-import { dropObjects } from '../drop-objects.ts';
+import { dropObjects, dropTogether } from '../drop-objects.ts';
 import { withoutRoleInPolicies } from '../policies.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { mentions, withoutRole } from '../../catalog/roles/acl.ts';
 import { giveTo, withObject, withObjectOwner } from './owners.ts';
 import type { Owned, Rights } from '../../catalog/roles/rights.ts';
-import { ownerOf } from '../../catalog/roles/rights.ts';
+import { ownerOf, roleWithOid } from '../../catalog/roles/rights.ts';
 import { mustRole } from './role-names.ts';
-import type { Role } from '../../catalog/roles/roles-descriptor.ts';
+import { databaseWithOid } from '../../catalog/roles/databases.ts';
+import type { OwnedObject, Role } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
-import { dropAll } from '../routines/routine-changes.ts';
-import { isOwnable } from '../../catalog/descriptors.ts';
+import { asRelation, isOwnable } from '../../catalog/descriptors.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';
-import { kindOf } from '../../catalog/table-kinds.ts';
+import { denied } from '../../catalog/roles/denials.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -39,10 +39,8 @@ export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Ste
       `cannot ${doing} owned by role ${system.name} because they are required by the database system`,
     );
   }
-  for (const owner of owners) {
-    if (to !== undefined) yield* reassign(editor, owner, to);
-    else yield* dropOwned(editor, owner, statement.cascade);
-  }
+  if (to === undefined) return yield* dropOwned(editor, owners, statement.cascade);
+  for (const owner of owners) if (owner.oid !== to.oid) yield* reassign(editor, owner, to);
 }
 
 function* descriptorsOf(editor: SchemaEditor): Steps<readonly Ownable[]> {
@@ -55,46 +53,40 @@ function isOwnedAlone(object: Ownable, role: Role): boolean {
   return !isPart && ownerOf(object) === role.oid;
 }
 
+/** As in PostgreSQL, relations and types need no further privilege, and other objects those of ALTER ... OWNER TO. */
 function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
-  for (const object of yield* descriptorsOf(editor)) {
-    if (isOwnedAlone(object, from)) yield* giveTo(editor, object, to.oid);
+  const { isSuperuser } = yield* editor.rights();
+  for (const { id } of yield* descriptorsOf(editor)) {
+    // Giving a function away rewrites the tables that call it.
+    const object = yield* editor.ports.catalog.descriptorInTxn(id);
+    if (object === undefined || !isOwnable(object) || !isOwnedAlone(object, from)) continue;
+    const isCast = object.kind === 'routine' && object.word === 'cast';
+    const isFree = isCast || object.kind === 'type' || asRelation(object) !== undefined;
+    if (!isSuperuser && !isFree) yield* editor.mustLetCreate(object.schema, to.oid);
+    yield* giveTo(editor, object, to.oid);
   }
   let roles = yield* editor.rolesInTxn();
   for (const object of roles.objects) {
     if (ownerOf(object) !== from.oid) continue;
+    if (object.kind === 'n') yield* editor.mustLetCreateSchemas();
+    const mayCreate =
+      isSuperuser || roleWithOid(roles, editor.ports.user.oid)?.createsDatabases === true;
+    if (object.kind === 'd' && !mayCreate)
+      throw denied('permission denied to change owner of database');
     roles = withObjectOwner(roles, object.kind, object.of, to.oid);
   }
   yield* editor.writeRoles(roles);
 }
 
-function* dropOwned(editor: SchemaEditor, role: Role, cascade: boolean): Steps<void> {
-  const { oid } = role;
-  const schemas = (yield* editor.rolesInTxn()).objects.flatMap((object) =>
-    object.kind === 'n' && ownerOf(object) === oid ? [String(object.of)] : [],
-  );
+function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: boolean): Steps<void> {
+  const isOwned = (object: Owned): boolean => owners.some(({ oid }) => oid === ownerOf(object));
+  yield* dropTogether(editor, (yield* descriptorsOf(editor)).filter(isOwned), cascade);
+  const names = (yield* editor.rolesInTxn()).objects
+    .filter((object) => object.kind === 'n' && isOwned(object))
+    .map(({ of }) => ({ catalog: undefined, schema: undefined, name: String(of), position: 0 }));
   const drop = { kind: 'drop', ifExists: true, concurrently: false, cascade, position: 0 } as const;
-  const owned = (yield* descriptorsOf(editor)).filter((object) => isOwnedAlone(object, role));
-  for (const kind of [
-    'view',
-    'materialized view',
-    'table',
-    'sequence',
-    'type',
-    'text search configuration',
-    'text search dictionary',
-  ] as const) {
-    const names = owned
-      .filter((object) => kindOf(object) === kind)
-      .map(({ schema, name }) => ({ catalog: undefined, schema, name, position: 0 }));
-    if (names.length > 0) yield* dropObjects(editor, { ...drop, objectType: kind, names });
-  }
-  const targets = owned.flatMap((routine) => (routine.kind === 'routine' ? routine : []));
-  yield* dropAll(editor, targets, cascade);
-  const names = schemas.map((name) => {
-    return { catalog: undefined, schema: undefined, name, position: 0 };
-  });
-  if (names.length > 0) yield* dropObjects(editor, { ...drop, objectType: 'schema', names });
-  yield* revokeAll(editor, oid);
+  yield* dropObjects(editor, { ...drop, objectType: 'schema', names });
+  for (const { oid } of owners) yield* revokeAll(editor, oid);
 }
 
 function mayRevoke(editor: SchemaEditor, rights: Rights, object: Owned, name: string): boolean {
@@ -128,11 +120,13 @@ function* revokeAll(editor: SchemaEditor, role: number): Steps<void> {
     else yield* editor.writeType({ ...object, acl, version });
   }
   let roles = yield* editor.rolesInTxn();
+  const nameOf = ({ kind, of }: OwnedObject): string =>
+    (kind === 'd' ? databaseWithOid(roles, Number(of))?.name : undefined) ?? String(of);
   for (const object of roles.objects) {
     // Databases are neither dropped nor given to another.
     if (ownerOf(object) === role && object.kind === 'd') continue;
     if (ownerOf(object) === role) roles = withObjectOwner(roles, object.kind, object.of, BOOTSTRAP);
-    else if (mentions(object.acl, role) && mayRevoke(editor, rights, object, String(object.of)))
+    else if (mentions(object.acl, role) && mayRevoke(editor, rights, object, nameOf(object)))
       roles = withObject(roles, { ...object, acl: left(object.acl) });
   }
   const defaults = roles.defaults

@@ -96,7 +96,7 @@ export function* dropRoutines(editor: SchemaEditor, statement: DropRoutine): Ste
   yield* dropAll(editor, routines, statement.cascade);
 }
 
-export function* dropAll(
+function* dropAll(
   editor: SchemaEditor,
   routines: readonly RoutineDescriptor[],
   cascade: boolean,
