@@ -7,6 +7,7 @@ import type {
 } from '../catalog/descriptors.ts';
 import { hasOption } from '../catalog/view-options.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
+import { isSignature } from '../catalog/called-routines.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
 import { NamesThen } from '../catalog/stored-names.ts';
@@ -374,6 +375,21 @@ export class BindContext {
     if (rights === undefined) return;
     const oid = functionOf(name, argTypes);
     if (oid !== undefined && !rights.mayCall(oid)) throw permissionDenied(kind, name);
+  }
+
+  /** 42501 unless the user may execute the functions of a stored default or check. `held`: its `types`. */
+  callsHeld(held: readonly SqlType[] = []): void {
+    const { caller } = this;
+    if (caller === undefined) return;
+    const { catalog } = this.#statement;
+    for (const { routine: copy } of held.filter(isSignature)) {
+      // The copy has no ACL.
+      const routine = catalog.byId(copy.id);
+      if (routine?.kind !== 'routine') continue;
+      catalog.dependOn?.(routine);
+      if (!caller.privileges('f', routine).includes('X'))
+        throw permissionDenied('function', routine.name);
+    }
   }
 
   uses(column: RelColumn): void {

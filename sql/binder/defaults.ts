@@ -25,6 +25,7 @@ export function bindDefault(
   if (column.generatedSql !== undefined) return constant(type, null);
   const text = defaultSqlOf(column);
   if (text === undefined) return checkedAs(ctx, constant(type, null), type);
+  ctx.callsHeld(column.defaultTypes);
   const named = [type, ...(column.defaultTypes ?? [])];
   const own = new BindContext({
     text,

@@ -12,6 +12,9 @@ const CHECKED = 'checked as';
 export function checkedAs(ctx: BindContext, value: Scalar, type: SqlType): Scalar {
   const check = ctx.checkerOf(type);
   if (check === undefined) return type.domain === undefined ? value : { ...value, type };
+  for (let { domain } = type; domain !== undefined; { domain } = domain.base) {
+    for (const { types } of domain.checks) ctx.callsHeld(types);
+  }
   const impl: ScalarImpl = ([given = null], context) => {
     check.run(given, context);
     return given;

@@ -50,6 +50,8 @@ function withoutTemporary(today: CatalogNames): CatalogNames {
       return isHidden ? typeOfDescriptor(relation(schema, name)) : found;
     },
     collation: today.collation,
+    searchPath: today.searchPath ?? [],
+    overloadsSystem: (name) => today.overloadsSystem?.(name) === true,
     configuration: (schema, name) => today.configuration?.(schema, name),
     routines: (schema, name) => today.routines?.(schema, name) ?? [],
     byId: (id) => today.byId(id),

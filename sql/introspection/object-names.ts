@@ -56,6 +56,9 @@ import { definitionOf } from '../catalog/table-kinds.ts';
 import { columnGroupText, columnGroupWith } from './statistics-rows.ts';
 import { OperatorNames } from './operator-names.ts';
 
+/** The schema of a qualified name, quoted or not. */
+const SCHEMA_IN_FRONT = /^\s*(?:"((?:[^"]|"")+)"|([^\s".(]+))\s*\./u;
+
 export interface Naming {
   nameOf(oid: number): string | undefined;
   oidOf(text: string): number | undefined;
@@ -119,6 +122,11 @@ export class CatalogObjectNames implements CatalogAnswers {
   find(type: number, text: string): number | undefined {
     if (text === '-') return 0;
     if (/^\d+$/.test(text)) return Number(text);
+    const schema = SCHEMA_IN_FRONT.exec(text);
+    const name = schema?.[1]?.replaceAll('""', '"') ?? schema?.[2]?.toLowerCase();
+    const isInSchema = type !== REGNAMESPACE.oid && type !== REGROLE.oid;
+    if (isInSchema && name !== undefined && this.#isClosed(name))
+      throw permissionDenied('schema', name);
     return this.#namings.get(type)?.oidOf(text);
   }
 

@@ -19,6 +19,8 @@ import { closureSite } from './expression.ts';
 import { parameterNames } from './first-variables.ts';
 import { StaticStatement, outcomeOf, withStatement } from './statement.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
+import type { RoutineHost } from './host.ts';
+import { SeenVariables } from './site.ts';
 
 /** A column comes before a parameter of its name. */
 const CONFLICT = 'use_column';
@@ -98,12 +100,17 @@ function* takeResult(activation: Activation, last: StaticStatement, isSet: boole
 }
 
 /** Plans its statements, which are not run, and throws for what is wrong with them or with its result. */
-export function* checkSqlFunction(routine: RoutineDescriptor, activation: Activation): Steps<void> {
+export function* checkSqlFunction(
+  routine: RoutineDescriptor,
+  activation: Activation,
+  plan: RoutineHost['plan'],
+): Steps<void> {
   let columns: readonly RecordField[] | undefined;
   let isKnown = true;
   for (const sql of bodyOf(routine)) {
     isKnown = ['query', 'insert', 'update', 'delete', 'merge'].includes(sql.parsed.statement.kind);
-    if (isKnown) ({ columns } = yield* new StaticStatement(sql, CONFLICT).plan(activation));
+    const variables = new SeenVariables(activation, sql.names, CONFLICT);
+    if (isKnown) ({ columns } = (yield* plan(sql, variables)).value);
   }
   const { resultType } = activation;
   if (resultType.name === 'void' || isAnyRecord(resultType)) return;

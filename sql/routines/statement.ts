@@ -38,11 +38,6 @@ export class StaticStatement {
     this.#plans = new Site(sql.names, conflict, ({ host }, variables) => host.plan(sql, variables));
   }
 
-  /** It is looked at, and not run. */
-  plan(activation: Activation): Steps<Plan> {
-    return this.#plans.found(activation);
-  }
-
   in(activation: Activation): Runnable {
     const { text, parsed, names } = this.#sql;
     const variables = (): Variables =>

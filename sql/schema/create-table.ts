@@ -45,6 +45,7 @@ import { namesOfElements } from './index-columns.ts';
 import { onCommitOf, schemaOfNew } from './temporary-objects.ts';
 import { columnsOfType } from './typed-tables.ts';
 import { alsoHolding } from '../catalog/held-types.ts';
+import { withQualifiedStrings } from './sequence-uses.ts';
 
 /** Undefined: it is there already. `inherit` gives it the columns of its parents, and leaves what is still to be done. */
 export function* createTable(
@@ -405,7 +406,8 @@ export function* bindCheck(
   expr: Expr,
 ): Steps<Pick<CheckDescriptor, 'sql' | 'types'>> {
   const types = yield* typesNamedIn(editor, expr, builder.columns);
-  const sql = editor.ports.expressions.checkSql(expr, alsoHolding(builder.finish(), types));
+  const qualified = yield* withQualifiedStrings(editor, expr);
+  const sql = editor.ports.expressions.checkSql(qualified, alsoHolding(builder.finish(), types));
   return { sql, types };
 }
 

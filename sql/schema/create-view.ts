@@ -179,6 +179,8 @@ function* replaced(
   orReplace: boolean,
 ): Steps<ViewDescriptor | undefined> {
   if (!orReplace) yield* editor.mustBeFree(schema, name);
+  // A new view needs no USAGE on its schema.
+  if (!(yield* editor.isNameTaken(schema, name))) return undefined;
   const found = yield* editor.find({ catalog: undefined, schema, name, position: 0 });
   if (found === undefined) return undefined;
   if (found.descriptor.kind === 'view') return found.descriptor;

@@ -18,7 +18,7 @@ import { collatedType } from './create-table.ts';
 import { typesNamedIn } from './named-types.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { linkDefault } from './sequence-uses.ts';
+import { linkDefault, withQualifiedStrings } from './sequence-uses.ts';
 import { holdersOf } from './type-holders.ts';
 
 export function* defineDomain(
@@ -87,7 +87,7 @@ function* withCheck(
   if (given !== undefined && isTaken(given)) throw duplicate(given, `"${domainName}"`);
   const name = given ?? chooseName({ table: domainName, columns: [], label: 'check' }, isTaken);
   const types = yield* typesNamedIn(editor, expr, [{ name: 'value', type: domain.base }]);
-  const sql = domainCheckSql(expr, domain.base, types);
+  const sql = domainCheckSql(yield* withQualifiedStrings(editor, expr), domain.base, types);
   const oid = yield* editor.newObjectId();
   const check = { oid, name, sql, types, isNotValidated: notValid || undefined };
   return { ...domain, checks: [...domain.checks, check] };

@@ -20,6 +20,7 @@ import { isCall, nodesOf } from '../routines/body-nodes.ts';
 import { isBuiltInType } from '../catalog/type-names.ts';
 import { resolvedBodyOf } from '../catalog/routines.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { mustHaveUsage } from './roles/type-usage.ts';
 
 type Column = Pick<RecordField, 'name' | 'type'>;
 
@@ -38,6 +39,7 @@ export function* typesNamedIn(
     const type = yield* rangeMadeBy(editor, call);
     if (type !== undefined) found.set(type.oid, type);
   }
+  for (const type of found.values()) yield* mustHaveUsage(editor, type);
   for (const routine of yield* routinesCalledIn(editor, expr, over)) {
     found.set(routine.id, signatureType(routine));
   }

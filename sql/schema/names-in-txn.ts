@@ -19,20 +19,36 @@ import { routinesNamed } from './routines/overloads.ts';
 import type { FindConfiguration } from '../catalog/search-objects.ts';
 import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
 import { findMade } from './search-lookup.ts';
+import { mustHaveUsage } from './roles/type-usage.ts';
+import type { SqlType } from '../types/sql-type.ts';
 
 /** Beyond these, a name that is found is missing again the next time. */
 const LOOKUPS_MAX = 10_000;
 
-/** `replace`: changes each descriptor that is looked up by its id, to try out a change of the catalog. */
+/**
+ * The user needs USAGE on the types that the text names.
+ * `replace`: changes each descriptor that is looked up by its id, to try out a change of the catalog.
+ */
 export function* withNamesInTxn<T>(
   editor: SchemaEditor,
   bind: (names: CatalogNames) => T,
   replace?: (found: Descriptor) => Descriptor,
 ): Steps<T> {
+  const { bound, types } = yield* bindInTxn(editor, bind, replace);
+  for (const type of types) yield* mustHaveUsage(editor, type);
+  return bound;
+}
+
+/** The same without the check, for names that only identify an existing object. `types`: those found by name. */
+export function* bindInTxn<T>(
+  editor: SchemaEditor,
+  bind: (names: CatalogNames) => T,
+  replace?: (found: Descriptor) => Descriptor,
+): Steps<{ readonly bound: T; readonly types: ReadonlySet<SqlType> }> {
   const names = new NamesInTxn(editor, yield* editor.ports.catalog.roles());
   for (let lookups = 0; ; lookups++) {
     try {
-      return bind(names);
+      return { bound: bind(names), types: names.types };
     } catch (error) {
       if (!(error instanceof CatalogMiss) || lookups >= LOOKUPS_MAX) throw error;
       yield* names.lookUp(error, replace);
@@ -41,6 +57,8 @@ export function* withNamesInTxn<T>(
 }
 
 class NamesInTxn implements CatalogNames {
+  /** The types that were found by name. */
+  readonly types = new Set<SqlType>();
   readonly #editor: SchemaEditor;
   readonly #found = new Map<string, Descriptor | undefined>();
   readonly #routines = new Map<string, readonly RoutineDescriptor[]>();
@@ -61,7 +79,11 @@ class NamesInTxn implements CatalogNames {
   }
 
   readonly type: FindType = (schema, name) => {
-    return typeOfDescriptor(this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name));
+    const type = typeOfDescriptor(
+      this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name),
+    );
+    if (type !== undefined) this.types.add(type);
+    return type;
   };
 
   get searchPath(): readonly string[] {

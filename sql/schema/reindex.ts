@@ -13,6 +13,8 @@ import type { Cluster, Reindex } from '../parser/ast-upkeep.ts';
 import { descendantsOf, tableWithId } from './family-links.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { clusterOn } from './table-tuning.ts';
+import { notOwner } from '../catalog/roles/denials.ts';
+import { ownedObject } from '../catalog/roles/rights.ts';
 
 export function* reindex(editor: SchemaEditor, { target, name, options }: Reindex): Steps<void> {
   const unknown = options.find(
@@ -65,6 +67,10 @@ function* tablesIn(
   if (target === 'schema') yield* editor.mustOwnSchema(yield* editor.mustSchema(name));
   else if (databaseWithOid(yield* catalog.roles(), catalog.database)?.name !== name) {
     throw notSupported('can only reindex the currently open database');
+  } else if (
+    !(yield* editor.rights()).owns(ownedObject(yield* catalog.roles(), 'd', catalog.database))
+  ) {
+    throw notOwner('database', name);
   }
   const tables =
     target === 'system' ? [] : (yield* catalog.all()).filter((each) => each.kind === 'table');

@@ -70,6 +70,12 @@ export class SchemaNames extends SchemaRights {
     throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${name}" does not exist`);
   }
 
+  /** Every lookup of a name with a schema passes here. The search path contains only usable schemas. */
+  *mustUseSchema(schema: string | undefined): Steps<void> {
+    if (schema === undefined || (yield* this.rights()).canUse(schema)) return;
+    if (yield* this.ports.catalog.hasSchema(schema)) throw permissionDenied('schema', schema);
+  }
+
   *isNameTaken(schema: string, name: string): Steps<boolean> {
     return (yield* this.ports.catalog.nameInTxn(schema, name)) !== undefined;
   }
@@ -129,6 +135,11 @@ export class SchemaNames extends SchemaRights {
 
   /** The type that CREATE TYPE or CREATE DOMAIN has made under a name. `key`: as the catalog has it. */
   *findType(schema: string | undefined, key: string): Steps<TypeDescriptor | undefined> {
+    yield* this.mustUseSchema(schema);
+    return yield* this.#typeIn(schema, key);
+  }
+
+  *#typeIn(schema: string | undefined, key: string): Steps<TypeDescriptor | undefined> {
     const { catalog, searchPath } = this.ports;
     for (const each of schema === undefined ? searchPath : [schema]) {
       const entry = yield* catalog.nameInTxn(each, key);
@@ -140,6 +151,7 @@ export class SchemaNames extends SchemaRights {
 
   /** What CREATE COLLATION has made under this name. */
   *findCollation(schema: string | undefined, name: string): Steps<CollationDescriptor | undefined> {
+    yield* this.mustUseSchema(schema);
     const { catalog, searchPath } = this.ports;
     for (const each of schema === undefined ? searchPath : [schema]) {
       const entry = yield* catalog.nameInTxn(each, collationKeyName(name));
@@ -163,7 +175,7 @@ export class SchemaNames extends SchemaRights {
 
   /** Tables have row types in Postgres: what is called like one cannot be a type, and the other way round. */
   *mustHaveNoType(schema: string, name: string): Steps<void> {
-    const type = yield* this.findType(schema, typeKeyName(name));
+    const type = yield* this.#typeIn(schema, typeKeyName(name));
     if (type === undefined) return;
     if (type.attributes !== undefined) {
       throw new SqlError(SQLSTATE.DUPLICATE_TABLE, `relation "${name}" already exists`);
@@ -175,9 +187,7 @@ export class SchemaNames extends SchemaRights {
 
   *find(name: QualifiedName): Steps<Found | undefined> {
     const { catalog, searchPath } = this.ports;
-    if (name.schema !== undefined && !(yield* this.rights()).canUse(name.schema)) {
-      if (yield* catalog.hasSchema(name.schema)) throw permissionDenied('schema', name.schema);
-    }
+    yield* this.mustUseSchema(name.schema);
     const schemas = name.schema === undefined ? searchPath : [name.schema];
     for (const schema of schemas) {
       const entry = yield* catalog.nameInTxn(schema, name.name);

@@ -28,6 +28,7 @@ export function* findMade(
   kind: SearchObjectType,
   { schema, name }: Name,
 ): Steps<SearchDescriptor | undefined> {
+  yield* editor.mustUseSchema(schema);
   const { catalog, searchPath } = editor.ports;
   for (const each of schema === undefined ? searchPath : [schema]) {
     const entry = yield* catalog.nameInTxn(each, searchKeyName(kind, name));

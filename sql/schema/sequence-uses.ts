@@ -8,7 +8,12 @@ import { undefinedTable } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print.ts';
-import { SEQUENCE_FUNCTIONS, fullName, relationOfText } from '../parser/relation-names.ts';
+import {
+  SEQUENCE_FUNCTIONS,
+  fullName,
+  regclassLiteral,
+  relationOfText,
+} from '../parser/relation-names.ts';
 import type {
   ColumnDescriptor,
   SequenceDescriptor,
@@ -47,7 +52,33 @@ export function* linkDefault(
       sequences.push(found.descriptor);
     }
   }
-  return { expr: names.size === 0 ? expr : (replaced(expr, names) as Expr), sequences };
+  const linked = names.size === 0 ? expr : (replaced(expr, names) as Expr);
+  return { expr: yield* withQualifiedStrings(editor, linked), sequences };
+}
+
+/** Adds the schema to the relations that a default or check names in strings, so that no search path changes them. */
+export function* withQualifiedStrings(editor: SchemaEditor, expr: Expr): Steps<Expr> {
+  const texts = new Set(textsIn(expr));
+  const visit = (node: unknown): void => {
+    if (typeof node !== 'object' || node === null) return;
+    const literal = regclassLiteral(node);
+    if (literal !== undefined && !/^(\d+|-)$/.test(literal.value)) texts.add(literal);
+    Object.values(node).forEach(visit);
+  };
+  visit(expr);
+  const names = new Map<unknown, string>();
+  for (const text of texts) {
+    const { schema, name } = relationOfText(text.value);
+    const found = yield* editor.find({ schema, name, catalog: undefined, position: text.position });
+    if (found !== undefined) names.set(text, fullName({ schema: found.schema, name }));
+  }
+  const qualified = (node: unknown): unknown => {
+    if (Array.isArray(node)) return node.map(qualified);
+    if (typeof node !== 'object' || node === null) return node;
+    if (names.has(node)) return { ...node, value: names.get(node) };
+    return Object.fromEntries(Object.entries(node).map(([key, part]) => [key, qualified(part)]));
+  };
+  return names.size === 0 ? expr : (qualified(expr) as Expr);
 }
 
 /** The columns whose defaults take numbers of the sequence. */

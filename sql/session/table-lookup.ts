@@ -71,15 +71,19 @@ export function* findRelation(
   schema: string | undefined,
   name: string,
 ): Steps<RelationDescriptor | undefined> {
+  yield* mustUseSchema(ctx, schema);
+  const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
+  const system = systemRelationInPath(schemas, schema, name);
+  if (system !== undefined) return system;
+  return asRelation(yield* findNamed(ctx, schema, name)) ?? systemRelationBehind(schema, name);
+}
+
+function* mustUseSchema(ctx: SessionContext, schema: string | undefined): Steps<void> {
   const { oid, isSuperuser } = ctx.settings.config.user;
   if (schema !== undefined && !isSuperuser && !rightsOf(ctx.roles, oid).canUse(schema)) {
     const isThere = yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema));
     if (isThere) throw permissionDenied('schema', schema);
   }
-  const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
-  const system = systemRelationInPath(schemas, schema, name);
-  if (system !== undefined) return system;
-  return asRelation(yield* findNamed(ctx, schema, name)) ?? systemRelationBehind(schema, name);
 }
 
 /** `name`: as the catalog has it, see `keyNameOf`. */
@@ -96,6 +100,7 @@ function findNamed(
 export function* typesFor(ctx: SessionContext, type: TypeName): Steps<FindType> {
   if (isBuiltInType(type)) return NO_TYPES;
   const { schema, name } = type;
+  yield* mustUseSchema(ctx, schema);
   const found =
     (yield* findNamed(ctx, schema, typeKeyName(name))) ?? (yield* findRelation(ctx, schema, name));
   return () => typeOfDescriptor(found);
@@ -487,7 +492,6 @@ export function sequenceNames(ctx: SessionContext): SequenceNames {
 
 /** For a schema that the user may not use, if it exists at all. */
 function* refuseSchema(ctx: SessionContext, schema: string): Steps<void> {
-  const isThere = yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema));
-  if (isThere) throw permissionDenied('schema', schema);
+  yield* mustUseSchema(ctx, schema);
   throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
 }

@@ -20,6 +20,7 @@ import { printExpression } from '../../sql/parser/print.ts';
 import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';
 import type { LocalKv } from './local-kv.ts';
 import { createSchemaWith } from '../../sql/schema/schema-elements.ts';
+import { holdersAsDependents } from '../../sql/schema/type-dependents.ts';
 
 export interface SchemaBench {
   readonly txn: KvTxn;
@@ -77,6 +78,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     isChanging: () => false,
     truncating: (_tables, truncate) => truncate(),
     checkBody: () => wait(undefined),
+    expressionsCalling: holdersAsDependents,
     currentSetting: () => '',
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),

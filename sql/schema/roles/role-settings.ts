@@ -1,7 +1,12 @@
 /** ALTER ROLE ... SET: the settings that sessions of a role begin with. */
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ResetVariable, SetVariable } from '../../parser/ast-statement.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import type { RoleSettings, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+
+/** All settings are part of the one descriptor of all roles, which every change of a role rewrites. */
+const SETTINGS_BYTES_MAX = 16_384;
 
 type Place = Omit<RoleSettings, 'values'>;
 
@@ -13,6 +18,13 @@ export function changedSettings(
 ): RolesDescriptor {
   const before = settingsAt(roles, place);
   const values = changedValues(editor, before, change);
+  const bytes = bytesOf(values);
+  if (bytes > SETTINGS_BYTES_MAX && bytes > bytesOf(before)) {
+    throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'the stored settings are too long', {
+      detail: `They have ${bytes} bytes. The limit for a role, a database or both is ${SETTINGS_BYTES_MAX}.`,
+      hint: 'Keep long values in a table.',
+    });
+  }
   const others = (roles.settings ?? []).filter((each) => !isAt(each, place));
   const settings = values.length === 0 ? others : [...others, { ...place, values }];
   return { ...roles, settings };
@@ -23,12 +35,35 @@ function changedValues(
   before: readonly string[],
   change: SetVariable | ResetVariable,
 ): readonly string[] {
-  if (change.name === undefined) return [];
+  if (change.name === undefined) return before.filter((each) => !mayReset(editor, change, each));
   const { name, value } = editor.ports.settingOf(change);
   const prefix = `${name}=`;
   const at = before.findIndex((each) => each.startsWith(prefix));
   if (value === undefined) return before.filter((_, i) => i !== at);
   return at < 0 ? [...before, prefix + value] : before.with(at, prefix + value);
+}
+
+/** RESET ALL leaves the settings that the user could not reset by name. */
+function mayReset(
+  editor: SchemaEditor,
+  { position }: { readonly position: number },
+  setting: string,
+): boolean {
+  try {
+    editor.ports.settingOf({
+      kind: 'reset',
+      name: setting.slice(0, setting.indexOf('=')),
+      position,
+    });
+    return true;
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    return error.sqlState !== SQLSTATE.INSUFFICIENT_PRIVILEGE;
+  }
+}
+
+function bytesOf(values: readonly string[]): number {
+  return values.reduce((sum, value) => sum + Buffer.byteLength(value), 0);
 }
 
 function settingsAt({ settings = [] }: RolesDescriptor, place: Place): readonly string[] {

@@ -1,4 +1,4 @@
-/** USAGE on types: it is asked for where a column gets one. */
+/** USAGE on types: it is needed to make a stored object depend on a type, and not to use values of it. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { madeName, namedPart } from '../../types/made-types.ts';
 import { refuse } from '../schema-change.ts';
@@ -10,7 +10,7 @@ import { ownedObject } from '../../catalog/roles/rights.ts';
 
 const HINT = 'Rows of views and of the system are not stored: make a composite type for them.';
 
-/** 42501 for a type that the user may not use; of an array that of its elements counts. */
+/** For the type of a column. */
 export function* mustUseType(editor: SchemaEditor, type: SqlType): Steps<void> {
   const { catalog } = editor.ports;
   const used = namedPart(type);
@@ -22,8 +22,16 @@ export function* mustUseType(editor: SchemaEditor, type: SqlType): Steps<void> {
       HINT,
     );
   }
+  yield* mustHaveUsage(editor, type);
+}
+
+/** 42501 for a type that the user may not use. For an array, its element type counts. */
+export function* mustHaveUsage(editor: SchemaEditor, type: SqlType): Steps<void> {
   const rights = yield* editor.rights();
   if (rights.isSuperuser) return;
+  const { catalog } = editor.ports;
+  const used = namedPart(type);
+  const own = madeName(used) && (yield* catalog.descriptorInTxn(typeOid(used)));
   const owned = own?.kind === 'type' ? own : ownedObject(yield* catalog.roles(), 'T', used.oid);
   if (!rights.privileges('T', owned).includes('U')) {
     throw permissionDenied('type', displayName(used));

@@ -9,11 +9,13 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { FunctionName } from '../../parser/ast-roles.ts';
 import type { RoutineWord } from '../../parser/ast-routine.ts';
 import { displayName } from '../../types/sql-type.ts';
-import { withNamesInTxn } from '../names-in-txn.ts';
+import { bindInTxn } from '../names-in-txn.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { shownName } from '../schema-names.ts';
 import { routinesNamed } from './overloads.ts';
 import { areSameTypes } from './stored-routines.ts';
+import type { CatalogNames } from '../../catalog/catalog-names.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 
 /** Undefined: users have made none such. */
 export function* findRoutine(
@@ -34,13 +36,14 @@ export function* findRoutine(
     });
   }
   if (named.length === 0) return undefined;
-  const types = yield* withNamesInTxn(editor, (names) => {
+  const bindTypes = (names: CatalogNames): SqlType[] => {
     try {
       return (args === '*' ? [] : args).map((type) => bindDeclaredType(contextIn('', names), type));
     } catch (error) {
       throw error instanceof SqlError ? error.unplaced() : error;
     }
-  });
+  };
+  const { bound: types } = yield* bindInTxn(editor, bindTypes);
   // A procedure may be named with all its parameters.
   const found = named.find(
     (routine) =>

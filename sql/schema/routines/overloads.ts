@@ -21,12 +21,24 @@ export function* routinesNamed(
   schema: string | undefined,
   name: string,
 ): Steps<RoutineDescriptor[]> {
+  yield* editor.mustUseSchema(schema);
   const routines: RoutineDescriptor[] = [];
   for (const each of schema === undefined ? pathOfRoutines(editor.ports.searchPath) : [schema]) {
-    for (const id of (yield* findOverloads(editor, each, name))?.routineIds ?? []) {
-      const found = yield* editor.ports.catalog.descriptorInTxn(id);
-      if (found?.kind === 'routine') routines.push(found);
-    }
+    routines.push(...(yield* routinesInSchema(editor, each, name)));
+  }
+  return routines;
+}
+
+/** The same for a name that the user has not written: it needs no USAGE on the schema. */
+export function* routinesInSchema(
+  editor: SchemaEditor,
+  schema: string,
+  name: string,
+): Steps<RoutineDescriptor[]> {
+  const routines: RoutineDescriptor[] = [];
+  for (const id of (yield* findOverloads(editor, schema, name))?.routineIds ?? []) {
+    const found = yield* editor.ports.catalog.descriptorInTxn(id);
+    if (found?.kind === 'routine') routines.push(found);
   }
   return routines;
 }

@@ -69,8 +69,15 @@ function changesOf(
         throw badValue('ROWS is not applicable when function does not return a set');
       }
       return { [option.kind]: option.value };
-    case 'set from current':
-      return withSetting(routine, option.value, ports.currentSetting(option.value));
+    case 'set from current': {
+      // RESET needs the same privilege.
+      const { name } = ports.settingOf({
+        kind: 'reset',
+        name: option.value,
+        position: option.position,
+      });
+      return withSetting(routine, name, ports.currentSetting(name));
+    }
     case 'set': {
       if (option.value.name === undefined) return { settings: [] };
       const { name, value } = ports.settingOf(option.value);

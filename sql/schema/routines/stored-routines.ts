@@ -18,7 +18,7 @@ import type { SchemaEditor } from '../schema-change.ts';
 import { calleeIds } from '../../catalog/derived-routines.ts';
 import { tellTriggers } from '../triggers/stored-triggers.ts';
 import { tellCallers } from './routine-callers.ts';
-import { findOverloads, routinesNamed } from './overloads.ts';
+import { findOverloads, routinesInSchema } from './overloads.ts';
 import { systemOverloads } from '../../binder/system-overloads.ts';
 
 export function areSameTypes(a: readonly SqlType[], b: readonly SqlType[]): boolean {
@@ -30,7 +30,7 @@ export function* twinOf(
   editor: SchemaEditor,
   routine: RoutineDescriptor,
 ): Steps<RoutineDescriptor | undefined> {
-  const others = yield* routinesNamed(editor, routine.schema, routine.name);
+  const others = yield* routinesInSchema(editor, routine.schema, routine.name);
   return others.find((other) => areSameTypes(inputTypes(other), inputTypes(routine)));
 }
 

@@ -59,10 +59,12 @@ export function* bindHeld<T>(
   return { value, basis: basisOf(ctx, names, []) };
 }
 
+/** `isRun` false: the plan is only looked at, and the user needs no privileges on what it names. */
 export function* planHeld(
   ctx: SessionContext,
   { text, parsed }: StatementText,
   variables: Variables,
+  isRun = true,
 ): Steps<Held<Plan>> {
   const statement = plannedOf(parsed.statement);
   if (statement === undefined) throw internalError(`${parsed.statement.kind} has no plan`);
@@ -74,7 +76,11 @@ export function* planHeld(
   const { statisticsOf } = catalogCache;
   const request = { text, statement, parameterTypes: variables.types, variables, statisticsOf };
   const { value: plan, names } = yield* withNames(ctx, (catalog) =>
-    inStages(ctx, text, planner.plan({ ...request, catalog, evalContext, rights: catalog })),
+    inStages(
+      ctx,
+      text,
+      planner.plan({ ...request, catalog, evalContext, rights: isRun ? catalog : undefined }),
+    ),
   );
   return { value: plan, basis: basisOf(ctx, names, [...plan.tables, ...plan.views]) };
 }

@@ -152,7 +152,8 @@ export class RoutineRunner implements RoutineHost {
     if (call.folding !== undefined) return yield* fold(this, call.folding, args[0] ?? null);
     const { id, name } = call.routine;
     const routine = id === ANONYMOUS_ID ? call.routine : yield* this.#inForce(id, name);
-    if (routine.isSecurityDefiner) yield* this.#mustLetCall(routine);
+    // Without an ACL, EXECUTE is public.
+    if (routine.acl !== undefined) yield* this.#mustLetCall(routine);
     const activation = activationOf(
       this,
       routine === call.routine ? call : { ...call, routine },
@@ -164,7 +165,7 @@ export class RoutineRunner implements RoutineHost {
     return routine.returnsSet ? listArray(activation.rows) : activation.result;
   }
 
-  /** Defaults and checks are bound for nobody in particular. */
+  /** Defaults, checks and casts are compiled once for all users, so the binder has not checked every call. */
   *#mustLetCall(routine: RoutineDescriptor): Steps<void> {
     const { user } = this.#ctx.settings.config;
     if (user.isSuperuser) return;

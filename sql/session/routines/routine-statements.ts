@@ -23,7 +23,7 @@ import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { Job, RunMode } from '../statements/statement-runner.ts';
 import { sequenceNames } from '../table-lookup.ts';
-import { bindHeld } from './held-bindings.ts';
+import { bindHeld, planHeld } from './held-bindings.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { complain } from '../../routines/language-options.ts';
 import { isReg, withNames } from '../../binder/named-oids.ts';
@@ -111,7 +111,9 @@ export function* checkBody(
     const types = routine.parameters.map(({ type }) => type);
     if (routine.language !== 'sql' || types.some(isPolymorphic)) return;
     const call = { routine, types, result: rowOfOutputs(routine, types) ?? routine.result };
-    yield* checkSqlFunction(routine, activationOf(ctx.routines, call, []));
+    yield* checkSqlFunction(routine, activationOf(ctx.routines, call, []), (statement, variables) =>
+      planHeld(ctx, statement, variables, false),
+    );
   } catch (error) {
     const isOfResult = error instanceof SqlError && error.sqlState === '42P13';
     if (isOfResult) throw error.with({ context: `SQL function "${routine.name}"` });

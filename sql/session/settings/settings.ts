@@ -221,8 +221,12 @@ export class Settings {
         this.#current = values
           .map(([name, text]) => [name, this.#parse(name, text)] as const)
           .reduce(withValue, outer.current);
+        // The user that the routine runs as has to be allowed to set them.
+        const user = definer === undefined ? outer.config.user : this.#user.withOid('', definer);
+        for (const [name] of values) this.#mustLetSet(name, user);
       } catch (error) {
         this.#definer = outer.definer;
+        this.#current = outer.current;
         throw error;
       }
       inner = { outer: outer.config, current: this.#current, config: this.#resolve() };
@@ -287,7 +291,7 @@ export class Settings {
   }
 
   /** Throws if `set` would. */
-  check(name: string, text: string): void {
+  check(name: string, text: string | undefined): void {
     this.#mustLetSet(name);
     this.#parse(name, text);
   }
@@ -319,11 +323,12 @@ export class Settings {
     return this.#config;
   }
 
-  #mustLetSet(name: string): void {
+  #mustLetSet(name: string, user?: CurrentUser): void {
     if (this.#definer !== undefined && isUserSetting(name.toLowerCase())) {
       throw denied(`cannot set parameter "${name}" within security-definer function`);
     }
-    if (!SUPERUSER_SETTINGS.has(name.toLowerCase()) || this.config.user.isSuperuser) return;
+    if (!SUPERUSER_SETTINGS.has(name.toLowerCase()) || (user ?? this.config.user).isSuperuser)
+      return;
     throw denied(`permission denied to set parameter "${name}"`);
   }
 

@@ -17,6 +17,7 @@ import { settingDefinition } from '../settings/setting-definitions.ts';
 import { isUserSetting } from '../session-user.ts';
 import { timeZoneValue } from '../settings/time-settings.ts';
 import { isTransactionMode, setMode } from '../settings/transaction-modes.ts';
+import { denied } from '../../catalog/roles/denials.ts';
 
 /** Lists of names: their values are quoted where need be. */
 const NAME_LISTS = new Set(['search_path', 'temp_tablespaces']);
@@ -71,8 +72,16 @@ export function settingOf(
   const given = change.name ?? '';
   const name = settingDefinition(given)?.name ?? given;
   const value = change.kind === 'set' ? valueOf(change) : undefined;
+  // Anyone may set a custom setting for a session. Only a superuser may store one, since it may get a meaning later.
+  if (
+    settingDefinition(given) === undefined &&
+    name.includes('.') &&
+    !ctx.settings.config.user.isSuperuser
+  ) {
+    throw denied(`permission denied to set parameter "${name}"`);
+  }
   // Whether a role may become another one is seen when it does.
-  if (value !== undefined && !isUserSetting(name)) ctx.settings.check(name, value);
+  if (!isUserSetting(name)) ctx.settings.check(name, value);
   return { name, value };
 }
 

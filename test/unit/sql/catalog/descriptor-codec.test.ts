@@ -41,3 +41,12 @@ it('writes tables with row security so that earlier versions refuse them', () =>
   expect(JSON.parse(Buffer.from(bytes).toString('utf8'))).toMatchObject({ format: 8 });
   expect(decodeDescriptor(bytes)).toMatchObject({ rowSecurity: table.rowSecurity });
 });
+
+it('marks a table with the highest format that one of its parts needs', () => {
+  const builder = TableBuilder.create(20000, 'public', 't');
+  builder.addColumn({ name: 'a', type: INT4 });
+  const plain = builder.finish();
+  const columns = plain.columns.map((column) => ({ ...column, generatedSql: '1' }));
+  const bytes = encodeDescriptor({ ...plain, columns, triggers: [] });
+  expect(JSON.parse(Buffer.from(bytes).toString('utf8'))).toMatchObject({ format: 14 });
+});
