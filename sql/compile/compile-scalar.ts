@@ -26,6 +26,12 @@ import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { Compiled, Frame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
 import { costlyInvariants, oncePerExecution } from './invariants.ts';
+import { noteBuilt } from '../parser/statement-size.ts';
+import { datumBytes } from '../types/datum-size.ts';
+import { guardedBinary, guardedCall, guardedCast, guardedUnary } from './large-values.ts';
+
+/** What a plan keeps for each part of an expression: the bound node, its closure and its text for EXPLAIN. */
+const SCALAR_BYTES = 200;
 
 /** Where columns are found, and how subqueries are run. */
 export interface CompileEnv {
@@ -61,9 +67,11 @@ function compilePart(scalar: Scalar, env: CompileEnv): Compiled {
 }
 
 function compileKind(scalar: Scalar, env: CompileEnv): Compiled {
+  noteBuilt(SCALAR_BYTES);
   switch (scalar.kind) {
     case 'constant': {
       const { value } = scalar;
+      noteBuilt(datumBytes(value));
       return () => value;
     }
     case 'parameter': {
@@ -76,8 +84,8 @@ function compileKind(scalar: Scalar, env: CompileEnv): Compiled {
       return compilePart(scalar.operand, env);
     case 'cast': {
       const operand = compilePart(scalar.operand, env);
-      const { apply, isRelabel } = scalar.cast;
-      if (isRelabel) return operand;
+      if (scalar.cast.isRelabel) return operand;
+      const apply = guardedCast(scalar.cast.apply, scalar.operand.type, scalar.type);
       return (row, frame) => {
         const value = operand(row, frame);
         return value === null ? null : apply(value, frame.ctx);
@@ -85,7 +93,7 @@ function compileKind(scalar: Scalar, env: CompileEnv): Compiled {
     }
     case 'unary': {
       const operand = compilePart(scalar.operand, env);
-      const { impl } = scalar.operator;
+      const impl = guardedUnary(scalar.operator);
       return (row, frame) => {
         const value = operand(row, frame);
         return value === null ? null : impl(value, frame.ctx);
@@ -184,7 +192,8 @@ export function compileColumn(column: ColumnScalar, env: CompileEnv): Compiled {
 function compileBinary(scalar: BinaryScalar, env: CompileEnv): Compiled {
   const left = compilePart(scalar.left, env);
   const right = compilePart(scalar.right, env);
-  const { impl, isStrict } = scalar.operator;
+  const { isStrict } = scalar.operator;
+  const impl = guardedBinary(scalar.operator);
   if (!isStrict) return (row, frame) => impl(left(row, frame), right(row, frame), frame.ctx);
   return (row, frame) => {
     const a = left(row, frame);
@@ -196,15 +205,15 @@ function compileBinary(scalar: BinaryScalar, env: CompileEnv): Compiled {
 function compileChain(scalar: ChainScalar, env: CompileEnv): Compiled {
   const first = compilePart(scalar.first, env);
   const steps = scalar.steps.map(({ operator, cast, right }) => {
-    return { operator, cast, right: compilePart(right, env) };
+    return { operator, impl: guardedBinary(operator), cast, right: compilePart(right, env) };
   });
   return (row, frame) => {
     let value = first(row, frame);
-    for (const { operator, cast, right } of steps) {
+    for (const { operator, impl, cast, right } of steps) {
       if (value !== null && cast !== undefined) value = cast.apply(value, frame.ctx);
       const other = right(row, frame);
       const isNull = operator.isStrict && (value === null || other === null);
-      value = isNull ? null : operator.impl(value, other, frame.ctx);
+      value = isNull ? null : impl(value, other, frame.ctx);
     }
     return value;
   };
@@ -212,7 +221,8 @@ function compileChain(scalar: ChainScalar, env: CompileEnv): Compiled {
 
 function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
   const args = scalar.args.map((arg) => compilePart(arg, env));
-  const { impl, isStrict } = scalar.fn;
+  const { isStrict } = scalar.fn;
+  const impl = guardedCall(scalar.fn);
   const body = scalar.body && compilePart(scalar.body, env);
   return (row, frame) => {
     const values: Datum[] = new Array<Datum>(args.length);

@@ -14,6 +14,7 @@ import type { MemoryPorts } from './memory-budget.ts';
 import type { TimeSlice } from './time-slice.ts';
 import { SLICE_MS } from './time-slice.ts';
 import type { Narrow } from './vectors/selection.ts';
+import { largeCallCount } from './large-calls.ts';
 
 export type Batch = Row[];
 
@@ -88,6 +89,7 @@ export class Breather {
   #untilLook = STRIDE_FIRST;
   /** Of the slice, at the last look. */
   #spentMs = 0;
+  #largeCalls = largeCallCount();
 
   /** `weight`: `ROWS_PER_WRITE` for one that writes. */
   constructor(ports: BreatherPorts, weight = 1) {
@@ -104,7 +106,8 @@ export class Breather {
   /** Counts work, and says whether to `giveWay`: cheap enough for each row. */
   isDue(rows = 1): boolean {
     this.note(rows);
-    return this.#rows >= PAUSE_ROWS || (this.#untilLook <= 0 && this.#isSliceOver());
+    if (this.#rows >= PAUSE_ROWS) return true;
+    return (this.#untilLook <= 0 || this.#largeCalls !== largeCallCount()) && this.#isSliceOver();
   }
 
   *giveWay(): Steps<void> {
@@ -132,10 +135,26 @@ export class Breather {
     }
   }
 
-  each<T>(items: readonly T[], handle: (item: T, index: number) => void): Steps<void> {
-    return this.inParts(0, items.length, (from, to) => {
-      for (let i = from; i < to; i++) handle(items[i] as T, i);
-    });
+  *each<T>(items: readonly T[], handle: (item: T, index: number) => void): Steps<void> {
+    this.#ports.signal.throwIfAborted();
+    for (let at = 0; at < items.length;) {
+      const count = this.#handleSome(items, at, handle);
+      at += count;
+      if (this.isDue(count)) yield* this.giveWay();
+    }
+  }
+
+  /** One stride of items, or fewer if one had large values. Returns how many. */
+  #handleSome<T>(
+    items: readonly T[],
+    from: number,
+    handle: (item: T, index: number) => void,
+  ): number {
+    const to = Math.min(from + this.#stride, items.length);
+    const largeCalls = largeCallCount();
+    let at = from;
+    for (; at < to && largeCalls === largeCallCount(); at++) handle(items[at] as T, at);
+    return at - from;
   }
 
   *filter(rows: readonly Row[], isKept: Predicate): Steps<Batch> {
@@ -155,6 +174,7 @@ export class Breather {
   }
 
   #isSliceOver(): boolean {
+    this.#largeCalls = largeCallCount();
     const spentMs = this.#ports.slice?.spentMs() ?? 0;
     // Negative: another slice has begun, and nothing is known.
     const tookMs = spentMs - this.#spentMs;

@@ -20,6 +20,7 @@ import { entry, typedEntry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
 import type { DeclaredType } from './open-types.ts';
 import { sliceOf } from './subscripts.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
 
 type MaybeArray = ArrayValue | null;
 
@@ -203,6 +204,7 @@ function filled([value = null, ...shape]: readonly Datum[]): Datum {
   }
   const count = countElements(lengths, lowerBounds);
   if (count === 0) return EMPTY_ARRAY;
+  requireHeap(count * 8);
   return { lengths, lowerBounds, elements: new Array<Datum>(count).fill(value) };
 }
 
@@ -230,7 +232,9 @@ function joined(array: SqlType): (args: readonly Datum[], ctx: EvalContext) => D
     const texts = (value as ArrayValue).elements.map((datum) =>
       datum === null ? (nullText as string | null | undefined) : encodeText(element, datum, ctx),
     );
-    return texts.filter((text) => typeof text === 'string').join(delimiter as string);
+    const parts = texts.filter((text) => typeof text === 'string');
+    requireHeap(parts.reduce((sum, part) => sum + part.length + (delimiter as string).length, 0));
+    return parts.join(delimiter as string);
   };
 }
 

@@ -104,7 +104,7 @@ export type TemplatePart = TemplateField | TemplateText;
 const cache = new PatternCache<readonly TemplatePart[]>();
 
 export function parseTemplate(template: string): readonly TemplatePart[] {
-  return cache.get(template) ?? cache.add(template, readTemplate(template));
+  return cache.get(template) ?? cache.add(template, () => readTemplate(template));
 }
 
 function readTemplate(template: string): TemplatePart[] {

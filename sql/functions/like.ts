@@ -1,6 +1,8 @@
 /** LIKE and ILIKE: texts between `%` are looked for from left to right, each once, so the time is linear in the text. */
 import { SqlError } from '../errors/sql-error.ts';
 import { PatternCache } from './pattern-cache.ts';
+import { mapPieces } from '../types/characters.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
 
 type Matcher = (text: string) => boolean;
 
@@ -19,7 +21,8 @@ export function matchesLike(
     return latest.matches(text);
   }
   const key = `${isFolded ? 'i' : 'c'}${escape}\0${pattern}`;
-  const matcher = remembered.get(key) ?? remembered.add(key, compile(pattern, isFolded, escape));
+  const matcher =
+    remembered.get(key) ?? remembered.add(key, () => compile(pattern, isFolded, escape));
   latest = { pattern, isFolded, escape, matches: matcher };
   return matcher(text);
 }
@@ -101,11 +104,63 @@ function endOfPiece(text: string, piece: Piece, at: number): number | undefined 
 }
 
 function findPiece(text: string, piece: Piece, from: number): number | undefined {
+  if (piece.length > SHORT_PIECE && !piece.includes(null)) return findLongPiece(text, piece, from);
   for (let at = from; at <= text.length; at++) {
     const end = endOfPiece(text, piece, at);
     if (end !== undefined) return end;
   }
   return undefined;
+}
+
+/** Longer pieces are not tried at each place, which would take as long as the product of both lengths. */
+const SHORT_PIECE = 16;
+
+/** The shift-and algorithm: bit i of the state says that the first i + 1 units match up to here. */
+function findLongPiece(text: string, piece: Piece, from: number): number | undefined {
+  if (text.length - from < piece.length) return undefined;
+  const { any, byCode } = masksOf(piece);
+  const state = new Int32Array(any.length);
+  const last = piece.length - 1;
+  for (let at = from; at < text.length;) {
+    const code = text.codePointAt(at) ?? 0;
+    at += code > 0xffff ? 2 : 1;
+    const mask = byCode.get(code) ?? any;
+    for (let i = 0, carry = 1; i < state.length; i++) {
+      const word = state[i] ?? 0;
+      state[i] = ((word << 1) | carry) & (mask[i] ?? 0);
+      carry = word >>> 31;
+    }
+    if ((((state[last >> 5] ?? 0) >>> (last & 31)) & 1) === 1) return at;
+  }
+  return undefined;
+}
+
+/** A bit for each unit of a piece that a character matches. */
+interface Masks {
+  /** For characters that are not in the piece. */
+  readonly any: Int32Array;
+  readonly byCode: ReadonlyMap<number, Int32Array>;
+}
+
+const knownMasks = new WeakMap<Piece, Masks>();
+
+function masksOf(piece: Piece): Masks {
+  const known = knownMasks.get(piece);
+  if (known !== undefined) return known;
+  const any = new Int32Array(Math.ceil(piece.length / 32));
+  const byCode = new Map<number, Int32Array>();
+  const set = (mask: Int32Array, i: number): Int32Array => {
+    mask[i >> 5] = (mask[i >> 5] ?? 0) | (1 << (i & 31));
+    return mask;
+  };
+  for (const [i, unit] of piece.entries()) if (unit === undefined) set(any, i);
+  requireHeap(new Set(piece).size * any.byteLength);
+  for (const [i, unit] of piece.entries()) {
+    const code = unit?.codePointAt(0);
+    if (code !== undefined) byCode.set(code, set(byCode.get(code) ?? any.slice(), i));
+  }
+  knownMasks.set(piece, { any, byCode });
+  return { any, byCode };
 }
 
 /** Where the last `count` characters begin. */
@@ -122,10 +177,11 @@ function startOfLast(text: string, count: number): number | undefined {
 function foldCase(text: string): string {
   const whole = text.toLowerCase();
   if (whole.length === text.length) return whole;
-  return Array.from(text, (unit) => {
+  const foldUnit = (unit: string): string => {
     const lower = unit.toLowerCase();
     return lower.length === unit.length ? lower : unit;
-  }).join('');
+  };
+  return mapPieces(text, (piece) => Array.from(piece, foldUnit).join('')).join('');
 }
 
 /** The constant text that every match of a LIKE pattern begins with: for index ranges. */

@@ -3,25 +3,37 @@
  * anything that has to be secure. Synchronous, without node:crypto, so that SQL stays free of it.
  */
 
-const SHIFTS = [7, 12, 17, 22, 5, 9, 14, 20, 4, 11, 16, 23, 6, 10, 15, 21] as const;
-const SINES = Array.from({ length: 64 }, (_unused, i) =>
+const SHIFTS = Int32Array.of(7, 12, 17, 22, 5, 9, 14, 20, 4, 11, 16, 23, 6, 10, 15, 21);
+const SINES = Int32Array.from({ length: 64 }, (_unused, i) =>
   Math.floor(Math.abs(Math.sin(i + 1)) * 4294967296),
 );
+/** The block that is being mixed. */
+const WORDS = new Int32Array(16);
 
 export function md5Hex(message: Uint8Array): string {
-  const padded = Buffer.alloc(((message.length + 8) >>> 6) * 64 + 64);
-  padded.set(message);
-  padded[message.length] = 0x80;
+  const wholeBytes = message.length - (message.length % 64);
+  const rest = message.subarray(wholeBytes);
+  const padded = Buffer.alloc(rest.length < 56 ? 64 : 128);
+  padded.set(rest);
+  padded[rest.length] = 0x80;
   padded.writeBigUInt64LE(BigInt(message.length) * 8n, padded.length - 8);
-  const state: [number, number, number, number] = [0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476];
+  const state = Int32Array.of(0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476);
+  for (let offset = 0; offset < wholeBytes; offset += 64) mixBlock(state, message, offset);
   for (let offset = 0; offset < padded.length; offset += 64) mixBlock(state, padded, offset);
   const out = Buffer.alloc(16);
-  state.forEach((word, i) => out.writeInt32LE(word | 0, i * 4));
+  state.forEach((word, i) => out.writeInt32LE(word, i * 4));
   return out.toString('hex');
 }
 
-function mixBlock(state: [number, number, number, number], bytes: Buffer, offset: number): void {
-  let [a, b, c, d] = state;
+function mixBlock(state: Int32Array, bytes: Uint8Array, offset: number): void {
+  for (let i = 0, at = offset; i < 16; i++, at += 4) {
+    const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+    WORDS[i] = low | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
+  }
+  let a = state[0] ?? 0;
+  let b = state[1] ?? 0;
+  let c = state[2] ?? 0;
+  let d = state[3] ?? 0;
   for (let i = 0; i < 64; i++) {
     let mixed: number;
     let word: number;
@@ -30,21 +42,23 @@ function mixBlock(state: [number, number, number, number], bytes: Buffer, offset
       word = i;
     } else if (i < 32) {
       mixed = (d & b) | (~d & c);
-      word = (5 * i + 1) % 16;
+      word = (5 * i + 1) & 15;
     } else if (i < 48) {
       mixed = b ^ c ^ d;
-      word = (3 * i + 5) % 16;
+      word = (3 * i + 5) & 15;
     } else {
       mixed = c ^ (b | ~d);
-      word = (7 * i) % 16;
+      word = (7 * i) & 15;
     }
-    const sum = (a + mixed + (SINES[i] ?? 0) + bytes.readInt32LE(offset + word * 4)) | 0;
+    const sum = (a + mixed + (SINES[i] ?? 0) + (WORDS[word] ?? 0)) | 0;
     const shift = SHIFTS[(i >> 4) * 4 + (i % 4)] ?? 0;
-    [a, d, c] = [d, c, b];
+    a = d;
+    d = c;
+    c = b;
     b = (b + ((sum << shift) | (sum >>> (32 - shift)))) | 0;
   }
-  state[0] = (state[0] + a) | 0;
-  state[1] = (state[1] + b) | 0;
-  state[2] = (state[2] + c) | 0;
-  state[3] = (state[3] + d) | 0;
+  state[0] = (state[0] ?? 0) + a;
+  state[1] = (state[1] ?? 0) + b;
+  state[2] = (state[2] ?? 0) + c;
+  state[3] = (state[3] ?? 0) + d;
 }

@@ -47,7 +47,7 @@ const UNITS = new RegExp(
 const remembered = new PatternCache<NumberTemplate>();
 
 export function numberTemplate(text: string): NumberTemplate {
-  return remembered.get(text) ?? remembered.add(text, parse(text));
+  return remembered.get(text) ?? remembered.add(text, () => parse(text));
 }
 
 function unitsOf(text: string): readonly Unit[] {

@@ -11,12 +11,16 @@ import { BOOL, INT4, TEXT } from '../types/sql-type.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
 import { PatternCache } from './pattern-cache.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
+import { takeAutomatonWeight } from '../regex/automaton.ts';
 
 const remembered = new PatternCache<Regex>();
 
 export function regexOf(pattern: string, flags = ''): Regex {
   const key = `${flags}\0${pattern}`;
-  return remembered.get(key) ?? remembered.add(key, new Regex(pattern, flags));
+  // Automata grow while they match.
+  remembered.addWeight(takeAutomatonWeight());
+  return remembered.get(key) ?? remembered.add(key, () => new Regex(pattern, flags));
 }
 
 /** Where a function looks and which match it takes, as its optional arguments say. */
@@ -56,6 +60,9 @@ function nthMatch(value: string, regex: Regex, { start, nth }: Choice): Match | 
   return undefined;
 }
 
+/** Of each part that is appended to a string, until that is flattened. */
+const ROPE_BYTES = 96;
+
 function replace(value: string, regex: Regex, replacement: string, choice: Choice): string {
   const { start, nth } = choice;
   const parts = replacement.split(/(\\[1-9&\\])/);
@@ -67,6 +74,7 @@ function replace(value: string, regex: Regex, replacement: string, choice: Choic
     const [[from, to]] = match;
     out += value.slice(done, from);
     for (const part of parts) out += expand(value, match, part);
+    requireHeap(parts.length * ROPE_BYTES);
     done = to;
     if (nth > 0) break;
   }
@@ -192,7 +200,10 @@ export const REGEX_FUNCTIONS: readonly FunctionEntry[] = [
   ...overloads('regexp_count', [TEXT, TEXT, INT4, TEXT], 2, INT4, (args) => {
     const start = checked('start', intOf(args, 2, 1), 1);
     const regex = regexOf(textOf(args, 1), withoutGlobal('regexp_count', textOf(args, 3)));
-    return [...matchesFrom(textOf(args, 0), regex, start)].length;
+    const matches = matchesFrom(textOf(args, 0), regex, start)[Symbol.iterator]();
+    let count = 0;
+    while (matches.next().done !== true) count++;
+    return count;
   }),
   ...overloads('regexp_substr', [TEXT, TEXT, INT4, INT4, TEXT, INT4], 2, TEXT, (args) => {
     const value = textOf(args, 0);

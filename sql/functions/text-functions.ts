@@ -2,7 +2,13 @@
  * Functions of text and bytea. Positions and lengths count characters (code points), 1-based.
  */
 import { SqlError } from '../errors/sql-error.ts';
-import { characterCount, lowerCase, offsetOfCharacter, upperCase } from '../types/characters.ts';
+import {
+  characterCount,
+  lowerCase,
+  mapPieces,
+  offsetOfCharacter,
+  upperCase,
+} from '../types/characters.ts';
 import { mustFindCast } from '../types/casts.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';
@@ -18,6 +24,7 @@ import { md5Hex } from './md5.ts';
 import { matchesLike } from './like.ts';
 import { REGEX_FUNCTIONS } from './regex-functions.ts';
 import { doubled, escaped } from '../types/escaping.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
 
 /** As Postgres' limit on one value. */
 const MAX_TEXT_LENGTH = 1 << 28;
@@ -60,9 +67,9 @@ function pad(value: string, length: number, fill: string, isLeft: boolean): stri
   if (count >= length) return characters(value, 0, length);
   if (fill === '') return value;
   const missing = length - count;
-  const units = Array.from(fill);
-  const whole = fill.repeat(Math.floor(missing / units.length));
-  const padding = whole + units.slice(0, missing % units.length).join('');
+  const fillCount = characterCount(fill);
+  const whole = fill.repeat(Math.floor(missing / fillCount));
+  const padding = whole + characters(fill, 0, missing % fillCount);
   return isLeft ? padding + value : value + padding;
 }
 
@@ -74,13 +81,20 @@ export function latin1(bytes: Datum | undefined): string {
 type Side = 'both' | 'left' | 'right';
 
 function trimSet(value: string, set: string, side: Side): string {
-  const members = new Set(Array.from(set));
-  const units = Array.from(value);
   let start = 0;
-  let end = units.length;
-  if (side !== 'right') while (start < end && members.has(units[start] ?? '')) start++;
-  if (side !== 'left') while (end > start && members.has(units[end - 1] ?? '')) end--;
-  return units.slice(start, end).join('');
+  let end = value.length;
+  // Both texts are well formed, so a whole character can only be found as a whole character.
+  while (side !== 'right' && start < end) {
+    const width = (value.codePointAt(start) ?? 0) > 0xffff ? 2 : 1;
+    if (!set.includes(value.slice(start, start + width))) break;
+    start += width;
+  }
+  while (side !== 'left' && start < end) {
+    const width = (value.codePointAt(end - 2) ?? 0) > 0xffff ? 2 : 1;
+    if (!set.includes(value.slice(end - width, end))) break;
+    end -= width;
+  }
+  return value.slice(start, end);
 }
 
 export function position(value: string, part: string): number {
@@ -91,8 +105,29 @@ export function position(value: string, part: string): number {
 function splitPart(value: string, delimiter: string, field: number): string {
   if (field === 0) throw new SqlError('22023', 'field position must not be zero');
   if (delimiter === '') return field === 1 || field === -1 ? value : '';
-  const parts = value.split(delimiter);
-  return (field > 0 ? parts[field - 1] : parts[parts.length + field]) ?? '';
+  const index = field > 0 ? field - 1 : countOf(value, delimiter) + 1 + field;
+  if (index < 0) return '';
+  let start = 0;
+  for (let i = 0; i < index; i++) {
+    const found = value.indexOf(delimiter, start);
+    if (found < 0) return '';
+    start = found + delimiter.length;
+  }
+  const end = value.indexOf(delimiter, start);
+  return end < 0 ? value.slice(start) : value.slice(start, end);
+}
+
+/** Of occurrences that do not overlap. */
+function countOf(value: string, part: string): number {
+  let count = 0;
+  for (let at = value.indexOf(part); at >= 0; at = value.indexOf(part, at + part.length)) count++;
+  return count;
+}
+
+function reverse(value: string): string {
+  return mapPieces(value, (piece) => Array.from(piece).reverse().join(''))
+    .reverse()
+    .join('');
 }
 
 /** Each word's first letter upper case, the others lower; words are runs of letters and digits. */
@@ -104,14 +139,18 @@ function initcap(value: string): string {
 }
 
 export function translate(value: string, from: string, to: string): string {
-  const sources = Array.from(from);
-  const targets = Array.from(to);
-  let out = '';
-  for (const unit of value) {
-    const index = sources.indexOf(unit);
-    out += index < 0 ? unit : (targets[index] ?? '');
+  const targets = to[Symbol.iterator]();
+  const changes = new Map<string, string>();
+  for (const source of from) {
+    const target = targets.next().value ?? '';
+    if (!changes.has(source)) changes.set(source, target);
   }
-  return out;
+  const translated = (piece: string): string => {
+    const units: string[] = [];
+    for (const unit of piece) units.push(changes.get(unit) ?? unit);
+    return units.join('');
+  };
+  return mapPieces(value, translated).join('');
 }
 
 function chr(code: number): string {
@@ -135,6 +174,7 @@ function replace(value: string, what: string, by: string): string {
   let done = '';
   for (let rest = value; ;) {
     const parts = rest.split(what, PARTS_MAX);
+    requireHeap((parts.length - 1) * by.length);
     done += parts.join(by);
     const taken = parts.reduce((sum, part) => sum + part.length + what.length, 0);
     if (taken > rest.length) return done;
@@ -180,6 +220,7 @@ function formatText(
   const [template] = args;
   if (template === null || template === undefined) return null;
   let next = 1;
+  let length = 0;
   const argumentAt = (at: string | undefined): number => {
     const index = at === undefined ? next : Number(at);
     if (index === 0) {
@@ -224,6 +265,9 @@ function formatText(
       const value = formatArgument(args[index] ?? null, types[index] ?? TEXT, kind, ctx);
       const isLeft = minus !== undefined || width < 0;
       const blanks = ' '.repeat(Math.max(0, Math.abs(width) - characterCount(value)));
+      // An argument may be used any number of times.
+      length += value.length + blanks.length;
+      requireHeap(length);
       return isLeft ? value + blanks : blanks + value;
     },
   );
@@ -354,7 +398,7 @@ const CHANGES: readonly FunctionEntry[] = [
   text('lower', lowerCase),
   text('upper', upperCase),
   text('initcap', initcap),
-  text('reverse', (value) => Array.from(value).reverse().join('')),
+  text('reverse', reverse),
   text('quote_ident', quoteIdent),
   text('quote_literal', quoteLiteral),
   ...trims('btrim', 'both'),
@@ -448,6 +492,7 @@ const VARIADIC: readonly FunctionEntry[] = [
         const datum = args[i] ?? null;
         if (datum !== null) parts.push(encodeText(types[i] ?? TEXT, datum, ctx));
       }
+      requireHeap(parts.length * (separator as string).length);
       return parts.join(separator as string);
     },
     { variadicType: 'any', isStrict: false, volatility: 'stable' },

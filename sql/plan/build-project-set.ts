@@ -7,6 +7,7 @@ import type { PlanNode } from './plan-node.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { evaluateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
+import { guardedRows } from '../compile/large-values.ts';
 
 interface Builder {
   build(rel: Rel, columns: ReadonlySet<ColumnId>, order: undefined, limit: number): PlanNode;
@@ -46,7 +47,7 @@ export function buildProjectSet(
         calls.map(({ fn, args }) => ({
           args: args.map((arg) => evaluateIn(arg, frame)),
           isBeside: fn.isBeside === true,
-          rows: (values) => fn.rows(values, frame.ctx),
+          rows: (values) => guardedRows(fn, values, frame.ctx),
         })),
         frame.execution,
       ),

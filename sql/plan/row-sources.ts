@@ -12,6 +12,7 @@ import type { ResolvedSetFunction } from '../functions/function-types.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW } from '../compile/frame.ts';
+import { guardedRows } from '../compile/large-values.ts';
 
 export function valueRows(rows: readonly (readonly Compiled[])[], frame: Frame): Iterable<Row> {
   // NB: not a generator: a row that had to wait is asked for again.
@@ -45,7 +46,7 @@ export function functionRows(
   let count = 0n;
   const open = ({ fn, args }: SetCall): Iterator<Datum, unknown> => {
     const values = args.map((arg) => arg(NO_ROW, frame));
-    return fn.rows(values, frame.ctx)[Symbol.iterator]();
+    return guardedRows(fn, values, frame.ctx)[Symbol.iterator]();
   };
   return {
     [Symbol.iterator]: () => ({

@@ -4,6 +4,7 @@
  */
 import type { Alphabet } from './char-set.ts';
 import type { Direction, Program } from './program.ts';
+import { SqlError } from '../errors/sql-error.ts';
 
 /** A text, and which conditions hold where in it. */
 export interface Subject {
@@ -33,6 +34,19 @@ interface Settled {
 
 /** With more states than this all are forgotten, and made again as they are met. */
 const STATES_MAX = 2000;
+/** The same for the instructions that all states list. */
+const ENTRIES_MAX = 200_000;
+/** Instructions that one scan may look at to make states. A scan cannot yield. */
+const SCAN_STEPS_MAX = 10_000_000;
+
+let newWeight = 0;
+
+/** How much all automata have grown since the last call, in units of some 100 bytes. */
+export function takeAutomatonWeight(): number {
+  const weight = newWeight;
+  newWeight = 0;
+  return weight;
+}
 
 export class Automaton {
   readonly #program: Program;
@@ -41,9 +55,13 @@ export class Automaton {
   readonly #isFloating: boolean;
   readonly #states = new Map<string, State>();
   #start: State | undefined;
+  #entryCount = 0;
+  /** Of the running scan. */
+  #steps = 0;
 
   /** `isFloating`: a match may begin anywhere, not only where the scan does. */
   constructor(program: Program, alphabet: Alphabet, direction: Direction, isFloating: boolean) {
+    newWeight += program.code.length;
     this.#program = program;
     this.#alphabet = alphabet;
     this.#direction = direction;
@@ -59,6 +77,7 @@ export class Automaton {
     const alphabet = this.#alphabet;
     const { ascii } = alphabet;
     const isForward = this.#direction === 'forward';
+    this.#steps = 0;
     let state = (this.#start ??= this.#stateOf(this.#isFloating ? [] : [this.#program.start]));
     for (let at = from; ;) {
       const conditions = conditionsAt === undefined ? 0 : conditionsAt(at);
@@ -87,11 +106,20 @@ export class Automaton {
     const key = sorted.join();
     let state = this.#states.get(key);
     if (state === undefined) {
-      if (this.#states.size >= STATES_MAX) this.#states.clear();
+      if (this.#states.size >= STATES_MAX || this.#entryCount > ENTRIES_MAX) this.#forgetStates();
+      this.#entryCount += sorted.length;
+      newWeight += 4 + (sorted.length >> 2);
       state = { entries: sorted, settled: new Map(), plain: undefined };
       this.#states.set(key, state);
     }
     return state;
+  }
+
+  #forgetStates(): void {
+    this.#states.clear();
+    this.#entryCount = 0;
+    // All states can be reached from the first.
+    this.#start = undefined;
   }
 
   #settle(state: State, conditions: number): Settled {
@@ -109,6 +137,16 @@ export class Automaton {
       else if (instruction?.op === 'when') {
         if ((conditions & (1 << instruction.condition)) !== 0) waiting.push(instruction.next);
       } else isDone = true;
+    }
+    this.#steps += seen.size;
+    if (this.#steps > SCAN_STEPS_MAX) {
+      throw new SqlError(
+        '54000',
+        `regular expression takes more than ${SCAN_STEPS_MAX} steps for one value`,
+        {
+          hint: 'Use smaller counts in {m,n}, or a shorter text.',
+        },
+      );
     }
     const isDead = takes.length === 0 && !this.#isFloating;
     const settled: Settled = { isDone, isDead, takes, next: [] };

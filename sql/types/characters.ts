@@ -3,8 +3,26 @@
  * row codec share.
  */
 
+/** In longer texts surrogates are looked for by a regular expression first, which is many times faster than a loop. */
+const SHORT_LENGTH = 256;
+const SURROGATE = /[\ud800-\udfff]/;
+const PIECE_LENGTH = 1 << 14;
+
+/** The changed pieces of a text, in order; no character is split. It keeps temporary data small for long texts. */
+export function mapPieces(text: string, change: (piece: string) => string): string[] {
+  const pieces: string[] = [];
+  for (let from = 0; from < text.length;) {
+    const last = from + PIECE_LENGTH - 1;
+    const to = last + ((text.codePointAt(last) ?? 0) > 0xffff ? 2 : 1);
+    pieces.push(change(text.slice(from, to)));
+    from = to;
+  }
+  return pieces;
+}
+
 /** The number of code points. */
 export function characterCount(text: string): number {
+  if (text.length > SHORT_LENGTH && !SURROGATE.test(text)) return text.length;
   let count = text.length;
   for (let i = 0; i < text.length; i++) {
     if ((text.charCodeAt(i) & 0xfc00) === 0xdc00) count--;
@@ -17,6 +35,8 @@ function inCase(value: string, change: (text: string) => string): string {
   const whole = change(value);
   // JavaScript gives a sigma at the end of a word a form of its own.
   if (whole.length === value.length && !value.includes('Σ')) return whole;
+  if (value.length > PIECE_LENGTH + 1)
+    return mapPieces(value, (piece) => inCase(piece, change)).join('');
   return Array.from(value, (unit) => {
     const changed = change(unit);
     if (unit === 'İ') return changed.slice(0, 1);
@@ -35,6 +55,8 @@ export function lowerCase(text: string): string {
 
 /** The UTF-16 offset of the character with this 0-based index; the length of the text behind its end. */
 export function offsetOfCharacter(text: string, index: number): number {
+  if (index > SHORT_LENGTH && !SURROGATE.test(text.slice(0, index)))
+    return Math.min(index, text.length);
   let offset = 0;
   for (let rest = index; rest > 0 && offset < text.length; rest--) {
     offset += (text.charCodeAt(offset) & 0xfc00) === 0xd800 && offset + 1 < text.length ? 2 : 1;

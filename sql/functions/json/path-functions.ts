@@ -20,7 +20,7 @@ import { PatternCache } from '../pattern-cache.ts';
 const remembered = new PatternCache<ParsedJsonPath>();
 
 function pathOf(text: string): ParsedJsonPath {
-  return remembered.get(text) ?? remembered.add(text, parseJsonPath(text));
+  return remembered.get(text) ?? remembered.add(text, () => parseJsonPath(text));
 }
 
 const NO_VARIABLES = parseJsonb('{}');

@@ -1,5 +1,6 @@
 /** `jsonb` as text, in Postgres' one form: `{"a": [1, 2]}`; and spread over lines, as jsonb_pretty() gives it. */
 import type { JsonbNode } from './jsonb-node.ts';
+import { requireHeap } from '../../errors/out-of-memory.ts';
 
 /** Nearly all texts have nothing to escape, which is sooner seen than asked. */
 const PLAIN = /^[ !#-[\]-~\u0080-\ud7ff]*$/;
@@ -66,6 +67,8 @@ const INDENT = '    ';
 /** With a line for each member. */
 export function prettyJsonb(node: JsonbNode, margin = '\n'): string {
   const inner = margin + INDENT;
+  // The margins of a deeply nested value can be far larger than the value.
+  if (node.isContainer) requireHeap(2 * node.count * inner.length);
   switch (node.kind) {
     case 'array': {
       const elements = Array.from(node.elements(), (each) => inner + prettyJsonb(each, inner));

@@ -1,0 +1,166 @@
+/**
+ * Guards calls of functions, operators and casts against values that the heap has no room for. A call cannot yield or
+ * spill, so it asks for room before it runs: the size of its arguments times a factor for its temporary data. Calls on
+ * types of a fixed size are left as they are.
+ */
+import { requireHeap } from '../errors/out-of-memory.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import type {
+  BinaryOperator,
+  ResolvedFunction,
+  ResolvedSetFunction,
+  UnaryOperator,
+} from '../functions/function-types.ts';
+import { noteLargeCall } from '../exec/large-calls.ts';
+import type { Datum } from '../types/datum.ts';
+import { datumBytes, isVariableSize } from '../types/datum-size.ts';
+import type { SqlType } from '../types/sql-type.ts';
+
+/** Smaller values are not checked. */
+const LARGE_BYTES = 8 << 10;
+
+/** Temporary bytes for each byte of the arguments, by function or operator. 0: it does not read them in full. */
+const FACTORS: ReadonlyMap<string, number> = new Map(
+  (
+    [
+      [
+        0,
+        'array_length array_lower array_upper array_ndims array_dims cardinality pg_typeof num_nulls num_nonnulls',
+      ],
+      [0, 'jsonb_typeof jsonb_array_length unnest generate_subscripts get_byte get_bit'],
+      [
+        1,
+        'length char_length character_length octet_length bit_length ascii starts_with strpos position',
+      ],
+      [1, 'substr substring left right btrim ltrim rtrim split_part repeat lpad rpad array row'],
+      [2, '|| ~~ !~~ ~ !~ ~* !~* like_escape upper lower concat concat_ws overlay set_config'],
+      [
+        2,
+        'md5 sha224 sha256 sha384 sha512 digest hmac hashtext array_append array_prepend array_cat',
+      ],
+      [
+        4,
+        '~~* !~~* replace reverse translate format encode decode convert_to convert_from quote_literal',
+      ],
+      [8, '-> ->> #> #>> to_json to_jsonb json_build_object jsonb_build_object row_to_json'],
+      [
+        200,
+        'to_char to_number to_date to_timestamp to_tsvector to_tsquery plainto_tsquery phraseto_tsquery',
+      ],
+      [200, 'websearch_to_tsquery ts_headline ts_debug ts_parse'],
+    ] as const
+  ).flatMap(([factor, names]) => names.split(' ').map((name) => [name, factor] as const)),
+);
+/** For all other calls. One byte of a text can become an array element or a JSON node. */
+const TEXT_FACTOR = 48;
+/** The size of an array includes the overhead of its elements already. */
+const ARRAY_FACTOR = 8;
+const CAST_FACTOR = 24;
+/** Between the string types, and to `bytea`. */
+const COPY_FACTOR = 2;
+const STRING_TYPES: ReadonlySet<string> = new Set(['text', 'varchar', 'bpchar', 'bytea']);
+
+function mayBeLarge(type: SqlType): boolean {
+  // A numeric has at most 150,000 digits, and its arithmetic is too frequent for a guard.
+  return isVariableSize(type) && type.name !== 'numeric';
+}
+
+function factorOf(name: string, types: readonly SqlType[]): number {
+  const large = types.filter(mayBeLarge);
+  if (large.length === 0) return 0;
+  // jsonb || jsonb takes both values apart.
+  const known = name === '||' && large[0]?.name === 'jsonb' ? undefined : FACTORS.get(name);
+  const areLists = large.every(({ element, fields }) => (element ?? fields) !== undefined);
+  return known ?? (areLists ? ARRAY_FACTOR : TEXT_FACTOR);
+}
+
+function sumOfBytes(values: readonly Datum[]): number {
+  let bytes = 0;
+  for (const value of values) bytes += datumBytes(value);
+  return bytes;
+}
+
+function reserve(argumentBytes: number, factor: number): number {
+  if (argumentBytes >= LARGE_BYTES) {
+    noteLargeCall();
+    requireHeap(argumentBytes * factor);
+  }
+  return argumentBytes;
+}
+
+function checked(result: Datum, argumentBytes: number): Datum {
+  const bytes = datumBytes(result);
+  if (bytes >= LARGE_BYTES && bytes > argumentBytes) {
+    // It may take little memory now, as a rope or as an array of one repeated element, and all of it once it is read.
+    noteLargeCall();
+    requireHeap(bytes);
+  }
+  const isSmallPart = argumentBytes >= LARGE_BYTES && bytes * 4 < argumentBytes;
+  // V8's substrings keep the whole string alive. Flattening a concatenation makes a copy.
+  return isSmallPart && typeof result === 'string' ? ` ${result}`.slice(1) : result;
+}
+
+export function guardedCall({
+  name,
+  argTypes,
+  impl,
+  routine,
+}: ResolvedFunction): ResolvedFunction['impl'] {
+  // The statements of a routine are guarded themselves.
+  const factor = routine === undefined ? factorOf(name, argTypes) : 0;
+  if (factor === 0) return impl;
+  return (values, ctx) => {
+    const bytes = reserve(sumOfBytes(values), factor);
+    return checked(impl(values, ctx), bytes);
+  };
+}
+
+export function guardedRows(
+  fn: ResolvedSetFunction,
+  values: readonly Datum[],
+  ctx: EvalContext,
+): Iterable<Datum> {
+  const factor = fn.routine === undefined ? factorOf(fn.name, fn.argTypes) : 0;
+  if (factor > 0) reserve(sumOfBytes(values), factor);
+  return fn.rows(values, ctx);
+}
+
+const COMPARISONS: ReadonlySet<string> = new Set(['=', '<>', '<', '<=', '>', '>=']);
+
+export function guardedBinary({
+  symbol,
+  leftType,
+  rightType,
+  impl,
+}: BinaryOperator): BinaryOperator['impl'] {
+  const factor = COMPARISONS.has(symbol) ? 0 : factorOf(symbol, [leftType, rightType]);
+  if (factor === 0) return impl;
+  return (left, right, ctx) => {
+    const bytes = reserve(datumBytes(left) + datumBytes(right), factor);
+    return checked(impl(left, right, ctx), bytes);
+  };
+}
+
+export function guardedUnary({ symbol, argType, impl }: UnaryOperator): UnaryOperator['impl'] {
+  return guarded(impl, factorOf(symbol, [argType]));
+}
+
+export function guardedCast<Context>(
+  apply: (value: Datum, ctx: Context) => Datum,
+  from: SqlType,
+  to: SqlType,
+): (value: Datum, ctx: Context) => Datum {
+  if (STRING_TYPES.has(from.name) && STRING_TYPES.has(to.name)) return guarded(apply, COPY_FACTOR);
+  return guarded(apply, Math.min(factorOf('', [from]), CAST_FACTOR));
+}
+
+function guarded<Context>(
+  apply: (value: Datum, ctx: Context) => Datum,
+  factor: number,
+): (value: Datum, ctx: Context) => Datum {
+  if (factor === 0) return apply;
+  return (value, ctx) => {
+    const bytes = reserve(datumBytes(value), factor);
+    return checked(apply(value, ctx), bytes);
+  };
+}
