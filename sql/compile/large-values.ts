@@ -51,6 +51,8 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
     ] as const
   ).flatMap(([factor, names]) => names.split(' ').map((name) => [name, factor] as const)),
 );
+/** The calls that the binder makes to read, write or test a part of an array, row or jsonb value, or to check a domain. */
+const PART_ACCESS = /^((jsonb )?subscript$|(field|write|row|checked) )/;
 /** For all other calls. One byte of a text can become an array element or a JSON node. */
 const TEXT_FACTOR = 48;
 /** The size of an array includes the overhead of its elements already. */
@@ -67,7 +69,7 @@ function mayBeLarge(type: SqlType): boolean {
 
 function factorOf(name: string, types: readonly SqlType[]): number {
   const large = types.filter(mayBeLarge);
-  if (large.length === 0) return 0;
+  if (large.length === 0 || PART_ACCESS.test(name)) return 0;
   // jsonb || jsonb takes both values apart.
   const known = name === '||' && large[0]?.name === 'jsonb' ? undefined : FACTORS.get(name);
   const areLists = large.every(({ element, fields }) => (element ?? fields) !== undefined);

@@ -204,7 +204,6 @@ function filled([value = null, ...shape]: readonly Datum[]): Datum {
   }
   const count = countElements(lengths, lowerBounds);
   if (count === 0) return EMPTY_ARRAY;
-  requireHeap(count * 8);
   return { lengths, lowerBounds, elements: new Array<Datum>(count).fill(value) };
 }
 

@@ -1,6 +1,6 @@
 /**
- * SHA-256 (FIPS 180-4) on numbers of 32 bits, for who needs thousands of hashes: sha2.ts is short, and a hundred times
- * slower. Can be copied on the way, so that what many messages begin with is hashed once.
+ * SHA-256 (FIPS 180-4) on numbers of 32 bits, for password hashing, which needs thousands of hashes. Can be
+ * copied on the way, so that what many messages begin with is hashed once.
  */
 import { sha256Keys, sha256Start } from './sha2.ts';
 

@@ -2,10 +2,12 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ArrayValue, Datum } from './datum.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
 
 export const MAX_DIMENSIONS = 6;
 /** A sixteenth of Postgres': a node stands still while it reads, writes or copies one, for two seconds at most. */
 export const MAX_ELEMENTS = 2 ** 23;
+const ELEMENT_BYTES = 8;
 const INT4_MAX = 2147483647;
 
 export const EMPTY_ARRAY: ArrayValue = { lengths: [], lowerBounds: [], elements: [] };
@@ -23,7 +25,7 @@ export function checkCount(count: number): void {
   throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
 }
 
-/** Counts the elements of such dimensions, and refuses what is beyond the bounds. */
+/** Counts the elements of such dimensions, and refuses what is beyond the bounds or the heap. */
 export function countElements(lengths: readonly number[], lowerBounds: readonly number[]): number {
   if (lengths.length === 0) return 0;
   const count = lengths.reduce((product, length) => product * length, 1);
@@ -33,6 +35,7 @@ export function countElements(lengths: readonly number[], lowerBounds: readonly 
     const message = `array lower bound is too large: ${lower}`;
     throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
   });
+  requireHeap(count * ELEMENT_BYTES);
   return count;
 }
 

@@ -63,9 +63,11 @@ export function hasKey(node: JsonbNode, key: string): boolean {
 function hasKeys(quantifier: 'some' | 'every'): BinaryImpl {
   return (value, keys) => {
     const node = JsonbNode.of(value);
-    return stepsOf(keys)
-      .filter((key) => key !== null)
-      [quantifier]((key) => hasKey(node, key));
+    const names = stepsOf(keys).filter((key) => key !== null);
+    if (node.kind !== 'array') return names[quantifier]((key) => hasKey(node, key));
+    const strings = new Set<string>();
+    for (const each of node.elements()) if (each.kind === 'string') strings.add(each.text);
+    return names[quantifier]((key) => strings.has(key));
   };
 }
 

@@ -15,6 +15,9 @@ const WORDS = /[\p{Alphabetic}\p{Nd}]+/gu;
 /** Of what is taken apart as a whole: a word, a pattern, a text in which a similar word is looked for. */
 const LENGTH_MAX = 1 << 20;
 
+/** Adding a trigram to a set takes as long as so many steps of a text search. */
+const SET_STEPS = 10;
+
 function mustBeShort(text: string): void {
   if (text.length <= LENGTH_MAX) return;
   const message = `a word or text of more than ${LENGTH_MAX} characters is too long for trigrams`;
@@ -94,7 +97,7 @@ function wordSimilarity(sought: string, text: string, isStrict: boolean): number
   let best = 0;
   for (const [end, { mayEnd }] of all.entries()) {
     if (!mayEnd) continue;
-    steps.take(end - start + 1);
+    steps.take((end - start + 1) * SET_STEPS);
     const seen = new Set<number>();
     let [common, share] = [0, 0];
     for (let from = end, first = start; from >= first; from--) {

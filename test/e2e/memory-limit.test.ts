@@ -1,0 +1,105 @@
+/**
+ * A node with `--memory 512MiB` under a memory limit of the operating system (RLIMIT_DATA, by `prlimit`). Whatever an
+ * ordinary role sends ends with a result or with 53200, and the node goes on serving.
+ */
+import { spawnSync } from 'node:child_process';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import type { WireClient } from '../../src/client/wire-client.ts';
+import { heapFlags } from '../../src/node/memory-shares.ts';
+import { ProcessCluster } from '../support/process-cluster.ts';
+
+const MIB = 2 ** 20;
+const BUDGET_BYTES = 512 * MIB;
+/** The limit also counts the stacks of threads, which are mapped in full and hardly used. */
+const STACKS_BYTES = 128 * MIB;
+const hasPrlimit = spawnSync('prlimit', ['--version']).status === 0;
+
+/** A text of `bytes` that is really allocated, and differs by `g`. */
+const wide = (bytes: number): string => `upper(repeat('x', ${bytes}) || g)`;
+const times = (count: number, make: (i: number) => string): string[] =>
+  Array.from({ length: count }, (_, i) => make(i));
+
+describe.skipIf(!hasPrlimit)('a node in 512 MiB', () => {
+  let cluster: ProcessCluster;
+  let admin: WireClient;
+  let clients: WireClient[] = [];
+
+  async function connect(): Promise<WireClient> {
+    const client = await cluster.connect(1);
+    clients.push(client);
+    await client.query('SET SESSION AUTHORIZATION ann');
+    return client;
+  }
+
+  /** The SQLSTATE of the first statement that fails, or `ok`. */
+  async function outcomeOf(statements: readonly string[]): Promise<string> {
+    const client = await connect();
+    try {
+      for (const sql of statements) await client.query(sql);
+      return 'ok';
+    } catch (error) {
+      return (error as { code?: string }).code ?? String(error);
+    }
+  }
+
+  beforeAll(async () => {
+    cluster = await ProcessCluster.start({
+      nodes: 1,
+      flags: ['--memory', '512MiB'],
+      prepare: () =>
+        Promise.resolve({
+          prefix: ['prlimit', `--data=${BUDGET_BYTES + STACKS_BYTES}`],
+          environment: { NODE_OPTIONS: heapFlags(BUDGET_BYTES).join(' ') },
+        }),
+    });
+    admin = await cluster.connect(1);
+    await admin.query('CREATE ROLE ann');
+  });
+
+  afterAll(() => cluster.stop());
+
+  afterEach(async () => {
+    for (const client of clients) client.close();
+    clients = [];
+    const [result] = await admin.query('SELECT count(*) FROM generate_series(1, 100)');
+    expect(result?.rows).toEqual([['100']]);
+  });
+
+  it.each([
+    `SELECT count(*) FROM (SELECT ${wide(500_000)} AS v FROM generate_series(1, 1000) g OFFSET 0) s WHERE v <> ''`,
+    `SELECT cardinality(array_agg(left(${wide(500_000)}, 20))) FROM generate_series(1, 600) g`,
+  ])('streams wide rows: %s', async (sql) => {
+    expect(await outcomeOf([sql])).toBe('ok');
+  });
+
+  it.each<[what: string, statements: () => string[]]>([
+    ['one long text', () => [`SELECT upper(repeat('x', 250000000))`]],
+    ['one long array', () => [`SELECT string_to_array(repeat('ab ', 8000000), ' ')`]],
+    ['an array of one long text', () => [`SELECT array_fill(repeat('x', 1000000), ARRAY[400])`]],
+    ['one wide row', () => [`SELECT ${times(300, () => wide(1_000_000)).join()} FROM generate_series(1, 1) g`]],
+    ['an aggregate', () => [`SELECT string_agg(${wide(1_000_000)}, '') FROM generate_series(1, 400) g`]],
+    ['a variable', () => [`DO $$ DECLARE v text := 'x'; BEGIN LOOP v := upper(v || v); END LOOP; END $$`]],
+    ['settings', () => times(300, (i) => `SELECT set_config('app.v${i}', ${wide(1_000_000)}, false) IS NULL FROM generate_series(1, 1) g`)],
+    ['prepared statements', () => times(500, (i) => `PREPARE p${i} AS SELECT '${'x'.repeat(500_000)}'`)],
+    ['cursors', () => ['BEGIN', ...times(300, (i) => `DECLARE c${i} CURSOR FOR SELECT ${wide(1_000_000)} FROM generate_series(1, 9) g`)]],
+    ['a long statement', () => [`SELECT 1 IN (${'1,'.repeat(5_000_000)}1)`]],
+  ])('refuses %s that does not fit', async (_what, statements) => {
+    expect(await outcomeOf(statements())).toBe('53200');
+  });
+
+  it('survives many connections that each need much', async () => {
+    const sql = `SELECT cardinality(array_agg(${wide(200_000)})) FROM generate_series(1, 100) g`;
+    const outcomes = await Promise.all(times(30, () => sql).map((each) => outcomeOf([each])));
+    expect(outcomes).toContain('53200');
+    expect(outcomes.filter((each) => each !== 'ok' && each !== '53200')).toEqual([]);
+    expect(await outcomeOf([sql])).toBe('ok');
+  });
+
+  it('ends a statement that fills the heap with what no budget counts', async () => {
+    // Each level of the recursion keeps a caught error with a long message.
+    const sql = `CREATE FUNCTION pg_temp.deep(g int) RETURNS void LANGUAGE plpgsql AS $$
+      BEGIN RAISE '%', ${wide(4_000_000)};
+      EXCEPTION WHEN raise_exception THEN PERFORM pg_temp.deep(g + 1); END $$`;
+    expect(await outcomeOf([sql, 'SELECT pg_temp.deep(1)'])).toBe('53200');
+  });
+});
