@@ -8,10 +8,13 @@
  */
 import fs from 'node:fs';
 import process from 'node:process';
+import { setTimeout } from 'node:timers/promises';
 import { WireClient } from '../../src/client/wire-client.ts';
 import { HEAVY_STATEMENTS, SETUP } from './statements.ts';
 
 const STALL_MS_MAX = 100;
+/** Between two empty queries. A stall may seem longer by this much. */
+const PAUSE_MS = 5;
 
 const [port = '', pid = '', pattern = ''] = process.argv.slice(2);
 
@@ -31,6 +34,7 @@ function threadCpuMs(): number {
 async function longestStallMs(witness: WireClient, isRunning: () => boolean): Promise<number> {
   let longest = 0;
   for (let before = threadCpuMs(); isRunning();) {
+    await setTimeout(PAUSE_MS);
     await witness.query('');
     const after = threadCpuMs();
     longest = Math.max(longest, after - before);

@@ -14,16 +14,33 @@ import { resolveBinary } from '../functions/operators.ts';
 import { DATE } from '../types/sql-type.ts';
 import { MICROS_PER_DAY } from '../types/calendar.ts';
 import { isImmutable } from '../algebra/walk.ts';
+import type { Datum } from '../types/datum.ts';
+import { datumBytes } from '../types/datum-size.ts';
+
+const FOLDED_BYTES_MAX = 64 << 10;
+/** A literal may grow this much when it is read as an array or as jsonb. */
+const GROWTH_MAX = 16;
 
 export function foldConstants(rel: Rel, ctx: EvalContext): Rel {
   const inside = mapInputs(rel, (input) => foldConstants(input, ctx));
   return mapScalars(inside, (scalar) => foldScalar(scalar, ctx));
 }
 
+/** A plan outlives its statement, so a large value that is made of small ones, as by `repeat`, is left to execution. */
 export function foldScalar(scalar: Scalar, ctx: EvalContext): Scalar {
+  const oversized: Oversized = new Map();
+  const folded = foldPart(scalar, ctx, oversized);
+  if (oversized.size === 0) return folded;
+  return rewriteScalar(folded, (part) => oversized.get(part));
+}
+
+/** Constants that are too large to keep, and the expressions that they were made from. */
+type Oversized = Map<Scalar, Scalar>;
+
+function foldPart(scalar: Scalar, ctx: EvalContext, oversized: Oversized): Scalar {
   const folded = rewriteScalar(
     scalar,
-    (part) => (part === scalar ? undefined : foldScalar(part, ctx)),
+    (part) => (part === scalar ? undefined : foldPart(part, ctx, oversized)),
     (query) => foldConstants(query, ctx),
   );
   if (folded.kind === 'and' || folded.kind === 'or') return foldLogical(folded);
@@ -32,12 +49,25 @@ export function foldScalar(scalar: Scalar, ctx: EvalContext): Scalar {
   if (strict !== undefined) return strict;
   if (!isFoldable(folded)) return ofDates(plainEquality(folded));
   try {
-    return constant(folded.type, compileScalar(folded, NOTHING)(NO_ROW, frameOf(ctx)));
+    const value = compileScalar(folded, NOTHING)(NO_ROW, frameOf(ctx));
+    const result = constant(folded.type, value);
+    if (isOversized(value, scalar)) oversized.set(result, scalar);
+    return result;
   } catch (error) {
     // A failure is left to execution, which may never come to it: CASE WHEN false THEN 1/0 END.
     if (error instanceof SqlError) return folded;
     throw error;
   }
+}
+
+function isOversized(value: Datum, source: Scalar): boolean {
+  const bytes = datumBytes(value);
+  return bytes > FOLDED_BYTES_MAX && bytes > GROWTH_MAX * literalBytes(source);
+}
+
+function literalBytes(scalar: Scalar): number {
+  if (scalar.kind === 'constant') return datumBytes(scalar.value);
+  return operandsOf(scalar).reduce((sum, operand) => sum + literalBytes(operand), 0);
 }
 
 /** What is equal does not depend on a language; without it an index finds the rows. */

@@ -5,8 +5,11 @@ import { SQLSTATE } from './sqlstate.ts';
 
 /** Call before a step that allocates about `bytes` without yielding: V8 ends the process if an allocation fails. */
 export function requireHeap(bytes: number): void {
-  if (heapHasRoomFor(bytes)) return;
-  throw new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+  if (!heapHasRoomFor(bytes)) throw noRoomFor(bytes);
+}
+
+export function noRoomFor(bytes: number): SqlError {
+  return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
     detail: `Failed on request of size ${Math.ceil(bytes)}.`,
     hint: 'Use smaller values or a shorter statement, or give the node more memory with --memory.',
   });

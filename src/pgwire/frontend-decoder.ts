@@ -12,6 +12,8 @@ import { protocolOf } from '../base/wrong-port.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { TextEncoding } from '../../sql/types/encoding.ts';
 import { UTF8, decodeUtf8 } from '../../sql/types/encoding.ts';
+import { heapHasRoomFor } from '../base/heap-gauge.ts';
+import { noRoomFor } from '../../sql/errors/out-of-memory.ts';
 
 export class ProtocolError extends QuorateError<'08P01'> {
   override readonly name = 'ProtocolError';
@@ -83,25 +85,43 @@ export class FrontendDecoder {
   #parts: Buffer[] = [];
   #partsBytes = 0;
   #partsWanted = 0;
+  /** A long message that the node has no room for: its bytes are dropped, and then `next` throws. */
+  #refused: { readonly type: number; readonly bytes: number } | undefined;
   #lastType = 0;
   /** Of the client: all text comes in it. */
   encoding: TextEncoding = UTF8;
 
   push(chunk: Buffer): void {
     if (this.#partsWanted > 0) {
-      this.#parts.push(chunk);
-      this.#partsBytes += chunk.length;
-      if (this.#partsBytes < this.#partsWanted) return;
-      this.#buffer = Buffer.concat(this.#parts, this.#partsBytes);
-      this.#offset = 0;
-      this.#parts = [];
-      this.#partsBytes = 0;
-      this.#partsWanted = 0;
+      this.#pushPart(chunk);
       return;
     }
     if (this.#offset === this.#buffer.length) this.#buffer = chunk;
     else this.#buffer = Buffer.concat([this.#buffer.subarray(this.#offset), chunk]);
     this.#offset = 0;
+  }
+
+  #pushPart(chunk: Buffer): void {
+    this.#partsBytes += chunk.length;
+    const beyond = this.#partsBytes - this.#partsWanted;
+    // A whole message is copied into one buffer, and then into strings.
+    const needed = beyond < 0 ? chunk.length : 2 * this.#partsWanted;
+    if (this.#refused === undefined && !heapHasRoomFor(needed)) this.#refuse();
+    if (this.#refused === undefined) this.#parts.push(chunk);
+    if (beyond < 0) return;
+    this.#buffer =
+      this.#refused === undefined
+        ? Buffer.concat(this.#parts, this.#partsBytes)
+        : chunk.subarray(chunk.length - beyond);
+    this.#offset = 0;
+    this.#parts = [];
+    this.#partsBytes = 0;
+    this.#partsWanted = 0;
+  }
+
+  #refuse(): void {
+    this.#refused = { type: this.#parts[0]?.[0] ?? 0, bytes: this.#partsWanted };
+    this.#parts = [];
   }
 
   /** Bytes received and not yet taken as messages. */
@@ -155,7 +175,14 @@ export class FrontendDecoder {
 
   next(): FrontendMessage | undefined {
     const available = this.#buffer.length - this.#offset;
-    if (this.#partsWanted > 0 || available < 5) return undefined;
+    if (this.#partsWanted > 0) return undefined;
+    if (this.#refused !== undefined) {
+      const { type, bytes } = this.#refused;
+      this.#refused = undefined;
+      this.#lastType = type;
+      throw noRoomFor(bytes);
+    }
+    if (available < 5) return undefined;
     const length = this.#buffer.readUInt32BE(this.#offset + 1);
     if (length < 4 || length > MESSAGE_BYTES_MAX) throw new ProtocolError('invalid message length');
     if (available < length + 1) {
@@ -239,6 +266,7 @@ export class FrontendDecoder {
     this.#parts = [rest];
     this.#partsBytes = rest.length;
     this.#partsWanted = length;
+    if (!heapHasRoomFor(2 * length)) this.#refuse();
     this.#buffer = Buffer.alloc(0);
     this.#offset = 0;
   }

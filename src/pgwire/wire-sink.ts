@@ -13,6 +13,8 @@ import type { BackendEncoder } from './backend-encoder.ts';
 import type { FrontendMessage } from './frontend-decoder.ts';
 import { ProtocolError } from './frontend-decoder.ts';
 import { RowEncoder } from './row-encoder.ts';
+import { requireHeap } from '../../sql/errors/out-of-memory.ts';
+import { rowBytes } from '../../sql/types/datum-size.ts';
 
 /** Encoded output beyond which it is handed to the socket in the middle of a result. */
 const OUTPUT_BYTES_HIGH = 64 * 1024;
@@ -116,6 +118,8 @@ export class WireSink implements ResultSink {
   }
 
   *#writeLong(rows: RowEncoder, values: readonly Datum[]): Work<MaybePromise<void>> {
+    // As text, and again in the output buffer.
+    requireHeap(2 * rowBytes(values));
     const encoded = yield* rows.encodeLong(values, this.#out.encoding);
     rows.write(this.#out, values, encoded);
     return this.#afterOutput();

@@ -76,12 +76,41 @@ describe.skipIf(!hasPrlimit)('a node in 512 MiB', () => {
     ['one long text', () => [`SELECT upper(repeat('x', 250000000))`]],
     ['one long array', () => [`SELECT string_to_array(repeat('ab ', 8000000), ' ')`]],
     ['an array of one long text', () => [`SELECT array_fill(repeat('x', 1000000), ARRAY[400])`]],
-    ['one wide row', () => [`SELECT ${times(300, () => wide(1_000_000)).join()} FROM generate_series(1, 1) g`]],
-    ['an aggregate', () => [`SELECT string_agg(${wide(1_000_000)}, '') FROM generate_series(1, 400) g`]],
-    ['a variable', () => [`DO $$ DECLARE v text := 'x'; BEGIN LOOP v := upper(v || v); END LOOP; END $$`]],
-    ['settings', () => times(300, (i) => `SELECT set_config('app.v${i}', ${wide(1_000_000)}, false) IS NULL FROM generate_series(1, 1) g`)],
-    ['prepared statements', () => times(500, (i) => `PREPARE p${i} AS SELECT '${'x'.repeat(500_000)}'`)],
-    ['cursors', () => ['BEGIN', ...times(300, (i) => `DECLARE c${i} CURSOR FOR SELECT ${wide(1_000_000)} FROM generate_series(1, 9) g`)]],
+    [
+      'one wide row',
+      () => [`SELECT ${times(300, () => wide(1_000_000)).join()} FROM generate_series(1, 1) g`],
+    ],
+    [
+      'an aggregate',
+      () => [`SELECT string_agg(${wide(1_000_000)}, '') FROM generate_series(1, 400) g`],
+    ],
+    [
+      'a variable',
+      () => [`DO $$ DECLARE v text := 'x'; BEGIN LOOP v := upper(v || v); END LOOP; END $$`],
+    ],
+    [
+      'settings',
+      () =>
+        times(
+          300,
+          (i) =>
+            `SELECT set_config('app.v${i}', ${wide(1_000_000)}, false) IS NULL FROM generate_series(1, 1) g`,
+        ),
+    ],
+    [
+      'prepared statements',
+      () => times(500, (i) => `PREPARE p${i} AS SELECT '${'x'.repeat(500_000)}'`),
+    ],
+    [
+      'cursors',
+      () => [
+        'BEGIN',
+        ...times(
+          300,
+          (i) => `DECLARE c${i} CURSOR FOR SELECT ${wide(1_000_000)} FROM generate_series(1, 9) g`,
+        ),
+      ],
+    ],
     ['a long statement', () => [`SELECT 1 IN (${'1,'.repeat(5_000_000)}1)`]],
   ])('refuses %s that does not fit', async (_what, statements) => {
     expect(await outcomeOf(statements())).toBe('53200');
