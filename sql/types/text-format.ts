@@ -10,6 +10,7 @@ import {
   offsetOfCharacter,
   padCharacters,
   trimSpace,
+  mapPieces,
 } from './characters.ts';
 import { NamedOid } from './datum.ts';
 import { decodeArray, decodeVector, encodeArray, encodeVector } from './array-text.ts';
@@ -58,6 +59,7 @@ import { delimiterOf, fitModule, moduleOf } from './modules/all-modules.ts';
 import { decodeRange, encodeRange } from './ranges/range-text.ts';
 import { shippedName, shippedOid } from './search/shipped.ts';
 import { unmixed } from './mixed-records.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
 
 const INT8_MAX = 9223372036854775807n;
 const INT8_MIN = -9223372036854775808n;
@@ -65,11 +67,26 @@ const OID_MAX = 4294967295;
 /** NAMEDATALEN - 1. */
 const NAME_BYTES = 63;
 
+/** Input that may be taken apart into many elements needs this much heap for each character. */
+const PARSING_BYTES = 24;
+const LONG_INPUT_LENGTH = 1 << 16;
+const UNPARSED_TYPES: ReadonlySet<string> = new Set([
+  'text',
+  'citext',
+  'unknown',
+  'varchar',
+  'bpchar',
+  'bytea',
+]);
+
 /**
  * Reads the text form of a value: a literal, a text parameter, a COPY field. The type's modifier applies as in an
  * assignment: a text too long for varchar(n) is 22001 unless only blanks go.
  */
 export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum {
+  if (text.length > LONG_INPUT_LENGTH && !UNPARSED_TYPES.has(type.name)) {
+    requireHeap(text.length * PARSING_BYTES);
+  }
   switch (type.name) {
     case 'int4':
       return decodeInteger(text, type, -2147483648, 2147483647);
@@ -392,31 +409,33 @@ export function truncateName(text: string): string {
 /** The hex form `\x...`, or the escape form with `\\` and `\ooo`. */
 export function decodeBytea(text: string): Uint8Array {
   if (text.startsWith('\\x')) return decodeHex(text.slice(2));
-  const out: number[] = [];
   const bytes = Buffer.from(text, 'utf8');
+  if (!bytes.includes(92)) return bytes;
+  // Decoded in place: the result is never longer than what has been read.
+  let length = 0;
   for (let i = 0; i < bytes.length; i++) {
     const byte = bytes[i] ?? 0;
     if (byte !== 92) {
-      out.push(byte);
+      bytes[length++] = byte;
       continue;
     }
     const escape = bytes.toString('latin1', i + 1, i + 4);
     if (escape.startsWith('\\')) {
-      out.push(92);
+      bytes[length++] = 92;
       i += 1;
     } else if (/^[0-3][0-7][0-7]$/.test(escape)) {
-      out.push(parseInt(escape, 8));
+      bytes[length++] = parseInt(escape, 8);
       i += 3;
     } else {
       throw new SqlError('22P02', 'invalid input syntax for type bytea');
     }
   }
-  return Buffer.from(out);
+  return bytes.subarray(0, length);
 }
 
 /** Pairs of hexadecimal digits with white space between pairs. */
 export function decodeHex(text: string): Uint8Array {
-  const digits = text.replace(/[ \t\n\r]+/g, '');
+  const digits = mapPieces(text, (piece) => piece.replace(/[ \t\n\r]+/g, '')).join('');
   const bad = /[^0-9a-fA-F]/u.exec(digits);
   if (bad !== null) throw new SqlError('22023', `invalid hexadecimal digit: "${bad[0]}"`);
   if (digits.length % 2 !== 0) {
@@ -428,11 +447,10 @@ export function decodeHex(text: string): Uint8Array {
 export function encodeBytea(bytes: Uint8Array, output: 'hex' | 'escape'): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (output === 'hex') return `\\x${buffer.toString('hex')}`;
-  let text = '';
-  for (const byte of buffer) {
-    if (byte === 92) text += '\\\\';
-    else if (byte < 32 || byte > 126) text += `\\${byte.toString(8).padStart(3, '0')}`;
-    else text += String.fromCharCode(byte);
-  }
-  return text;
+  requireHeap(buffer.length * 8);
+  const escape = (unit: string): string =>
+    unit === '\\' ? '\\\\' : `\\${unit.charCodeAt(0).toString(8).padStart(3, '0')}`;
+  return mapPieces(buffer.toString('latin1'), (piece) => piece.replace(/[^ -[\]-~]/g, escape)).join(
+    '',
+  );
 }

@@ -7,7 +7,7 @@ export const SECTIONS: Readonly<Record<string, string>> = {
              --sql-port P (7432)  --http-port P (7480)  --peer-port P (7532)
              --console-port P (7479; beside another --http-port any that is free): the console, with faults
              --restart-after SECONDS (5; 0: a node that dies stays down)
-             --memory SIZE of each node (2GiB), and the other settings of start`,
+             --memory SIZE of each node (2GiB, or a share of the container's limit), and the other settings of start`,
   start: `
   start    run one node
              --data DIR; at the first start also --join HOST:PORT,...: where all members of the new cluster

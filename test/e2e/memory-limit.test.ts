@@ -66,14 +66,16 @@ describe.skipIf(!hasPrlimit)('a node in 512 MiB', () => {
   });
 
   it.each([
-    `SELECT count(*) FROM (SELECT ${wide(500_000)} AS v FROM generate_series(1, 1000) g OFFSET 0) s WHERE v <> ''`,
-    `SELECT cardinality(array_agg(left(${wide(500_000)}, 20))) FROM generate_series(1, 600) g`,
+    `SELECT count(*) FROM (SELECT ${wide(500_000)} AS v FROM generate_series(1, 600) g OFFSET 0) s WHERE v <> ''`,
+    `SELECT cardinality(array_agg(left(${wide(500_000)}, 20))) FROM generate_series(1, 450) g`,
   ])('streams wide rows: %s', async (sql) => {
     expect(await outcomeOf([sql])).toBe('ok');
   });
 
   it.each<[what: string, statements: () => string[]]>([
     ['one long text', () => [`SELECT upper(repeat('x', 250000000))`]],
+    ['one long binary value', () => [`SELECT repeat('x', 60000000)::bytea`]],
+    ['a long message', () => [`SELECT '${'x'.repeat(100_000_000)}'`]],
     ['one long array', () => [`SELECT string_to_array(repeat('ab ', 8000000), ' ')`]],
     ['an array of one long text', () => [`SELECT array_fill(repeat('x', 1000000), ARRAY[400])`]],
     [

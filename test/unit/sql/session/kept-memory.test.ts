@@ -1,0 +1,124 @@
+/** What sessions keep and what batches hold counts against the node's budget, and is released again. */
+import { afterEach, expect, it } from 'vitest';
+import { installHeapGauge } from '../../../../src/base/heap-gauge.ts';
+import { budgetWithin } from '../../../../src/node/memory-shares.ts';
+import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { harnessOver, linesOf, makeHarness } from '../../../support/sql-harness.ts';
+
+const MIB = 2 ** 20;
+const FULL = { sqlState: '53200' };
+const LONG = 'x'.repeat(100_000);
+
+function nodeOf(bytes: number): { memory: NodeMemory; open: () => Promise<Session> } {
+  const { kv, time } = makeHarness();
+  const memory = new NodeMemory(bytes);
+  const harness = harnessOver(kv, time, memory);
+  return { memory, open: () => harness.open() };
+}
+
+async function repeated(
+  session: Session,
+  count: number,
+  sql: (i: number) => string,
+): Promise<void> {
+  for (let i = 0; i < count; i++) await linesOf(session, sql(i));
+}
+
+afterEach(() => installHeapGauge(undefined));
+
+const DEFERRED = `CREATE TABLE t (v text);
+  CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+  CREATE CONSTRAINT TRIGGER c AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION f();
+  COMMIT; BEGIN`;
+
+it.each<[what: string, before: string, each: (i: number) => string, release: string]>([
+  ['settings', '', (i) => `SET app.v${i} = '${LONG}'`, 'RESET ALL'],
+  ['prepared statements', '', (i) => `PREPARE p${i} AS SELECT '${LONG}'`, 'DEALLOCATE ALL'],
+  ['cursors', '', (i) => `DECLARE c${i} CURSOR WITH HOLD FOR SELECT 1 /* ${LONG} */`, 'CLOSE ALL'],
+  ['savepoints', 'BEGIN', (i) => `SET app.v = '${i}${LONG}'; SAVEPOINT s`, 'ROLLBACK'],
+  [
+    'notifications',
+    'BEGIN',
+    (i) => `SELECT pg_notify('c${i}', repeat('x', 7000) || g) FROM generate_series(1, 15) g`,
+    'ROLLBACK',
+  ],
+  ['deferred triggers', DEFERRED, () => `INSERT INTO t VALUES ('${LONG}')`, 'ROLLBACK'],
+])('limits %s, and releases them', async (_what, before, each, release) => {
+  const { memory, open } = nodeOf(4 * MIB);
+  const session = await open();
+  await linesOf(session, before);
+  await repeated(session, 5, each);
+  expect(memory.sessionBytes).toBeGreaterThan(400_000);
+  await expect(repeated(session, 30, (i) => each(i + 5))).rejects.toMatchObject(FULL);
+  expect(await linesOf(await open(), 'PREPARE p AS SELECT 1; EXECUTE p')).toEqual(['1']);
+  await linesOf(session, release);
+  expect([memory.sessionBytes, memory.heldBytes]).toEqual([0, 0]);
+});
+
+it('shares one budget among sessions, and gets back what a closed one kept', async () => {
+  const { open } = nodeOf(4 * MIB);
+  const [first, second] = [await open(), await open()];
+  const fill = (session: Session): Promise<void> =>
+    repeated(session, 15, (i) => `SET app.v${i} = '${LONG}'`);
+  await fill(first);
+  await expect(fill(second)).rejects.toMatchObject(FULL);
+  first.close();
+  await fill(second);
+});
+
+it('evicts cached plans that exceed their part of the budget', async () => {
+  const { memory, open } = nodeOf(MIB);
+  await repeated(await open(), 300, (i) => `SELECT 1 AS c${i}`);
+  expect(memory.cacheBytes).toBeGreaterThan(MIB / 8);
+  expect(memory.cacheBytes).toBeLessThanOrEqual(MIB / 4);
+});
+
+const WIDE = `repeat('x', 50000) || g`;
+
+it.each([
+  `SELECT ${WIDE} FROM generate_series(1, 200) g`,
+  `SELECT unnest(ARRAY[${WIDE}]) FROM generate_series(1, 200) g`,
+  `SELECT v FROM (SELECT ${WIDE} AS v FROM generate_series(1, 200) g OFFSET 0) s LEFT JOIN (VALUES ('')) o (w) ON v = w`,
+  `SELECT first_value(${WIDE}) OVER (ROWS CURRENT ROW) FROM generate_series(1, 200) g`,
+])('streams rows that together exceed the budget: %s', async (sql) => {
+  const { memory, open } = nodeOf(2 * MIB);
+  const session = await open();
+  await linesOf(session, `BEGIN; DECLARE c NO SCROLL CURSOR FOR ${sql}; MOVE 1 IN c`);
+  expect(memory.heldBytes).toBeGreaterThan(0);
+  expect(await linesOf(session, 'MOVE 198 IN c; FETCH ALL FROM c; COMMIT')).toHaveLength(1);
+  expect(memory.heldBytes).toBe(0);
+});
+
+it('ends a statement when the heap is exhausted, and no handler catches that', async () => {
+  const session = await nodeOf(Infinity).open();
+  installHeapGauge({ hasRoomFor: () => true, isExhausted: () => true });
+  const sql = `DO $$ BEGIN FOR i IN 1..20000 LOOP NULL; END LOOP; EXCEPTION WHEN OTHERS THEN END $$`;
+  await expect(linesOf(session, sql)).rejects.toMatchObject(FULL);
+  expect(await linesOf(session, 'SELECT 1')).toEqual(['1']);
+});
+
+it.each([
+  `repeat('x', 9000000)`,
+  `rpad('x', 9000000)`,
+  `array_fill(1, ARRAY[2000000])`,
+  `array_to_string(array_fill(1, ARRAY[3000]), repeat('x', 3000))`,
+  `replace(repeat('x', 3000), 'x', repeat('y', 3000))`,
+  `format(repeat('%1$s', 3000), repeat('x', 3000))`,
+  `string_to_array(repeat('x ', 200000), ' ')`,
+])('asks the heap for room for %s', async (value) => {
+  const session = await nodeOf(Infinity).open();
+  installHeapGauge({ hasRoomFor: (bytes) => bytes < 8 * MIB, isExhausted: () => false });
+  await expect(linesOf(session, `SELECT ${value} IS NULL`)).rejects.toMatchObject(FULL);
+});
+
+it.each<[limitMib: number, nodeCount: number, budgetMib: number | undefined]>([
+  [0, 1, undefined],
+  [2 ** 44, 1, undefined],
+  [512, 1, 512],
+  [5120, 1, 4096],
+  [7680, 3, 2048],
+])('a container of %d MiB for %d nodes gives each %s MiB', (limitMib, nodeCount, budgetMib) => {
+  const bytes = budgetWithin({ limitBytes: limitMib * MIB, machineBytes: 2 ** 36 }, nodeCount);
+  expect(bytes === undefined ? undefined : bytes / MIB).toBe(budgetMib);
+});
