@@ -109,7 +109,10 @@ export class GarbageLists {
         if (list.due <= threshold) lists.push(list);
         bytes += value.length;
         count += list.engineKeys.length;
-      } else if (isWanted) this.#dues.delete(next);
+      } else if (isWanted) {
+        this.#dues.delete(next);
+        count++;
+      }
       if (next === this.#unread.from && isUnread) this.#unread.from++;
       if (next === this.#first && !this.#dues.has(next)) this.#first++;
     }
