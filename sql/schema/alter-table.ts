@@ -86,7 +86,7 @@ export function* mustBeAlterable(
   if (found.kind === 'materialized view') {
     for (const action of actions) mustLetAlter(before, action);
   }
-  editor.mustBeChecked(before, 'ALTER TABLE');
+  editor.mustBeChecked(before, 'ALTER TABLE', actions);
   return before;
 }
 

@@ -79,7 +79,7 @@ export function* alterDescendant(
   const changes = noChanges(child);
   if ([repeated, drops, added, checks, switches].every((all) => all.length === 0)) return changes;
   yield* editor.mustOwn(child);
-  editor.mustBeChecked(child, 'ALTER TABLE');
+  editor.mustBeChecked(child, 'ALTER TABLE', repeated);
 
   const isStillInherited = (drop: Drop): boolean =>
     parents.some((parent) => {

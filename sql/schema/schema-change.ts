@@ -38,6 +38,13 @@ import type { SearchDescriptor } from '../catalog/search-objects.ts';
 import { changeCopies, forgetCopies } from './table-copies.ts';
 import { SchemaNames } from './schema-names.ts';
 
+const RENAMES: ReadonlySet<string> = new Set([
+  'rename table',
+  'rename column',
+  'rename constraint',
+  'set schema',
+]);
+
 const SALT_KEY_BYTES = 32;
 
 export class SchemaEditor extends SchemaNames {
@@ -199,12 +206,18 @@ export class SchemaEditor extends SchemaNames {
   }
 
   /** 55006 for a table whose rows are being changed, or still to be looked at. */
-  mustBeChecked({ id, name }: TableDescriptor, command: string): void {
+  mustBeChecked(
+    { id, name }: TableDescriptor,
+    command: string,
+    actions: readonly { readonly kind: string }[] = [],
+  ): void {
     if (this.ports.isChanging(id)) {
       const why = 'because it is being used by active queries in this session';
       throw new SqlError(SQLSTATE.OBJECT_IN_USE, `cannot ${command} "${name}" ${why}`);
     }
-    if (!this.ports.hasUnchecked(id)) return;
+    // Deferred events refer to tables, columns and constraints by id, so names may change.
+    const onlyRenames = actions.length > 0 && actions.every(({ kind }) => RENAMES.has(kind));
+    if (onlyRenames || !this.ports.hasUnchecked(id)) return;
     throw new SqlError(
       SQLSTATE.OBJECT_IN_USE,
       `cannot ${command} "${name}" because it has pending trigger events`,
