@@ -5,6 +5,7 @@
 import type { KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
 import type { LockTarget } from '../algebra/rel.ts';
 import { internalError } from '../errors/sql-error.ts';
+import type { ChangeReader } from '../exec/operators/change-operator.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { Execution } from '../plan/statement-planner.ts';
@@ -16,6 +17,8 @@ export interface Frame {
   readonly outer: readonly Datum[];
   /** What subqueries have given, by subquery; shared by all frames of an execution. */
   readonly memo: Map<object, unknown>;
+  /** Of a change in WITH: the statement that reads its rows. */
+  readonly reader?: ChangeReader;
 }
 
 /** An expression as a closure. Slots of the row are those of the node it was compiled for. */

@@ -8,7 +8,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { KvReads, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isCheckedAfterwards } from '../catalog/exclusion.ts';
-import { isPartitioned, ordinalsIn } from '../catalog/family-tree.ts';
+import { isPartitioned, ordinalsIn, tablesOf } from '../catalog/family-tree.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { Deferral, DeferredConstraints, DeferredEvent } from './deferred-constraints.ts';
@@ -90,6 +90,7 @@ export class ReferentialWork {
   /** Rows that referential actions have written, by table id. */
   #counts: Map<number, number> | undefined;
   #mayRemoveRows: boolean;
+  #hasTriggers = false;
 
   constructor(ports: ReferentialPorts) {
     this.ports = ports;
@@ -104,7 +105,13 @@ export class ReferentialWork {
     return this.#mayRemoveRows;
   }
 
+  /** Whether a table of the changes that have started has triggers. */
+  get hasTriggers(): boolean {
+    return this.#hasTriggers;
+  }
+
   scopeOf(change: TableChange): ChangeScope {
+    this.#hasTriggers ||= tablesOf(change).some(({ triggers }) => triggers !== undefined);
     this.#mayRemoveRows ||= change.events.some((event) => event !== 'insert');
     return new ChangeScope(change, this.ports, this.queue, this.groups);
   }

@@ -131,7 +131,8 @@ export function* runTogether<T>(
   const changes = [...plans].filter(({ isChange }) => isChange).reverse();
   for (const plan of changes) {
     const inner = { ...frame, outer: NO_ROW };
-    yield* sharedRows(plan, inner, identityKey(NO_ROW)).reader().next();
+    const rows = sharedRows(plan, inner, identityKey(NO_ROW)).reader();
+    while ((yield* rows.next()) !== undefined);
   }
   yield* together.references?.finish() ?? [];
   return result;

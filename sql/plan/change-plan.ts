@@ -15,7 +15,8 @@ import { outputColumns } from '../algebra/rel.ts';
 import { columnsIn, hasSubquery, mayWait, relsIn } from '../algebra/walk.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
-import type { Batch, Operator } from '../exec/operator.ts';
+import type { Operator } from '../exec/operator.ts';
+import { ChangeOperator } from '../exec/operators/change-operator.ts';
 import { checksKeys, checksNewRows, isReferredTo } from '../exec/referential-work.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import type { RowWriter, TableWriter } from '../exec/table-writer.ts';
@@ -126,7 +127,7 @@ function partsOf(builder: PlanBuilder, change: Change, rules: RowRules): ChangeP
   }
 }
 
-/** One of several changes of a statement: it runs to its end when its first row is asked for. */
+/** A change in WITH. */
 export function buildChangeNode(builder: PlanBuilder, rel: ChangeRel): PlanNode {
   const node = buildChange(builder, rel.change);
   const { source, title, details } = node;
@@ -137,26 +138,17 @@ export function buildChangeNode(builder: PlanBuilder, rel: ChangeRel): PlanNode 
     title,
     details,
     children: [source],
-    open: (frame) => new ChangeOperator(() => node.run(frame)),
+    open: (frame) =>
+      new ChangeOperator({
+        run: (reader) => returning(node.run({ ...frame, reader })),
+        hasTriggers: () => frame.execution.together?.references?.hasTriggers === true,
+        unwritten: frame.execution.related.triggers.unwritten,
+      }),
   };
 }
 
-class ChangeOperator implements Operator {
-  readonly #run: () => Steps<Changed>;
-  #rows: Operator | undefined;
-
-  constructor(run: () => Steps<Changed>) {
-    this.#run = run;
-  }
-
-  *next(): Steps<Batch | undefined> {
-    this.#rows ??= returnedRows(yield* this.#run());
-    return yield* this.#rows.next();
-  }
-
-  close(): void {
-    this.#rows?.close();
-  }
+function* returning(run: Steps<Changed>): Steps<Changed['rows']> {
+  return (yield* run).rows;
 }
 
 /** They come behind those of the table. */

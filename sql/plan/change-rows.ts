@@ -63,6 +63,15 @@ class Returned {
     this.rows ??= keptRows('RETURNING', this.#frame);
     this.rows.add(out);
   }
+
+  /** Whether the change is in a WITH whose reader takes each row before the next one is changed. */
+  get takesTurns(): boolean {
+    return this.#items !== undefined && this.#frame.reader?.takesTurns === true;
+  }
+
+  *handOver(): Steps<void> {
+    if (this.rows !== undefined) yield* must(this.#frame.reader).handOver(this.rows);
+  }
 }
 
 // -- INSERT ---------------------------------------------------------------------------------------------------------
@@ -130,6 +139,10 @@ function* insertAll(
         if (row === undefined) continue;
         if (!isHeld) yield* inserter.add(row);
         else held.add(row);
+        if (inserter.returned.takesTurns) {
+          yield* inserter.flush();
+          yield* inserter.returned.handOver();
+        }
         if (breather.isDue()) yield* breather.giveWay();
       }
     }
@@ -150,7 +163,7 @@ class Inserter {
   readonly #writer: RowWriter;
   readonly #frame: Frame;
   readonly #txn: KvTxn;
-  readonly #returned: Returned;
+  readonly returned: Returned;
   readonly #meter: BatchMeter;
   /** Rows are written in batches; one alone is locked, so that a rival for its key is waited for. */
   #batch: Row[] = [];
@@ -165,7 +178,7 @@ class Inserter {
     this.#meter = new BatchMeter(frame.execution, WRITE_BATCH);
     this.#txn = transactionOf(frame);
     this.#touched = frame.execution.together?.written ?? new Set();
-    this.#returned = new Returned(work.returning, frame);
+    this.returned = new Returned(work.returning, frame);
   }
 
   /** `left`: see `EvaluationWait.resolve`. Undefined: a trigger leaves it out. */
@@ -203,16 +216,16 @@ class Inserter {
     const { returning, isReading } = this.#work;
     const isReturned = isReading && !readsBefore(this.#frame);
     if (returning === undefined || isReturned) return;
-    for (const row of rows) yield* this.#returned.add(row);
+    for (const row of rows) yield* this.returned.add(row);
   }
 
   /** Makes RETURNING's rows of what is not written yet. */
   returnEarly(rows: RowStore, breather: Breather): Steps<void> {
-    return this.#returned.addAll(rows, breather);
+    return this.returned.addAll(rows, breather);
   }
 
   result(): Changed {
-    return { count: this.#count, rows: this.#returned.rows };
+    return { count: this.#count, rows: this.returned.rows };
   }
 
   *#insertOr(row: Row, conflict: ConflictWork): Steps<void> {
@@ -223,7 +236,7 @@ class Inserter {
       yield* wait(writer.insertChecked(row));
       this.#touched.add(writer.keyOf(row));
       this.#count++;
-      yield* this.#returned.add(row);
+      yield* this.returned.add(row);
       return;
     }
     if (conflict.update !== undefined) yield* this.#update(found, row, conflict.update);
@@ -235,7 +248,9 @@ class Inserter {
     update: NonNullable<ConflictWork['update']>,
   ): Steps<void> {
     const frame = this.#frame;
-    if (this.#touched.has(key)) {
+    // NB: a row that was met by its own key is locked already.
+    const value = known ?? (yield* this.#lockedValue(key));
+    if (this.#touched.has(key) || (yield* this.#isWrittenByRoutine(key, value))) {
       throw new SqlError(
         SQLSTATE.CARDINALITY_VIOLATION,
         'ON CONFLICT DO UPDATE command cannot affect row a second time',
@@ -246,8 +261,6 @@ class Inserter {
         },
       );
     }
-    // NB: a row that was met by its own key is locked already.
-    const value = known ?? (yield* this.#lockedValue(key));
     const before = this.#writer.rowOf({ key, value });
     const changer = new RowChanger(this.#writer, this.#txn, frame.execution.related.triggers);
     const both = [...before, ...row];
@@ -265,7 +278,15 @@ class Inserter {
     yield* this.#writer.update(key, before, after);
     this.#touched.add(this.#writer.keyOf(after));
     this.#count++;
-    yield* this.#returned.add(after);
+    yield* this.returned.add(after);
+  }
+
+  /** Whether a trigger or function of this statement has written the row, which the statement then cannot see. */
+  *#isWrittenByRoutine(key: Key, value: Uint8Array): Steps<boolean> {
+    const { reads } = this.#frame.execution;
+    if (reads === undefined || !this.#txn.wrote(key)) return false;
+    const seen = yield* wait(reads.get(key, this.#writer.codecAt(key).fence));
+    return seen === undefined || Buffer.compare(seen, value) !== 0;
   }
 
   *#lockedValue(key: Key): Steps<Uint8Array> {
@@ -340,6 +361,7 @@ export function* updateRows(
     if (isHeld) held.add([...before, ...after, key]);
     else yield* writer.update(key, before, after);
     if (work.returning !== undefined) yield* returned.add(replaced(row, target, after));
+    if (returned.takesTurns) yield* returned.handOver();
     yield* breather.after(1);
   }
   const width = target.columns.length;
@@ -390,6 +412,7 @@ export function* deleteRows(
     count++;
     yield* wait(writer.remove(key, before));
     if (!isReturned) yield* returned.add(row);
+    if (returned.takesTurns) yield* returned.handOver();
     yield* breather.after(1);
   }
   return { count, rows: returned.rows };

@@ -1,0 +1,80 @@
+/** Foreign keys over many rows: events spill, searches are shared, and other sessions get their turn. */
+import { beforeEach, expect, it, vi } from 'vitest';
+import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
+import { LocalTxn } from '../../../support/local-kv-txn.ts';
+import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
+
+const scratch = new MemoryScratch();
+const memory = new NodeMemory(6 << 20);
+let session: Session;
+let turns = 0;
+
+beforeEach(async () => {
+  vi.restoreAllMocks();
+  const env = virtualEnv(new VirtualTime());
+  const defer = (fn: () => void): void => {
+    turns++;
+    env.scheduler.defer(fn);
+  };
+  session = await sessionWith(
+    { ...env, scheduler: { ...env.scheduler, defer } },
+    { scratch, memory },
+  );
+  await sql(`SET work_mem = '64kB';
+    CREATE TABLE parent (id int PRIMARY KEY);
+    CREATE TABLE child (id int PRIMARY KEY, note text,
+      parent int REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE);
+    INSERT INTO parent SELECT generate_series(1, 1500)`);
+});
+
+function sql(text: string): Promise<string[]> {
+  return linesOf(session, text);
+}
+
+function addChildren(count: number, parent: string, note = "''"): string {
+  return `INSERT INTO child SELECT i, ${note}, ${parent} FROM generate_series(1, ${count}) i`;
+}
+
+it('checks a bulk insert with few requests, and without spilling', async () => {
+  const haveRows = vi.spyOn(LocalTxn.prototype, 'haveRows');
+  const { bytes } = scratch;
+  await sql(addChildren(6000, 'i % 1500 + 1'));
+  expect(haveRows).toHaveBeenCalledTimes(1);
+  expect(scratch.bytes).toBe(bytes);
+});
+
+it('keeps the checks of a bulk insert when its statement also deletes the parent', async () => {
+  const insert = addChildren(6000, 'CASE WHEN i = 3 THEN 1 ELSE 2 END');
+  const statement = `WITH gone AS (DELETE FROM parent WHERE id = 1) ${insert}`;
+  await expect(sql(statement)).rejects.toMatchObject({ sqlState: '23503' });
+  expect(scratch.openCount).toBe(0);
+});
+
+it('scans an unindexed table once for all referenced rows, also within a function', async () => {
+  await sql(addChildren(3000, 'i % 1500 + 1'));
+  const scan = vi.spyOn(LocalTxn.prototype, 'scan');
+  const { bytes } = scratch;
+  await sql('DO $$ BEGIN UPDATE parent SET id = id - 1; END $$');
+  expect(scan.mock.calls.length).toBeLessThan(6);
+  expect(scratch.bytes).toBeGreaterThan(bytes);
+  expect(await sql('SELECT count(*) FROM child WHERE parent = id % 1500')).toEqual(['3000']);
+});
+
+it('searches in parts when the referrers do not fit into memory', async () => {
+  await sql(addChildren(1200, 'i % 12 + 1', "repeat('x', 8000)"));
+  await sql('DELETE FROM parent WHERE id <= 11');
+  expect(await sql('SELECT parent, count(*) FROM child GROUP BY 1')).toEqual(['12|100']);
+  expect(scratch.openCount).toBe(0);
+});
+
+it('yields during a deep cascade', async () => {
+  await sql(`CREATE TABLE chain (id int PRIMARY KEY, up int REFERENCES chain ON DELETE CASCADE);
+    CREATE INDEX ON chain (up);
+    INSERT INTO chain SELECT i, nullif(i - 1, 0) FROM generate_series(1, 6000) i`);
+  turns = 0;
+  await sql('DELETE FROM chain WHERE id = 1');
+  expect(turns).toBeGreaterThan(3);
+  expect(await sql('SELECT count(*) FROM chain')).toEqual(['0']);
+});
