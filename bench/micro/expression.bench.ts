@@ -17,7 +17,7 @@ const planner = new Planner();
 const rows = accountNumbers(1024).map(accountRow);
 
 function condition(sql: string): (row: readonly Datum[]) => boolean {
-  return planner.condition(ACCOUNTS_TABLE, parseExpression(sql), sql, FOLD_CONTEXT);
+  return planner.condition(ACCOUNTS_TABLE, parseExpression(sql), sql, FOLD_CONTEXT).holds;
 }
 
 describe('expression', () => {

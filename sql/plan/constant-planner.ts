@@ -5,6 +5,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import {
+  columnsIn,
   hasSubquery,
   isVolatile,
   mayWait,
@@ -119,10 +120,18 @@ export class ConstantPlanner {
     return (row) => found.condition(row, frame) !== false;
   }
 
-  condition(table: TableDescriptor, expr: Expr, text: string, evalContext: EvalContext): Predicate {
-    const compiled = compileRow(bindRow(table, expr, text, 'WHERE'));
+  condition(
+    table: TableDescriptor,
+    expr: Expr,
+    text: string,
+    evalContext: EvalContext,
+  ): { readonly holds: Predicate; readonly ordinals: readonly number[] } {
+    const bound = bindRow(table, expr, text, 'WHERE');
+    const compiled = compileRow(bound);
     const frame = frameOf(evalContext);
-    return (row) => compiled(row, frame) === true;
+    const read = columnsIn(bound.scalar);
+    const ordinals = bound.target.scan.columns.flatMap(({ id }, i) => (read.has(id) ? [i] : []));
+    return { holds: (row) => compiled(row, frame) === true, ordinals };
   }
 
   schemaExpressions(text: string, evalContext: EvalContext): SchemaExpressions {

@@ -199,7 +199,12 @@ export interface StatementPlanner {
   columnDefault(sql: string, type: SqlType, named?: readonly SqlType[]): Computed;
   /** NULL is yes. */
   check(table: TableDescriptor, check: CheckDescriptor, evalContext: EvalContext): Predicate;
-  /** A condition over a table's row; NULL is no. */
-  condition(table: TableDescriptor, expr: Expr, text: string, evalContext: EvalContext): Predicate;
+  /** A condition over a table's row, for which NULL is false, and the ordinals of the columns that it reads. */
+  condition(
+    table: TableDescriptor,
+    expr: Expr,
+    text: string,
+    evalContext: EvalContext,
+  ): { readonly holds: Predicate; readonly ordinals: readonly number[] };
   schemaExpressions(text: string, evalContext: EvalContext): SchemaExpressions;
 }

@@ -174,10 +174,14 @@ function* copyIn(
     const computed = planner.columnDefault(sql, column.type, column.defaultTypes);
     return [{ ordinal, evaluate: () => computed(evalContext) }];
   });
-  const where =
+  const condition =
     statement.where === undefined
       ? undefined
       : planner.condition(table, statement.where, job.text, evalContext);
+  // The condition sees defaults, and its result shows in the number of rows.
+  if (condition !== undefined && condition.ordinals.length > 0)
+    mustCopy(ctx, table, 'to', condition.ordinals);
+  const where = condition?.holds;
   const warn = (message: string, hint: string): void =>
     ctx.notice(mode.sink, { severity: 'WARNING', sqlState: SQLSTATE.WARNING, message, hint });
   const ports = { ...execPorts(ctx), format: evalContext, warn };
