@@ -266,7 +266,9 @@ export function bindElements({ ctx }: ExprBinder, elements: Elements): Scalar {
     const message = 'op ANY/ALL (array) requires operator to yield boolean';
     throw ctx.error(SQLSTATE.WRONG_OBJECT_TYPE, message, position);
   }
-  const wanted = arrayOf(operator.rightType);
+  // An array of a domain over arrays is the only array that has arrays as elements.
+  const wanted =
+    arrayOf(operator.rightType) ?? (element.oid === operator.rightType.oid ? type : undefined);
   if (wanted === undefined) {
     throw noArrayType(operator.rightType).at(ctx.text, position);
   }

@@ -200,10 +200,17 @@ function coerceUnknown(
 
 /**
  * `2024-01-31...` means the same at any moment, in any zone and date order, and so does an interval that does not begin
- * with a minus, in any style; 'today' and 'infinity' are left to execution.
+ * with a minus, in any style; 'today' and 'infinity' are left to execution. An array or range is fixed if all its
+ * elements or bounds are.
  */
 function isFixedText(type: SqlType, value: Datum): boolean {
   if (typeof value !== 'string') return false;
+  const part = type.element ?? type.subtype;
+  if (part !== undefined && part.name !== 'reg' && part.domain === undefined) {
+    const items =
+      part.name === 'range' ? [value] : value.split(/[{}[\](),"]/).map((item) => item.trim());
+    return !value.includes('\\') && items.every((item) => item === '' || isFixedText(part, item));
+  }
   if (type.name === 'reg') return shippedOid(type.oid, value) !== undefined;
   if (type.name === 'interval') return !/^\s*-/.test(value);
   return (type.name === 'date' || type.name === 'timestamp') && /^\d{4}-\d\d-\d\d/.test(value);

@@ -107,8 +107,8 @@ export function rowType(
 /** The rows are such as an argument, if it says what these are. */
 export function withOwnRows(ctx: BindContext, fn: ResolvedSetFunction): ResolvedSetFunction {
   const { rowsAs, resultType } = fn;
-  const isKnown = resultType.fields !== undefined && resultType.fields.length > 0;
-  if (rowsAs === undefined || !isKnown) return fn;
+  // `rowsAs` reports the error for a type that is not a row.
+  if (rowsAs === undefined || resultType.fields?.length === 0) return fn;
   return { ...fn, rows: checked(ctx, resultType, rowsAs(resultType)) };
 }
 

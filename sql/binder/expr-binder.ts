@@ -13,6 +13,7 @@ import { coerceArgument, finishUnknown } from './coerce.ts';
 import type { Scope } from './scope.ts';
 import { startOf } from './start-of.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { named } from './named-oids.ts';
 
 export interface ExprBinder {
   readonly ctx: BindContext;
@@ -37,12 +38,13 @@ export function bindOperator(
     coerceArgument(ctx, right, found.rightType),
   ] as const;
   const { operator, operands: ordered } = collatedOperator(ctx, found, coerced);
+  const isPrinting = operator.resultType.name === 'text';
   return {
     kind: 'binary',
     type: operator.resultType,
     operator,
-    left: ordered[0],
-    right: ordered[1],
+    left: isPrinting ? named(ordered[0]) : ordered[0],
+    right: isPrinting ? named(ordered[1]) : ordered[1],
   };
 }
 

@@ -3,6 +3,7 @@ import type { Scalar } from '../algebra/scalar.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { ResolvedSetFunction, ScalarImpl } from '../functions/function-types.ts';
 import type { BindContext } from './bind-context.ts';
+import { isVolatile, someScalar } from '../algebra/walk.ts';
 
 export function routineScalar(
   ctx: BindContext,
@@ -11,7 +12,16 @@ export function routineScalar(
 ): Scalar {
   const { isStrict, volatility } = call.routine;
   ctx.runs(volatility);
-  const impl: ScalarImpl = (values, evalContext) => evalContext.callRoutine(call, values);
+  // The parameters within a routine are its variables, which change.
+  const varies = ({ kind }: Scalar): boolean =>
+    kind === 'column' ||
+    kind === 'subquery' ||
+    kind === 'tested' ||
+    (kind === 'parameter' && ctx.variables !== undefined);
+  const isInvariant =
+    volatility === 'immutable' && args.every((arg) => !isVolatile(arg) && !someScalar(arg, varies));
+  const made = isInvariant ? { ...call, isInvariant } : call;
+  const impl: ScalarImpl = (values, evalContext) => evalContext.callRoutine(made, values);
   return {
     kind: 'call',
     type: call.result,

@@ -145,7 +145,7 @@ class SelectBinder {
       const input = this.#setCalls.expand(this.#rel, groupBy);
       const grouped = groupRows(this.#ctx, input, { ...parts, local });
       const above = (expr: Scalar, position: number): Scalar => grouped.above(expr, position);
-      this.#setCalls.mapArguments((arg) => above(arg, this.#select.position));
+      this.#setCalls.mapArguments(input, (arg) => above(arg, this.#select.position));
       items = items.map((item) => ({ ...item, expr: above(item.expr, item.position) }));
       keys = keys.map((key) => ({ ...key, expr: above(key.expr, this.#select.position) }));
       distinctOn = distinctOn.map((expr) => above(expr, this.#select.position));
@@ -361,11 +361,16 @@ class SelectBinder {
       return { rel: sorted(rel, keys), columns, sources, positions, ties: keys, scope };
     }
     const isUnordered = distinct !== undefined && top.keys.length === 0;
-    const { input, items: outputs, keys } = this.#precomputed(projected, top.keys, isUnordered);
+    const {
+      input,
+      items: outputs,
+      keys,
+      distinctOn,
+    } = this.#precomputed(projected, top, isUnordered);
     let rel = sorted(input, keys);
     if (distinct !== undefined) {
       this.#checkDistinctOn(top.distinctOn, top.keys);
-      rel = { kind: 'distinct', input: rel, on: top.distinctOn };
+      rel = { kind: 'distinct', input: rel, on: distinctOn };
     }
     if (top.targets.length > 0) {
       rel = { kind: 'lock', input: rel, targets: top.targets };
@@ -393,21 +398,25 @@ class SelectBinder {
     return { column, expr };
   }
 
-  /** Sort keys that must not be computed twice, or not while sorting, become columns below the sort. */
+  /** Keys of ORDER BY and DISTINCT ON that are volatile or may wait become columns below the sort. */
   #precomputed(
     items: readonly ProjectItem[],
-    keys: readonly SortKeyRel[],
+    {
+      keys,
+      distinctOn,
+    }: { readonly keys: readonly SortKeyRel[]; readonly distinctOn: readonly Scalar[] },
     isUnordered: boolean,
   ): {
     readonly input: Rel;
     readonly items: readonly ProjectItem[];
     readonly keys: readonly SortKeyRel[];
+    readonly distinctOn: readonly Scalar[];
   } {
     const isDelicate = (expr: Scalar): boolean => isVolatile(expr) || mayWait(expr);
     // Postgres computes a select list before DISTINCT ON, unless the rows have to be sorted first.
     const isFirst = isUnordered && items.some((item) => isVolatile(item.expr));
-    if (!isFirst && !keys.some((key) => isDelicate(key.expr))) {
-      return { input: this.#rel, items, keys };
+    if (!isFirst && !keys.some((key) => isDelicate(key.expr)) && !distinctOn.some(isDelicate)) {
+      return { input: this.#rel, items, keys, distinctOn };
     }
     const made: ProjectItem[] = [];
     const computed = (expr: Scalar): Scalar => {
@@ -416,14 +425,15 @@ class SelectBinder {
       return columnScalar(column);
     };
     const ofKeys = new Map<string, Scalar>();
-    const sortKeys = keys.map((key) => {
-      const { expr } = key;
-      if (!isDelicate(expr)) return key;
-      const operand = isAddedOrder(expr) ? expr.operand : expr;
-      const column = ofKeys.get(scalarKey(operand)) ?? computed(operand);
-      ofKeys.set(scalarKey(operand), column);
-      return { ...key, expr: isAddedOrder(expr) ? { ...expr, operand: column } : column };
-    });
+    const asKey = (expr: Scalar): Scalar => {
+      if (!isDelicate(expr)) return expr;
+      if (isAddedOrder(expr)) return { ...expr, operand: asKey(expr.operand) };
+      const column = ofKeys.get(scalarKey(expr)) ?? computed(expr);
+      ofKeys.set(scalarKey(expr), column);
+      return column;
+    };
+    const sortKeys = keys.map((key) => ({ ...key, expr: asKey(key.expr) }));
+    const on = distinctOn.map(asKey);
     // An item shares the value of an equal sort key, but not that of another item.
     const outputs = items.map((item) => {
       const { expr } = item;
@@ -431,7 +441,7 @@ class SelectBinder {
         ? { ...item, expr: ofKeys.get(scalarKey(expr)) ?? computed(expr) }
         : item;
     });
-    return { input: passing(this.#rel, made), items: outputs, keys: sortKeys };
+    return { input: passing(this.#rel, made), items: outputs, keys: sortKeys, distinctOn: on };
   }
 
   /** SELECT DISTINCT sorts its output: each key has to be one of its columns. */

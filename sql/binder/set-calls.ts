@@ -84,8 +84,12 @@ export class SetCallCollector {
     return columnScalar(column);
   }
 
-  mapArguments(change: (arg: Scalar) => Scalar): void {
-    this.#calls = this.#calls.map((call) => ({ ...call, args: call.args.map(change) }));
+  /** Changes the arguments of the calls that `below` has not evaluated already. */
+  mapArguments(below: Rel, change: (arg: Scalar) => Scalar): void {
+    const done = outputIds(below);
+    this.#calls = this.#calls.map((call) =>
+      done.has(call.column.id) ? call : { ...call, args: call.args.map(change) },
+    );
   }
 
   /** The relation with the columns of those calls that the expressions need and that it does not give yet. */

@@ -291,9 +291,10 @@ export class BoundWindows {
 
   /** What must be evaluated once only, or may have to wait, becomes a column below. */
   #precompute(ctx: BindContext, input: Rel): Rel {
-    const made = new Map<string, ProjectItem>();
-    const below = (expr: Scalar): Scalar => {
-      const key = scalarKey(expr);
+    const made = new Map<string | number, ProjectItem>();
+    // Windows share their keys, but each volatile argument is evaluated on its own.
+    const below = (expr: Scalar, isKey = false): Scalar => {
+      const key = isKey || !isVolatile(expr) ? scalarKey(expr) : made.size;
       const item = made.get(key) ?? { column: ctx.newColumn('value', expr.type), expr };
       made.set(key, item);
       return columnScalar(item.column);
@@ -301,7 +302,7 @@ export class BoundWindows {
     const keys = (list: readonly SortKeyRel[]): SortKeyRel[] =>
       list.map((key) => {
         const isDelicate = isVolatile(key.expr) || mayWait(key.expr);
-        return isDelicate ? { ...key, expr: below(key.expr) } : key;
+        return isDelicate ? { ...key, expr: below(key.expr, true) } : key;
       });
     this.#windows = this.#windows.map(({ partitionBy, orderBy, frame, calls }) => ({
       partitionBy: keys(partitionBy),

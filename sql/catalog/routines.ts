@@ -120,6 +120,8 @@ export interface RoutineCall {
   readonly result: SqlType;
   /** Of an aggregate, whose one argument is then what has been gathered. */
   readonly folding?: Folding;
+  /** An immutable function with the same arguments for all rows: a statement calls it once. */
+  readonly isInvariant?: boolean;
 }
 
 export function resolvedBodyOf({ resolved, body }: RoutineDescriptor): ResolvedBody | undefined {

@@ -284,7 +284,8 @@ class Lifter {
     this.#before = BEFORE_NAME;
     if (!isLiftable) return true;
     const written = text.slice(start, end);
-    const value = isInteger ? Number(written) : 0;
+    // Adding 0 turns -0 into 0, which is the only zero that integers have.
+    const value = isInteger ? Number(written) + 0 : 0;
     if (!isInteger) return this.#lift(start, end, 'n', written);
     if (value >= -2147483648 && value <= 2147483647) return this.#lift(start, end, 'i', value);
     // Beyond int8 a literal is numeric.

@@ -6,7 +6,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { CatalogObjectNames } from '../introspection/object-names.ts';
-import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
+import { EvaluationWait, evaluationRecord, once } from '../exec/evaluation-wait.ts';
 import type {
   AdvisoryHooks,
   BackendSignal,
@@ -16,7 +16,7 @@ import type {
   SequenceHooks,
 } from '../functions/eval-context.ts';
 import { SeededRandom } from '../functions/seeded-random.ts';
-import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import type {
   DateOrder,
   DateStyle,
@@ -46,6 +46,7 @@ import { rightsOf } from '../catalog/roles/rights.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { QueryingWork } from '../functions/eval-context.ts';
 import { mustLetCall } from './statements/rights-checks.ts';
+import { areIdentical } from '../types/identity.ts';
 
 const COMPUTED_MAX = 1000;
 /** Longer is as good as for ever, and more than a timer takes. */
@@ -81,6 +82,8 @@ export class SessionEvalContext implements EvalContext {
   readonly #serverRows = new Map<string, readonly ArrayValue[]>();
   /** Of `inSteps`: as many as one expression may well have. */
   #computed: LruCache<string, string> | undefined;
+  /** The last result of each invariant call of the statement. */
+  #invariantCalls: WeakMap<RoutineCall, { readonly args: Row; readonly result: Datum }> | undefined;
   #locks: LockView | undefined;
   #objectNames: CatalogObjectNames | undefined;
 
@@ -112,6 +115,7 @@ export class SessionEvalContext implements EvalContext {
     this.#objectNames = undefined;
     this.#locks = undefined;
     this.#computed = undefined;
+    this.#invariantCalls = undefined;
   }
 
   get statementMicros(): bigint {
@@ -318,7 +322,15 @@ export class SessionEvalContext implements EvalContext {
   }
 
   callRoutine(call: RoutineCall, args: readonly Datum[]): Datum {
-    return this.#ctx.routines.call(call, args, this.reads);
+    if (call.isInvariant !== true) return this.#ctx.routines.call(call, args, this.reads);
+    const known = this.#invariantCalls?.get(call);
+    if (known !== undefined && areIdentical(known.args, args)) {
+      // An evaluation that is repeated after a wait expects the same sequence of recorded actions.
+      return once(call.routine.name, () => wait(known.result));
+    }
+    const result = this.#ctx.routines.call(call, args, this.reads);
+    (this.#invariantCalls ??= new WeakMap()).set(call, { args, result });
+    return result;
   }
 
   triggerDepth(): number {

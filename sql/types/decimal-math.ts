@@ -5,6 +5,7 @@
 import { SqlError, divisionByZero } from '../errors/sql-error.ts';
 import {
   DECIMAL_INFINITY,
+  DECIMAL_MINUS_INFINITY,
   DECIMAL_NAN,
   DECIMAL_ONE,
   DECIMAL_ZERO,
@@ -136,7 +137,7 @@ export function powerDecimals(base: Decimal, exponent: Decimal): Decimal {
       return powerInteger(base, Number(whole));
     }
   }
-  return powerGeneral(base, exponent, isWhole);
+  return powerGeneral(base, exponent);
 }
 
 export function factorialDecimal(n: bigint): Decimal {
@@ -165,7 +166,7 @@ function powerInteger(base: Decimal, exponent: number): Decimal {
   return divideToScale(DECIMAL_ONE, result, scale);
 }
 
-function powerGeneral(base: Decimal, exponent: Decimal, isWhole: boolean): Decimal {
+function powerGeneral(base: Decimal, exponent: Decimal): Decimal {
   const isNegative = signOf(base) < 0;
   const size = isNegative ? makeDecimal(-base.unscaled, base.scale) : base;
   // Postgres estimates from a logarithm of few digits, which decides the scale of results near a power of ten.
@@ -186,8 +187,7 @@ function powerGeneral(base: Decimal, exponent: Decimal, isWhole: boolean): Decim
   const power = multiplyDecimals(lnToScale(size, digits), exponent);
   if (decimalToNumber(power) >= MAX_EXPONENT) throw overflow();
   const result = expToScale(power, scale);
-  const isOdd = isWhole && rescale(exponent, 0).unscaled % 2n !== 0n;
-  return isNegative && isOdd ? makeDecimal(-result.unscaled, result.scale) : result;
+  return isNegative && isOdd(exponent) ? makeDecimal(-result.unscaled, result.scale) : result;
 }
 
 /** NaN and infinities as C's pow. */
@@ -198,13 +198,15 @@ function powerSpecial(base: Decimal, exponent: Decimal): Decimal {
     throw new SqlError('2201F', 'zero raised to a negative power is undefined');
   }
   if (base.kind === '-infinity' && !isWholeNumber(exponent)) throw complexPower();
-  const power = decimalToNumber(exponent);
-  const isUnit = compareDecimals(absDecimal(base), DECIMAL_ONE) === 0;
-  const value = isUnit && !Number.isFinite(power) ? 1 : decimalToNumber(base) ** power;
-  if (value === Infinity) return DECIMAL_INFINITY;
-  if (value === -Infinity) return { kind: '-infinity', unscaled: 0n, scale: 0 };
-  if (Number.isNaN(value)) return DECIMAL_NAN;
-  return value === 1 ? DECIMAL_ONE : DECIMAL_ZERO;
+  const size = compareDecimals(absDecimal(base), DECIMAL_ONE);
+  if (size === 0) return DECIMAL_ONE;
+  if (size > 0 !== signOf(exponent) > 0) return DECIMAL_ZERO;
+  const isNegative = base.kind === '-infinity' && exponent.kind === 'finite' && isOdd(exponent);
+  return isNegative ? DECIMAL_MINUS_INFINITY : DECIMAL_INFINITY;
+}
+
+function isOdd(whole: Decimal): boolean {
+  return rescale(whole, 0).unscaled % 2n !== 0n;
 }
 
 /** e^value, rounded to `scale`: halved until small, Taylor series, squared back. */

@@ -32,7 +32,7 @@ export function isIdentical(a: Datum, b: Datum): boolean {
   return 'oid' in b && a.oid === b.oid;
 }
 
-function areIdentical(a: Row, b: Row): boolean {
+export function areIdentical(a: Row, b: Row): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) if (!isIdentical(a[i] ?? null, b[i] ?? null)) return false;
   return true;

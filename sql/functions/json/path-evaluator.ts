@@ -11,6 +11,7 @@ import {
   absDecimal,
   addDecimals,
   ceilDecimal,
+  decimalOfFloat,
   divideDecimals,
   floorDecimal,
   formatDecimal,
@@ -97,10 +98,19 @@ export class PathEvaluator {
     return this.#run(this.#path, { current: root, size: -1, isLenient: this.#isLax }, root);
   }
 
+  hasValues(): boolean {
+    const { root } = this.#input;
+    return this.#exists(this.#path, { current: root, size: -1, isLenient: this.#isLax }, root);
+  }
+
   /** In strict mode there must be no error behind the first value, either. */
-  hasValues(values = this.values()): boolean {
-    if (!this.#isLax) return [...values].length > 0;
-    for (const _value of values) return true;
+  #exists(path: JsonPath, place: Place, value: PathValue): boolean {
+    if (!this.#isLax) return [...this.#run(path, place, value)].length > 0;
+    const [only, more] = path;
+    // As in PostgreSQL, a final sign skips what is not a number when only existence is asked.
+    if (only?.kind === 'sign' && more === undefined)
+      return this.#operand(only.operand, place, value).some(isNumber);
+    for (const _value of this.#run(path, place, value)) return true;
     return false;
   }
 
@@ -341,7 +351,7 @@ export class PathEvaluator {
           : 'numeric argument of jsonpath item method .double() is out of range for type double precision',
       );
     }
-    return isText ? made((out) => out.number(String(number))) : value;
+    return isText ? numberNode(decimalOfFloat(number)) : value;
   }
 
   *#pairs(value: PathValue): Iterable<JsonbNode> {
@@ -420,7 +430,7 @@ export class PathEvaluator {
       case 'is unknown':
         return ask(item.operand) === undefined;
       case 'exists':
-        return knowing(() => this.hasValues(this.#run(item.operand, place, value)));
+        return knowing(() => this.#exists(item.operand, place, value));
       case 'like_regex': {
         const regex = regexOf(item.pattern, regexFlags(item.flags));
         return this.#holds(item.operand, undefined, place, value, (text) =>

@@ -325,7 +325,8 @@ class Parser {
     const { kind, text } = this.#token;
     if (kind !== 'integer') throw this.#error();
     this.#at++;
-    return Math.min(Number(text), LAST_LEVEL);
+    if (Number(text) < 2 ** 31) return Number(text);
+    throw new SqlError('22003', `value "${text}" is out of range for type integer`);
   }
 }
 
