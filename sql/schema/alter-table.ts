@@ -41,6 +41,7 @@ import { mustKeepViews } from './indirect-readers.ts';
 export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<void> {
   const [only] = statement.actions;
   const found = yield* editor.find(statement.table);
+  if (found !== undefined) requireViewKind(statement, found);
   if (found?.descriptor.kind === 'sequence' && only !== undefined && isMove(only)) {
     yield* moveSequence(editor, found.descriptor, only);
     return;
@@ -69,6 +70,16 @@ export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<
   );
 }
 
+/** ALTER VIEW and ALTER MATERIALIZED VIEW apply only to a relation of that kind. */
+function requireViewKind(
+  { objectType, table }: Pick<AlterTable, 'objectType' | 'table'>,
+  found: Found,
+): void {
+  if (objectType.endsWith('view') && found.kind !== objectType) {
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${table.name}" is not a ${objectType}`);
+  }
+}
+
 /** Checks the kind of the relation and the user's right to alter it. */
 export function* mustBeAlterable(
   editor: SchemaEditor,
@@ -78,9 +89,7 @@ export function* mustBeAlterable(
   if (objectType === 'index' && actions[0]?.kind !== 'rename table') {
     throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${table.name}" is not an index`);
   }
-  if (objectType.endsWith('view') && found.kind !== objectType) {
-    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${table.name}" is not a ${objectType}`);
-  }
+  requireViewKind({ objectType, table }, found);
   const before = yield* editor.mustHaveRows(table);
   yield* editor.mustOwn(before);
   if (found.kind === 'materialized view') {
