@@ -70,7 +70,7 @@ export function* changeRows(next: NextRow, ports: RefreshPorts): Steps<number> {
     const gone = yield* removeOthers(staying, ports);
     const breather = new Breather(ports, ROWS_PER_WRITE);
     const meter = new BatchMeter(ports, WRITE_BATCH);
-    for (let at = 0; at < coming.count; ) {
+    for (let at = 0; at < coming.count;) {
       const rows: Row[] = [];
       while (at < coming.count && !meter.isFull) rows.push(meter.add(yield* coming.get(at++)));
       yield* ports.writer.insert(rows, false);

@@ -76,14 +76,20 @@ function withRightsOf(then: Ownable, now: Ownable | undefined, reading: Reading)
     case 'routine':
       if (!isLimited) return now === undefined ? then : { ...then, ...owned };
       // An empty ACL, because a missing one lets everybody execute the function.
-      return now !== undefined && isInUsableSchema(then, now, rights) ? now : { ...then, ...owned, acl: [] };
+      return now !== undefined && isInUsableSchema(then, now, rights)
+        ? now
+        : { ...then, ...owned, acl: [] };
     default:
       return { ...then, ...owned };
   }
 }
 
 /** Throws 42501 if a name of the past leads to an object that has moved to a schema that the role may not use. */
-export function mustReachByName(then: Descriptor, now: Descriptor | undefined, rights: Rights): void {
+export function mustReachByName(
+  then: Descriptor,
+  now: Descriptor | undefined,
+  rights: Rights,
+): void {
   if (now !== undefined && !isInUsableSchema(then, now, rights)) {
     throw permissionDenied('schema', now.schema);
   }
@@ -113,7 +119,11 @@ function hasLeftParent(then: Descriptor, now: Descriptor | undefined): boolean {
   return parentsOf(then).some((id) => !parentsOf(now).includes(id));
 }
 
-function tableOf(then: TableDescriptor, now: TableDescriptor, { owned, isLimited, isPast }: Reading): TableDescriptor {
+function tableOf(
+  then: TableDescriptor,
+  now: TableDescriptor,
+  { owned, isLimited, isPast }: Reading,
+): TableDescriptor {
   const columnNow = (id: number): ColumnDescriptor | undefined =>
     now.columns.find((column) => column.id === id);
   const columns = then.columns.map((column) => ({ ...column, acl: columnNow(column.id)?.acl }));

@@ -29,7 +29,8 @@ export function* createTrigger(editor: SchemaEditor, statement: CreateTrigger): 
   checkTrigger(relation, statement);
   if (isForEachRow && relation.kind === 'table' && isPartitioned(relation)) {
     // Each partition gets a copy, which runs for whoever writes to that partition.
-    for (const each of yield* descendantsOf(editor, relation)) yield* editor.mustHave(each, 't', []);
+    for (const each of yield* descendantsOf(editor, relation))
+      yield* editor.mustHave(each, 't', []);
   }
   if (statement.orReplace && statement.constraint !== undefined) {
     throw notSupported('CREATE OR REPLACE CONSTRAINT TRIGGER is not supported');
