@@ -33,7 +33,7 @@ import { askNode } from '../admin/ask-node.ts';
 import { withPort } from '../base/ip-address.ts';
 import { ConfigError } from '../node/config.ts';
 import { addressOf } from '../node/members.ts';
-import { heapFlags } from '../node/memory-shares.ts';
+import { allocatorSettings, heapFlags } from '../node/memory-shares.ts';
 import { NODES_ON_HOST, containerBudget } from './container-memory.ts';
 
 export interface HostOptions {
@@ -262,13 +262,18 @@ class Supervisor {
     takeRebuilt(dir);
     const known = readConfig(dir);
     const nodeCount = this.#options.nodes.length;
-    const env = { ...process.env, [NODES_ON_HOST]: String(nodeCount) };
+    const budgetBytes = memoryBytes ?? known?.settings.memoryBytes ?? containerBudget(nodeCount);
+    const env = {
+      ...allocatorSettings(budgetBytes),
+      ...process.env,
+      [NODES_ON_HOST]: String(nodeCount),
+    };
     const outputStart = outputStartOf(dir);
     const output = fs.openSync(path.join(dir, 'stderr'), 'a');
     const child = spawn(
       process.execPath,
       [
-        ...heapFlags(memoryBytes ?? known?.settings.memoryBytes ?? containerBudget(nodeCount)),
+        ...heapFlags(budgetBytes),
         // Later ones hold.
         ...process.execArgv,
         fileURLToPath(new URL('./quorate.js', import.meta.url)),

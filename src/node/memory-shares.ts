@@ -151,6 +151,15 @@ export function heapFlags(budgetBytes: number | undefined): readonly string[] {
   return [`--max-old-space-size=${oldSpaceBytes / MIB}`, semiSpace];
 }
 
+/**
+ * Environment variables for a node's process. By default glibc keeps freed buffers of up to 32 MiB for reuse, for which a
+ * small budget has no room.
+ */
+export function allocatorSettings(budgetBytes: number | undefined): Record<string, string> {
+  const isSmall = budgetBytes !== undefined && budgetBytes < GIB;
+  return isSmall ? { MALLOC_MMAP_THRESHOLD_: String(MIB / 4) } : {};
+}
+
 /** What V8 then has as the limit of its heap. */
 export function heapBytesOf({ oldSpaceBytes, semiSpaceBytes }: MemoryShares): number {
   return oldSpaceBytes + SHARES.semiSpaceBytes.times * semiSpaceBytes;

@@ -19,6 +19,8 @@ import { blockIndexKey, blockKey, encodeHead, headKey, headSpan } from './mvcc-k
 
 /** A guess, to know how many blocks to read. */
 const BLOCK_ROWS = 64;
+/** A batch ends here, however many entries were asked for: rows may be megabytes wide. */
+const BATCH_BYTES = 1 << 20;
 
 export class ExtentSnapshot implements EngineSnapshot {
   readonly loose: EngineSnapshot;
@@ -56,7 +58,7 @@ export class ExtentCursor implements EngineCursor {
   async nextBatch(count: number): Promise<readonly EngineEntry[]> {
     const wanted = Math.min(count, this.#left);
     const entries: EngineEntry[] = [];
-    while (entries.length < wanted) {
+    for (let bytes = 0; entries.length < wanted && bytes < BATCH_BYTES;) {
       const loose = this.#loose.isSpent ? await this.#loose.fill(wanted) : this.#loose.entry;
       const packed = this.#packed.isSpent ? await this.#packed.fill(wanted) : this.#packed.entry;
       const next = loose && packed && this.#isBefore(packed, loose) ? packed : (loose ?? packed);
@@ -64,6 +66,7 @@ export class ExtentCursor implements EngineCursor {
       if (next === loose) this.#loose.advance();
       if (next[0] === packed?.[0]) this.#packed.advance();
       entries.push(next);
+      bytes += next[1].length;
     }
     this.#left -= entries.length;
     return entries;

@@ -46,9 +46,9 @@ it('are undone with a transaction that loses at its commit', async () => {
 
 it('share a bound with those of other sessions, and give back what they held', async () => {
   const { kv, time } = makeHarness();
-  const harness = harnessOver(kv, time, new NodeMemory(1800 << 10));
+  const harness = harnessOver(kv, time, new NodeMemory(18 << 20));
   const [one, two] = [await harness.open(), await harness.open()];
-  const fill = `CREATE TEMP TABLE t AS SELECT repeat('x', 1000) FROM generate_series(1, 600)`;
+  const fill = `CREATE TEMP TABLE t AS SELECT repeat('x', 10000) FROM generate_series(1, 600)`;
   const isFull = {
     sqlState: '53200',
     detail: expect.stringContaining('temporary tables') as string,
@@ -58,7 +58,7 @@ it('share a bound with those of other sessions, and give back what they held', a
   await linesOf(one, 'DELETE FROM t');
   await linesOf(two, fill);
   await expect(
-    linesOf(one, 'INSERT INTO t SELECT repeat(i::text, 500) FROM generate_series(100, 500) i'),
+    linesOf(one, 'INSERT INTO t SELECT repeat(i::text, 5000) FROM generate_series(100, 500) i'),
   ).rejects.toMatchObject(isFull);
   two.close();
   await linesOf(one, 'DROP TABLE t');

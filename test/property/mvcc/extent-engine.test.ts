@@ -86,3 +86,17 @@ it('reads the same, by cursors that were opened long before too, and leaves noth
   );
   expect(addedCount).toBeGreaterThan(500);
 });
+
+it('ends a batch of wide rows early', async () => {
+  const below = new MemEngine();
+  await below.open();
+  const engine = new ExtentEngine(below, SIZES);
+  const rows = KEYS.slice(0, 12).map((key) => ({ key, value: Buffer.alloc(300_000) }));
+  const id = { ts: 1 as Timestamp, attemptId: makeAttemptId(1 as Timestamp, nodeId(1), 1) };
+  const writes = new ChunkWrites(encodeChunk(rows));
+  const first = must(KEYS[0]);
+  expect(await engine.tryAdd({ writes, id, from: 0, to: rows.length, first })).toBe(true);
+  const cursor = engine.iterate(headKey(first), headKey('z' as Key));
+  expect(await cursor.nextBatch(1000)).toHaveLength(4);
+  expect(await readEntries(cursor)).toHaveLength(8);
+});
