@@ -1,13 +1,15 @@
 /**
- * Why a supervised node has ended. Its last words are in the file `stderr`, or in `log` if there was no room for them
- * there; on a disk that is quite full they are nowhere, and the free space tells.
+ * Why a node has ended, or cannot start. The last words of a supervised one are in the files `log` and `stderr`. On a
+ * disk that is quite full they are nowhere, and the free space tells.
  */
 import fs from 'node:fs';
 import path from 'node:path';
 import { diskSpaceOf } from '../env/node/process-usage.ts';
+import { ConfigError } from '../node/config.ts';
 
 const MIB = 2 ** 20;
 const TAIL_BYTES = 16 << 10;
+const UNKNOWN_SPACE = { freeBytes: Infinity, sizeBytes: 0 };
 const NO_SPACE = /No space left on device|Disk quota exceeded|ENOSPC|EDQUOT/;
 
 /** The sizes of a node's files before its process started: what lies before them is of earlier processes. */
@@ -20,6 +22,12 @@ export interface NodeFailure {
   readonly cause: string;
   /** Present if the disk was full: with this much free the node is worth starting again. */
   readonly neededBytes?: number;
+}
+
+/** A node that just manages to start on a full disk would have the whole cluster refuse writes, until it fails. */
+export function checkDiskHasRoom(dir: string): void {
+  if (spaceOf(dir).freeBytes >= MIB) return;
+  throw new ConfigError(`No space left on device for ${dir}: less than 1 MiB is free`);
 }
 
 export function outputStartOf(dir: string): OutputStart {
@@ -50,9 +58,11 @@ export function hasRoomAgain(dir: string, { neededBytes }: NodeFailure): boolean
 
 function spaceOf(dir: string): ReturnType<typeof diskSpaceOf> {
   try {
-    return diskSpaceOf(dir);
+    const space = diskSpaceOf(dir);
+    // Some file systems report no size at all.
+    return space.sizeBytes > 0 ? space : UNKNOWN_SPACE;
   } catch {
-    return { freeBytes: Infinity, sizeBytes: 0 };
+    return UNKNOWN_SPACE;
   }
 }
 

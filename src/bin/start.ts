@@ -19,6 +19,7 @@ import { readRules } from './client-rules.ts';
 import { STOPPED } from './exit-codes.ts';
 import { knownNodes } from './host-nodes.ts';
 import { joinCluster, parseAddresses } from './join.ts';
+import { checkDiskHasRoom } from './node-failure.ts';
 import {
   configFileOf,
   farewell,
@@ -46,6 +47,7 @@ export async function runStart(args: readonly string[]): Promise<number> {
   const { config, admission } = await configure(values, dir, known);
   const { rules } = readRules(dir, config);
   makeDataDirectory(dir);
+  checkDiskHasRoom(dir);
   const lock = await lockDirectory(dir);
   if (lock === undefined) throw new ConfigError(`another process is running on ${dir}`);
   const lockedMs = nodeClock.monotonicMs();
