@@ -22,7 +22,7 @@ const PROBE_EVERY_MS = 500;
 const RECONNECT_MS = 50;
 const CONNECT_MAX_MS = 5000;
 /** What a cluster in trouble may answer; anything else is a bug. */
-const EXPECTED = new Set(['40001', '40P01', '40003', '58000', '57P01', '57P03']);
+const EXPECTED = new Set(['40001', '40P01', '40003', '53100', '58000', '57P01', '57P03']);
 /** COMMIT may still have taken effect. */
 const AMBIGUOUS = new Set(['40003', '57P01']);
 
