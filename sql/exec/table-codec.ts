@@ -33,6 +33,7 @@ import type { Datum, Row } from '../types/datum.ts';
 import { invertedKeysOf } from './inverted-keys.ts';
 import { generatorOf } from '../compile/generated-values.ts';
 import { asBuffer, entryValueMaker, piecesIn } from './entry-values.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -50,6 +51,9 @@ export interface RowReader {
 
 /** Of one table, for different sets of its columns. */
 const READERS_MAX = 1024;
+const LARGE_ROW_BYTES = 1 << 20;
+/** A written row is copied on its way through the transaction, the Raft log and the memtable. */
+const WRITE_COPIES = 5;
 
 const codecs = new WeakMap<TableDescriptor, TableCodec>();
 
@@ -141,7 +145,9 @@ export class TableCodec {
   }
 
   encodeValue(row: Row): Uint8Array {
-    return this.#encodeValue(row);
+    const value = this.#encodeValue(row);
+    if (value.length > LARGE_ROW_BYTES) requireHeap(value.length * WRITE_COPIES);
+    return value;
   }
 
   /** Undefined where their keys do not rise. */
