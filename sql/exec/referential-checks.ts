@@ -72,9 +72,12 @@ export class ReferenceCheck implements EventHandler {
   }
 
   #queue(rowKey: Key, reference: Reference): void {
-    if (reference !== 'nothing') {
-      this.#context.queue.add(this, [rowKey, keyIn(reference), ++this.#serial]);
-    }
+    if (reference === 'nothing') return;
+    const { queue, ports, mayRemoveRows } = this.#context;
+    const key = keyIn(reference);
+    // The answer of `select` is known already.
+    const isKnown = !mayRemoveRows && key !== null && this.#exists.get(key) === true;
+    if (!isKnown || ports.txn.wrote(key)) queue.add(this, [rowKey, key, ++this.#serial]);
   }
 
   /** Where the statement itself removes no referenced row, a check that passes now needs no place in the queue. */

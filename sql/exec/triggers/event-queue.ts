@@ -91,14 +91,15 @@ export class EventQueue {
       if (handler.select === undefined) continue;
       if (byHandler.get(handler)?.push(event) === undefined) byHandler.set(handler, [event]);
     }
-    const dropped = new Set<Row>();
+    const answers = new Map<EventHandler, Iterator<boolean>>();
     for (const [handler, own] of byHandler) {
-      const selected = yield* must(handler.select?.(own));
-      for (const [i, event] of own.entries()) if (selected[i] !== true) dropped.add(event);
+      answers.set(handler, (yield* must(handler.select?.(own))).values());
     }
-    if (dropped.size === events.length) return;
-    this.#store ??= new RowStore(new MemoryBudget('triggers', this.#ports), this.#ports);
-    for (const event of events) if (!dropped.has(event)) this.#store.add(event);
+    for (const event of events) {
+      if (answers.get(this.#handlerOf(event))?.next().value === false) continue;
+      this.#store ??= new RowStore(new MemoryBudget('triggers', this.#ports), this.#ports);
+      this.#store.add(event);
+    }
   }
 
   /** Shows the current event and the later ones of the same handler, until `visit` returns false. */

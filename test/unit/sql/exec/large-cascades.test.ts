@@ -78,3 +78,11 @@ it('yields during a deep cascade', async () => {
   expect(turns).toBeGreaterThan(3);
   expect(await sql('SELECT count(*) FROM chain')).toEqual(['0']);
 });
+
+it('does not rely on an earlier look-up after a trigger has deleted the parent', async () => {
+  await sql(`CREATE FUNCTION remove() RETURNS trigger LANGUAGE plpgsql AS $$
+    BEGIN DELETE FROM parent WHERE id = 1; RETURN NEW; END $$;
+    CREATE TRIGGER remove BEFORE INSERT ON child FOR EACH ROW WHEN (NEW.id = 5200) EXECUTE FUNCTION remove()`);
+  const insert = addChildren(5200, 'CASE WHEN i IN (1, 5200) THEN 1 ELSE 2 END');
+  await expect(sql(insert)).rejects.toMatchObject({ sqlState: '23503' });
+});
