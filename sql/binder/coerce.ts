@@ -40,6 +40,7 @@ import { shippedOid } from '../types/search/shipped.ts';
 import { byOwnCast } from './own-casts.ts';
 import { relationOfLiteral } from './relation-literals.ts';
 import { fitsMixed, isSameShape } from '../types/mixed-records.ts';
+import { asParentRow } from './parent-rows.ts';
 
 /** An expression with the place that errors about it point at. */
 export interface Placed {
@@ -99,7 +100,10 @@ export function tryCoerce(
   if (base.name === 'record' && base.relation === undefined) {
     return given.scalar.type.name === 'record' ? given.scalar : converted(ctx, given, to, context);
   }
-  const value = asNamedRow(ctx, given, base, context) ?? converted(ctx, given, base, context);
+  const value =
+    asNamedRow(ctx, given, base, context) ??
+    (isSame ? undefined : asParentRow(ctx, given.scalar, base)) ??
+    converted(ctx, given, base, context);
   if (value === undefined || isKnown) return value;
   const check = scalar.type.name === 'unknown' ? ctx.checkerOf(base) : undefined;
   // Elements and fields are checked where they are read.

@@ -16,8 +16,9 @@ export function bindColumnRef(binder: ExprBinder, ref: ColumnRef, written: Expr 
   if (found !== undefined) return found.value ?? { ...columnScalar(found.column), position };
   const isWhole = parts.length === 1;
   const table = scope.table(ctx, isWhole ? parts : parts.slice(0, -1), position);
-  for (const { column } of table.wholeRow ?? table.columns) ctx.uses(column);
   const scalar = bindWholeRow(table, position);
+  // A whole row needs the privileges on all columns, but does not keep any of them from being dropped.
+  ctx.namesColumnsIn(scalar);
   if (isWhole) return scalar;
   const name = parts.at(-1) ?? '';
   const arg = { kind: 'star ref', qualifier: parts.slice(0, -1), position } as const;
