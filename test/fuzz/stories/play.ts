@@ -12,7 +12,7 @@ export interface Servers {
  * - `same`: the same rows and command tag, or the same SQLSTATE.
  * - `refused`: Quorate answered 0A000, so PostgreSQL was not asked.
  * - `other error`: both failed, with different SQLSTATEs. Their states still agree.
- * - `different`: anything else, and every XX000 of Quorate. The story ends here.
+ * - `different`: anything else, and every XX000 that is not PostgreSQL's own, word for word. The story ends here.
  */
 export type Verdict = 'same' | 'refused' | 'other error' | 'different';
 
@@ -53,7 +53,7 @@ export async function play({ ours, theirs }: Servers, texts: readonly string[]):
 }
 
 function verdictOf(ours: string, theirs: string): Verdict {
-  if (outcomeOf(ours) === 'ERROR XX000') return 'different';
+  if (outcomeOf(ours) === 'ERROR XX000') return ours === theirs ? 'same' : 'different';
   if (outcomeOf(ours) === outcomeOf(theirs)) return 'same';
   return FAILED.test(ours) && FAILED.test(theirs) ? 'other error' : 'different';
 }

@@ -77,14 +77,18 @@ export const SETUPS: readonly (readonly (readonly string[])[])[] = [
 ];
 
 const OURS = "c.relnamespace in ('f'::regnamespace, pg_my_temp_schema())";
+/** PostgreSQL still counts a check as inherited after the parent has lost it with a column. */
+const IS_LINKED =
+  "contype <> 'c' or (select count(*) from pg_inherits join pg_constraint p on p.conrelid = inhparent where inhrelid = c.oid and p.conname = k.conname and not p.connoinherit) = coninhcount and coninhcount > 0";
 
+/** Defaults of columns with a type modifier are left out: PostgreSQL keeps DEFAULT NULL for those, which has no effect. */
 export const CONTENTS: readonly string[] = [
   ...['t1', 't2', 't3', 't4', 't5', 't6', 't7'].map((name) => `select r::text from only ${name} r`),
   'select tableoid::regclass::text, r::text from t1 r',
   ...['v1', 'v2', 'm1', 'log'].map((name) => `select r::text from ${name} r`),
   `select relname::text, relkind::text, relispartition from pg_class c where ${OURS}`,
-  `select relname::text, attname::text, format_type(atttypid, atttypmod), attnotnull, attislocal, attinhcount::int, attidentity::text, attgenerated::text, atthasdef, attstattarget::int, attstorage::text from pg_attribute join pg_class c on c.oid = attrelid where ${OURS} and relkind in ('r', 'p') and attnum > 0 and not attisdropped`,
-  `select relname::text, conname::text, contype::text, convalidated, conislocal, coninhcount::int, condeferrable from pg_constraint join pg_class c on c.oid = conrelid where ${OURS} and (contype <> 'f' or confrelid = to_regclass('t6'))`,
+  `select relname::text, attname::text, format_type(atttypid, atttypmod), attnotnull, attislocal, attinhcount::int, attidentity::text, attgenerated::text, atthasdef and atttypmod < 0, attstattarget::int, attstorage::text from pg_attribute join pg_class c on c.oid = attrelid where ${OURS} and relkind in ('r', 'p') and attnum > 0 and not attisdropped`,
+  `select relname::text, conname::text, contype::text, convalidated, case when ${IS_LINKED} then (conislocal, coninhcount)::text end, condeferrable from pg_constraint k join pg_class c on c.oid = conrelid where ${OURS} and (contype <> 'f' or confrelid = to_regclass('t6'))`,
   "select conname::text, convalidated from pg_constraint where contypid <> 0 and connamespace = 'f'::regnamespace",
   `select relname::text, inhparent::regclass::text from pg_inherits join pg_class c on c.oid = inhrelid where ${OURS}`,
   `select relname::text, indisvalid, indisunique from pg_index join pg_class c on c.oid = indexrelid where ${OURS}`,
@@ -293,7 +297,7 @@ const OTHER_CHANGES: Templates = {
   createView: [
     'create view v1 as select * from #target',
     'create view v1 as select k, #column as c from #target where #condition',
-    'create view v1 as select k, s from #target group by k',
+    'create view v1 as select k, s is null or s is not null as c from #target group by k',
     'create view v1 as select r from #target r',
     'create view v1 as select (r).#column from #target r',
     'create view v1 as select (u).p from #target',

@@ -1,5 +1,5 @@
 /** Plays stories, counts how their statements compare, and prints the smallest story for each kind of difference. */
-import { FAILED } from '../answer.ts';
+import { FAILED, REFUSED } from '../answer.ts';
 import { intendedInStory } from './intended.ts';
 import type { Servers, Step } from './play.ts';
 import { outcomeOf, play, shrink } from './play.ts';
@@ -57,9 +57,12 @@ export class StoryFuzzer {
    * on each of the two elsewhere in this run. That is known only at its end.
    */
   async finish(): Promise<void> {
+    // Refused statements are not compared, so the servers never agree on 0A000.
+    const isKnown = (error: string): boolean =>
+      outcomeOf(error) === `ERROR ${REFUSED}` || this.#sharedErrors.has(shapeOf(error));
     for (const { steps, count } of this.#otherErrors.values()) {
       const errors = steps.slice(-1).flatMap(({ ours, theirs }) => [ours, theirs]);
-      if (errors.every((error) => this.#sharedErrors.has(shapeOf(error)))) {
+      if (errors.every(isKnown)) {
         this.counts['of order'] += count;
       } else await this.#report(steps, count);
     }
