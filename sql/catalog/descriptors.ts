@@ -272,7 +272,7 @@ export interface TableDescriptor extends Owned {
   /** What the statement ANALYZE has found last; see `CatalogCache.statisticsOf`. */
   readonly statistics?: TableStatistics | undefined;
   readonly analyses?: Analyses | undefined;
-  /** Those of WITH (...) that have an effect, as they were written. */
+  /** Those of WITH (...), as they were written. */
   readonly parameters?: Readonly<Record<string, string>> | undefined;
 }
 

@@ -29,6 +29,7 @@ export interface CreateTable {
   readonly partitionOf?: PartitionOf | undefined;
   readonly partitionBy?: PartitionBy | undefined;
   readonly storage: readonly StorageParameter[];
+  readonly accessMethod?: string | undefined;
   readonly onCommit: 'preserve rows' | 'delete rows' | 'drop' | undefined;
   readonly tablespace: string | undefined;
   readonly position: number;
@@ -67,6 +68,8 @@ export interface CreateTableAs {
   readonly onCommit?: CreateTable['onCommit'];
   readonly withData: boolean;
   readonly storage: readonly StorageParameter[];
+  readonly tablespace?: string | undefined;
+  readonly accessMethod?: string | undefined;
   readonly position: number;
 }
 
@@ -137,6 +140,7 @@ export interface UniqueConstraint {
   /** `ADD ... PRIMARY KEY USING INDEX i`: then `columns` is empty. */
   readonly usingIndex: string | undefined;
   readonly storage: readonly StorageParameter[];
+  readonly tablespace?: string | undefined;
   readonly deferrable: boolean;
   readonly initiallyDeferred: boolean;
   readonly position: number;
@@ -167,6 +171,7 @@ export interface ExcludeConstraint {
   readonly operators: readonly string[];
   readonly include: readonly Identifier[];
   readonly storage: readonly StorageParameter[];
+  readonly tablespace?: string | undefined;
   readonly where: Expr | undefined;
   readonly deferrable: boolean;
   readonly initiallyDeferred: boolean;
@@ -192,7 +197,7 @@ export interface GeneratedConstraint {
 /** `name` is the words in lower case: 'start', 'increment', 'no maxvalue', 'owned by', ... */
 export interface SequenceOption {
   readonly name: string;
-  /** A number with its sign, or a dotted name; undefined for a bare option. */
+  /** A number with its sign, or a dotted name quoted as in SQL; undefined for a bare option. */
   readonly value: string | undefined;
   readonly position: number;
 }
@@ -220,6 +225,7 @@ export interface CreateIndex {
 export interface CreateExtension {
   readonly kind: 'create extension';
   readonly name: string;
+  readonly version: string | undefined;
   readonly schema: string | undefined;
   readonly ifNotExists: boolean;
   readonly position: number;

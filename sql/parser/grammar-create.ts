@@ -149,10 +149,7 @@ export abstract class CreateGrammar extends TuningGrammar {
         return parents;
       });
       const partitionBy = this.OPTION1(() => this.SUBRULE(this.partitionBy));
-      this.OPTION2(() => {
-        this.CONSUME1(K.using);
-        this.CONSUME(T.ColumnName);
-      });
+      const accessMethod = this.OPTION2(() => this.SUBRULE(this.accessMethod));
       const storage = this.OPTION3(() => this.SUBRULE(this.tableStorage));
       const onCommit = this.OPTION4(() => this.SUBRULE(this.onCommit));
       const tablespace = this.OPTION5(() => this.SUBRULE(this.tablespace));
@@ -170,6 +167,7 @@ export abstract class CreateGrammar extends TuningGrammar {
         ofType,
         partitionBy,
         storage: storage ?? [],
+        accessMethod,
         onCommit,
         tablespace,
         position,
@@ -198,6 +196,11 @@ export abstract class CreateGrammar extends TuningGrammar {
       ]),
   );
 
+  protected readonly accessMethod: Rule<string> = this.RULE('accessMethod', (): string => {
+    this.CONSUME(K.using);
+    return valueOf(this.CONSUME(T.ColumnName));
+  });
+
   protected readonly tablespace: Rule<string> = this.RULE('tablespace', (): string => {
     this.CONSUME(K.tablespace);
     return this.SUBRULE(this.identifier).name;
@@ -210,13 +213,10 @@ export abstract class CreateGrammar extends TuningGrammar {
     'createTableAs',
     (opening: Opening = NO_OPENING, ifNotExists: boolean, name: QualifiedName): Statement => {
       const columns = this.OPTION(() => this.SUBRULE(this.parenthesizedNames)) ?? [];
-      this.OPTION4(() => {
-        this.CONSUME(K.using);
-        this.CONSUME(T.ColumnName);
-      });
+      const accessMethod = this.OPTION4(() => this.SUBRULE(this.accessMethod));
       const storage = this.OPTION1(() => this.SUBRULE(this.tableStorage)) ?? [];
       const onCommit = this.OPTION2(() => this.SUBRULE(this.onCommit));
-      this.OPTION3(() => this.SUBRULE(this.tablespace));
+      const tablespace = this.OPTION3(() => this.SUBRULE(this.tablespace));
       this.CONSUME(K.as);
       const query = this.OR<Query | Execute>([
         { ALT: () => this.SUBRULE(this.execute) },
@@ -226,7 +226,15 @@ export abstract class CreateGrammar extends TuningGrammar {
       const names = this.list(columns).map((column) => column.name);
       const { position, persistence } = opening;
       const given = { name, ifNotExists, persistence, columns: names, storage, onCommit };
-      return { kind: 'create table as', ...given, query, withData, position };
+      return {
+        kind: 'create table as',
+        ...given,
+        accessMethod,
+        tablespace,
+        query,
+        withData,
+        position,
+      };
     },
   );
 
@@ -351,6 +359,7 @@ export abstract class CreateGrammar extends TuningGrammar {
       const { name } = this.SUBRULE(this.identifier);
       this.OPTION(() => this.CONSUME(K.with));
       let schema: string | undefined;
+      let version: string | undefined;
       this.MANY(() => {
         this.OR<unknown>([
           {
@@ -360,19 +369,18 @@ export abstract class CreateGrammar extends TuningGrammar {
             },
           },
           {
-            // Whichever: there is one.
             ALT: () => {
               this.CONSUME(K.version);
-              this.OR1([
-                { ALT: () => this.CONSUME(T.StringLiteral) },
-                { ALT: () => this.SUBRULE2(this.identifier) },
+              version = this.OR1([
+                { ALT: () => valueOf(this.CONSUME(T.StringLiteral)) },
+                { ALT: () => this.SUBRULE2(this.identifier).name },
               ]);
             },
           },
           { ALT: () => this.CONSUME(K.cascade) },
         ]);
       });
-      return { kind: 'create extension', name, schema, ifNotExists, position };
+      return { kind: 'create extension', name, version, schema, ifNotExists, position };
     },
   );
 
@@ -431,6 +439,10 @@ export abstract class CreateGrammar extends TuningGrammar {
     (opening: Opening = NO_OPENING): CreateView => {
       const isRecursive = this.OPTION(() => this.CONSUME(K.recursive)) !== undefined;
       this.CONSUME(K.view);
+      if (opening.persistence === 'unlogged') {
+        const message = 'views cannot be unlogged because they do not have storage';
+        throw this.errorAt(opening.position, message);
+      }
       const name = this.SUBRULE(this.qualifiedName);
       const columns = this.OPTION2(() => this.SUBRULE(this.parenthesizedNames)) ?? [];
       const options = this.OPTION3(() => {

@@ -7,6 +7,7 @@ import { valueOf } from './grammar-base.ts';
 import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
+import { quoteIdentifier } from './print.ts';
 
 export abstract class OptionGrammar extends ChangeGrammar {
   protected readonly ifNotExists: Rule<boolean> = this.RULE('ifNotExists', (): boolean => {
@@ -135,7 +136,7 @@ export abstract class OptionGrammar extends ChangeGrammar {
             this.CONSUME(K.name);
             name = 'sequence name';
             const parts = this.SUBRULE1(this.dottedName);
-            if (!this.RECORDING_PHASE) value = parts.join('.');
+            if (!this.RECORDING_PHASE) value = parts.map(quoteIdentifier).join('.');
           },
         },
         {
@@ -144,7 +145,7 @@ export abstract class OptionGrammar extends ChangeGrammar {
             this.CONSUME(K.by);
             name = 'owned by';
             const parts = this.SUBRULE(this.dottedName);
-            if (!this.RECORDING_PHASE) value = parts.join('.');
+            if (!this.RECORDING_PHASE) value = parts.map(quoteIdentifier).join('.');
           },
         },
         {

@@ -11,7 +11,6 @@ import type {
   LikeClause,
   LikeOption,
   ReferentialAction,
-  StorageParameter,
   TableConstraint,
   UniqueConstraint,
 } from './ast-schema.ts';
@@ -23,6 +22,13 @@ import type { Rule } from './grammar-base.ts';
 import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 import type { IndexElement } from './ast-change.ts';
+
+interface Timing {
+  readonly deferrable?: boolean;
+  readonly initiallyDeferred?: boolean;
+}
+
+type IndexParameters = Pick<UniqueConstraint, 'storage' | 'tablespace'>;
 
 /** What may follow a constraint, in any order. */
 interface Attributes {
@@ -198,39 +204,50 @@ export abstract class TableGrammar extends OptionGrammar {
     },
   );
 
-  #modify(
-    constraints: ColumnConstraint[],
-    timing: { deferrable?: boolean; initiallyDeferred?: boolean },
-  ): void {
+  #modify(constraints: ColumnConstraint[], timing: Timing): void {
     if (this.RECORDING_PHASE) return;
     const last = constraints.at(-1);
     if (last?.kind !== 'unique' && last?.kind !== 'foreign key') {
       throw this.errorAt(this.LA(0).startOffset, 'misplaced DEFERRABLE clause');
     }
-    constraints[constraints.length - 1] = { ...last, ...timing };
+    const said = this.#timings.get(last) ?? {};
+    const changed = { ...last, ...timing };
+    this.#timings.set(changed, this.#combined(said, timing));
+    constraints[constraints.length - 1] = changed;
+  }
+
+  /** The clauses that have followed a column's constraint so far. */
+  readonly #timings = new WeakMap<ColumnConstraint, Timing>();
+
+  #combined(before: Timing, next: Timing): Timing {
+    const all = { ...before, ...next };
+    const keys = ['deferrable', 'initiallyDeferred'] as const;
+    if (this.RECORDING_PHASE || keys.every((key) => (before[key] ?? all[key]) === all[key]))
+      return all;
+    const message =
+      all.initiallyDeferred === true && before.initiallyDeferred !== false
+        ? 'constraint declared INITIALLY DEFERRED must be DEFERRABLE'
+        : 'conflicting constraint properties';
+    throw this.errorAt(this.LA(0).startOffset, message);
   }
 
   /** DEFERRABLE, INITIALLY DEFERRED, INITIALLY IMMEDIATE */
-  protected readonly timing: Rule<{ deferrable?: boolean; initiallyDeferred?: boolean }> =
-    this.RULE('timing', (): { deferrable?: boolean; initiallyDeferred?: boolean } =>
-      this.OR<{ deferrable?: boolean; initiallyDeferred?: boolean }>([
-        { ALT: () => (this.CONSUME(K.deferrable), { deferrable: true }) },
-        {
-          ALT: () => {
-            this.CONSUME(K.initially);
-            return this.OR1<{ deferrable?: boolean; initiallyDeferred?: boolean }>([
-              { ALT: () => (this.CONSUME(K.immediate), { initiallyDeferred: false }) },
-              {
-                ALT: () => (
-                  this.CONSUME(K.deferred),
-                  { deferrable: true, initiallyDeferred: true }
-                ),
-              },
-            ]);
-          },
+  protected readonly timing: Rule<Timing> = this.RULE('timing', (): Timing =>
+    this.OR<Timing>([
+      { ALT: () => (this.CONSUME(K.deferrable), { deferrable: true }) },
+      {
+        ALT: () => {
+          this.CONSUME(K.initially);
+          return this.OR1<Timing>([
+            { ALT: () => (this.CONSUME(K.immediate), { initiallyDeferred: false }) },
+            {
+              ALT: () => (this.CONSUME(K.deferred), { deferrable: true, initiallyDeferred: true }),
+            },
+          ]);
         },
-      ]),
-    );
+      },
+    ]),
+  );
 
   protected readonly checkConstraint: Rule<
     CheckConstraint,
@@ -267,7 +284,7 @@ export abstract class TableGrammar extends OptionGrammar {
     (name: string | undefined, position: number, column: Identifier): UniqueConstraint => {
       const isPrimaryKey = this.SUBRULE(this.keyWord);
       const nullsNotDistinct = this.SUBRULE(this.nullsDistinct);
-      const storage = this.SUBRULE(this.indexParameters);
+      const parameters = this.SUBRULE(this.indexParameters);
       return {
         kind: 'unique',
         name,
@@ -276,7 +293,7 @@ export abstract class TableGrammar extends OptionGrammar {
         include: [],
         nullsNotDistinct,
         usingIndex: undefined,
-        storage,
+        ...parameters,
         deferrable: false,
         initiallyDeferred: false,
         position,
@@ -309,20 +326,20 @@ export abstract class TableGrammar extends OptionGrammar {
   });
 
   /** `WITH (...) USING INDEX TABLESPACE t` */
-  protected readonly indexParameters: Rule<StorageParameter[]> = this.RULE(
+  protected readonly indexParameters: Rule<IndexParameters> = this.RULE(
     'indexParameters',
-    (): StorageParameter[] => {
+    (): IndexParameters => {
       const storage = this.OPTION(() => {
         this.CONSUME(K.with);
         return this.SUBRULE(this.storageParameters);
       });
-      this.OPTION1(() => {
+      const tablespace = this.OPTION1(() => {
         this.CONSUME(K.using);
         this.CONSUME(K.index);
         this.CONSUME(K.tablespace);
-        this.SUBRULE(this.identifier);
+        return this.SUBRULE(this.identifier).name;
       });
-      return storage ?? [];
+      return { storage: storage ?? [], tablespace };
     },
   );
 
@@ -476,7 +493,10 @@ export abstract class TableGrammar extends OptionGrammar {
         },
         { ALT: () => this.SUBRULE(this.excludeConstraint, { ARGS: [name, position] }) },
       ]);
+      const at = this.here();
       const attributes = this.SUBRULE(this.attributes);
+      const misfit = this.RECORDING_PHASE ? undefined : misfitAttribute(constraint, attributes);
+      if (misfit !== undefined) this.refuseAs(at, misfit);
       if (constraint.kind === 'check') {
         const { notValid, noInherit } = attributes;
         return { ...constraint, notValid, noInherit: constraint.noInherit || noInherit };
@@ -515,7 +535,7 @@ export abstract class TableGrammar extends OptionGrammar {
       });
       this.CONSUME(T.RightParen);
       const include = this.OPTION1(() => this.SUBRULE(this.includeClause)) ?? [];
-      const storage = this.SUBRULE(this.indexParameters);
+      const parameters = this.SUBRULE(this.indexParameters);
       const where = this.OPTION2(() => {
         this.CONSUME(K.where);
         this.CONSUME1(T.LeftParen);
@@ -523,7 +543,14 @@ export abstract class TableGrammar extends OptionGrammar {
         this.CONSUME1(T.RightParen);
         return condition;
       });
-      const index = { method: method ?? 'btree', elements, operators, include, storage, where };
+      const index = {
+        method: method ?? 'btree',
+        elements,
+        operators,
+        include,
+        ...parameters,
+        where,
+      };
       return {
         kind: 'exclude',
         name,
@@ -536,15 +563,28 @@ export abstract class TableGrammar extends OptionGrammar {
   );
 
   protected readonly attributes: Rule<Attributes> = this.RULE('attributes', (): Attributes => {
-    let attributes = noAttributes();
+    const attributes = noAttributes();
+    let timing: Timing = {};
     this.MANY(() => {
-      this.OR([
-        { ALT: () => (attributes = { ...attributes, ...this.SUBRULE(this.timing) }) },
+      this.OR<unknown>([
+        { ALT: () => (timing = this.#combined(timing, this.SUBRULE(this.timing))) },
+        {
+          ALT: () => {
+            this.CONSUME(K.no);
+            this.CONSUME(K.inherit);
+            attributes.noInherit = true;
+          },
+        },
         {
           ALT: () => {
             this.CONSUME(K.not);
             this.OR1([
-              { ALT: () => this.CONSUME(K.deferrable) },
+              {
+                ALT: () => {
+                  this.CONSUME(K.deferrable);
+                  timing = this.#combined(timing, { deferrable: false });
+                },
+              },
               {
                 ALT: () => {
                   this.CONSUME(K.valid);
@@ -556,7 +596,7 @@ export abstract class TableGrammar extends OptionGrammar {
         },
       ]);
     });
-    return attributes;
+    return { ...attributes, ...timing };
   });
 
   /** UNIQUE or PRIMARY KEY of a table. */
@@ -568,7 +608,7 @@ export abstract class TableGrammar extends OptionGrammar {
     const nullsNotDistinct = this.SUBRULE(this.nullsDistinct);
     let columns: readonly Identifier[] = [];
     let include: readonly Identifier[] = [];
-    let storage: readonly StorageParameter[] = [];
+    let parameters: IndexParameters = { storage: [] };
     let usingIndex: string | undefined;
     this.OR([
       {
@@ -582,7 +622,7 @@ export abstract class TableGrammar extends OptionGrammar {
         ALT: () => {
           columns = this.SUBRULE(this.parenthesizedNames);
           include = this.OPTION(() => this.SUBRULE(this.includeClause)) ?? [];
-          storage = this.SUBRULE(this.indexParameters);
+          parameters = this.SUBRULE(this.indexParameters);
         },
       },
     ]);
@@ -594,7 +634,7 @@ export abstract class TableGrammar extends OptionGrammar {
       include,
       nullsNotDistinct,
       usingIndex,
-      storage,
+      ...parameters,
       deferrable: false,
       initiallyDeferred: false,
       position,
@@ -647,4 +687,14 @@ function onlyOnDelete(action: ReferentialAction): string {
 
 function noAttributes(): Attributes {
   return { deferrable: false, initiallyDeferred: false, notValid: false, noInherit: false };
+}
+
+/** The message for an attribute that this kind of constraint cannot have. */
+function misfitAttribute(constraint: TableConstraint, given: Attributes): string | undefined {
+  const { kind } = constraint;
+  const name = kind === 'unique' && constraint.isPrimaryKey ? 'PRIMARY KEY' : kind.toUpperCase();
+  const cannot = (attribute: string): string => `${name} constraints cannot be marked ${attribute}`;
+  if (kind === 'check') return given.deferrable ? cannot('DEFERRABLE') : undefined;
+  if (given.notValid && kind !== 'foreign key') return cannot('NOT VALID');
+  return given.noInherit ? cannot('NO INHERIT') : undefined;
 }

@@ -215,6 +215,10 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   }
   const named = resolveTypeName(action.type, yield* editor.typesFor(action.type));
   const type = yield* collatedType(editor, named, action.collation);
+  if (type.name === 'unknown' || type.name === 'void') {
+    const message = `column "${column.name}" has pseudo-type ${type.name}`;
+    throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+  }
   yield* mustUseType(editor, type);
   yield* refuseUsed(editor, before, column);
   mustLetConvert(builder, column, action.using !== undefined);

@@ -14,6 +14,8 @@ export function* dropColumn(
   table: TableDescriptor,
   name: string,
 ): Steps<void> {
+  // The table may have gone with its partitioned parent.
+  if ((yield* editor.ports.catalog.descriptorInTxn(table.id)) === undefined) return;
   if (materializedOf(table) !== undefined) {
     for (const reader of yield* readersAsDependents(editor, table, '', new Set()))
       yield* reader.drop();

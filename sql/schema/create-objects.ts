@@ -8,7 +8,6 @@ import { mustBeFreeSchema } from './rename-schema.ts';
 import { newOwner } from './roles/role-names.ts';
 import { ownedBy, withObject } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { checkTablespace } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { methodOf, methodParts } from './index-methods.ts';
 import { indexOptionsOf } from './index-options.ts';
@@ -16,7 +15,6 @@ import { childIdsOf, isPartitioned } from '../catalog/family-tree.ts';
 import { notSupported } from '../errors/sql-error.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
-  if (statement.tablespace !== undefined) checkTablespace(statement.tablespace);
   const table = yield* editor.mustHaveRows(statement.table);
   const method = methodOf(statement);
   yield* editor.mustOwn(table);

@@ -34,7 +34,12 @@ import { relationNames } from './schema-change.ts';
 import { addOwnSequence, setDefault } from './column-defaults.ts';
 import { copyLikeColumns, copyLikeParts } from './copy-table.ts';
 import { tuneColumn } from './table-tuning.ts';
-import { checkTableParameters, checkTablespace, parametersAfter } from './storage-parameters.ts';
+import {
+  checkAccessMethod,
+  checkTableParameters,
+  checkTablespace,
+  parametersAfter,
+} from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { NO_TYPES, resolveTypeName, serialType } from '../catalog/type-names.ts';
 import { printExpression } from '../parser/print.ts';
@@ -54,7 +59,6 @@ export function* createTable(
   inherit: (builder: TableBuilder) => Steps<CreateTable>,
 ): Steps<TableDescriptor | undefined> {
   checkTableParameters(whole.storage);
-  if (whole.tablespace !== undefined) checkTablespace(whole.tablespace);
   const builder = yield* beginTable(editor, whole);
   if (builder === undefined) return undefined;
   const statement = yield* inherit(builder);
@@ -100,8 +104,11 @@ export function* createTable(
 /** Undefined: there is one of the name, and that is no error. */
 export function* beginTable(
   editor: SchemaEditor,
-  { name, ifNotExists, storage, persistence, onCommit }: CreateTable | CreateTableAs,
+  statement: CreateTable | CreateTableAs,
 ): Steps<TableBuilder | undefined> {
+  const { name, ifNotExists, storage, persistence, onCommit, tablespace, accessMethod } = statement;
+  if (tablespace !== undefined) checkTablespace(tablespace);
+  if (accessMethod !== undefined) checkAccessMethod(accessMethod);
   const schema = yield* schemaOfNew(editor, name, persistence);
   yield* placed(editor, name.position, editor.mustLetCreate(schema));
   if (yield* editor.isNameTaken(schema, name.name)) {

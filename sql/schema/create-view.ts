@@ -83,7 +83,8 @@ type GivenOptions = Pick<CreateView, 'checkOption' | 'options' | 'query'>;
 function checkOptionOf({ checkOption, options, query }: GivenOptions): CheckOption | undefined {
   let found = checkOption;
   for (const { name, value } of options) {
-    if (options.filter((each) => each.name === name).length > 1) {
+    const isGivenTwice = name === 'check_option' && checkOption !== undefined;
+    if (isGivenTwice || options.filter((each) => each.name === name).length > 1) {
       const message = `parameter "${name}" specified more than once`;
       throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
     }

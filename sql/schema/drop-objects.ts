@@ -74,6 +74,13 @@ export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void>
     const relation = yield* findRelation(editor, statement, name);
     if (relation === undefined) continue;
     yield* editor.mustLetDrop(relation.descriptor, { kind: relation.kind, name: name.name });
+    if (
+      statement.concurrently &&
+      relation.descriptor.kind === 'table' &&
+      isPartitioned(relation.descriptor)
+    ) {
+      throw notSupported(`cannot drop partitioned index "${name.name}" concurrently`);
+    }
     found.push({ relation, name: name.name });
   }
   const gone = new Set(found.map(({ relation }) => relation.descriptor.id));
@@ -155,6 +162,10 @@ function* dropOneTable(editor: SchemaEditor, { id }: TableDescriptor, how: HowTo
   }
   yield* dropDependents(editor, target, dependents, how.cascade);
   for (const each of tables) yield* dropAlone(editor, each.id, gone);
+}
+
+export function dropWithDependents(editor: SchemaEditor, table: TableDescriptor): Steps<void> {
+  return dropOneTable(editor, table, { cascade: true, gone: new Set() });
 }
 
 function* dependentsOfTable(

@@ -55,7 +55,7 @@ const ALWAYS = 'plpgsql';
 
 export function* createExtension(
   editor: SchemaEditor,
-  { name, schema, ifNotExists }: CreateExtension,
+  { name, version, schema, ifNotExists }: CreateExtension,
 ): Steps<void> {
   const { catalog, user } = editor.ports;
   const known = EXTENSIONS.get(name);
@@ -71,6 +71,13 @@ export function* createExtension(
     if (!ifNotExists) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
     editor.ports.notice('42710', `${message}, skipping`);
     return;
+  }
+  if (version !== undefined && !covers(known.version, version)) {
+    throw new SqlError(
+      SQLSTATE.INVALID_PARAMETER_VALUE,
+      `extension "${name}" has no installation script nor update path for version "${version}"`,
+      { hint: `The built-in version is ${known.version}.` },
+    );
   }
   try {
     yield* editor.mustLetCreateSchemas();
@@ -91,6 +98,13 @@ export function* createExtension(
   if (user.oid === BOOTSTRAP) return;
   const roles = yield* editor.rolesInTxn();
   yield* editor.writeRoles(withObject(roles, { kind: 'e', of: oid, owner: user.oid }));
+}
+
+/** A version has all that the earlier ones with its major number have. */
+function covers(builtIn: string, wanted: string): boolean {
+  const [major, minor] = builtIn.split('.');
+  const parts = /^(\d+)\.(\d+)$/.exec(wanted);
+  return parts?.[1] === major && Number(parts?.[2]) <= Number(minor);
 }
 
 export function* dropExtension(

@@ -4,7 +4,7 @@ import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.t
 import { isPartition, isPartitioned } from '../catalog/family-tree.ts';
 import type { TableBuilder } from '../catalog/table-builder.ts';
 import { resolveTypeName, serialType } from '../catalog/type-names.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ColumnOptions } from '../parser/ast-partition.ts';
 import type { ColumnDefinition, CreateTable, TableConstraint } from '../parser/ast-schema.ts';
@@ -25,6 +25,7 @@ import {
 } from './family-rules.ts';
 import { boundOf, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { checkPartitionedParameters } from './storage-parameters.ts';
 
 export function* createInFamily(editor: SchemaEditor, statement: CreateTable): Steps<void> {
   const { partitionOf, partitionBy, inherits } = statement;
@@ -32,6 +33,7 @@ export function* createInFamily(editor: SchemaEditor, statement: CreateTable): S
     const message = 'cannot create partitioned table as inheritance child';
     throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
   }
+  if (partitionBy !== undefined) checkPartitionedParameters(statement.storage);
   const parents: TableDescriptor[] = [];
   const table = yield* createTable(editor, statement, function* (builder): Steps<CreateTable> {
     for (const name of partitionOf === undefined ? inherits : [partitionOf.parent]) {
@@ -104,7 +106,15 @@ function* inheritColumns(
     yield* mergeDefinition(editor, builder, definition, isMoved);
   }
   const constraints: TableConstraint[] = [];
+  const named = new Set<string>();
   for (const options of partitionOf?.columns ?? merged) {
+    if (named.has(options.name)) {
+      throw new SqlError(
+        SQLSTATE.DUPLICATE_COLUMN,
+        `column "${options.name}" specified more than once`,
+      );
+    }
+    named.add(options.name);
     if (!inherited.includes(options.name)) {
       throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${options.name}" does not exist`);
     }
@@ -139,8 +149,12 @@ function* inheritColumn(
   }
   editor.ports.notice('00000', `merging multiple inherited definitions of column "${name}"`);
   mustBeSame(`inherited column "${name}"`, known.type, column.type);
-  if (known.generatedSql !== column.generatedSql) {
+  if ((known.generatedSql === undefined) !== (column.generatedSql === undefined)) {
     throw mismatch(`inherited column "${name}" has a generation conflict`);
+  }
+  if (known.generatedSql !== column.generatedSql) {
+    const message = `column "${name}" inherits conflicting generation expressions`;
+    throw new SqlError(SQLSTATE.INVALID_COLUMN_DEFINITION, message);
   }
   const defaultSql = column.identity === undefined ? column.defaultSql : undefined;
   const changed = { ...known, isNotNull: known.isNotNull || column.isNotNull };
@@ -190,6 +204,12 @@ function* applyOptions(
   builder: TableBuilder,
   { name, constraints }: ColumnOptions,
 ): Steps<readonly TableConstraint[]> {
+  const count = (kind: string): number => constraints.filter((each) => each.kind === kind).length;
+  const place = `for column "${name}" of table "${builder.name}"`;
+  if (count('column default') > 1) throw syntaxError(`multiple default values specified ${place}`);
+  if (count('not null') > 0 && count('null constraint') > 0) {
+    throw syntaxError(`conflicting NULL/NOT NULL declarations ${place}`);
+  }
   const ofTable: TableConstraint[] = [];
   for (const constraint of constraints) {
     const column = builder.mustColumn(name);

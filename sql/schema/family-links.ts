@@ -70,6 +70,13 @@ export function* link(
     const isAllowed = bound === undefined && isTemporaryId(childId);
     throw isAllowed ? notSupported(message) : new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
   }
+  if ((yield* tableWithId(editor, childId)).traits?.ofTypeId !== undefined) {
+    const message =
+      bound === undefined
+        ? 'cannot change inheritance of typed table'
+        : 'cannot attach a typed table as partition';
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
+  }
   const { children } = parent.family ?? NO_FAMILY;
   if (children.length >= MEMBERS_MAX) throw tooLarge(`more than ${MEMBERS_MAX} children`);
   const above = yield* generations(editor, parentId, (family) => family.parentIds);

@@ -10,6 +10,7 @@ import { invalidTable, mustBeNoKey, passedChecks, wrongTable } from './family-ru
 import { referencesTo } from './foreign-keys.ts';
 import { indexesIn } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { checkPartitionedParameters } from './storage-parameters.ts';
 
 const WITHOUT_ONLY = 'Do not specify the ONLY keyword.';
 
@@ -72,6 +73,9 @@ export function* refuseInChild(
         { hint: 'You may alter the constraint it derives from instead.' },
       );
     }
+    case 'of type':
+      if (action.type === undefined || parents.length === 0) return;
+      throw wrongTable('typed tables cannot inherit');
     case 'add column':
       if (isPartition(table)) throw wrongTable('cannot add column to a partition');
       return;
@@ -94,13 +98,21 @@ export function* refuseInPartitioned(
   if (action.kind === 'leader preference') {
     throw notSupported('a partitioned table has no rows to lead', 'Say it of each partition.');
   }
+  if (action.kind === 'set storage' && !action.reset) checkPartitionedParameters(action.parameters);
+  const tuning = action.kind === 'tuning' ? action.tuning.kind : undefined;
+  if (tuning === 'cluster on' || tuning === 'set without cluster') {
+    throw notSupported('cannot mark index clustered in partitioned table');
+  }
+  if (tuning === 'set access method') {
+    throw wrongTable('cannot change access method of a partitioned table');
+  }
   if (action.kind === 'drop column') mustBeNoKey(table, action.column.name, 'drop');
   if (action.kind !== 'set type') return;
   const { name } = action.column;
   mustBeNoKey(table, name, 'alter');
   const id = columnNamed(table, name)?.id ?? 0;
   const references = yield* referencesTo(editor, table);
-  if (!references.some(({ key }) => key.referencedColumnIds.includes(id))) return;
+  if (!references.some((each) => each.key.referencedColumnIds.includes(id))) return;
   throw notSupported(
     'changing the type of a referenced column of a partitioned table is not supported',
     'Drop the foreign key, and add it again afterwards.',

@@ -202,6 +202,7 @@ function editorOf(
     lock: LOCK,
     searchPath: [],
     checkBody: none,
+    dropWithDependents: none,
     expressionsCalling: none,
     truncating: none,
     isChanging: () => false,

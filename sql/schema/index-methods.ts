@@ -10,7 +10,11 @@ import type { IndexElement } from '../parser/ast-change.ts';
 import type { CreateIndex, StorageParameter } from '../parser/ast-schema.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { checkClassParameters, checkIndexParameters } from './storage-parameters.ts';
+import {
+  checkClassParameters,
+  checkIndexParameters,
+  parameterTexts,
+} from './storage-parameters.ts';
 
 export function methodOf(
   statement: Pick<CreateIndex, 'method' | 'isUnique' | 'elements' | 'include' | 'storage'>,
@@ -50,14 +54,9 @@ export function* operatorClassOf(
     throw noOperatorClass(method, type, written?.name);
   }
   checkClassParameters(classParameters, method, name);
-  const parameters = written === undefined ? undefined : textsOf(classParameters);
+  const parameters = written === undefined ? undefined : parameterTexts(classParameters);
   if (!isDefault || parameters !== undefined) return { name, schema, parameters };
   return schema === undefined ? undefined : { name: undefined, schema, parameters };
-}
-
-function textsOf(parameters: readonly StorageParameter[]): string[] | undefined {
-  const texts = parameters.map(({ name, value = 'true' }) => `${name}=${value}`);
-  return texts.length === 0 ? undefined : texts;
 }
 
 export function methodParts(
@@ -66,8 +65,8 @@ export function methodParts(
   method: IndexMethod,
   parameters: readonly StorageParameter[],
 ): Pick<IndexDescriptor, 'method' | 'isInverted' | 'parameters'> {
-  if (method === 'btree') return { parameters: textsOf(parameters) };
+  if (method === 'btree') return { parameters: parameterTexts(parameters) };
   const hasKeys = columns.some((each) => classOfColumn(table, { method }, each).keys !== 'value');
   const isInverted = method === 'gin' || hasKeys ? true : undefined;
-  return { method, isInverted, parameters: textsOf(parameters) };
+  return { method, isInverted, parameters: parameterTexts(parameters) };
 }

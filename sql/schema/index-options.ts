@@ -3,17 +3,20 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { TableBuilder } from '../catalog/table-builder.ts';
 import { INDEX_COLUMNS_MAX } from '../catalog/table-builder.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { CreateIndex, ExcludeConstraint, UniqueConstraint } from '../parser/ast-schema.ts';
 import { timingOf } from './foreign-keys.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { checkIndexParameters, checkTablespace, parameterTexts } from './storage-parameters.ts';
 
-/** INCLUDE and NULLS NOT DISTINCT. */
+/** INCLUDE, NULLS NOT DISTINCT and the tablespace; for a key constraint also WITH (...). */
 export function indexOptionsOf(
   { columns }: Pick<TableDescriptor, 'columns'>,
   given: CreateIndex | UniqueConstraint | ExcludeConstraint,
-): Pick<IndexDescriptor, 'includedIds' | 'areNullsEqual'> {
+): Pick<IndexDescriptor, 'includedIds' | 'areNullsEqual' | 'parameters'> {
+  if (given.tablespace !== undefined) checkTablespace(given.tablespace);
+  if (given.kind === 'unique') checkIndexParameters(given.storage);
   const isConstraint = given.kind === 'unique';
   if (
     (isConstraint ? given.columns : given.elements).length + given.include.length >
@@ -29,6 +32,7 @@ export function indexOptionsOf(
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `${what} does not exist`);
   });
   return {
+    ...(isConstraint && { parameters: parameterTexts(given.storage) }),
     includedIds: ids.length === 0 ? undefined : ids,
     areNullsEqual: given.kind !== 'exclude' && given.nullsNotDistinct ? true : undefined,
   };
@@ -48,6 +52,11 @@ export function* takeOverIndex(
   const { schema } = builder;
   const isThere = yield* editor.isNameTaken(schema, indexName);
   const index = at(constraint.position, () => fitIndex(builder, indexName, isThere));
+  if (builder.family?.key !== undefined) {
+    throw notSupported(
+      'ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables',
+    );
+  }
   const { name = indexName, position } = constraint;
   if (name !== indexName) {
     yield* editor.mustBeFree(schema, name);

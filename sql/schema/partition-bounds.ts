@@ -20,6 +20,8 @@ import { displayName } from '../types/sql-type.ts';
 import { tableWithId } from './family-links.ts';
 import { indexColumnsOf } from './index-columns.ts';
 import type { SchemaEditor } from './schema-change.ts';
+import { typesNamedIn } from './named-types.ts';
+import { SYSTEM_COLUMNS } from '../catalog/catalog-names.ts';
 
 const { INVALID_OBJECT_DEFINITION, INVALID_TABLE_DEFINITION } = SQLSTATE;
 
@@ -75,6 +77,11 @@ function checkElement(
   if (names.length === 0) {
     const message = 'cannot use constant expression as partition key';
     throw new SqlError(INVALID_OBJECT_DEFINITION, message);
+  }
+  const system = names.find((each) => SYSTEM_COLUMNS.has(each));
+  if (system !== undefined) {
+    const message = `cannot use system column "${system}" in partition key`;
+    failAt(editor, position, new SqlError(INVALID_OBJECT_DEFINITION, message));
   }
   const used = table.columns.filter((column) => names.includes(column.name) && !column.isHidden);
   if (name !== undefined && used.length === 0) {
@@ -235,9 +242,10 @@ function* valueOf(
   const type = must(typesOfKey(parent, key)[column]);
   const name = keyOfColumn(parent, must(key.columns[column]));
   const { expressions } = editor.ports;
+  const types = yield* typesNamedIn(editor, expr);
   let sql: string;
   try {
-    sql = expressions.defaultSql(expr, name, type);
+    sql = expressions.defaultSql(expr, name, type, types);
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     const message =
@@ -252,6 +260,6 @@ function* valueOf(
     if (isPlaced) throw new SqlError(sqlState, message, { position });
     return failAt(editor, expr.position, new SqlError(sqlState, message));
   }
-  const value = yield* evaluating(expressions.valueOf(sql, type));
+  const value = yield* evaluating(expressions.valueOf(sql, type, types));
   return { value, kept: keptValue(type, value) };
 }

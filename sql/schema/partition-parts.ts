@@ -24,7 +24,7 @@ export function indexesIn(
 // prettier-ignore
 const BESIDES: ReadonlySet<string> = new Set([
   'id', 'oid', 'name', 'comment', 'constraintOid', 'constraintComment', 'parentOid',
-  'isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts',
+  'isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts', 'parameters',
 ]);
 
 /** The same text for those that do the same. Columns are known by their names. */

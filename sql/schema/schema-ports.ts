@@ -157,6 +157,8 @@ export interface SchemaPorts {
   truncating(tables: readonly TableDescriptor[], truncate: () => Steps<void>): Steps<void>;
   /** Throws for what is wrong with the body of a routine that has been written. */
   checkBody(routine: RoutineDescriptor): Steps<void>;
+  /** DROP TABLE ... CASCADE, which cannot be imported where the dependents of types are collected. */
+  readonly dropWithDependents: (editor: SchemaEditor, table: TableDescriptor) => Steps<void>;
   /** `holdersAsDependents`, which cannot be imported where the dependents of relations are collected. */
   readonly expressionsCalling: (
     editor: SchemaEditor,

@@ -17,6 +17,9 @@ import { relationOfText } from '../parser/relation-names.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { NO_TYPES, resolveTypeName } from '../catalog/type-names.ts';
 import { schemaOfNew } from './temporary-objects.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { decodeText } from '../types/text-format.ts';
 
 const BOUNDS: ReadonlyMap<string, readonly [bigint, bigint]> = new Map([
   ['int2', [-32768n, 32767n]],
@@ -39,6 +42,7 @@ export function* createSequence(editor: SchemaEditor, statement: CreateSequence)
   }
   const type = statement.type === undefined ? INT8 : resolveTypeName(statement.type, NO_TYPES);
   if (!isIntegerType(type)) throw notForSequence();
+  refuseSequenceName(statement.options);
   yield* writeSequence(editor, {
     schema,
     name: name.name,
@@ -119,6 +123,7 @@ export function* changeOptions(
   list: readonly SequenceOption[],
 ): Steps<void> {
   if (!isIntegerType(type)) throw notForSequence();
+  refuseSequenceName(list);
   const options = optionsOf(editor, list);
   const numbers = sequenceNumbers(options, type, sequence);
   if (type.oid !== sequence.type.oid || list.some(({ name }) => name !== 'owned by')) {
@@ -156,7 +161,8 @@ function* setOwner(
       { detail: `Sequence "${sequence.name}" is linked to table "${isIdentity.table.name}".` },
     );
   }
-  const parts = owner.split('.');
+  const written = parseExpression(owner);
+  const parts = written.kind === 'column ref' ? written.parts : [];
   const [name = '', table, schema] = parts.slice(-3).reverse();
   let ownedBy: ColumnPlace | undefined;
   if (table === undefined) {
@@ -176,12 +182,7 @@ function* setOwner(
         'sequence must have same owner as table it is linked to',
       );
     }
-    if (found.schema !== sequence.schema) {
-      throw new SqlError(
-        SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
-        'sequence must be in same schema as table it is linked to',
-      );
-    }
+    if (found.schema !== sequence.schema) throw inOtherSchema();
     const { id: columnId } = TableBuilder.change(found).mustColumn(name);
     yield* editor.disown(sequence);
     // NB: that may have changed the same table.
@@ -193,6 +194,17 @@ function* setOwner(
     ownedBy = { tableId: found.id, columnId };
   }
   return yield* editor.changeSequence(sequence, { ownedBy });
+}
+
+function inOtherSchema(): SqlError {
+  const message = 'sequence must be in same schema as table it is linked to';
+  return new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+}
+
+/** Only the sequence of a new identity column can be named by an option. */
+function refuseSequenceName(options: readonly SequenceOption[]): void {
+  if (options.every(({ name }) => name !== 'sequence name')) return;
+  throw syntaxError('invalid sequence option SEQUENCE NAME');
 }
 
 function notForSequence(): SqlError {
@@ -215,7 +227,8 @@ export function* createOwnedSequence(
 ): Steps<SequenceDescriptor> {
   const parts = { table, columns: [column.name], label: 'seq' };
   const named = options.find((option) => option.name === 'sequence name')?.value;
-  const given = named === undefined ? undefined : relationOfText(named).name;
+  const { schema: wanted = schema, name: given } = named === undefined ? {} : relationOfText(named);
+  if (wanted !== schema) throw inOtherSchema();
   if (given !== undefined) yield* editor.mustBeFree(schema, given);
   const name = given ?? (yield* editor.freeName(schema, (isTaken) => chooseName(parts, isTaken)));
   const ownedBy = { tableId, columnId: column.id };
@@ -284,6 +297,9 @@ const OPTION_NAMES: ReadonlyMap<string, string> = new Map([
   ['no cycle', 'cycle'],
 ]);
 
+/** The values of all other options are bigints. */
+const NAMING_OPTIONS: ReadonlySet<string> = new Set(['owned by', 'sequence name']);
+
 /** By name; undefined: without value, or with NO. */
 function optionsOf(editor: SchemaEditor, list: readonly SequenceOption[]): Options {
   const values = new Map<string, string | undefined>();
@@ -294,6 +310,8 @@ function optionsOf(editor: SchemaEditor, list: readonly SequenceOption[]): Optio
         throw syntaxError('conflicting or redundant options');
       });
     }
+    if (option.value !== undefined && !NAMING_OPTIONS.has(name))
+      decodeText(INT8, option.value, FOLD_CONTEXT);
     values.set(name, option.name === 'cycle' ? 'yes' : option.value);
   }
   return values;

@@ -1,13 +1,13 @@
 /**
- * WITH (...) of tables and indexes. There are no heap pages and no vacuum here, so only those parameters are kept that say
- * when a table is analyzed, and how many replicas it has. But a name or a value that Postgres refuses is refused as it would be: it is most often
- * a slip.
+ * WITH (...) of tables and indexes. Names and values are checked as in PostgreSQL, and shown in the catalogs. There
+ * are no heap pages, so the only parameters of a table that have an effect say when it is analyzed and how many replicas it has.
  */
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { StorageParameter } from '../parser/ast-schema.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
+import { booleanOf } from '../catalog/view-options.ts';
 
 interface Kind {
   readonly type: 'boolean' | 'integer' | 'real' | 'cleanup' | 'replicas';
@@ -79,9 +79,6 @@ const OF_CLASSES: readonly (readonly [RegExp, Readonly<Record<string, Kind>>])[]
   ],
 ];
 
-const TRUE_WORDS = ['on', 'true', 'yes', '1'];
-const BOOLEAN_WORDS = [...TRUE_WORDS, 'off', 'false', 'no', '0'];
-
 export function checkTableParameters(parameters: readonly StorageParameter[]): void {
   check(parameters, (name) => {
     const [own, space] = name.split('.').reverse();
@@ -89,6 +86,17 @@ export function checkTableParameters(parameters: readonly StorageParameter[]): v
     if (space === 'toast') return VACUUM.get(own ?? '');
     throw invalid(`unrecognized parameter namespace "${space}"`);
   });
+}
+
+/** A partitioned table has no storage of its own. */
+export function checkPartitionedParameters(parameters: readonly StorageParameter[]): void {
+  const own = parameters.filter(({ name }) => !name.startsWith('toast.'));
+  check(own, (name) => (name === 'replicas' ? REPLICAS : undefined));
+}
+
+export function checkAccessMethod(name: string): void {
+  if (name === 'heap') return;
+  throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `access method "${name}" does not exist`);
 }
 
 /** Of ALTER CLUSTER, which has this one parameter. */
@@ -99,13 +107,6 @@ export function clusterCopiesOf(parameters: readonly StorageParameter[]): number
   return Number(parameters[0]?.value);
 }
 
-const KEPT: ReadonlySet<string> = new Set([
-  'replicas',
-  'autovacuum_enabled',
-  'autovacuum_analyze_threshold',
-  'autovacuum_analyze_scale_factor',
-]);
-
 type KeptParameters = TableDescriptor['parameters'];
 
 /** What a table has once these are set, or reset; the same object if none of them is kept. */
@@ -114,7 +115,7 @@ export function parametersAfter(
   parameters: readonly StorageParameter[],
   isReset = false,
 ): KeptParameters {
-  const kept = parameters.filter(({ name }) => KEPT.has(name));
+  const kept = parameters.filter(({ name }) => TABLE.has(name));
   if (kept.length === 0) return before;
   const after = new Map(Object.entries(before ?? {}));
   for (const { name, value = 'true' } of kept) {
@@ -131,8 +132,14 @@ export function analyzeThreshold({ parameters = {} }: TableDescriptor, rows: num
     autovacuum_analyze_threshold: threshold = '50',
     autovacuum_analyze_scale_factor: factor = '0.1',
   } = parameters;
-  if (!TRUE_WORDS.includes(enabled.toLowerCase())) return Infinity;
+  if (booleanOf(enabled) !== true) return Infinity;
   return Number(threshold) + Number(factor) * rows;
+}
+
+/** As `name=value`; undefined if there are none. */
+export function parameterTexts(parameters: readonly StorageParameter[]): string[] | undefined {
+  const texts = parameters.map(({ name, value = 'true' }) => `${name}=${value}`);
+  return texts.length === 0 ? undefined : texts;
 }
 
 export function checkIndexParameters(
@@ -154,7 +161,9 @@ export function checkClassParameters(
 }
 
 export function checkTablespace(name: string): void {
-  if (name === 'pg_default' || name === 'pg_global') return;
+  if (name === 'pg_default') return;
+  if (name === 'pg_global')
+    throw invalid('only shared relations can be placed in pg_global tablespace');
   throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `tablespace "${name}" does not exist`);
 }
 
@@ -165,7 +174,7 @@ function check(
   const seen = new Set<string>();
   for (const { name, value } of parameters) {
     if (name === 'oids') {
-      if (value !== undefined && !TRUE_WORDS.includes(value.toLowerCase())) continue;
+      if (value !== undefined && booleanOf(value) !== true) continue;
       throw notSupported('tables declared WITH OIDS are not supported');
     }
     const kind = kindOf(name);
@@ -186,8 +195,8 @@ function checkValue(name: string, { type, min = 0, max = 0 }: Kind, value: strin
     });
   }
   if (type === 'boolean' || type === 'cleanup') {
-    const words = type === 'cleanup' ? [...BOOLEAN_WORDS, 'auto'] : BOOLEAN_WORDS;
-    if (words.includes(value.toLowerCase())) return;
+    if (booleanOf(value) !== undefined) return;
+    if (type === 'cleanup' && value.toLowerCase() === 'auto') return;
     const what = type === 'cleanup' ? 'enum' : 'boolean';
     throw invalid(`invalid value for ${what} option "${name}": ${value}`);
   }

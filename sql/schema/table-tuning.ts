@@ -14,8 +14,9 @@ import type { ColumnTuningChange, ReplicaIdentity, Tuning } from '../parser/ast-
 import { displayName } from '../types/sql-type.ts';
 import { referencesTo } from './foreign-keys.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { checkIndexParameters, checkTablespace } from './storage-parameters.ts';
+import { checkAccessMethod, checkIndexParameters, checkTablespace } from './storage-parameters.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import { isPartitioned } from '../catalog/family-tree.ts';
 
 const STATISTICS_TARGET_MAX = 10_000;
 const STORAGES: ReadonlyMap<string, string> = new Map([
@@ -68,11 +69,6 @@ function nameOfTuning(tuning: Tuning): string {
   return words.toUpperCase();
 }
 
-function checkAccessMethod(name: string): void {
-  if (name === 'heap') return;
-  throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `access method "${name}" does not exist`);
-}
-
 /** No logged table refers to an unlogged one. */
 function* setLogged(editor: SchemaEditor, builder: TableBuilder, isLogged: boolean): Steps<void> {
   const table = builder.finish();
@@ -92,7 +88,8 @@ function* setLogged(editor: SchemaEditor, builder: TableBuilder, isLogged: boole
       `could not change table "${table.name}" to ${wanted} because it references ${found} table "${other.name}"`,
     );
   }
-  builder.setTraits({ isUnlogged: isLogged ? undefined : true });
+  // As in PostgreSQL, this is a property of storage, which a partitioned table does not have.
+  if (!isPartitioned(table)) builder.setTraits({ isUnlogged: isLogged ? undefined : true });
 }
 
 export function clusterOn(builder: TableBuilder, name: string): void {
@@ -231,6 +228,7 @@ export function* tuneIndex(
   yield* editor.mustOwn(table, { kind: 'index', name });
   const tuning = action.kind === 'tuning' ? action.tuning : undefined;
   if (action.kind === 'set storage') {
+    if (isPartitioned(table)) throw cannotAlter(action, name, 'partitioned indexes');
     const index = indexNamed(table, name);
     if (!action.reset) checkIndexParameters(action.parameters, index.method);
     const given = action.parameters.map((each) => `${each.name}=${each.value ?? 'true'}`);

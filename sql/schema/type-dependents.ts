@@ -21,7 +21,8 @@ import { multirangeOfType } from './range-types.ts';
 import { isSignature } from '../catalog/called-routines.ts';
 import { callersOf } from './routines/routine-callers.ts';
 import { shownRoutine } from './routines/stored-routines.ts';
-import { notSupported } from '../errors/sql-error.ts';
+import { usesColumn } from '../catalog/index-parts.ts';
+import { indexOfKey } from '../catalog/partition-map.ts';
 
 /** `gone`: what is dropped itself. */
 export function* dependentsOf(
@@ -75,6 +76,12 @@ type Meant = (types: readonly SqlType[] | undefined) => string | undefined;
 function partsOfTable(editor: SchemaEditor, table: TableDescriptor, meant: Meant): Dependent[] {
   const found: Dependent[] = [];
   const of = `table ${editor.shown(table)}`;
+  const key = table.family?.key;
+  const keyColumns = table.columns.filter((each) => key && usesColumn(indexOfKey(key), each));
+  const onByKey = meant([...keyColumns.map(({ type }) => type), ...typesOfPartitionKey(table)]);
+  if (onByKey !== undefined) {
+    return [{ what: of, on: onByKey, drop: () => editor.ports.dropWithDependents(editor, table) }];
+  }
   const changing = (change: (builder: TableBuilder) => void): Dependent['drop'] => {
     return () => changeTable(editor, table.id, change);
   };
@@ -102,13 +109,6 @@ function partsOfTable(editor: SchemaEditor, table: TableDescriptor, meant: Meant
       builder.checks = builder.checks.filter((check) => check.name !== name);
     });
     found.push({ what: `constraint ${name} on ${of}`, on, drop });
-  }
-  const onByKey = meant(typesOfPartitionKey(table));
-  if (onByKey !== undefined) {
-    const drop = (): never => {
-      throw notSupported(`the partition key of ${of} needs ${onByKey}`, 'Drop the table first.');
-    };
-    found.push({ what: of, on: onByKey, drop });
   }
   for (const index of table.indexes) {
     const on = meant(typesOfIndex(index));

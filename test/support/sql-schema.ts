@@ -7,7 +7,7 @@ import { CatalogCache } from '../../sql/catalog/catalog-cache.ts';
 import { alterTable } from '../../sql/schema/alter-table.ts';
 import { createInFamily } from '../../sql/schema/family-create.ts';
 import { createIndex } from '../../sql/schema/create-objects.ts';
-import { dropObjects, truncate } from '../../sql/schema/drop-objects.ts';
+import { dropObjects, dropWithDependents, truncate } from '../../sql/schema/drop-objects.ts';
 import { BOOTSTRAP } from '../../sql/catalog/roles/roles-descriptor.ts';
 import { SchemaEditor } from '../../sql/schema/schema-change.ts';
 import { createSequence } from '../../sql/schema/sequence-change.ts';
@@ -77,6 +77,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     hasUnchecked: () => false,
     isChanging: () => false,
     truncating: (_tables, truncate) => truncate(),
+    dropWithDependents,
     checkBody: () => wait(undefined),
     expressionsCalling: holdersAsDependents,
     currentSetting: () => '',

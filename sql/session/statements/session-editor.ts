@@ -18,6 +18,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { referentialWork } from './deferred-checks.ts';
 import { holdersAsDependents } from '../../schema/type-dependents.ts';
 import { Breather } from '../../exec/operator.ts';
+import { dropWithDependents } from '../../schema/drop-objects.ts';
 
 /** Work on one object of the catalog counts as this many rows, so that the clock is read after every few objects. */
 const ROWS_PER_OBJECT = 64;
@@ -55,6 +56,7 @@ export function makeEditor(
       note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
     user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
     truncating: (tables, truncate) => truncating(ctx, block, tables, truncate),
+    dropWithDependents,
     expressionsCalling: holdersAsDependents,
     checkBody: (routine) => checkBody(ctx, routine, job.text),
     isChanging: (tableId) => ctx.runner?.isChanging(tableId) === true,
