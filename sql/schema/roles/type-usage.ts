@@ -1,7 +1,7 @@
 /** USAGE on types: it is needed to make a stored object depend on a type, and not to use values of it. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { madeName, namedPart } from '../../types/made-types.ts';
-import { refuse } from '../schema-change.ts';
+import { notSupported } from '../../errors/sql-error.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName, typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
@@ -15,12 +15,9 @@ export function* mustUseType(editor: SchemaEditor, type: SqlType): Steps<void> {
   const { catalog } = editor.ports;
   const used = namedPart(type);
   const own = madeName(used) && (yield* catalog.descriptorInTxn(typeOid(used)));
-  if (used.domain === undefined && used.relation !== undefined) {
-    refuse(
-      own?.kind !== 'type' && own?.kind !== 'table',
-      `storing rows of "${used.relation}"`,
-      HINT,
-    );
+  const isStorable = own?.kind === 'type' || own?.kind === 'table';
+  if (used.domain === undefined && used.relation !== undefined && !isStorable) {
+    throw notSupported(`storing rows of "${used.relation}" is not supported`, HINT);
   }
   yield* mustHaveUsage(editor, type);
 }
