@@ -32,6 +32,8 @@ export interface LoadOptions {
   /** Operations per second of all workers together; undefined: closed loop. */
   readonly rate: number | undefined;
   readonly retriesMax: number;
+  /** A worker ends after so many operations. Undefined: at `stop`. */
+  readonly operationsEach?: number | undefined;
   /** Uniform in [0, 1): the gaps between due moments. */
   readonly random: () => number;
 }
@@ -105,15 +107,15 @@ export class Load {
     return this.#ended;
   }
 
-  /** Rejects as soon as a worker has rejected with what is no `SqlFailure`; resolves only after `stop`. */
+  /** Rejects as soon as a worker has rejected with what is no `SqlFailure`; resolves when all have ended. */
   get ended(): Promise<void> {
     return this.#ended;
   }
 
   async #loop(worker: Worker): Promise<void> {
-    const { rate } = this.#options;
+    const { rate, operationsEach = Infinity } = this.#options;
     try {
-      while (!this.#isStopped) {
+      for (let done = 0; done < operationsEach && !this.#isStopped; done++) {
         const due = rate === undefined ? this.#clock.now() : await this.#nextOperation(rate);
         if (due === undefined) return;
         await this.#operate(worker, due);

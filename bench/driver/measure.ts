@@ -130,18 +130,23 @@ async function runWindow(
   workers: readonly SessionWorker[],
   options: MeasureOptions,
 ): Promise<Windowed> {
-  const { rate, retriesMax = 0 } = options;
+  const { rate, retriesMax = 0, operationsEach } = options;
   const schedule = new SeededRandom(seedOf(options), SCHEDULE_STREAM);
   const recorder = new Recorder();
-  const load = new Load(workers, { rate, retriesMax, random: () => schedule.next() }, recorder);
-  load.start();
-  await Promise.race([sleep(options.warmUpSeconds * 1000), load.ended]);
+  const random = (): number => schedule.next();
+  const load = new Load(workers, { rate, retriesMax, operationsEach, random }, recorder);
+  const isTimed = operationsEach === undefined;
+  if (isTimed) {
+    load.start();
+    await Promise.race([sleep(options.warmUpSeconds * 1000), load.ended]);
+  }
   const watch = new WindowWatch(target);
   const before = await target.observe();
   watch.begin();
   load.beginWindow();
   const startedAt = performance.now();
-  await Promise.race([sleep(options.seconds * 1000), load.ended]);
+  if (!isTimed) load.start();
+  await (isTimed ? Promise.race([sleep(options.seconds * 1000), load.ended]) : load.ended);
   const backlog = load.endWindow();
   const seconds = (performance.now() - startedAt) / 1000;
   const driver = watch.end(recorder, rate !== undefined);

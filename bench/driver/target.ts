@@ -63,6 +63,8 @@ export interface MeasureOptions {
   readonly warmUpSeconds: number;
   /** Length of the measured window. */
   readonly seconds: number;
+  /** The window has no warm-up and no length: it ends when each client has done so many operations. */
+  readonly operationsEach?: number | undefined;
   /** Operations per second of all clients together: open loop. Undefined: closed loop. */
   readonly rate?: number | undefined;
   /** How often an operation that failed with 40001, 40P01 or 40003 is repeated before it counts as failed; 0. */

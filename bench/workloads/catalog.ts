@@ -1,5 +1,6 @@
 /** The workloads of `quorate bench run`, by name. */
 import { bank } from './bank.ts';
+import { bulkChange } from './bulk-change.ts';
 import { hotRow, readModifyWrite } from './counters.ts';
 import type { Definition } from './definition.ts';
 import { batchInsert, copyIn } from './ingest.ts';
@@ -17,6 +18,7 @@ export const WORKLOADS: readonly Definition[] = [
   rangeScan,
   batchInsert,
   copyIn,
+  bulkChange,
   ...ycsbWorkloads,
   ...pgbenchWorkloads,
   tpcc,

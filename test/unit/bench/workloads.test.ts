@@ -196,6 +196,7 @@ describe('a database that lies', () => {
     ],
     ['bank', 'loses one side', once('bank_add', 9, dropped('UPDATE 1')), /all accounts together/],
     ['bank', 'adds twice', once('bank_add', 9, repeated), /account \d+ has/],
+    ['bulk-change', 'loses an update', once('bulk_update', 9, dropped('UPDATE 15')), /DELETE 0/],
     ['batch-insert', 'loses a batch', once('ingest', 9, dropped('INSERT 0 7')), /is not there/],
     [
       'copy',

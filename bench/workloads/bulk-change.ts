@@ -1,0 +1,112 @@
+/**
+ * One UPDATE of all rows of a large table, and then one DELETE of them. Question: how long do they take, and how much
+ * memory do the nodes need for them? How it can mislead: each statement runs once, and the DELETE meets what the UPDATE
+ * has left in memory.
+ *
+ * Checks: each statement reports all rows, the DELETE finds every row updated, and no row is left.
+ */
+import { measure } from '../driver/measure.ts';
+import type { Client, Session, Workload } from '../workload.ts';
+import { define } from './definition.ts';
+import { Violations, copyRows, isUnknown, padded, scalar } from './support.ts';
+
+const TABLE = 'bench_bulk';
+/** Rows of one COPY. */
+const LOAD_ROWS = 250_000;
+
+/** A client does these in turn, with its own rows from $1 to $2. A measurement ends after the first two. */
+const STEPS = [
+  { kind: 'update', text: `UPDATE ${TABLE} SET n = n + 1 WHERE id BETWEEN $1 AND $2` },
+  { kind: 'delete', text: `DELETE FROM ${TABLE} WHERE id BETWEEN $1 AND $2 AND n = 1` },
+  { kind: 'insert', text: `INSERT INTO ${TABLE} SELECT generate_series($1::int, $2::int), 0, ''` },
+] as const;
+
+interface Shape {
+  readonly rows: number;
+  readonly bytes: number;
+}
+
+/** The rows of one client. */
+interface Slice {
+  readonly first: number;
+  readonly last: number;
+  /** The index of its next step; undefined: the outcome of the last one is not known. */
+  step: number | undefined;
+}
+
+export const bulkChange = define({
+  name: 'bulk-change',
+  summary: 'One UPDATE and one DELETE of all rows of a table, however long they take.',
+  parameters: {
+    rows: { default: 5_000_000, min: 1, max: 1_000_000_000, meaning: 'of the table' },
+    bytes: { default: 60, min: 1, max: 1_000_000, meaning: 'bytes of a row beside its numbers' },
+  },
+  make: (shape) => new BulkChange(shape),
+  units: ({ rows }) => ({ name: 'rows', perOperation: rows }),
+  measureBy: () => (target, workload, options) =>
+    measure(target, workload, { ...options, clients: 1, rate: undefined, operationsEach: 2 }),
+});
+
+class BulkChange implements Workload {
+  readonly name = 'bulk-change';
+  readonly summary = 'Statements that change all rows of a table.';
+  readonly #shape: Shape;
+  readonly #violations = new Violations();
+  #slices: Slice[] = [];
+
+  constructor(shape: Shape) {
+    this.#shape = shape;
+  }
+
+  async load(session: Session): Promise<void> {
+    const { rows, bytes } = this.#shape;
+    this.#slices = [];
+    await session.query(`DROP TABLE IF EXISTS ${TABLE}`);
+    await session.query(`CREATE TABLE ${TABLE} (id int PRIMARY KEY, n int, value text)`);
+    for (let first = 0; first < rows; first += LOAD_ROWS) {
+      await copyRows(session, TABLE, linesOf(first, Math.min(rows, first + LOAD_ROWS), bytes));
+    }
+  }
+
+  client(index: number, count: number): Client {
+    const firstOf = (client: number): number => Math.floor((this.#shape.rows * client) / count);
+    const slice: Slice = { first: firstOf(index), last: firstOf(index + 1) - 1, step: 0 };
+    this.#slices.push(slice);
+    return { run: (session) => this.#run(session, slice) };
+  }
+
+  async #run(session: Session, slice: Slice): Promise<string> {
+    const { first, last, step } = slice;
+    const { kind, text } = STEPS[step ?? 0] ?? STEPS[0];
+    try {
+      const statement = { name: `bulk_${kind}`, text };
+      const { tag } = await session.execute(statement, [String(first), String(last)]);
+      if (step === undefined) return kind;
+      const rows = last - first + 1;
+      if (!tag.endsWith(` ${rows}`)) this.#violations.add(`${rows} rows were answered with ${tag}`);
+      slice.step = (step + 1) % STEPS.length;
+      return kind;
+    } catch (error) {
+      if (isUnknown(error)) slice.step = undefined;
+      throw error;
+    }
+  }
+
+  async check(session: Session): Promise<readonly string[]> {
+    const found = [...this.#violations.list];
+    for (const { first, last, step } of this.#slices) {
+      if (step === undefined) continue;
+      const rows = last - first + 1;
+      const expected = [`${rows} 0`, `${rows} ${rows}`, '0 0'][step];
+      const text = `SELECT count(*) || ' ' || coalesce(sum(n), 0) FROM ${TABLE}`;
+      const actual = await scalar(session, `${text} WHERE id BETWEEN ${first} AND ${last}`);
+      if (actual === expected) continue;
+      found.push(`rows ${first} to ${last} have count and sum ${actual} instead of ${expected}`);
+    }
+    return found;
+  }
+}
+
+function* linesOf(from: number, to: number, bytes: number): Generator<string> {
+  for (let id = from; id < to; id++) yield `${id}\t0\t${padded(String(id), bytes)}`;
+}
