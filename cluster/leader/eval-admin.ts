@@ -104,5 +104,6 @@ export function describeRange(replica: Replica): MaybePromise<RangeReply> {
     neighbours: replica.host.neighbours(descriptor),
     leader: replica.raft.leader(),
     sizeBytes,
+    isApplying: replica.isApplyingLarge,
   }));
 }

@@ -409,6 +409,8 @@ export interface DescribeReply {
   readonly neighbours: readonly RangeDescriptor[];
   readonly leader: NodeId | undefined;
   readonly sizeBytes: number;
+  /** Requests wait behind a large commit that is being applied, or did until just now. Older releases do not say. */
+  readonly isApplying?: boolean;
 }
 
 export type RangeReply =

@@ -108,6 +108,8 @@ const QUIET_STEP_MS = 30_000;
 /** Versions that no transaction reads are kept for so long: reads of the latest versions may still be on their way. */
 const UNREAD_MARGIN_MS = 1000;
 const SNAPSHOT_READS_RECENT_MS = 2000;
+/** A request that has timed out behind a large commit asks about it within this time. */
+const APPLIED_LATELY_MS = 5000;
 /** How often gateways are asked about transactions that hold locks. */
 const CENSUS_TICKS = 5;
 
@@ -117,6 +119,8 @@ export class Replica {
   readonly raft: RaftHandle;
   readonly fences: FenceCache;
   #leaderState: LeaderState | undefined;
+  /** Monotonic milliseconds until which `isApplyingLarge`. */
+  #applyingUntilMs = Number.NEGATIVE_INFINITY;
   /** How often a snapshot has begun to take the place of the data. */
   installs = 0;
 
@@ -147,6 +151,11 @@ export class Replica {
     if (leader.change !== undefined || isMerging(this.state.merges)) return false;
     const { pending, locks, lockJobs, passing } = leader;
     return pending.size + locks.lockCount + lockJobs.size + passing.size === 0;
+  }
+
+  /** An entry that takes many turns is being applied, or was a moment ago. */
+  get isApplyingLarge(): boolean {
+    return this.host.env.clock.monotonicMs() < this.#applyingUntilMs;
   }
 
   owns(key: Key): boolean {
@@ -237,7 +246,11 @@ export class Replica {
     const command = proposal?.command ?? decode();
     const result = applyCommand(this.state, this.host.mvcc, command);
     if (isPromise(result)) {
+      // A split takes several turns, too, but no long time.
+      const isLarge = command.kind !== 'split';
+      if (isLarge) this.#applyingUntilMs = Number.POSITIVE_INFINITY;
       return result.then((applied) => {
+        if (isLarge) this.#applyingUntilMs = this.host.env.clock.monotonicMs() + APPLIED_LATELY_MS;
         this.#applied(entry, command);
         return applied;
       });

@@ -1,4 +1,4 @@
-/** Followers and restarted nodes whose logs have the large entries of a bulk load. */
+/** The log entries of a large transaction, which take long to send and to apply. */
 import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
@@ -23,6 +23,25 @@ it('a new leader serves though its only follower lacks large entries that are on
   expect(await at.all(client, ['select count(*) from t'])).toEqual(['SELECT 1 250']);
 });
 
+/** As on a node with little processor time. */
+function slowDownLargeCommits(at: Setting, id: number, delayMs: number): void {
+  const { mvcc, env } = replicaAt(at, id).replica.host;
+  const applyStaged = mvcc.applyStaged.bind(mvcc);
+  mvcc.applyStaged = (...given) => env.scheduler.sleep(delayMs).then(() => applyStaged(...given));
+}
+
+it('a commit that takes long to apply fails neither itself nor the reads behind it', async () => {
+  const at = await Setting.start(1);
+  const writer = await at.world.settle(at.connect(at.others[0]));
+  const reader = await at.world.settle(at.connect(at.others[1]));
+  await at.all(writer, ['create table t (id int primary key, data text)']);
+  for (const id of [1, 2, 3]) slowDownLargeCommits(at, id, 40_000);
+  const loading = writer.run(LOAD);
+  await at.world.run(2000);
+  const said = await at.world.settle(Promise.all([loading, reader.run('select count(*) from t')]));
+  expect(said).toEqual(['INSERT 0 250', 'SELECT 1 250']);
+});
+
 it('a restarted node is ready only when it has applied its log', async () => {
   const at = await Setting.start(1);
   const [id] = at.others;
@@ -33,10 +52,7 @@ it('a restarted node is ready only when it has applied its log', async () => {
   at.cluster.crash(id, 1);
   await at.cluster.boot(id);
   const node = must(at.cluster.at(id).node);
-  // As on a node with little processor time: the commit of the load takes long to apply.
-  const { mvcc, env } = replicaAt(at, id).replica.host;
-  const applyStaged = mvcc.applyStaged.bind(mvcc);
-  mvcc.applyStaged = (...given) => env.scheduler.sleep(8000).then(() => applyStaged(...given));
+  slowDownLargeCommits(at, id, 8000);
   expect(await at.world.run(20_000, () => node.isReady)).toBe(true);
   expect(replicaAt(at, id).state.appliedIndex).toBeGreaterThanOrEqual(appliedIndex);
 });

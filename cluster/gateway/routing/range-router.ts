@@ -191,7 +191,10 @@ export class RangeRouter {
         return attempted.reply;
       }
       if (options.cancellation?.isCancelled === true) throw new KvError('cancelled', 'cancelled');
-      const isHinted = this.#noteFailure(descriptor, attempted);
+      const isLate = attempted.kind === 'unknown' && tookMs >= options.timeoutMs - RETRY_MAX_MS;
+      const isBusy = isLate && (await this.#isApplying(descriptor, tries - 1));
+      if (isBusy) deadline = clock.monotonicMs() + FIND_LEADER_MS;
+      const isHinted = isBusy || this.#noteFailure(descriptor, attempted);
       if (this.hasGivenUp(deadline)) throw this.#unavailable(descriptor, attempted);
       if (!isHinted) {
         await this.#env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * tries));
@@ -200,6 +203,14 @@ export class RangeRouter {
       const again = request.kind === 'lock' ? shortened(request, askedMs - first.askedMs) : request;
       attempted = await this.sendOnce(descriptor, again, options, tries);
     }
+  }
+
+  /** Whether the leader is slow because it applies a large commit. That ends by itself, however long it takes. */
+  async #isApplying(descriptor: RangeDescriptor, tries: number): Promise<boolean> {
+    const options = { timeoutMs: FIND_LEADER_MS };
+    const asked = await this.sendOnce(descriptor, { kind: 'describe' }, options, tries);
+    const reply = asked.kind === 'reply' ? asked.reply : undefined;
+    return reply?.kind === 'described' && reply.isApplying === true;
   }
 
   /** One attempt at the leader that is believed in. */
