@@ -26,6 +26,7 @@ import type { Datum, Row } from '../types/datum.ts';
 import { isIdentical } from '../types/identity.ts';
 import type { DetailContext, RowShapes } from './constraint-details.ts';
 import { keyDetail, rowDetail } from './constraint-details.ts';
+import type { RowKeySet } from './spill/row-key-set.ts';
 import { tryPutPacked } from './packed-insert.ts';
 import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
@@ -85,7 +86,7 @@ export interface WriterPorts {
   /** Where foreign keys have to do with the change. */
   readonly watcher?: RowWatcher | undefined;
   /** Gets the keys of the rows that are written. */
-  readonly written?: Set<Key> | undefined;
+  readonly written?: RowKeySet | undefined;
 }
 
 /** A row that stands in the way of a new one. */

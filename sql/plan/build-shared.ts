@@ -13,9 +13,10 @@ import { KeyedRows } from '../exec/operators/keyed-rows.ts';
 import { ProjectOperator } from '../exec/operators/row-operators.ts';
 import { SharedRows } from '../exec/operators/shared-rows.ts';
 import type { Subplan } from './build-subquery.ts';
+import { RowKeySet } from '../exec/spill/row-key-set.ts';
 import { subplanFrames } from './build-subquery.ts';
 import type { Frame } from '../compile/frame.ts';
-import { NO_ROW } from '../compile/frame.ts';
+import { NO_ROW, txnOf } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { ChangesTogether } from './statement-planner.ts';
 import type { RowEnv } from '../compile/row-env.ts';
@@ -125,7 +126,7 @@ export function* runTogether<T>(
   frame: Frame,
   run: () => Steps<T>,
 ): Steps<T> {
-  const together: ChangesTogether = { written: new Set(), references: undefined };
+  const together: ChangesTogether = { written: new RowKeySet(txnOf(frame)), references: undefined };
   frame.execution.together = together;
   const result = yield* run();
   const changes = [...plans].filter(({ isChange }) => isChange).reverse();

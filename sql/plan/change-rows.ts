@@ -12,7 +12,7 @@ import type { KvTxn } from '../../src/kv/kv-client.ts';
 import { SqlError, internalError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
-import { MemoryBudget, datumBytes } from '../exec/memory-budget.ts';
+import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Operator } from '../exec/operator.ts';
 import { Breather, ROWS_PER_WRITE } from '../exec/operator.ts';
 import type { RowConflict, RowWriter } from '../exec/table-writer.ts';
@@ -21,7 +21,7 @@ import type { Compiled, Frame } from '../compile/frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { mustPass } from './policy-checks.ts';
 import { RowStore } from '../exec/spill/row-store.ts';
-import { KeySet } from '../exec/key-map.ts';
+import { RowKeySet } from '../exec/spill/row-key-set.ts';
 import { RowChanger } from '../exec/triggers/row-changer.ts';
 import { holdingRows } from '../exec/triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../exec/batch-meter.ts';
@@ -169,7 +169,7 @@ class Inserter {
   #batch: Row[] = [];
   #count = 0;
   /** Rows that this statement has inserted or updated: ON CONFLICT DO UPDATE must not meet them again. */
-  readonly #touched: Set<Key>;
+  readonly #touched: RowKeySet;
 
   constructor(work: InsertWork, writer: RowWriter, frame: Frame) {
     this.#work = work;
@@ -177,7 +177,7 @@ class Inserter {
     this.#frame = frame;
     this.#meter = new BatchMeter(frame.execution, WRITE_BATCH);
     this.#txn = transactionOf(frame);
-    this.#touched = frame.execution.together?.written ?? new Set();
+    this.#touched = frame.execution.together?.written ?? new RowKeySet(this.#txn);
     this.returned = new Returned(work.returning, frame);
   }
 
@@ -421,24 +421,22 @@ export function* deleteRows(
 /** All rows to change, each of them once: a join may give one several times, and then the first counts. */
 function* targetRows(source: Operator, target: TargetSlots, frame: Frame): Steps<RowStore> {
   const { execution } = frame;
-  const budget = MemoryBudget.ofNode('UPDATE or DELETE', execution);
   const breather = new Breather(execution);
   const rows = keptRows('UPDATE or DELETE', frame);
-  const keys = new KeySet();
+  const keys = new RowKeySet(transactionOf(frame));
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       for (const row of batch) {
         const key = must(row[target.key], 'a row without key') as Key;
         if (keys.has(key)) continue;
         keys.add(key);
-        budget.add(datumBytes(key));
         rows.add(row);
       }
       yield* breather.after(batch.length);
     }
   } finally {
     source.close();
-    budget.reset();
+    keys.close();
   }
   return rows;
 }

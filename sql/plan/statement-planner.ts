@@ -5,6 +5,7 @@
  */
 import type { KvClient, KvReads, KvTxn, LockOptions, TableFence } from '../../src/kv/kv-client.ts';
 import type { Key } from '../../src/base/span.ts';
+import type { RowKeySet } from '../exec/spill/row-key-set.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Work } from '../../src/base/work.ts';
@@ -68,7 +69,7 @@ export interface PastSource {
 /** What the changes of one statement share, where it has several. Each reads the tables as they were before the first. */
 export interface ChangesTogether {
   /** Keys of the rows that have been written: nobody changes them again. */
-  readonly written: Set<Key>;
+  readonly written: RowKeySet;
   /** What foreign keys ask when all is done. */
   references: ReferentialWork | undefined;
 }

@@ -24,6 +24,7 @@ import type { Batch, ExecPorts, Operator, Predicate, Visit } from '../operator.t
 import { Breather } from '../operator.ts';
 import type { RowReader, TableCodec } from '../table-codec.ts';
 import { IndexCodec } from '../table-codec.ts';
+import type { RowKeySet } from '../spill/row-key-set.ts';
 import type { ScanColumns } from '../vectors/scan-columns.ts';
 import type { Narrow } from '../vectors/selection.ts';
 import { SELECTION_ROWS, Selection } from '../vectors/selection.ts';
@@ -313,7 +314,7 @@ export class LockedPointsOperator implements Operator {
   readonly #input: Omit<ScanInput, 'limit' | 'source'>;
   readonly #txn: KvTxn;
   readonly #lock: LockOptions;
-  readonly #written: ReadonlySet<Key> | undefined;
+  readonly #written: RowKeySet | undefined;
   readonly #reads: KvReads | undefined;
   #isDone = false;
 
@@ -358,7 +359,7 @@ export class LockedPointsOperator implements Operator {
 export interface LockPorts {
   readonly txn: KvTxn;
   /** Rows that the same statement has written already: they are not there to be locked. */
-  readonly written: ReadonlySet<Key> | undefined;
+  readonly written: RowKeySet | undefined;
 }
 
 /** The rows to lock of one table: where their keys stand in the rows. */
@@ -378,7 +379,7 @@ export class LockOperator implements Operator {
   readonly #txn: KvTxn;
   /** How many rows the statement will take: no more are locked at once. */
   readonly #limit: () => number;
-  readonly #written: ReadonlySet<Key> | undefined;
+  readonly #written: RowKeySet | undefined;
   #chunk = 0;
   #batch: Batch = [];
 
@@ -416,7 +417,7 @@ export class LockOperator implements Operator {
 
   #unwritten(rows: Batch): Batch {
     const written = this.#written;
-    if (written === undefined || written.size === 0) return rows;
+    if (written === undefined || written.isEmpty) return rows;
     return rows.filter((row) => !this.#targets.some(({ slot }) => written.has(row[slot] as Key)));
   }
 
