@@ -10,7 +10,7 @@ import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { isSignature } from '../catalog/called-routines.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
-import { NamesThen } from '../catalog/stored-names.ts';
+import { NamesThen, withoutTemporary } from '../catalog/stored-names.ts';
 import { functionOf } from '../catalog/system/function-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
@@ -253,10 +253,13 @@ export class BindContext {
     return this.#inOther({ text, catalog }, this.#inlined);
   }
 
-  /** The same for a text whose names were resolved when it was stored. */
+  /** The same for stored text that must not depend on its reader. `uses` is missing if an older version stored it. */
   inStoredText(text: string, uses: readonly ViewUse[] | undefined): BindContext {
     const { catalog } = this.#statement;
-    return this.inText(text, uses === undefined ? catalog : new NamesThen(catalog, uses));
+    return this.inText(
+      text,
+      uses === undefined ? withoutTemporary(catalog) : new NamesThen(catalog, uses),
+    );
   }
 
   /** Likewise for the body of a function. `hasNames`: it sees the catalog. Undefined: it is to be called instead. */

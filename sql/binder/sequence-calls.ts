@@ -1,6 +1,7 @@
 /** The argument that names the sequence of nextval, currval and setval, and the calls that read a sequence as a relation. */
 import type { Scalar } from '../algebra/scalar.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
+import { pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
 import { undefinedTable } from '../errors/sql-error.ts';
 import type { ScalarImpl, Volatility } from '../functions/function-types.ts';
 import type { Expr } from '../parser/ast.ts';
@@ -27,7 +28,10 @@ export function bindSequenceName(binder: ExprBinder, arg: Expr): Placed {
   if (literal !== undefined) {
     const found = relationOfLiteral(ctx, literal.value, literal.position);
     if (found !== undefined) return { scalar: constant(TEXT, fullName(found)), position };
-    if (ctx.notes !== undefined) throw undefinedTable(literal.value).at(ctx.text, position);
+    // A dump is restored with an empty search path. One of older data may name a sequence too early or without schema.
+    if (ctx.notes !== undefined && pathOfRoutines(ctx.catalog.searchPath ?? []).length > 0) {
+      throw undefinedTable(literal.value).at(ctx.text, position);
+    }
     if (ctx.caller === undefined || ctx.catalog.relationInString !== undefined) return placed;
   }
   const text = tryCoerce(ctx, placed, TEXT, 'implicit');

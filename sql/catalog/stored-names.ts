@@ -35,8 +35,8 @@ export function pathOfUnresolved(routine: RoutineDescriptor, roles: RolesDescrip
   return [...schemas, TEMPORARY_SCHEMA].map(quoteIdentifier).join(', ');
 }
 
-/** For a standard body whose names were not resolved: they are looked up by its own path, in permanent schemas only. */
-function withoutTemporary(today: CatalogNames): CatalogNames {
+/** For stored text whose names were not resolved: they are looked up by the search path, in permanent schemas only. */
+export function withoutTemporary(today: CatalogNames): CatalogNames {
   const relation: CatalogNames['relation'] = (schema, name) =>
     schema === undefined && today.permanentRelation !== undefined
       ? today.permanentRelation(name)

@@ -214,7 +214,7 @@ export class ClientLogin {
       ownNetworks: () => host.ownNetworks(),
     };
     const rule = ruleFor(rules, caller);
-    if (rule === undefined || rule.method === 'reject') throw this.#refusal(caller, rule);
+    if (rule === undefined || rule.method === 'reject') throw this.#refusal(caller, database, rule);
     this.#checkCertificate(user, rule);
     const mustBeRole = !(rule.method === 'trust' && rules.areBuiltIn);
     const encryption = this.#encryption;
@@ -256,10 +256,9 @@ export class ClientLogin {
     });
   }
 
-  #refusal(caller: Caller, rule: AccessRule | undefined): SqlError {
+  #refusal(caller: Caller, database: string, rule: AccessRule | undefined): SqlError {
     const { socket, host } = this.#ports;
     const { user, isEncrypted } = caller;
-    const [database = ''] = caller.databaseNames;
     const from = `host "${socket.address ?? '[local]'}"`;
     const how = isEncrypted ? 'SSL encryption' : 'no encryption';
     const who = `${from}, user "${user}", database "${database}", ${how}`;

@@ -73,7 +73,7 @@ describe('by rules', () => {
 
   it('who is refused by a rule, and who may not log in', async () => {
     expect(await whoIs(server, { user: 'mallory', password: 'x' })).toBe(
-      '28000 | pg_hba.conf rejects connection for host "127.0.0.1", user "mallory", database "postgres", ' +
+      '28000 | pg_hba.conf rejects connection for host "127.0.0.1", user "mallory", database "db", ' +
         'no encryption',
     );
     expect(await whoIs(server, { user: 'staff', password: 'x' })).toBe(

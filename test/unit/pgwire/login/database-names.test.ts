@@ -48,7 +48,7 @@ it.each([
   ['cid', 'cid', '28000'],
   ['bob', 'shop', 'shop'],
   ['shop', 'shop', 'shop'],
-  ['eve', 'eve', 'postgres'],
+  ['eve', 'eve', 'eve'],
   ['eve', 'nowhere', '3D000'],
 ])('%s asks for %s and gets %s', async (user, database, expected) => {
   expect(await query(user, database, 'SELECT current_database()')).toBe(expected);
