@@ -11,7 +11,7 @@ import type {
   ResolvedSetFunction,
   UnaryOperator,
 } from '../functions/function-types.ts';
-import { noteLargeCall } from '../exec/large-calls.ts';
+import { noteLargeCall } from './large-call-count.ts';
 import type { Datum } from '../types/datum.ts';
 import { datumBytes, isVariableSize } from '../types/datum-size.ts';
 import type { SqlType } from '../types/sql-type.ts';

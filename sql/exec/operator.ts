@@ -14,7 +14,7 @@ import type { MemoryPorts } from './memory-budget.ts';
 import type { TimeSlice } from './time-slice.ts';
 import { SLICE_MS } from './time-slice.ts';
 import type { Narrow } from './vectors/selection.ts';
-import { largeCallCount } from './large-calls.ts';
+import { largeCallCount } from '../compile/large-call-count.ts';
 
 export type Batch = Row[];
 
