@@ -67,6 +67,10 @@ async function letPass(ms: number): Promise<void> {
 
 beforeAll(async () => {
   sql = await startLocalServer({ rules: RULES });
+  const first = new pg.Client({ host: '127.0.0.1', port: sql.port, user: 'postgres' });
+  await first.connect();
+  await first.query('CREATE DATABASE db');
+  await first.end();
   admin = new pg.Client({ host: '127.0.0.1', port: sql.port, user: 'postgres', database: 'db' });
   await admin.connect();
   await admin.query(`
