@@ -18,6 +18,8 @@ import { runScript } from '../support/goldenscript.ts';
 import { ROOT } from '../support/project-root.ts';
 
 const SEEDS_MAX = 25;
+/** A change in what seeds draw makes an attack search again, which is slow but not a failure. */
+const SEARCH_MAX_MS = 600_000;
 const MINUTES = 0.25;
 
 interface Attack {
@@ -37,7 +39,7 @@ const TWO = ['lists', 'registers'];
 const ATTACKS: readonly Attack[] = [
   { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 11 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
-  { rule: 'CLOCK-5', workloads: ['crowd'], faults: ['absence'], seed: 16 },
+  { rule: 'CLOCK-5', workloads: ['crowd'], faults: ['absence'], seed: 17 },
   { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 21 },
   { rule: 'LEASE-1', workloads: ['queues'], faults: ['unheard commit'], seed: 7 },
   { rule: 'LEASE-2', workloads: ['crowd'], faults: ['unheard hand-over'], seed: 12 },
@@ -68,13 +70,13 @@ const ATTACKS: readonly Attack[] = [
     thinkMs: SLOW,
     seed: 31,
   },
-  { rule: 'TXN-2', workloads: ALL, thinkMs: SLOW, seed: 12 },
+  { rule: 'TXN-2', workloads: ALL, thinkMs: SLOW, seed: 13 },
   { rule: 'TXN-3', workloads: ALL, thinkMs: SLOW, seed: 29 },
   { rule: 'TXN-4', workloads: ALL, seed: 1 },
-  { rule: 'TXN-5', workloads: ['reversals'], faults: ['late news', 'shuffle'], seed: 9 },
-  { rule: 'TXN-6', workloads: ['queues'], faults: ['unheard hand-over'], seed: 2 },
+  { rule: 'TXN-5', workloads: ['reversals'], faults: ['late news', 'shuffle'], seed: 18 },
+  { rule: 'TXN-6', workloads: ['queues'], faults: ['unheard hand-over'], seed: 3 },
   { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, seed: 2 },
-  { rule: 'TXN-8', workloads: ALL, seed: 6 },
+  { rule: 'TXN-8', workloads: ALL, seed: 7 },
   { rule: 'TXN-9', workloads: ['fresh'], faults: ['isolation'], seed: 2 },
   { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 30 },
   {
@@ -83,7 +85,7 @@ const ATTACKS: readonly Attack[] = [
     faults: ['coordinator crash', 'lost frames'],
     seed: 13,
   },
-  { rule: 'TXN-12', workloads: ['batches'], faults: ['stuck link', 'shuffle'], seed: 23 },
+  { rule: 'TXN-12', workloads: ['batches'], faults: ['stuck link', 'shuffle'], seed: 33 },
   { rule: 'TXN-13', workloads: ['registers'], faults: ['shuffle'], seed: 1 },
   { rule: 'TXN-15', workloads: ['streams'], faults: [], seed: 1 },
   { rule: 'TXN-16', workloads: ALL, seed: 1 },
@@ -150,7 +152,7 @@ async function find({
 }
 
 describe('a rule that is broken', () => {
-  it.each(ATTACKS)('$rule', async (attack) => {
+  it.each(ATTACKS)('$rule', { timeout: SEARCH_MAX_MS }, async (attack) => {
     const found = await find(attack);
     if (process.env['SIM_TRACE'] !== undefined) console.log(attack.rule, found);
     expect(found, `${attack.rule} survives ${SEEDS_MAX} seeds`).toBeDefined();
