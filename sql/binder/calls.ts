@@ -346,7 +346,9 @@ function collected(
   const key = `${callDetail(parts)}|${scalarsOfCall(parts).map(scalarKey).join()}`;
   const type = withCollationOf(binder.ctx, parts.aggregate.resultType, parts.args);
   const column = binder.ctx.newColumn(name, type);
-  const shared = scalarsOfCall(parts).some(isVolatile) ? undefined : collector.find(key);
+  // Each volatile call is evaluated on its own, but a sort key means the equal item of the select list.
+  const isKey = ['ORDER BY', 'DISTINCT ON'].includes(binder.scope.clause);
+  const shared = !isKey && scalarsOfCall(parts).some(isVolatile) ? undefined : collector.find(key);
   return shared ?? collector.add(key, { column, ...parts }, position);
 }
 
