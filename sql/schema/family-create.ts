@@ -25,7 +25,6 @@ import {
 } from './family-rules.ts';
 import { boundOf, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { checkPartitionedParameters } from './storage-parameters.ts';
 
 export function* createInFamily(editor: SchemaEditor, statement: CreateTable): Steps<void> {
   const { partitionOf, partitionBy, inherits } = statement;
@@ -33,7 +32,6 @@ export function* createInFamily(editor: SchemaEditor, statement: CreateTable): S
     const message = 'cannot create partitioned table as inheritance child';
     throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
   }
-  if (partitionBy !== undefined) checkPartitionedParameters(statement.storage);
   const parents: TableDescriptor[] = [];
   const table = yield* createTable(editor, statement, function* (builder): Steps<CreateTable> {
     for (const name of partitionOf === undefined ? inherits : [partitionOf.parent]) {

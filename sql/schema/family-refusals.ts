@@ -10,7 +10,6 @@ import { invalidTable, mustBeNoKey, passedChecks, wrongTable } from './family-ru
 import { referencesTo } from './foreign-keys.ts';
 import { indexesIn } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { checkPartitionedParameters } from './storage-parameters.ts';
 
 const WITHOUT_ONLY = 'Do not specify the ONLY keyword.';
 
@@ -98,7 +97,6 @@ export function* refuseInPartitioned(
   if (action.kind === 'leader preference') {
     throw notSupported('a partitioned table has no rows to lead', 'Say it of each partition.');
   }
-  if (action.kind === 'set storage' && !action.reset) checkPartitionedParameters(action.parameters);
   const tuning = action.kind === 'tuning' ? action.tuning.kind : undefined;
   if (tuning === 'cluster on' || tuning === 'set without cluster') {
     throw notSupported('cannot mark index clustered in partitioned table');

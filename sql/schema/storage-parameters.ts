@@ -88,12 +88,6 @@ export function checkTableParameters(parameters: readonly StorageParameter[]): v
   });
 }
 
-/** A partitioned table has no storage of its own. */
-export function checkPartitionedParameters(parameters: readonly StorageParameter[]): void {
-  const own = parameters.filter(({ name }) => !name.startsWith('toast.'));
-  check(own, (name) => (name === 'replicas' ? REPLICAS : undefined));
-}
-
 export function checkAccessMethod(name: string): void {
   if (name === 'heap') return;
   throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `access method "${name}" does not exist`);
