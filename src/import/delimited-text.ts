@@ -26,6 +26,8 @@ export class DelimitedText {
   #line: number;
   /** So much text has to be there before it is worth to look again: a long row would be read over and over. */
   #wantedChars = 0;
+  /** The number of cells in the widest row so far. */
+  #width = 0;
 
   constructor(dialect: Dialect, firstLine = 1) {
     this.#dialect = dialect;
@@ -64,7 +66,8 @@ export class DelimitedText {
         return rows;
       }
       if (scan.lineCount > 1)
-        this.#checkQuotes(this.#text.slice(from, scan.position), scan.lineCount);
+        this.#checkQuotes(this.#text.slice(from, scan.position), scan.lineCount, cells.length);
+      this.#width = Math.max(this.#width, cells.length);
       rows.push({ line: this.#line, cells });
       this.#line += scan.lineCount;
     }
@@ -72,9 +75,10 @@ export class DelimitedText {
     return rows;
   }
 
-  #checkQuotes(row: string, lineCount: number): void {
+  #checkQuotes(row: string, lineCount: number, cellCount: number): void {
     const { separator, quotes } = this.#dialect;
-    if (quotes !== undefined || !looksLikeRows(row, separator)) return;
+    const width = this.#width > 1 ? Math.min(this.#width, cellCount) : cellCount;
+    if (quotes !== undefined || !looksLikeRows(row, separator, width)) return;
     throw new ImportError(
       `quotes join ${lineCount} lines that each look like a row; ${NO_QUOTES}, ` +
         'and if the lines are one row, --quotes csv',

@@ -86,17 +86,28 @@ function firstRowOfNames(rows: readonly Row[], isText: boolean): Row {
   const fullAt = rows.findIndex((row) => countOf(row) >= usual);
   const full = rows[fullAt];
   if (full === undefined) throw new ImportError(`no row has names of columns; ${ADVICE}`);
-  if (namesColumnsOf(full, rows.slice(fullAt + 1))) return full;
+  const below = rows.slice(fullAt + 1);
   const hasOnlyNames = ({ cells }: Row): boolean => cells.filter(isFilled).every(isName);
   const above = rows.slice(0, fullAt);
   const isAfterGap = full.line > (above.at(-1)?.line ?? 0) + 1;
   // Some columns may have no name.
   const partial = above.findLast((row) => countOf(row) * 2 > usual && hasOnlyNames(row));
+  // A line such as `,city,zip` stays the header even if the first row has only words.
+  const spansTable = !isAfterGap && partial !== undefined && widthOf(partial.cells) >= usual;
+  if (!spansTable && namesColumnsOf(full, below)) return full;
   const isPreamble = isAfterGap && partial !== undefined && widthOf(partial.cells) < usual;
   if (partial !== undefined && !(isPreamble && hasOnlyNames(full))) return partial;
-  const value = full.cells.find((cell) => isFilled(cell) && !isName(cell));
+  const value = full.cells.find(
+    (cell, i) => isFilled(cell) && !isName(cell) && !isBooleanName(cell, columnOf(below, i)),
+  );
   if (value === undefined) return full;
   throw notAName(value, full, isText && above.length === 1 && above[0]?.cells.length === 1);
+}
+
+/** A word such as `true` is a name if its column has values, and none of them is a boolean. */
+function isBooleanName(cell: Cell, values: readonly Cell[]): boolean {
+  const isBoolean = (each: Cell): boolean => readBoolean(textOf(each)) !== undefined;
+  return isBoolean(cell) && values.length > 0 && !values.some(isBoolean);
 }
 
 function notAName(cell: Cell, { line }: Row, mayBeOneColumn: boolean): ImportError {

@@ -3,8 +3,11 @@
  * quote takes in everything up to the next quote, such as the inch sign in `5"` some lines below.
  */
 
-/** Whether each line of a row would be a row like the first if the quotes that span lines were ordinary characters. */
-export function looksLikeRows(row: string, separator: string): boolean {
+/**
+ * Whether each line of a row would be a row like the first if the quotes that span lines were ordinary characters.
+ * A line with fewer than `width` values is only part of a row.
+ */
+export function looksLikeRows(row: string, separator: string, width: number): boolean {
   if (separator === '') return false;
   const [first = [], ...others] = row
     .split(/[\r\n]+/)
@@ -12,14 +15,18 @@ export function looksLikeRows(row: string, separator: string): boolean {
     .map((line) => fieldsOf(line, separator));
   const last = others.at(-1) ?? [];
   const alike = others.filter((fields) => areAlike(first, fields));
-  return first.length > 1 && alike.includes(last) && alike.length * 2 > others.length;
+  const isWhole = first.length > 1 && first.length >= width;
+  return isWhole && alike.includes(last) && alike.length * 2 > others.length;
 }
 
 /** The values of a line. Quotes that open and close within the line keep their meaning. */
 function fieldsOf(line: string, separator: string): readonly string[] {
   const fields: string[] = [];
+  // Searching again past the last closing quote would take quadratic time.
+  const lastClosing = line.lastIndexOf(`"${separator}`);
   for (let from = 0; from <= line.length;) {
-    const closing = line[from] === '"' ? line.indexOf(`"${separator}`, from + 1) : -1;
+    const isClosed = line[from] === '"' && from < lastClosing;
+    const closing = isClosed ? line.indexOf(`"${separator}`, from + 1) : -1;
     const isLastQuoted = line[from] === '"' && closing === -1 && line.endsWith('"');
     const found = isLastQuoted ? -1 : line.indexOf(separator, Math.max(from, closing));
     const end = found === -1 ? line.length : found;

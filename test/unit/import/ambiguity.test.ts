@@ -179,6 +179,18 @@ describe('quotes', () => {
     },
   );
 
+  it.each([
+    'name,address,zip\nAda,"1 Main St\nBern",3000\n',
+    'name,"unit\nprice",count\nbolt,1,2\n',
+    'text,label\n"Dear Ada\nbye",kind\n',
+  ])('takes lines that are narrower than the table for one row: %j', async (text) => {
+    expect((await read(text)).rows).toHaveLength(1);
+  });
+
+  it('asks about quotes that join rows into one that is too wide', async () => {
+    await expect(read('a,b,c\nx,y,"z\nu",v,w\n')).rejects.toThrow('--quotes none');
+  });
+
   it('warns of a row with too few values', async () => {
     const { warnings } = await read('a;b;c\n1;"x;2"\n3;y;4\n');
     expect(warnings).toEqual(['2 has fewer values than there are names']);
@@ -197,6 +209,17 @@ describe('the line of the names', () => {
     expect((await read(above + TABLE)).columns).toEqual(['date date', 'payee text', 'sum numeric']);
   });
 
+  it('may lack the first name above a row that has only words', async () => {
+    const { columns, rows } = await read(',city,zip\nAl,London,SW1\nBo,Bern,3000\nCy,Graz,8010\n');
+    expect(columns).toEqual(['column_1 text', 'city text', 'zip text']);
+    expect(rows).toHaveLength(3);
+  });
+
+  it('may have a word for true above values that are not booleans', async () => {
+    const { columns } = await read('id,predicted,true\n1,0,1\n2,1,1\n');
+    expect(columns).toEqual(['id bigint', 'predicted bigint', 'true bigint']);
+  });
+
   it('is the first of one column whose values have commas', async () => {
     const { columns, rows } = await read('place\nBern, CH\nSalem, OR, US\nGraz, AT\n');
     expect(columns).toEqual(['place text']);
@@ -212,6 +235,7 @@ describe('the line of the names', () => {
     ],
     ['Kim,kim@example.org\nLee,lee@example.org\n', '--header none'],
     ['Kim,Bern\nLee,Graz\nMax,Bern\n', '--header none'],
+    ['Kim,true\nLee,false\n', '--header none'],
     ['A-100,bolt\nA-101,nut\n', '--header none'],
     ['2021,low\n2022,high\n', '--header none'],
   ])('is asked for in %j', async (text, message) => {
