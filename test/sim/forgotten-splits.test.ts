@@ -21,8 +21,8 @@ async function splitUnheard(at: Reshaping, ids: readonly number[]): Promise<void
   await at.until(() => [1, 2].every((id) => at.replica(id, NEWBORN) !== undefined));
 }
 
-async function start(joining: number): Promise<Reshaping> {
-  const at = await Reshaping.start({ joining });
+async function start(joining: number, seed = 1): Promise<Reshaping> {
+  const at = await Reshaping.start({ joining, seed });
   for (const range of [SYSTEM, LEFT, RIGHT]) await at.lead(range, 1);
   for (const id of [1, 2, 3]) await at.world.settle(at.node(id).store.checkpoints.takeNext());
   return at;
@@ -77,9 +77,9 @@ describe('whose left half has left all its nodes', () => {
 
 describe('whose left half is sent as a snapshot', () => {
   /** Node 1 is lost. Node 2 has the split in its log; node 3 has the left half alone, and no log that reaches back to it. */
-  function rowsLeft(rule?: Rule): Promise<string> {
+  function rowsLeft(seed: number, rule?: Rule): Promise<string> {
     return withBroken(rule, async () => {
-      const at = await start(0);
+      const at = await start(0, seed);
       const third = must(at.replica(3, RIGHT));
       at.cutOff([3]);
       third.giveUpData();
@@ -99,8 +99,13 @@ describe('whose left half is sent as a snapshot', () => {
   }
 
   it('RANGE-6: outlives the one node that remembers it', async () => {
-    expect(await rowsLeft()).toBe('SELECT 1 200 201');
-    expect(await rowsLeft('RANGE-6')).toBe('lost');
+    // Without the rule, the loss depends on the order of messages, which about one seed in three draws.
+    const withoutRule: string[] = [];
+    for (let seed = 1; seed <= 8; seed++) {
+      expect(await rowsLeft(seed)).toBe('SELECT 1 200 201');
+      withoutRule.push(await rowsLeft(seed, 'RANGE-6'));
+    }
+    expect(withoutRule).toContain('lost');
   });
 });
 

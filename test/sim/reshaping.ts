@@ -30,13 +30,14 @@ export class Reshaping {
   }
 
   static async start({
+    seed = 1,
     founders = 3,
     joining = 2,
     rows = 200,
     settings = {},
     isPlaced = false,
   } = {}): Promise<Reshaping> {
-    const it = new Reshaping(await Setting.start(1, settings, founders));
+    const it = new Reshaping(await Setting.start(seed, settings, founders));
     for (let count = 0; count < joining; count++) await it.cluster.join();
     for (const { node } of isPlaced ? [] : it.cluster.alive()) node?.placement.stop();
     await it.until(() => it.cluster.alive().every(({ node }) => node?.isReady === true));
