@@ -29,7 +29,10 @@ function comparison() {
   };
   const compiled = compileScalar(scalar, new RowEnv([1], new OuterColumns(), () => () => null));
   const run = (frameOf: (execution: Execution) => Frame, text: string) => {
-    const frame = frameOf({ parameters: [text], evalContext: FOLD_CONTEXT } as unknown as Execution);
+    const frame = frameOf({
+      parameters: [text],
+      evalContext: FOLD_CONTEXT,
+    } as unknown as Execution);
     return [0, 1, 2].map((day) => compiled([day], frame));
   };
   return { counts, run };
