@@ -56,7 +56,7 @@ export interface ReferentialPorts extends ExecPorts {
   readonly reads?: KvReads | undefined;
   /** The statement makes several changes, with WITH or MERGE. */
   readonly hasSeveralChanges?: boolean;
-  newRowId(this: void): bigint;
+  readonly newRowId: () => bigint;
 }
 
 /** What the handlers of events use of their statement. */

@@ -138,7 +138,10 @@ export class Referrers {
         if (rows.length <= SEARCHES_MAX) rows.push(row);
         return ++count < this.#window;
       });
-      if (count < 2) return this.#dropCache(this.#window);
+      if (count < 2) {
+        this.#dropCache(this.#window);
+        return;
+      }
       const isWanted = (key: Key): boolean => this.#cache.get(key) !== undefined;
       if (yield* this.#search(rows, isWanted, (...found) => this.#tryCache(...found))) break;
       this.#dropCache(count / 4);

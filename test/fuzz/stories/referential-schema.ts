@@ -133,7 +133,10 @@ function trigger(
     ? 'insert or update or delete'
     : `${event}${ofColumn ? ` of ${dice.pick(['a', 'b', 'g', 'w'])}` : ''}`;
   const seen = [
-    ...['tg_name', 'tg_op', 'tg_table_name', 'pg_trigger_depth()'],
+    'tg_name',
+    'tg_op',
+    'tg_table_name',
+    'pg_trigger_depth()',
     ...(isRow ? ['old', 'new'] : []),
     ...transitions.map(
       (side) => `(select string_agg(r::text, '' order by r::text) from ${side}s r)`,
