@@ -8,12 +8,16 @@ import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
 import { SlowestFiles } from './test/support/slowest-files.ts';
 
-/** Files in the folders of the quick tier that take more than about ten seconds. */
+/** Files in the folders of the quick tier that are too slow for it. */
 const TOO_SLOW = [
   'test/golden/sql/waiting-*.test.ts',
   'test/property/{mvcc/mvcc-store,mvcc/cached-scans,raft/raft,raftlog/raft-log,check/check-history}.test.ts',
   'test/property/sql/{lookups,many-rows,optimizer,pipelining,points,spilled-operators}.test.ts',
+  'test/property/sql/{savepoints,windows}.test.ts',
   'test/unit/bench/**/*.test.ts',
+  'test/unit/cluster/replica/outcome-table.test.ts',
+  'test/unit/sql/{exec/large-cascades,plan/correlated,plan/rows-read,session/privileges}.test.ts',
+  'test/unit/testing/explore.test.ts',
   'test/unit/cluster/gateway/write-spill.test.ts',
   'test/unit/sql/{exec/node-memory,exec/spilling,introspection/system-catalog,plan/complexity}.test.ts',
   'test/unit/storage/raftlog/raft-log-recovery.test.ts',

@@ -88,6 +88,7 @@ class BulkChange implements Workload {
       return kind;
     } catch (error) {
       if (isUnknown(error)) slice.step = undefined;
+      this.#violations.add(`the ${kind} failed: ${String(error)}`);
       throw error;
     }
   }
