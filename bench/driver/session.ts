@@ -285,6 +285,6 @@ function bindOf({ name }: Statement, values: readonly Field[]): Buffer {
   return serialize.bind({ statement: name, values: values as Field[] });
 }
 
-function failureOf({ code, message }: DatabaseError): SqlFailure {
-  return new SqlFailure(code ?? 'XX000', message);
+function failureOf({ code, message, detail }: DatabaseError): SqlFailure {
+  return new SqlFailure(code ?? 'XX000', detail === undefined ? message : `${message}: ${detail}`);
 }

@@ -46,9 +46,9 @@ export interface CommitJob {
   /** TXN-14: how long its programs stand in the queue of a row lock, and what it is answered then. */
   readonly queueMaxMs: number;
   readonly queueTimeout: RangeReply;
-  /** When it waits for nothing any more, in monotonic milliseconds. */
-  readonly deadlineMs: number;
 
+  /** When it stops waiting for other transactions, in monotonic milliseconds. */
+  deadlineMs: number;
   /** TXN-1: a gather has completed that began after the transaction did. */
   isGathered: boolean;
   /** TXN-5: these have been guarded since before a gather that has completed. */
@@ -68,14 +68,20 @@ export interface Footprint {
 export interface CommitWait {
   readonly kind: 'wait';
   readonly until: Promise<RangeReply | undefined>;
-  /** For the disk, which has been asked about old reads: it says that they hold. */
-  readonly isForDisk: boolean;
+  /**
+   * Set if the wait is for the validation of reads on disk: the number of memtable freezes when that began. While the
+   * memtables hold every later write, later steps need not read the disk again.
+   */
+  readonly diskFreezes: number | undefined;
 }
 
 export type CommitStep = MaybePromise<RangeReply> | CommitWait;
 
-export function waitUntil(until: Promise<RangeReply | undefined>, isForDisk = false): CommitWait {
-  return { kind: 'wait', until, isForDisk };
+export function waitUntil(
+  until: Promise<RangeReply | undefined>,
+  diskFreezes?: number,
+): CommitWait {
+  return { kind: 'wait', until, diskFreezes };
 }
 
 export function isWait(step: CommitStep): step is CommitWait {

@@ -35,7 +35,7 @@ import { isWait, waitUntil } from './commit-job.ts';
 import { findObstacle } from './commit-obstacles.ts';
 import { isObstacle, leaveQueue, runPrograms, waitForTurn } from './commit-programs.ts';
 import { isGrantGood } from './eval-lock.ts';
-import { areStillUnchanged, areUnchanged } from './eval-read.ts';
+import { areStillUnchanged, areUnchanged, hasAllSince } from './eval-read.ts';
 import type { LeaderState } from './leader-state.ts';
 import { WAIT_MAX_MS, moved, refused } from './replies.ts';
 
@@ -69,25 +69,33 @@ export function prepareTxn(
 }
 
 export function commit(job: CommitJob): MaybePromise<RangeReply> {
-  const step = tryCommit(job, false);
+  const step = tryCommit(job, undefined);
   return isWait(step) ? commitAfter(job, step) : step;
 }
 
 /** Tries again after each wait, until there is an answer. */
 export async function commitAfter(job: CommitJob, first: CommitWait): Promise<RangeReply> {
   const { replica, leader, cancellation } = job;
-  const { txnId } = job.commit;
+  const { txnId, attemptId } = job.commit;
+  const { clock } = replica.host.env;
   if (job.isAutocommit) leader.passing.set(txnId, true);
+  let diskFreezes: number | undefined;
   try {
     for (let wait = first; ;) {
+      const startMs = clock.monotonicMs();
+      if (wait.diskFreezes !== undefined) leader.validating.add(attemptId);
       const end = await wait.until;
       if (end !== undefined) return end;
-      const isLate = replica.host.env.clock.monotonicMs() > job.deadlineMs;
-      if ((isLate && !wait.isForDisk) || cancellation?.isCancelled === true) {
+      if (wait.diskFreezes !== undefined) {
+        diskFreezes = wait.diskFreezes;
+        // The deadline limits waits for other transactions, and not the time that a large read set takes to validate.
+        job.deadlineMs += clock.monotonicMs() - startMs;
+      }
+      if (clock.monotonicMs() > job.deadlineMs || cancellation?.isCancelled === true) {
         return refused(job.programs.length > 0 ? 'elsewhere' : 'conflict');
       }
       if (!leader.isOpen) break;
-      const step = tryCommit(job, wait.isForDisk);
+      const step = tryCommit(job, diskFreezes);
       if (!isWait(step)) return await step;
       wait = step;
     }
@@ -95,12 +103,13 @@ export async function commitAfter(job: CommitJob, first: CommitWait): Promise<Ra
     leaveQueue(job);
     if (job.guarded !== undefined) leader.guard.leave(job.guarded);
     if (job.isAutocommit) leader.passing.delete(txnId);
+    if (leader.validating.delete(attemptId)) leader.noteChange();
   }
   return replica.handle(job.asked, cancellation);
 }
 
-/** The synchronous step. `hasAskedDisk`: which has just said that nothing it read has a newer version there. */
-function tryCommit(job: CommitJob, hasAskedDisk: boolean): CommitStep {
+/** The synchronous step. `diskFreezes`: see `CommitWait`; undefined if the reads have not been validated on disk. */
+function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep {
   const refusal = knownAttempt(job) ?? whyNot(job);
   if (refusal !== undefined) return refusal;
   const footprint = footprintOf(job);
@@ -110,11 +119,13 @@ function tryCommit(job: CommitJob, hasAskedDisk: boolean): CommitStep {
   if (isObstacle(changes)) return waitUntil(waitForTurn(job, changes));
   const obstacle = findObstacle(job, footprint);
   if (obstacle !== undefined) return obstacle;
-  const holds = hasAskedDisk ? stillHolds(job) : holdsWhatWasRead(job);
+  const { mvcc } = job.replica.host;
+  const isDiskChecked = diskFreezes !== undefined && hasAllSince(mvcc, diskFreezes);
+  const holds = isDiskChecked ? stillHolds(job) : holdsWhatWasRead(job);
   if (isPromise(holds)) {
     return waitUntil(
       holds.then((isSame) => (isSame ? undefined : refused('conflict'))),
-      true,
+      mvcc.freezeCount(),
     );
   }
   if (!holds) return refused('conflict');

@@ -78,6 +78,8 @@ export function voteOnTxn(
     return { kind: 'vote', vote: 'prepared', ts: record.ts, spans: record.participants };
   }
   if (leader.pending.get(attemptId) !== undefined) return whenApplied(replica, leader, again);
+  // A large read set can take longer to validate than the other participants wait before they start recovery.
+  if (leader.validating.has(attemptId)) return leader.whenChanged().then(again);
   if (attemptTime(attemptId) < state.horizon) {
     const isAnchor = replica.owns(request.anchor);
     return {

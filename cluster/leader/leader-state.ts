@@ -43,6 +43,8 @@ export class LeaderState {
   readonly turns = new ChurnMap<TxnId, Key>();
   /** Attempts whose decision is proposed and not yet applied. */
   readonly deciding = new Set<AttemptId>();
+  /** Attempts that have begun to validate their reads on disk, and have not voted yet. */
+  readonly validating = new Set<AttemptId>();
   /** LEASE-1 and RANGE-1: the conditions of `isServing`. */
   hasAppliedNoop = false;
   hasPublishedFloor = false;
@@ -126,7 +128,7 @@ export class LeaderState {
     return proposal;
   }
 
-  /** Resolves at the next change of `isServing`, `isSplitting`, the ceiling, or at the close. */
+  /** Resolves at the next change of `isServing`, `isSplitting`, the ceiling or `validating`, or at the close. */
   whenChanged(): Promise<void> {
     return new Promise((resolve) => this.#changed.push(resolve));
   }

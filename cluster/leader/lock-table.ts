@@ -42,7 +42,7 @@ import { SpanLocks, spansRightOf } from './span-locks.ts';
 
 /** To end them one by one holds the event loop. */
 const MANY_LOCKS = 1000;
-/** What is handed over, in bytes of keys: transactions beyond lose their locks, and are told at their COMMIT. */
+/** Bytes of keys that are handed over. A transaction that does not fit loses its locks, and fails at its COMMIT. */
 const HANDED_BYTES_MAX = 4 << 20;
 /** Who waited beyond these goes to the end of its queue. */
 const HANDED_PLACES_MAX = 1000;
@@ -63,7 +63,10 @@ interface LockEpoch {
   readonly keys: Set<Key>;
   /** Fences that it has asked for, and has not only a share in by its rows. */
   askedFences?: Set<Key>;
-  /** Row locks that stand in for span locks. The gateway does not know their keys, so they end with the spans. */
+  /**
+   * Row locks that stand in for span locks. The gateway does not know their keys, so they end with the spans. The next
+   * leader gets them as plain row locks, and keeps them until the transaction ends.
+   */
   spanKeys?: Set<Key>;
 }
 
@@ -477,14 +480,16 @@ export class LockTable {
     for (const [txnId, { names, keys: all }] of this.#txns) {
       if (but.has(txnId)) continue;
       const keys: [Key, LockStrength][] = [];
+      let ownBytes = 0;
       for (const key of all) {
         const name = there(key);
         const strength = this.#locks.get(key)?.holders.get(txnId);
         if (name === undefined || strength === undefined) continue;
         keys.push([name, strength]);
-        bytes += name.length;
+        ownBytes += name.length;
       }
-      if (bytes > HANDED_BYTES_MAX) break;
+      if (bytes + ownBytes > HANDED_BYTES_MAX) continue;
+      bytes += ownBytes;
       const spans = spansThere(txnId);
       found.push(spans.length === 0 ? { txnId, names, keys } : { txnId, names, keys, spans });
     }

@@ -4,6 +4,7 @@ import { must } from '../../src/base/assert.ts';
 import { simulate } from '../../src/sim/simulation.ts';
 import { withBulkSizes } from '../../src/sim/small-bulk.ts';
 import { WORKLOADS } from '../../src/sim/workloads/index.ts';
+import { Reshaping } from './reshaping.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
@@ -134,6 +135,20 @@ describe('span locks', () => {
       'SELECT 1 201',
     ]);
   });
+
+  it('go along when two ranges merge', () =>
+    withBulkSizes(SIZES, async () => {
+      const test = await Reshaping.start({ joining: 0 });
+      const big = await test.connect(2);
+      await test.setting.all(big, ['begin', 'update t set n = 2 where id between 50 and 150']);
+      expect(await test.world.settle((await test.beginMerge()).done)).toBeUndefined();
+      const said = [];
+      for (const id of [49, 99, 100, 150, 151]) {
+        said.push(await test.sql(3, `select from t where id = ${id} for update nowait`));
+      }
+      expect(said).toEqual(['SELECT 1', '55P03', '55P03', '55P03', 'SELECT 1']);
+      expect(await test.setting.all(big, ['commit'])).toEqual(['COMMIT']);
+    }));
 
   scene('that are lost with their leader fail the commit', async ({ at, big }) => {
     await at.all(big, ['begin', 'select from t for update']);

@@ -21,6 +21,13 @@ describe('lock table', () => {
     expect(locks.tryAcquire(k, b, 'share')).toBe(false);
   });
 
+  it('hands over small transactions that come after one that is too large', () => {
+    const locks = new LockTable(1, 1);
+    for (let i = 0; i < 5; i++) locks.tryAcquire(key(String(i).repeat(1 << 20)), a, 'update');
+    locks.tryAcquire(k, b, 'update');
+    expect(locks.handAll(new Set()).held.map(({ txnId }) => txnId)).toEqual([b]);
+  });
+
   it.each(['nobody', 'a holder', 'a waiter'])('ends very many locks, beside %s', (other) => {
     const locks = new LockTable(1, 1);
     for (let i = 0; i < 2000; i++) locks.tryAcquire(key(`k${i}`), a, 'update');

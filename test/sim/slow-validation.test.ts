@@ -1,0 +1,51 @@
+/** A transaction with a large read set takes seconds to validate on disk at COMMIT, and must not be aborted for that. */
+import { expect, it, vi } from 'vitest';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
+import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
+
+const VALIDATION_MS = 12_000;
+
+/** The first check of a span at node 2 takes `VALIDATION_MS`. Returns a function that counts the slow checks. */
+function slowDownValidation(test: Reshaping): () => number {
+  const slow = test.replica(2, RIGHT)?.replica.host;
+  const hasNewer = Reflect.get(MvccStore.prototype, 'hasNewer');
+  let count = 0;
+  const spy = vi.spyOn(MvccStore.prototype, 'hasNewer');
+  spy.mockImplementation(function (this: MvccStore, span, ts): MaybePromise<boolean> {
+    const check = (): MaybePromise<boolean> => hasNewer.call(this, span, ts);
+    if (this !== slow?.mvcc || span.end.startsWith(span.start)) return check();
+    count++;
+    return slow.env.scheduler.sleep(VALIDATION_MS).then(check);
+  });
+  return () => count;
+}
+
+it.each([
+  ['one range', 'id >= 100', 'SELECT 1 301'],
+  ['two ranges', 'true', 'SELECT 1 400'],
+])('a commit in %s outlasts the timeouts of recovery and of waits', async (_, where, sum) => {
+  const test = await Reshaping.start({ joining: 0 });
+  await test.lead(LEFT, 1);
+  await test.lead(RIGHT, 2);
+  const client = await test.connect(3);
+  await test.setting.all(client, ['begin', `update t set n = 2 where ${where}`]);
+  // A read of the newest value makes the commit gather the clock after its validation, and then try again.
+  expect(await test.sql(2, 'select n from t where id = 150')).toBe('SELECT 1 1');
+  const slowChecks = slowDownValidation(test);
+  expect(await test.setting.all(client, ['commit'])).toEqual(['COMMIT']);
+  expect(slowChecks()).toBe(1);
+  expect(await test.sql(1, 'select sum(n) from t')).toBe(sum);
+});
+
+it('a write that commits during the validation is still a conflict', async () => {
+  const test = await Reshaping.start({ joining: 0 });
+  await test.lead(RIGHT, 2);
+  const client = await test.connect(3);
+  await test.setting.all(client, ['begin', 'update t set n = 2 where id >= 100']);
+  slowDownValidation(test);
+  const committing = client.run('commit');
+  await test.world.run(1000);
+  expect(await test.sql(1, 'insert into t values (500, 1)')).toBe('INSERT 0 1');
+  expect(await test.world.settle(committing)).toBe('40001');
+});
