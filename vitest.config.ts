@@ -46,6 +46,9 @@ const SHARED = {
   benchmark: { include: [] },
 };
 
+/** In CI these tiers get only the processor time that the tests with real processes leave. */
+const LOW_PRIORITY = { testTimeout: 900_000, hookTimeout: 900_000 };
+
 function tier(name: string, include: string[], exclude: string[]) {
   return { ...SHARED, name, include, exclude: [...configDefaults.exclude, ...exclude] };
 }
@@ -68,8 +71,8 @@ export default defineConfig({
     sequence: { sequencer: LongFirst },
     projects: [
       { test: tier('quick', QUICK, TOO_SLOW) },
-      { test: tier('slow', SLOW, []) },
-      { test: tier('sim', SIM, SMOKE) },
+      { test: { ...tier('slow', SLOW, []), ...LOW_PRIORITY } },
+      { test: { ...tier('sim', SIM, SMOKE), ...LOW_PRIORITY } },
       {
         test: {
           ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM]),

@@ -18,8 +18,6 @@ import { runScript } from '../support/goldenscript.ts';
 import { ROOT } from '../support/project-root.ts';
 
 const SEEDS_MAX = 25;
-/** A change in what seeds draw makes an attack search again, which is slow but not a failure. */
-const SEARCH_MAX_MS = 600_000;
 const MINUTES = 0.25;
 
 interface Attack {
@@ -152,7 +150,7 @@ async function find({
 }
 
 describe('a rule that is broken', () => {
-  it.each(ATTACKS)('$rule', { timeout: SEARCH_MAX_MS }, async (attack) => {
+  it.each(ATTACKS)('$rule', async (attack) => {
     const found = await find(attack);
     if (process.env['SIM_TRACE'] !== undefined) console.log(attack.rule, found);
     expect(found, `${attack.rule} survives ${SEEDS_MAX} seeds`).toBeDefined();
