@@ -103,7 +103,7 @@ export async function commitAfter(job: CommitJob, first: CommitWait): Promise<Ra
     leaveQueue(job);
     if (job.guarded !== undefined) leader.guard.leave(job.guarded);
     if (job.isAutocommit) leader.passing.delete(txnId);
-    if (leader.validating.delete(attemptId)) leader.noteChange();
+    leader.validating.delete(attemptId);
   }
   return replica.handle(job.asked, cancellation);
 }

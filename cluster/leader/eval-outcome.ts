@@ -79,7 +79,9 @@ export function voteOnTxn(
   }
   if (leader.pending.get(attemptId) !== undefined) return whenApplied(replica, leader, again);
   // A large read set can take longer to validate than the other participants wait before they start recovery.
-  if (leader.validating.has(attemptId)) return leader.whenChanged().then(again);
+  if (leader.validating.has(attemptId)) {
+    return { kind: 'unavailable', reason: 'the transaction is being validated', isBusy: true };
+  }
   if (attemptTime(attemptId) < state.horizon) {
     const isAnchor = replica.owns(request.anchor);
     return {

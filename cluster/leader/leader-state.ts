@@ -128,7 +128,7 @@ export class LeaderState {
     return proposal;
   }
 
-  /** Resolves at the next change of `isServing`, `isSplitting`, the ceiling or `validating`, or at the close. */
+  /** Resolves at the next change of `isServing`, `isSplitting` or the ceiling, or at the close. */
   whenChanged(): Promise<void> {
     return new Promise((resolve) => this.#changed.push(resolve));
   }

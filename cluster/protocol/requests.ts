@@ -292,6 +292,8 @@ export interface NotLeaderReply {
 export interface UnavailableReply {
   readonly kind: 'unavailable';
   readonly reason: string;
+  /** The leader is doing work that will end and make an answer possible, so the sender should not give up. */
+  readonly isBusy?: boolean;
 }
 export interface SchemaMismatchReply {
   readonly kind: 'schemaMismatch';

@@ -1,10 +1,10 @@
-/** A transaction with a large read set takes seconds to validate on disk at COMMIT, and must not be aborted for that. */
+/** A transaction with a large read set takes long to validate on disk at COMMIT, and must not be aborted for that. */
 import { expect, it, vi } from 'vitest';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 
-const VALIDATION_MS = 12_000;
+const VALIDATION_MS = 45_000;
 
 /** The first check of a span at node 2 takes `VALIDATION_MS`. Returns a function that counts the slow checks. */
 function slowDownValidation(test: Reshaping): () => number {

@@ -192,9 +192,9 @@ export class RangeRouter {
       }
       if (options.cancellation?.isCancelled === true) throw new KvError('cancelled', 'cancelled');
       const isLate = attempted.kind === 'unknown' && tookMs >= options.timeoutMs - RETRY_MAX_MS;
-      const isBusy = isLate && (await this.#isApplying(descriptor, tries - 1));
-      if (isBusy) deadline = clock.monotonicMs() + FIND_LEADER_MS;
-      const isHinted = isBusy || this.#noteFailure(descriptor, attempted);
+      const isApplying = isLate && (await this.#isApplying(descriptor, tries - 1));
+      if (isApplying || saysBusy(attempted)) deadline = clock.monotonicMs() + FIND_LEADER_MS;
+      const isHinted = isApplying || this.#noteFailure(descriptor, attempted);
       if (this.hasGivenUp(deadline)) throw this.#unavailable(descriptor, attempted);
       if (!isHinted) {
         await this.#env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * tries));
@@ -413,6 +413,11 @@ function mayLackKeys(reply: RangeReply): boolean {
 }
 
 const BEHIND: Attempted = { kind: 'reply', reply: { kind: 'notLeader', leader: undefined } };
+
+function saysBusy(attempted: Attempted): boolean {
+  if (attempted.kind !== 'reply') return false;
+  return attempted.reply.kind === 'unavailable' && attempted.reply.isBusy === true;
+}
 
 /** Not an answer: ask elsewhere or again. */
 function isAnswer(reply: RangeReply): boolean {
