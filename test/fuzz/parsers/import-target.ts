@@ -54,9 +54,9 @@ function damagedFile(random: Random): Buffer {
 
 /** A file is refused with an `ImportError`, or the database accepts every value with the types that were inferred. */
 export const importFiles: Target = (random, attempt) =>
-  withServer(async (_, server) => {
+  withServer(async ({ server }) => {
     const surroundings = {
-      connect: () => connect(server, {}),
+      connect: () => connect(server),
       print: () => undefined,
       progress: new ProgressLine({ write: () => true }),
     };

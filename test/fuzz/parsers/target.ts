@@ -11,26 +11,34 @@ export type Attempt = (input: string, work: () => Promise<unknown>) => Promise<v
 export type Target = (random: Random, attempt: Attempt) => Promise<void>;
 
 /** A changed number can ask for any amount of honest work. A statement has to notice this timeout. */
-const SETTINGS = { statement_timeout: '500' };
+const LIMITED = { statement_timeout: '500' };
+
+export interface Clients {
+  readonly server: LocalServer;
+  /** For statements that must succeed, however busy the machine is. */
+  readonly owner: WireClient;
+  /** For damaged input. It has a statement timeout. */
+  readonly limited: WireClient;
+}
 
 export function connect(
   { port }: LocalServer,
-  settings: Record<string, string> = SETTINGS,
+  settings: Record<string, string> = {},
 ): Promise<WireClient> {
   const login = { host: '127.0.0.1', port, user: 'quorate', database: 'quorate' };
   return WireClient.connect({ ...login, settings });
 }
 
 /** Runs `work` with an empty database. */
-export async function withServer(
-  work: (client: WireClient, server: LocalServer) => Promise<void>,
-): Promise<void> {
+export async function withServer(work: (clients: Clients) => Promise<void>): Promise<void> {
   const server = await startLocalServer();
-  const client = await connect(server);
+  const owner = await connect(server);
+  const limited = await connect(server, LIMITED);
   try {
-    await work(client, server);
+    await work({ server, owner, limited });
   } finally {
-    client.destroy();
+    owner.destroy();
+    limited.destroy();
     await server.close();
   }
 }

@@ -9,7 +9,7 @@ const VALUES_PER_ROUND = 300;
 
 /** Runs a part of a script, and changed copies of each statement before it, so that their names resolve. */
 export const sql: Target = (random, attempt) =>
-  withServer(async (client) => {
+  withServer(async ({ limited: client }) => {
     const script = pick(random, SCRIPTS);
     const first = random.int(0, Math.max(0, script.length - STATEMENTS_MAX));
     for (const [i, original] of script.slice(0, first + STATEMENTS_MAX).entries()) {
@@ -28,9 +28,9 @@ export const sql: Target = (random, attempt) =>
 
 /** A value that a type accepts must also print as text that the type accepts. */
 export const types: Target = (random, attempt) =>
-  withServer(async (client) => {
-    await client.query('CREATE EXTENSION hstore; CREATE EXTENSION citext');
-    const { rows } = await client.execute(
+  withServer(async ({ owner, limited }) => {
+    await owner.query('CREATE EXTENSION hstore; CREATE EXTENSION citext');
+    const { rows } = await owner.execute(
       'SELECT name FROM unnest($1::text[]) name WHERE to_regtype(name) IS NOT NULL',
       [`{${[...LITERALS.keys()].filter((name) => !/^(?:reg|record)/.test(name)).join(',')}}`],
     );
@@ -39,9 +39,9 @@ export const types: Target = (random, attempt) =>
       const literals = LITERALS.get(type) ?? [];
       const text = mutateText(random, pick(random, literals), literals);
       await attempt(`${type} ${text}`, async () => {
-        const result = await orRefused(client.execute(`SELECT $1::${type}`, [text]));
+        const result = await orRefused(limited.execute(`SELECT $1::${type}`, [text]));
         const printed = result?.rows[0]?.[0];
-        if (printed !== undefined) await client.execute(`SELECT $1::${type}`, [printed]);
+        if (printed !== undefined) await owner.execute(`SELECT $1::${type}`, [printed]);
       });
     }
   });
@@ -54,17 +54,17 @@ const DOCUMENTS = [
 ];
 
 export const jsonPath: Target = (random, attempt) =>
-  withServer(async (client) => {
+  withServer(async ({ owner, limited }) => {
     for (let i = 0; i < VALUES_PER_ROUND; i++) {
       const text = mutateText(random, pick(random, JSON_PATHS), JSON_PATHS);
       const document = pick(random, DOCUMENTS);
       await attempt(`${text} on ${document}`, async () => {
-        const parsed = await orRefused(client.execute('SELECT $1::jsonpath', [text]));
+        const parsed = await orRefused(limited.execute('SELECT $1::jsonpath', [text]));
         const printed = parsed?.rows[0]?.[0];
         if (printed === undefined) return;
-        await client.execute('SELECT $1::jsonpath', [printed]);
+        await owner.execute('SELECT $1::jsonpath', [printed]);
         const query = `SELECT jsonb_path_query_array($1, $2, '{"x": 1}')`;
-        await orRefused(client.execute(query, [document, text]));
+        await orRefused(limited.execute(query, [document, text]));
       });
     }
   });

@@ -57,7 +57,7 @@ function checkAnswers(answers: readonly RawMessage[]): void {
 
 /** Messages in any order, one of them damaged. The server must answer or close, and keep serving other clients. */
 export const wire: Target = (random, attempt) =>
-  withServer(async (witness, { port }) => {
+  withServer(async ({ owner: witness, server: { port } }) => {
     await witness.query(TABLE);
     for (let i = 0; i < INPUTS_PER_ROUND; i++) {
       const messages = Array.from({ length: random.int(1, 8) }, () => pick(random, MESSAGES));
@@ -87,7 +87,7 @@ const COPY_OPTIONS = [
 
 /** Damaged output of COPY TO goes back in. Rows that are accepted must be readable. */
 export const copy: Target = (random, attempt) =>
-  withServer(async (owner, { port }) => {
+  withServer(async ({ owner, server: { port } }) => {
     await owner.query(TABLE);
     const client = await RawClient.connect({ host: '127.0.0.1', sqlPort: port });
     const options = pick(random, COPY_OPTIONS);
