@@ -25,17 +25,32 @@ const ODD_SPELLING = new RegExp(
   [
     `ñ(?![${VOWEL}])`, // ń
     'õ(?!e)', // ő
-    'ã(?![oeisz]|$)|[bcgkprsuz]ã$', // ă
+    'ã(?![oeisz]|$)|[bcgkprsuz]ã$(?<!^(?:g|ec|i|tee)rã)', // ă
     '[ìù].', // ě, ů
     '[^oiutsgrbn]ù', // ů
-    `^è[^rvt]|è[${VOWEL}]|[aáeí]è|èk|èn(?![ce])|èek`, // č
-    'iæ$|[aeo]æ|æ[ai]', // ć
-    'iê$|[wz]ê|ê(?:[dkbw]|cz|st)', // ę
-    '(?<![aeiouhjsklmr])ø[ei]|[aeiou]ø[aeiou]|ø[aou]', // ř
-    'û(?![tlrncmp]|$)', // ű
+    `^è[^rvtxpz]|è(?!ix)[${VOWEL}]|[aáeí]è|èk|èn(?![cet]|ia$|$)|èek|[^p]iè$`, // č
+    '[iy]æ$|[aeou]æ|æ(?!isk)[ai]', // ć
+    '(?<!ss|l)iê$|[wz]ê|ê(?:[dkbw]|c[iz]|st|p[^e])', // ę
+    '[aeo]ò$', // ň
+    'ç[tsjr]|[âî]s?$', // ē, ā, ī
+    '(?:(?<![aeiouhjsklmr])ø(?=[ei])|[aeiou]ø(?=[aeiou]))(?!erne$|(?<!oø)en$|(?<=^bø)e$)|ø[aou]', // ř
+    'û(?![tlrncmp]|$)|...û$', // ű
     '^œ(?![uid])|œ(?![uidtn])', // ś
     '[^a-z]{4}|^[^a-z]{3}$|^(?!çà|ää|öö)[^a-z]{2}$', // other scripts
   ].join('|'),
+);
+
+/** Symbols that stand next to letters in Western text, too. */
+const USUAL_SYMBOL = new RegExp(
+  [
+    '[£¥](?=(?:[bmt]n|mm|mil|bil|p[acmw]|ea\\b|each|ex\\b|inc|net|GBP|JPY|[BM]N))', // £bn
+    '(?<=[a-z]{3})£(?![a-zA-Z])', // Price£
+    '(?<=[a-zA-Z]{3})[®™](?=[A-Z]{2}|[A-Z][a-z]|[a-z]\\d|s\\b)', // Acme®Pro
+    '(?<![a-zA-Z])[¼¾](?=(?:in|lb|oz|tsp|tbsp|cup)\\b)', // ¼lb
+    '(?<![a-zA-Z])±(?=[A-Z]{2})', // ±SD
+    '(?<=\\b[nN])[°º]', // n°de
+  ].join('|'),
+  'g',
 );
 
 /** Symbols in positions where they stand for letters. */
@@ -46,6 +61,7 @@ const ODD_SYMBOL = new RegExp(
     `[${LETTER}][‚„¡¿¢¥¹¼¾±£](?![\\d ]*\\d)`,
     `[£¥¢±¹³¼¾][${LETTER}]{2}`,
     `[${LETTER}][^\\0-\\x7f${LETTER}’‘´–—…·×•\\xa0\\xad][${LETTER}]`,
+    '³[¹±ê]|(?<![a-zA-Z])©[a-z]{3}',
     `[${LETTER}]{3}[³º](?<!\\b[ckd]?m³)`,
     `(?<![\\dnN.])[ªº][a-z]{2}`,
     `[ƒ†‡ˆ˜¤¦¨¬¯¸¶‰][^\\0-@]|[^\\0-@][ƒˆ˜¤¦¨¬¯¸¶‰]`,
@@ -54,7 +70,7 @@ const ODD_SYMBOL = new RegExp(
 
 /** The position of the first word that is probably in another encoding, or -1. */
 export function findOddText(text: string): number {
-  const symbolAt = text.search(ODD_SYMBOL);
+  const symbolAt = text.replace(USUAL_SYMBOL, ' ').search(ODD_SYMBOL);
   const before = symbolAt === -1 ? text : text.slice(0, symbolAt);
   for (const { 0: word, index } of before.matchAll(WORD)) {
     if (/[^a-zA-Z]/.test(word) && isOddWord(word)) return index;

@@ -90,6 +90,12 @@ describe('encodings', () => {
     '“5 €”',
     '20 °C/m²',
     'Škoda',
+    '£bn',
+    'Acme®Pro',
+    'dossiê',
+    'Grã-Bretanha',
+    'Eslovènia',
+    'Caymanøerne',
   ])('reads %s in windows-1252', async (text) => {
     expect((await read(encoded(`id,name\n1,${text}\n`, 'windows-1252'))).rows).toEqual([
       ['1', text],
@@ -101,6 +107,9 @@ describe('encodings', () => {
     ['Gdańsk', 'windows-1250'],
     ['Częstochowa', 'windows-1250'],
     ['Dvořák', 'windows-1250'],
+    ['Plzeň', 'windows-1250'],
+    ['Łuków', 'windows-1250'],
+    ['Cēsis', 'windows-1257'],
     ['Győr', 'windows-1250'],
     ['Petrović', 'windows-1250'],
     ['Braşov', 'windows-1250'],
