@@ -8,7 +8,7 @@ import type { Column, Header, SkippedRow } from './header.ts';
 import { columnsNamed, findHeader, skippedRow } from './header.ts';
 import { hasSameTexts } from './header-line.ts';
 import { ImportError } from './import-error.ts';
-import { isTotal } from './totals.ts';
+import { TotalCheck, hasTotalForm } from './totals.ts';
 
 /** Titles and their like are not longer. */
 const HEADER_ROWS_MAX = 100;
@@ -45,6 +45,8 @@ export class TableRows {
   readonly #areAllRows: boolean;
   /** The rows below the names that are not rows of the table. Complete once all rows have been read. */
   readonly below: SkippedRow[] = [];
+  /** How many of the rows that are held back at the end of the file are data. The first complete read finds out. */
+  #heldDataCount: number | undefined;
 
   constructor(source: RowSource, header: Header, options: TableOptions) {
     this.#source = source;
@@ -81,7 +83,7 @@ export class TableRows {
         const isHeld =
           !this.#areAllRows &&
           held.length < HELD_ROWS_MAX &&
-          (isTotal(row, columns.length) ||
+          (hasTotalForm(row, columns.length) ||
             isFence(row) ||
             ((isBehindGap || held.length > 0) && isNote(row, columns)));
         if (isHeld) {
@@ -95,9 +97,40 @@ export class TableRows {
       }
       if (ready.length > 0) yield ready;
     }
-    this.below.push(
-      ...held.map((row) => skippedRow(row, isTotal(row, columns.length) ? 'a total' : 'a note')),
-    );
+    this.#heldDataCount ??= await this.#countData(held);
+    const data = held.splice(0, this.#heldDataCount);
+    if (data.length > 0) yield data.map((row) => checked(row, columns, separator));
+    for (const row of held)
+      this.below.push(skippedRow(row, hasTotalForm(row, columns.length) ? 'a total' : 'a note'));
+  }
+
+  /** Reads the file once more if it ends with what may be a total, so that other files do not pay for the sums. */
+  async #countData(held: readonly Row[]): Promise<number> {
+    const { columns, line: headerLine } = this.#header;
+    if (!held.some((row) => hasTotalForm(row, columns.length))) return 0;
+    const check = new TotalCheck(columns.length);
+    let dataCount = 0;
+    let isAfterGap = false;
+    // An empty line sets a total apart only if the rows above it have none between them.
+    let hasInnerGaps = false;
+    let hasData = false;
+    for await (const rows of this.#source.rows()) {
+      for (const row of rows) {
+        const at = held.findIndex(({ line }) => line === row.line);
+        const isEmpty = !row.cells.some(isFilled);
+        const isSetApart: boolean = isAfterGap && !hasInnerGaps;
+        const isData: boolean =
+          at === -1
+            ? row.line > headerLine && !isEmpty
+            : hasTotalForm(row, columns.length) && !isSetApart && !check.isTotal(row);
+        if (isData) check.add(row);
+        if (isData && at !== -1) dataCount = at + 1;
+        hasInnerGaps ||= isData && isAfterGap && hasData;
+        hasData ||= isData;
+        isAfterGap = isEmpty;
+      }
+    }
+    return dataCount;
   }
 }
 

@@ -1,46 +1,141 @@
 /** Recognizes rows that sum up other rows. Imported as data, they would count everything twice. */
 import type { Row } from './cell.ts';
 import { isFilled, textOf } from './cell.ts';
+import type { DecimalMark } from './numbers.ts';
+import { readNumber } from './numbers.ts';
 import { isMissing } from './words.ts';
 
 const WORDS =
   '(?:grand |sub-? ?|sous-)?totals?|total (?:général|general|geral)|sum(?: total)?|summe|summa|zwischensumme|endsumme|' +
   'gesamt(?:summe|ergebnis|betrag)?|insgesamt|totaux|somme|totale|suma|razem|totaal|celkem|toplam|yhteensä|i alt|' +
-  'itogo|итого|всего|合計|合计|总计|小計|小计|합계';
+  'ukupno|összesen|spolu|kokku|itogo|итого|всего|合計|合计|总计|小計|小计|합계';
 /** A year or a remark in brackets may follow the word. */
 const TOTAL = new RegExp(`^(?:${WORDS})(?: \\d{4}| ?\\(.*\\))?\\s*:?$`, 'iu');
+/** A label that is one word can also be a name: Total is a company, Suma a person and Somme a region. */
+const ONE_WORD = /^(?!sub|zwischen|end|gesamt|insgesamt|totals|totaux)\p{Script=Latin}+$/iu;
 /** "Total sales" and "North total", but also "Total Recall". */
 const PERHAPS_TOTAL = new RegExp(
-  `^(?:${WORDS}|average|mean|overall)(?![\\p{L}\\p{N}])|\\s(?:${WORDS})\\s*:?$`,
+  `^(?:${WORDS}|average|mean|overall)(?![\\p{L}\\p{N}])|^[*_=-]+ ?(?:${WORDS})\\b|\\s(?:${WORDS})\\s*:?$`,
   'iu',
 );
-/** A number, possibly with a percent sign, a currency or a unit. */
-const FIGURE = /^(?:\p{Lu}{3} |[^\p{L}\p{N}]{0,4})\d[\d\s.,':’]*(?:[eE][-+]?\d+)?[^\p{N}]{0,12}$/u;
+/** A number, possibly with a percent sign, a currency or a unit of one word. */
+const FIGURE =
+  /^(\p{Lu}{3} |[^\p{L}\p{N}]{0,4})(\d(?:[\d\s.,':’]*\d)?(?:[eE][-+]?\d+)?)\s?[^\p{N}\s]{0,12}$/u;
 /** Longer cells are neither labels nor figures. */
 const CHARS_MAX = 60;
+/** The share by which a total may differ from the sum of rounded values. */
+const ROUNDING = 0.01;
 
-/** The word for a total, alone or with figures beside it. */
-export function isTotal(row: Row, columnCount: number): boolean {
-  return hasLabel(row, columnCount, TOTAL);
+/** Whether a row has a word for a total, alone or with figures beside it. `TotalCheck` decides whether it is one. */
+export function hasTotalForm(row: Row, columnCount: number): boolean {
+  return besideLabel(row, columnCount, TOTAL)?.every(isFigureOrMissing) ?? false;
 }
 
 export function mayBeTotal(row: Row, columnCount: number): boolean {
-  return hasLabel(row, columnCount, PERHAPS_TOTAL) && row.cells.filter(isFilled).length > 1;
+  const texts = besideLabel(row, columnCount, PERHAPS_TOTAL);
+  if (texts?.some(isFigure) !== true) return false;
+  return texts.every(isFigureOrMissing) || besideLabel(row, columnCount, TOTAL) !== undefined;
 }
 
 export function hasOnlyFigures({ cells }: Row): boolean {
-  return cells.every((cell) => isFigure(textOf(cell)));
+  return cells.map(textOf).every(isFigureOrMissing);
 }
 
-function hasLabel({ cells }: Row, columnCount: number, pattern: RegExp): boolean {
-  if (columnCount < 2) return false;
+/** Compares a row that has the form of a total with the rows above it. */
+export class TotalCheck {
+  readonly #columns: readonly ColumnSums[];
+  #rowCount = 0;
+  #hasOtherTotals = false;
+
+  constructor(columnCount: number) {
+    this.#columns = Array.from({ length: columnCount }, () => new ColumnSums());
+  }
+
+  add(row: Row): void {
+    if (hasTotalForm(row, this.#columns.length)) {
+      this.#hasOtherTotals ||= !ONE_WORD.test(textOf(row.cells.find(isFilled)));
+      return;
+    }
+    this.#rowCount++;
+    this.#columns.forEach((column, i) => column.add(textOf(row.cells[i])));
+  }
+
+  isTotal({ cells }: Row): boolean {
+    const at = cells.findIndex(isFilled);
+    const label = textOf(cells[at]);
+    if (!ONE_WORD.test(label) || this.#hasOtherTotals) return true;
+    // An ordinary row has no word in a column of numbers or dates, and does not leave the first column empty.
+    if (this.#columns[at]?.isMostlyDigits === true) return true;
+    if (at > 0 && this.#columns[0]?.valueCount === this.#rowCount) return true;
+    const texts = cells.map(textOf);
+    if (!texts.some(isFigure))
+      return /^total$/i.test(label) && this.#columns.some((column) => column.isMostlyDigits);
+    return this.#columns.some((column, i) => column.isSummedUpBy(texts[i] ?? ''));
+  }
+}
+
+/** The sum and the maximum of a column's figures, for each decimal mark. */
+class ColumnSums {
+  valueCount = 0;
+  #digitsCount = 0;
+  #figureCount = 0;
+  readonly #readings = (['.', ','] as const).map((mark) => ({ mark, sum: 0, max: 0 }));
+
+  /** Most values are numbers, dates or codes of digits. */
+  get isMostlyDigits(): boolean {
+    return this.#digitsCount * 2 > this.valueCount;
+  }
+
+  add(text: string): void {
+    if (isMissing(text)) return;
+    this.valueCount++;
+    if (isFigure(text)) this.#figureCount++;
+    if (/^\P{L}*\d/u.test(text)) this.#digitsCount++;
+    for (const reading of this.#readings) {
+      const value = valueOf(text, reading.mark) ?? 0;
+      reading.sum += value;
+      reading.max = Math.max(reading.max, Math.abs(value));
+    }
+  }
+
+  /** Whether a figure is the sum of a column of figures, or the number of values in a column of words. */
+  isSummedUpBy(text: string): boolean {
+    if (this.#figureCount * 2 <= this.valueCount)
+      return !this.isMostlyDigits && valueOf(text, '.') === this.valueCount;
+    return this.#readings.some(({ mark, sum, max }) => {
+      const value = valueOf(text, mark);
+      if (value === undefined || max === 0) return false;
+      if (Math.abs(value - sum) <= Math.abs(sum) * ROUNDING + max * 1e-9) return true;
+      // A total may include rows that the file lacks. It is then still far above every single value.
+      return this.#figureCount > 2 && sum >= 2 * max && value >= (sum + max) / 2;
+    });
+  }
+}
+
+/** The texts to the right of the first filled cell, if that cell matches the pattern. */
+function besideLabel({ cells }: Row, columnCount: number, pattern: RegExp): string[] | undefined {
+  if (columnCount < 2) return undefined;
   const at = cells.findIndex(isFilled);
   const label = cells[at];
   if (typeof label !== 'string' || label.length > CHARS_MAX || !pattern.test(label.trim()))
-    return false;
-  return cells.slice(at + 1).every((cell) => isFigure(textOf(cell)));
+    return undefined;
+  return cells.slice(at + 1).map(textOf);
 }
 
 function isFigure(text: string): boolean {
-  return isMissing(text) || (text.length <= CHARS_MAX && FIGURE.test(text));
+  return text.length <= CHARS_MAX && FIGURE.test(text);
+}
+
+function isFigureOrMissing(text: string): boolean {
+  return isMissing(text) || isFigure(text);
+}
+
+/** The value of a figure. A duration such as `1:30` is counted in its smallest unit. */
+function valueOf(text: string, mark: DecimalMark): number | undefined {
+  const [, prefix = '', digits] = (text.length <= CHARS_MAX && FIGURE.exec(text)) || [];
+  if (digits === undefined) return undefined;
+  const parts = digits.split(':').map((part) => Number(readNumber(part, mark)));
+  const value = parts.reduce((sum, part) => sum * 60 + part);
+  if (!Number.isFinite(value)) return undefined;
+  return /[-\u2212(]/.test(prefix) || text.endsWith('-') ? -value : value;
 }

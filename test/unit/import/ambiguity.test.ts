@@ -160,6 +160,25 @@ describe('totals', () => {
     },
   );
 
+  it.each([
+    ['name,address\nAl,4 Elm Rd\nBo,1 Oak Rd\nSuma,5 High Rd\n', []],
+    ['name,city\nAl,Bern\nBo,Graz\nSuma,\n', []],
+    ['name,address\nAl,4 Elm Rd\nBo,1 Oak Rd\nTotal,1 Rue X\n', []],
+    ['firm,founded\nShell,1907\nBP,1909\nTotal,1924\n', ['4 looks like a total']],
+    ['firm,founded\n\nShell,1907\n\nBP,1909\n\nTotal,1924\n', ['7 looks like a total']],
+  ])('keeps a last row that sums up nothing: %j', async (text, warnings) => {
+    expect(await read(text)).toMatchObject({ rows: { length: 3 }, skipped: [], warnings });
+  });
+
+  it.each([
+    'a;b\nx;1.200,50\ny;-200,25\nSumme;1.000,25\n',
+    'a,b\nx,1:45\ny,0:30\nTotal,2:15\n',
+    'a,b\nx,red\ny,blue\nTotal,2\n',
+    'a,b\n2024-01-01,5\n2024-01-02,7\nTotal,6\n',
+  ])('skips the last row of %j', async (text) => {
+    expect((await read(text)).skipped).toEqual(['4 a total']);
+  });
+
   it('skips names that are repeated', async () => {
     expect(await read(TABLE + TABLE)).toMatchObject({
       rows: { length: 4 },
