@@ -53,9 +53,10 @@ export class ColumnProfile {
   isFirstMissing = false;
 
   /** `separator`: see `RowSource`. */
-  constructor({ decimal, dates }: Notation, separator: string | undefined) {
-    this.numberLookAlikes = decimal === undefined ? LookAlikes.ofNumbers(separator) : undefined;
-    this.momentLookAlikes = dates === undefined ? LookAlikes.ofMoments() : undefined;
+  constructor(name: string, { decimal, dates }: Notation, separator: string | undefined) {
+    this.numberLookAlikes =
+      decimal === undefined ? LookAlikes.ofNumbers(name, separator) : undefined;
+    this.momentLookAlikes = dates === undefined ? LookAlikes.ofMoments(name) : undefined;
     this.numbers = new Evidence(
       decimal === undefined ? ['.', ','] : [decimal],
       readNumber,

@@ -2,6 +2,7 @@
  * Finds columns whose values all read as numbers or dates, but are as likely to be something else: IP addresses, versions,
  * part numbers. Such a column stays text unless a flag says how to read it.
  */
+import { isVersionName } from './column-words.ts';
 import type { Place } from './import-error.ts';
 
 /** `isDoubtful` must hold for every value of the column, or for some value with `inAny`. */
@@ -25,10 +26,15 @@ const NUMBERS: readonly Pattern[] = [
 /** Outside of files with semicolons, points rarely separate thousands. */
 const POINTS: Pattern = { isDoubtful: /^\d+(?:\.\d+){2,}$/, inAny: true, isProof: DECIMAL_COMMA };
 
+/** In a column that is named like a version, `3.10` is not `3.1`. */
+const VERSIONS: Pattern = { isDoubtful: /^\d+(?:\.\d+)+$/, inAny: true };
+
 const MOMENTS: readonly Pattern[] = [
   // Versions. They have no leading zeros.
   { isDoubtful: /^(?:\d\d?\.\d\d?\.\d\d|\d{4}\.\d\d?\.\d\d?)$/, isProof: /(?:^|\.)0\d/ },
   { isDoubtful: /^(?:\d\.\d\d?|\d\d\.\d)\.\d\d$/, inAny: true },
+  // Versions with a build number, such as 6.1.7601.
+  { isDoubtful: /^\d\d?\.\d\d?\.(?!1[5-9]|2[01])\d{4}$/, inAny: true },
   // Part numbers and bank codes.
   { isDoubtful: /^\d\d?-\d\d?-\d\d$/, inAny: true },
   // Ratios, scores, and minutes with seconds.
@@ -39,16 +45,17 @@ export class LookAlikes {
   /** The patterns that no value has ruled out, each with the first value that matches it. */
   readonly #open: Map<Pattern, Place | undefined>;
 
-  private constructor(patterns: readonly Pattern[]) {
-    this.#open = new Map(patterns.map((pattern) => [pattern, undefined]));
+  private constructor(patterns: readonly Pattern[], column: string) {
+    const all = isVersionName(column) ? [...patterns, VERSIONS] : patterns;
+    this.#open = new Map(all.map((pattern) => [pattern, undefined]));
   }
 
-  static ofNumbers(separator: string | undefined): LookAlikes {
-    return new LookAlikes(separator === ';' ? NUMBERS : [...NUMBERS, POINTS]);
+  static ofNumbers(column: string, separator: string | undefined): LookAlikes {
+    return new LookAlikes(separator === ';' ? NUMBERS : [...NUMBERS, POINTS], column);
   }
 
-  static ofMoments(): LookAlikes {
-    return new LookAlikes(MOMENTS);
+  static ofMoments(column: string): LookAlikes {
+    return new LookAlikes(MOMENTS, column);
   }
 
   add(text: string, line: number): void {

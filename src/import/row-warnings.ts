@@ -5,7 +5,10 @@ import { hasOnlyFigures, mayBeTotal } from './totals.ts';
 
 export interface RowWarning {
   readonly what:
-    'looks like a total' | 'has fewer values than there are names' | 'spans several lines';
+    | 'looks like a total'
+    | 'has fewer values than there are names'
+    | 'spans several lines'
+    | 'may have the column names (if so, give its number to --header)';
   /** The first such row, and how many there are. */
   readonly line: number;
   count: number;

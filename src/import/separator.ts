@@ -3,7 +3,7 @@ import type { Row } from './cell.ts';
 import { isFilled } from './cell.ts';
 import type { Dialect } from './delimited-text.ts';
 import { DelimitedText } from './delimited-text.ts';
-import { namesColumnsOf } from './header-line.ts';
+import { isOneColumn } from './first-line.ts';
 import { ImportError } from './import-error.ts';
 
 /** The names that the user and the report have for them. */
@@ -40,21 +40,29 @@ export function detectSeparator(
   const skippedChars = said?.[0].length ?? 0;
   if (chosen !== undefined) return { character: separatorNamed(chosen), skippedChars };
   if (said !== null) return { character: said[1] ?? ',', skippedChars };
-  let best = { character: '', rowCount: 0 };
+  let best: { character: string; rowCount: number; question?: ImportError | false } = {
+    character: '',
+    rowCount: 0,
+  };
   let failure: unknown;
   const candidates = [...NAMES.keys()].filter((character) => sample.includes(character));
   for (const character of candidates) {
     try {
       const rows = rowsOf(sample, isWhole, { separator: character, quotes });
-      if (isListOfTexts(sample, rows, header)) continue;
       const rowCount = rowsAlike(rows);
-      if (rowCount > best.rowCount) best = { character, rowCount };
+      if (rowCount <= best.rowCount) continue;
+      const verdict =
+        header === undefined
+          ? isOneColumn(rows, character, isProse(sample, character))
+          : rows.find(({ line }) => line === header)?.cells.length === 1;
+      if (verdict !== true) best = { character, rowCount, question: verdict };
     } catch (error) {
       // Quotes are in wrong places if this separates nothing.
       failure ??= error;
     }
   }
   if (best.rowCount === 0 && failure !== undefined) throw failure as Error;
+  if (best.question instanceof ImportError) throw best.question;
   return { character: best.character, skippedChars };
 }
 
@@ -76,16 +84,11 @@ function rowsOf(sample: string, isWhole: boolean, dialect: Dialect): readonly Ro
   return isWhole ? [...rows, ...text.end()] : rows;
 }
 
-/**
- * Whether the file is one column whose values have punctuation in them, such as `name` above `Stone, Ada`. The first line
- * then has no separator, and the second does not look like names.
- */
-function isListOfTexts(sample: string, rows: readonly Row[], header: number | undefined): boolean {
-  const [first, second, ...others] = rows;
-  if (first?.cells.length !== 1 || !isFilled(first.cells[0]) || second === undefined) return false;
-  if (header !== undefined) return header === 1;
-  const isProse = /[,;] /.test(sample) && !/[,;|]\S|\t/.test(sample);
-  return isProse && second.cells.some(isFilled) && !namesColumnsOf(second, others);
+/** Whether a character is used like punctuation: a space follows it, except within a number. */
+function isProse(sample: string, character: string): boolean {
+  if (character !== ',' && character !== ';') return false;
+  const text = sample.replace(/(?<=\d),(?=\d{3}\b)/g, '');
+  return text.includes(`${character} `) && !new RegExp(`${character}\\S`).test(text);
 }
 
 /** The rows of the most frequent width; none if most of those behind the first of them have another. */

@@ -8,6 +8,9 @@ import { RowWarnings } from './row-warnings.ts';
 import type { TableOptions } from './table-rows.ts';
 import { TableRows, readHeader } from './table-rows.ts';
 
+/** Values such as `<0.5` and `about 12`. They are neither numbers nor units. */
+const ESTIMATE = /^(?:[<>~≈≤≥]=?|about|approx\.?|ca\.?) ?-?\d/i;
+
 export interface SurveyedColumn extends Column {
   readonly profile: ColumnProfile;
 }
@@ -33,7 +36,8 @@ export async function surveyFile(
   const header = await readHeader(source, options);
   const survey = await surveyRows(source, header, { options, onRows });
   const units = options.areAllRows === true ? undefined : unitsIn(survey);
-  if (units === undefined) return survey;
+  if (units === undefined)
+    return { ...survey, warnings: [...secondHeaderIn(survey), ...survey.warnings] };
   const skipped = [...header.skipped, units];
   return surveyRows(source, { ...header, line: units.line, skipped }, { options, onRows });
 }
@@ -51,7 +55,7 @@ async function surveyRows(
   const rows = new TableRows(source, header, options);
   const columns = header.columns.map((column) => ({
     ...column,
-    profile: new ColumnProfile(options, source.separator),
+    profile: new ColumnProfile(column.name, options, source.separator),
   }));
   const namedCount = columns.findLastIndex(({ isNamed }) => isNamed) + 1;
   const warnings = new RowWarnings(namedCount || columns.length, source.separator !== undefined);
@@ -78,14 +82,43 @@ async function surveyRows(
 
 /** `kg` and `€` below the names: texts of the first row where all others have numbers, and nothing beside them. */
 function unitsIn({ columns, header }: Survey): SkippedRow | undefined {
-  const line = Math.min(...columns.map(({ profile }) => profile.firstLine ?? Infinity));
-  // A dash says that a column has none.
-  const first = columns.filter(
-    ({ profile }) => profile.firstLine === line && !profile.isFirstMissing,
+  const line = firstLineOf(columns);
+  const filled = columns.filter(({ profile }) => profile.firstLine === line);
+  if (header.line === 0 || filled.length === 0) return undefined;
+  // A dash says that a column has no unit.
+  const units = filled.filter(({ profile }) => !profile.isFirstMissing);
+  if (units.length === 0) {
+    const isDash = ({ profile }: SurveyedColumn): boolean =>
+      profile.numbers.hitCount > 1 && [...profile.missingWords][0] === '-';
+    const isDashes = filled.length < columns.length && filled.every(isDash);
+    return isDashes ? { line, why: 'units', text: '-' } : undefined;
+  }
+  const texts = units.map(({ profile }) => profile.example ?? '');
+  const isUnits =
+    units.every((column) => hasTextAboveNumbers(column, line)) &&
+    !texts.some((text) => ESTIMATE.test(text));
+  return isUnits ? { line, why: 'units', text: texts.join(' ') } : undefined;
+}
+
+/** A warning if the first row has a word above each column of numbers, as the second line of a header does. */
+function secondHeaderIn({ columns, header }: Survey): RowWarning[] {
+  const line = firstLineOf(columns);
+  const numeric = columns.filter(
+    ({ profile }) => profile.numbers.hitCount * 2 > profile.valueCount,
   );
-  const isUnit = ({ profile: { numbers } }: SurveyedColumn): boolean =>
-    numbers.firstMiss?.line === line && numbers.missCount === 1 && numbers.hitCount > 1;
-  if (header.line === 0 || first.length === 0 || !first.every(isUnit)) return undefined;
-  const text = first.map(({ profile }) => profile.example).join(' ');
-  return { line, why: 'units', text };
+  const isNamed = (column: SurveyedColumn): boolean =>
+    hasTextAboveNumbers(column, line) && !ESTIMATE.test(column.profile.example ?? '');
+  if (header.namesLine === 0 || numeric.length === 0 || !numeric.every(isNamed)) return [];
+  return [
+    { what: 'may have the column names (if so, give its number to --header)', line, count: 1 },
+  ];
+}
+
+function firstLineOf(columns: readonly SurveyedColumn[]): number {
+  return Math.min(...columns.map(({ profile }) => profile.firstLine ?? Infinity));
+}
+
+/** Whether the value in `line` is the only one of a column that is not a number. */
+function hasTextAboveNumbers({ profile: { numbers } }: SurveyedColumn, line: number): boolean {
+  return numbers.firstMiss?.line === line && numbers.missCount === 1 && numbers.hitCount > 1;
 }

@@ -1,5 +1,6 @@
 /** Files that can be misread: each gives the right table, keeps a column as text and says so, or stops with a question. */
 import { describe, expect, it } from 'vitest';
+import { findHeaderLine } from '../../../src/import/header-line.ts';
 import { sampleFile, understand } from '../../support/import-samples.ts';
 
 const read = (content: string | Buffer, options = {}) =>
@@ -29,6 +30,7 @@ describe('types', () => {
     [['4.1.16', '10.12.13'], '--dates'],
     [['10.11.12', '11.10.15'], '--dates'],
     [['2023.7.22', '2024.2.2'], '--dates'],
+    [['6.1.7601', '6.3.9600'], '--dates'],
     [['20-11-12', '20-10-11'], '--dates'],
     [['1:25', '1:50'], '--dates'],
     [['10.200.100.250', '172.100.100.101'], '--decimal ,'],
@@ -46,6 +48,11 @@ describe('types', () => {
   it('takes points for thousands in a file with semicolons, but not in addresses', async () => {
     expect((await read(column(['1.100.200', '83.200.000'], ';'))).columns[1]).toBe('v bigint');
     expect((await read(column(['10.100.200.250'], ';'))).columns[1]).toBe('v text');
+  });
+
+  it('keeps 3.10 apart from 3.1 in a column of versions', async () => {
+    const { columns } = await read('appVersion,price\n3.10,3.10\n3.1,3.1\n');
+    expect(columns).toEqual(['appVersion text', 'price numeric']);
   });
 
   it('follows the flags', async () => {
@@ -237,6 +244,65 @@ describe('the line of the names', () => {
     expect((await read(above + TABLE)).columns).toEqual(['date date', 'payee text', 'sum numeric']);
   });
 
+  it.each([
+    'Report\nname, city\nAl, Bern\n',
+    'Our staff\nName,City\nAl,Bern\n',
+    'Zoo\nspecies,keeper\nLion,Bo\n',
+    '# by hand\nFoo,Bar\nAl,Bern\n',
+    '# by hand, in March\nname,city\nAl,Bern\n',
+  ])('is the second in %j', async (text) => {
+    const { rows, skipped } = await read(text);
+    expect(rows.map((row) => row.length)).toEqual([2]);
+    expect(skipped).toEqual(['1 above the names']);
+  });
+
+  it('may have a name that recurs in its column', async () => {
+    expect((await read('word,tag\nthe,DET\nword,NOUN\n')).rows).toHaveLength(2);
+  });
+
+  it.each([
+    'attribute,meaning\nName,Title\nBorn,Birthday\n',
+    'Column,Datatype\nid,text\nborn,int\n',
+    'Keyword\nprice\ncheap\n',
+    '#color,tag\n#fff,white\nred,warm\n',
+  ])('is the first in %j', async (text) => {
+    expect(await read(text)).toMatchObject({ rows: { length: 2 }, skipped: [] });
+  });
+
+  it.each(['```csv\n', '# Source: zoo\n'])('of one column is below %j', async (above) => {
+    expect((await read(`${above}Animal\nLion\n`)).columns).toEqual(['Animal text']);
+  });
+
+  it('may be followed by a second line of names, which gets a warning', async () => {
+    const { warnings } = await read('Where,Figures\nShop,Sales\nNorth,120\nWest,75\n');
+    expect(warnings).toEqual([expect.stringMatching(/^2 may have the column names.*--header/)]);
+  });
+
+  it.each([
+    ['lead,zinc\n<0.1,<0.5\n2,3\n4,5\n', []],
+    ['weight\nabout 12\n7\n30\n', []],
+    ['shop,sales\n,-\nA,1\nB,2\nC,3\n', ['2 units']],
+  ])('is followed by three rows in %j', async (text, skipped) => {
+    expect(await read(text)).toMatchObject({ rows: { length: 3 }, skipped, warnings: [] });
+  });
+
+  it('is found without comparing each row with all rows below it', () => {
+    const readCountOf = (rowCount: number): number => {
+      let readCount = 0;
+      const rows = Array.from({ length: rowCount }, (_, i) => ({
+        // An empty line follows every second row.
+        line: 1 + i + (i >> 1),
+        get cells() {
+          readCount++;
+          return i === 0 ? ['name', 'city'] : ['Al', 'Bern'];
+        },
+      }));
+      findHeaderLine(rows, true);
+      return readCount;
+    };
+    expect(readCountOf(200)).toBeLessThan(readCountOf(100) * 2.5);
+  });
+
   it('may lack the first name above a row that has only words', async () => {
     const { columns, rows } = await read(',city,zip\nAl,London,SW1\nBo,Bern,3000\nCy,Graz,8010\n');
     expect(columns).toEqual(['column_1 text', 'city text', 'zip text']);
@@ -256,6 +322,19 @@ describe('the line of the names', () => {
 
   it.each([
     ['place\nBern,CH\nGraz,AT\n', 'Say --header 2 for a title, else --separator none'],
+    ['Zoo\nAnimal, Keeper\nLion, Bo\n', 'Say --header 2 for a title'],
+    ['address\nMain St, Bern\nHigh Rd, 3000\n', 'Say --header 2 for a title'],
+    [`shop,stock\nA,2\nB,4\n\n${TABLE}`, 'line 5: both this line and line 1'],
+    [`Gast,Tisch\nAl,Rot\nBo,Blau\n\n${TABLE}`, 'line 5: both this line and line 1'],
+    ['name,city\nAl,Bern\n\nproduct,color\nHat,red\n', 'two tables'],
+    ['a,b\n1,2\n\nSecond\nc,d\n3,4\n', 'two tables'],
+    ['Exported by,Kim\nname,age\nAl,3\n', '--header LINE'],
+    ['Guests\n\nname\nStone, Ada\nLind, Bo\n', '--header LINE'],
+    ['Shops,Figures\nshop,sales\nNorth,120\nWest,75\n', 'line 2: both this line and line 1'],
+    ['Kim,n/a\nLee,3\nMax,4\n', '--header none'],
+    ['Zoo report\n\nAnimal\nLion\n', 'line 3: both this line and line 1'],
+    ['Zoo\nSpring\n\nweight\n12\n7\n', 'line 4: both this line and line 1'],
+    ['Kim,12 Main St\nLee,3 High Rd\n', '--header none'],
     ['price\n1,5\n2,5\n', '--separator none'],
     [
       'Bank,Northern\nHolder,Kim\n\ndate,sum\n2024-03-01,4\n',

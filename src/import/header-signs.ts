@@ -1,0 +1,105 @@
+/** The signs by which a row of column names differs from a row of values. */
+import type { Cell, Row } from './cell.ts';
+import { isFilled, textOf } from './cell.ts';
+import { isUsualName } from './column-words.ts';
+import { DATE_ORDERS, readMoment } from './dates.ts';
+import { readNumber } from './numbers.ts';
+import { isMissing, readBoolean } from './words.ts';
+
+export const YEAR = /^(?:19|20)\d\d$/;
+/** Mail and web addresses, UUIDs, IP addresses and versions. */
+const IDENTIFIER =
+  /^(?:[^\s@]+@[^\s@.]+\.\S+|https?:\/\/\S+|[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\d+(?:\.\d+){2,})$/i;
+/** A row is compared with at most this many rows below it. */
+export const COMPARED_ROWS_MAX = 20;
+
+/** `typed`: a number, a date or the like. */
+type Kind = 'missing' | 'typed' | 'word';
+
+/** Parsing a cell is slow, and each row is compared with several rows above it. */
+const kindsOfRows = new WeakMap<Row, readonly Kind[]>();
+
+/** Whether a row has only names, one of them above a column that mostly has numbers, dates or the like. */
+export function namesTypedColumn(row: Row, below: readonly Row[]): boolean {
+  if (!hasOnlyNames(row)) return false;
+  const kindsBelow = below.slice(0, COMPARED_ROWS_MAX).map(kindsOf);
+  return kindsOf(row).some((kind, i) => {
+    const count = (wanted: Kind): number => kindsBelow.filter((each) => each[i] === wanted).length;
+    return kind === 'word' && count('typed') > count('word');
+  });
+}
+
+/** The share of a row's cells that are usual names of columns, from 0 to 1. It is 0 if any cell cannot be a name. */
+export function usualNameShare(row: Row): number {
+  const texts = row.cells.filter(isFilled).map(textOf);
+  const count = texts.filter(isUsualName).length;
+  return count > 0 && hasOnlyNames(row) ? count / texts.length : 0;
+}
+
+/** Whether at least half of a row's cells are usual names of columns, and no row below has as many. */
+export function hasUsualNames(row: Row, below: readonly Row[]): boolean {
+  const share = usualNameShare(row);
+  return (
+    share >= 0.5 && below.slice(0, COMPARED_ROWS_MAX).every((each) => usualNameShare(each) < share)
+  );
+}
+
+export function isLowerCase({ cells }: Row): boolean {
+  return cells.filter(isFilled).every((cell) => /^\p{Ll}[\p{Ll}\d_ ]*$/u.test(textOf(cell)));
+}
+
+/** Whether a row is all in lower case, and the values of some column below it all begin with a capital. */
+export function isLowerCaseAbove(row: Row, below: readonly Row[]): boolean {
+  if (!isLowerCase(row)) return false;
+  const compared = below.slice(0, COMPARED_ROWS_MAX);
+  return row.cells.some((_, i) => {
+    const values = columnOf(compared, i);
+    return values.length > 0 && values.every((value) => /^\p{Lu}/u.test(textOf(value)));
+  });
+}
+
+export function isComment({ cells }: Row): boolean {
+  return /^(?:#|\/\/|```)/.test(textOf(cells[0]));
+}
+
+export function hasOnlyNames({ cells }: Row): boolean {
+  return cells.filter(isFilled).every(isName);
+}
+
+/** Years are names of columns, too. */
+export function isName(cell: Cell): boolean {
+  const text = textOf(cell).trim();
+  if (YEAR.test(text)) return true;
+  if (typeof cell === 'object' || IDENTIFIER.test(text) || readBoolean(text) !== undefined)
+    return false;
+  return (
+    readNumber(text, '.') === undefined &&
+    readNumber(text, ',') === undefined &&
+    DATE_ORDERS.every((order) => readMoment(text, order) === undefined)
+  );
+}
+
+/** The values of a column, without empty cells and words such as "n/a". */
+export function columnOf(rows: readonly Row[], index: number): readonly Cell[] {
+  return rows.map(({ cells }) => cells[index]).filter((cell) => !isMissing(textOf(cell)));
+}
+
+export function filledCount({ cells }: Row): number {
+  return cells.filter(isFilled).length;
+}
+
+/** Whether there is an empty line between two rows. */
+export function hasGapBetween(upper: Row, lower: Row): boolean {
+  return lower.line > upper.line + upper.cells.map(textOf).join('').split('\n').length;
+}
+
+function kindsOf(row: Row): readonly Kind[] {
+  const kinds = kindsOfRows.get(row) ?? row.cells.map(kindOf);
+  kindsOfRows.set(row, kinds);
+  return kinds;
+}
+
+function kindOf(cell: Cell): Kind {
+  if (isMissing(textOf(cell))) return 'missing';
+  return !isName(cell) || YEAR.test(textOf(cell)) ? 'typed' : 'word';
+}
