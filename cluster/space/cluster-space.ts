@@ -3,8 +3,9 @@
  * Nodes of older versions do not answer them: they count as not done, so dropped spans stay on record until they do.
  */
 import type { NodeId } from '../../src/base/ids.ts';
+import type { Span } from '../../src/base/span.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
-import type { DroppedSpan, SpaceAdmin } from '../../src/kv/space-admin.ts';
+import type { DroppedSpan, PurgeProgress, SpaceAdmin } from '../../src/kv/space-admin.ts';
 import type { CallPorts, NodeCall } from '../placement/node-calls.ts';
 import { nodeCall } from '../placement/node-calls.ts';
 import { DroppedSpans } from './dropped-spans.ts';
@@ -25,7 +26,7 @@ export class ClusterSpace implements SpaceAdmin {
   readonly #ports: SpacePorts;
   readonly #purge: NodeCall<readonly DroppedSpan[], readonly boolean[]>;
   readonly #raise: NodeCall<null, boolean>;
-  readonly #vacuum: NodeCall<null, boolean>;
+  readonly #vacuum: NodeCall<readonly Span[] | null, boolean>;
 
   constructor(ports: SpacePorts) {
     const { store, mvcc } = ports;
@@ -38,16 +39,23 @@ export class ClusterSpace implements SpaceAdmin {
     this.#raise = nodeCall(ports, 'space.raise', () =>
       [...store.groups()].map(({ replica }) => replica.raiseThresholdNow()).includes(true),
     );
-    const vacuum = (): Promise<boolean> => this.reclaimer.vacuum().then(() => true);
+    const vacuum = (spans: readonly Span[] | null): Promise<boolean> =>
+      this.reclaimer.vacuum(spans ?? undefined).then(() => true);
     this.#vacuum = nodeCall(ports, 'space.vacuum', vacuum, VACUUM_MAX_MS);
   }
 
-  async purge(spans: readonly DroppedSpan[]): Promise<readonly boolean[]> {
-    const answers = await this.#askAll(this.#purge, spans);
-    return spans.map((_, i) => answers.every((answer) => answer?.[i] === true));
+  async purge(spans: readonly DroppedSpan[]): Promise<PurgeProgress> {
+    const nodes = this.#nodes();
+    const answers = await Promise.all(nodes.map((node) => this.#purge(node, spans)));
+    return {
+      isRemoved: spans.map((_, i) =>
+        answers.every((answer) => answer === undefined || answer[i] === true),
+      ),
+      silent: nodes.filter((_, i) => answers[i] === undefined),
+    };
   }
 
-  vacuum(signal: AbortSignal): Promise<void> {
+  vacuum(spans: readonly Span[] | undefined, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const cancel = (): void => reject(new KvError('cancelled', 'cancelled'));
       if (signal.aborted) {
@@ -55,20 +63,23 @@ export class ClusterSpace implements SpaceAdmin {
         return;
       }
       signal.addEventListener('abort', cancel, { once: true });
-      this.#vacuumAll()
+      this.#vacuumAll(spans)
         .finally(() => signal.removeEventListener('abort', cancel))
         .then(resolve, reject);
     });
   }
 
-  async #vacuumAll(): Promise<void> {
+  async #vacuumAll(spans: readonly Span[] | undefined): Promise<void> {
     const raised = await this.#askAll(this.#raise, null);
     if (raised.includes(true)) await this.#ports.env.scheduler.sleep(APPLY_MS);
-    await this.#askAll(this.#vacuum, null);
+    await this.#askAll(this.#vacuum, spans ?? null);
   }
 
   #askAll<Q, A>(call: NodeCall<Q, A>, question: Q): Promise<(A | undefined)[]> {
-    const { self, peers } = this.#ports;
-    return Promise.all([self, ...peers()].map((node) => call(node, question)));
+    return Promise.all(this.#nodes().map((node) => call(node, question)));
+  }
+
+  #nodes(): NodeId[] {
+    return [this.#ports.self, ...this.#ports.peers()];
   }
 }

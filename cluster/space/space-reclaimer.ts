@@ -10,6 +10,7 @@
  * A checkpoint copies a deleted row into the history unless the threshold has passed its tombstone. That takes space
  * instead of freeing it, so a round prefers to wait until all deletions in the memtable have passed.
  */
+import type { Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp, minTimestamp, TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Env } from '../../src/env/env.ts';
@@ -86,8 +87,8 @@ export class SpaceReclaimer {
     return this.#running !== undefined || this.#takesMuchOf(roomBytes);
   }
 
-  /** Frees at once all that the thresholds have passed. Does next to nothing if there is none. */
-  async vacuum(): Promise<void> {
+  /** Frees at once all that the thresholds have passed. Does next to nothing if there is none. See `SpaceAdmin.vacuum`. */
+  async vacuum(spans: readonly Span[] | undefined): Promise<void> {
     while (this.#running !== undefined) await this.#running;
     const { mvcc, dropped } = this.#ports;
     const { lowest, highest } = this.#thresholds();
@@ -96,7 +97,7 @@ export class SpaceReclaimer {
       this.#hasMemtablePassed(lowest) ||
       this.#hasDueLists(highest) ||
       dropped.ready().length > 0;
-    if (!this.#isStopped) this.#run(() => this.#round(hasGarbage, true));
+    if (!this.#isStopped) this.#run(() => this.#round(hasGarbage, spans === undefined, spans));
     await Promise.resolve(this.#running);
   }
 
@@ -161,7 +162,11 @@ export class SpaceReclaimer {
     return { lowest, highest };
   }
 
-  async #round(needsCheckpoint: boolean, isThorough: boolean): Promise<void> {
+  async #round(
+    needsCheckpoint: boolean,
+    isThorough: boolean,
+    thoroughIn?: readonly Span[],
+  ): Promise<void> {
     const { env, store, mvcc, disk, dropped } = this.#ports;
     const { checkpoints } = store;
     const isStopped = (): boolean => this.#isStopped;
@@ -179,7 +184,7 @@ export class SpaceReclaimer {
     while (checkpoints.isCollecting && !isStopped()) await env.scheduler.sleep(POLL_MS);
     this.#compactedCount = checkpoints.versionsCollected;
     const isIdle = mvcc.highestTs() <= this.#thresholds().lowest;
-    await mvcc.compact(isThorough ? 'thorough' : isIdle ? 'idle' : 'busy', isStopped);
+    await mvcc.compact(isThorough ? 'thorough' : isIdle ? 'idle' : 'busy', isStopped, thoroughIn);
     if (this.#isTrimDue && isThorough) await this.#trimLog();
     this.#roundEndedMs = env.clock.monotonicMs();
   }

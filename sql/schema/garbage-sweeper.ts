@@ -2,12 +2,14 @@
  * Has the entries of dropped, truncated and rewritten indexes removed. The transaction that gives up an index leaves a
  * record in the catalog. The node that leads the catalog's range passes these records on to all nodes, each of which
  * removes its own copy once `--history` has passed (`SpaceAdmin.purge`). The record is deleted when all have done so.
+ * A record that waits only for silent members is set aside until one of them answers, so it holds up no later record.
  * A sweep that fails or is cut short is taken up again.
  *
  * Indexes that were being filled when their gateway went down are dropped, too (index-build.ts): what nobody fills at two
  * sweeps in a row was left behind.
  */
 import { must } from '../../src/base/assert.ts';
+import type { NodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -24,11 +26,18 @@ export interface SweeperEnv {
   readonly scheduler: { after(delayMs: number, fn: () => void): { cancel(): void } };
 }
 
+interface DropRecord {
+  readonly key: Key;
+  readonly span: DroppedSpan;
+  /** Set once all nodes that answer have removed the span: the members that did not answer then. */
+  waitsFor: readonly NodeId[] | undefined;
+}
+
 /** Between two looks for records, which read the recent past: that needs no message and wakes no range. */
 const LOOK_MS = 2000;
 /** Every so many looks is a whole sweep. */
 const SWEEP_LOOKS = 30;
-/** Spans that the nodes are asked about at a time, the oldest first. */
+/** A request has at most this many new spans, the oldest first, and as many that were set aside. */
 const SPANS_MAX = 1000;
 const TXN_BYTES = 1 << 24;
 
@@ -37,7 +46,9 @@ export class GarbageSweeper {
   readonly #env: SweeperEnv;
   readonly #abort = new AbortController();
   /** By the keys of their records, each with the first snapshot that had the record, and in that order. */
-  readonly #dropped = new Map<Key, DroppedSpan>();
+  readonly #dropped = new Map<Key, DropRecord>();
+  /** The members that did not answer the last request. */
+  #silent: readonly NodeId[] = [];
   /** Indexes that were being filled at the last sweep, by their build keys. */
   #builds = new Set<Key>();
   #timer: { cancel(): void } | undefined;
@@ -111,7 +122,8 @@ export class GarbageSweeper {
           if (this.#dropped.has(key)) continue;
           const { tableId, indexId } = decodeGarbage(value);
           const { start, end } = prefixSpan(indexPrefix(tableId, indexId));
-          this.#dropped.set(key, { start, end, ts: must(txn.snapshotTs) });
+          const span = { start, end, ts: must(txn.snapshotTs) };
+          this.#dropped.set(key, { key, span, waitsFor: undefined });
         }
       }
     });
@@ -119,13 +131,21 @@ export class GarbageSweeper {
   }
 
   async #purge(): Promise<void> {
-    const asked = [...this.#dropped].slice(0, SPANS_MAX);
-    if (asked.length === 0) return;
-    const isGone = await this.#kv.space.purge(asked.map(([, span]) => span));
-    const keys = asked.filter((_, i) => isGone[i]).map(([key]) => key);
-    if (keys.length === 0) return;
+    if (this.#dropped.size === 0) return;
+    const records = [...this.#dropped.values()];
+    const fresh = records.filter(({ waitsFor }) => waitsFor === undefined);
+    const resumed = records.filter(({ waitsFor = [] }) =>
+      waitsFor.some((node) => !this.#silent.includes(node)),
+    );
+    // An empty request is sent too: its answers tell when a member is back.
+    const asked = [...fresh.slice(0, SPANS_MAX), ...resumed.slice(0, SPANS_MAX)];
+    const { isRemoved, silent } = await this.#kv.space.purge(asked.map(({ span }) => span));
+    this.#silent = silent;
+    const removed = asked.filter((_, i) => isRemoved[i]);
+    if (silent.length > 0) for (const record of removed) record.waitsFor = silent;
+    if (silent.length > 0 || removed.length === 0) return;
     await this.#inTxn(undefined, async (txn) => {
-      for (const key of keys) await txn.delete(key, undefined);
+      for (const { key } of removed) await txn.delete(key, undefined);
     });
   }
 

@@ -1,4 +1,5 @@
 /** What SQL asks of the nodes to get disk space back. */
+import type { NodeId } from '../base/ids.ts';
 import type { Span } from '../base/span.ts';
 import type { Timestamp } from '../base/timestamp.ts';
 
@@ -7,12 +8,22 @@ export interface DroppedSpan extends Span {
   readonly ts: Timestamp;
 }
 
+export interface PurgeProgress {
+  /** For each span, whether all nodes that answered have removed it. */
+  readonly isRemoved: readonly boolean[];
+  /** The members that did not answer, because they are down or run an older version. */
+  readonly silent: readonly NodeId[];
+}
+
 export interface SpaceAdmin {
   /**
    * Asks every node to remove the spans as soon as no snapshot below their timestamps is allowed. Does not wait for that.
-   * Tells for each span whether all nodes have removed it; the caller asks again about the others.
+   * The spans replace those of the previous call, so the caller repeats the ones that are not removed yet.
    */
-  purge(spans: readonly DroppedSpan[]): Promise<readonly boolean[]>;
-  /** Resolves when the nodes that are up have freed what nobody may read any more. Throws `cancelled`. */
-  vacuum(signal: AbortSignal): Promise<void>;
+  purge(spans: readonly DroppedSpan[]): Promise<PurgeProgress>;
+  /**
+   * Resolves when the nodes that are up have freed what no snapshot may read any more. Files are compacted whatever that
+   * costs only within `spans`, or everywhere if that is undefined. Throws `cancelled`.
+   */
+  vacuum(spans: readonly Span[] | undefined, signal: AbortSignal): Promise<void>;
 }

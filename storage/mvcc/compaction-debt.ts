@@ -5,10 +5,12 @@
  * A region is the span of the deleted keys that share a prefix; for versions that is about one index. The record is kept
  * in memory only: after a restart such space is left to LevelDB's own compactions.
  */
+import type { Span } from '../../src/base/span.ts';
 import type { Engine } from '../engine/engine.ts';
 import { unlessDamaged } from '../engine/engine.ts';
+import { compactInPieces } from '../engine/compact-in-pieces.ts';
 import { readEntries } from '../engine/read-entries.ts';
-import { isVersionKey } from './mvcc-key.ts';
+import { headSpan, historySpan, isVersionKey } from './mvcc-key.ts';
 import type { CompactionEffort } from './mvcc-types.ts';
 
 const PREFIX_BYTES = 7;
@@ -49,22 +51,32 @@ export class CompactionDebt {
     else if (key > region.last) region.last = key;
   }
 
-  /** Compacts the regions where that is worth the effort. Stops early once `isStopped`. */
-  async pay(effort: CompactionEffort, isStopped: () => boolean): Promise<void> {
+  /** Compacts the regions within `thoroughIn`, and others where that is worth the effort. Stops early once `isStopped`. */
+  async pay(
+    effort: CompactionEffort,
+    isStopped: () => boolean,
+    thoroughIn: readonly Span[],
+  ): Promise<void> {
+    const spans = thoroughIn.flatMap((span) => [headSpan(span), historySpan(span)]);
     for (const [prefix, region] of [...this.#regions]) {
       if (isStopped()) return;
-      if (effort !== 'thorough' && !(await this.#isWorthwhile(region, effort))) continue;
+      const isThorough =
+        effort === 'thorough' ||
+        spans.some(({ start, end }) => start <= region.first && region.last < end);
+      const sizeBytes = await this.#engine.approximateSize(region.first, region.last + '\0');
+      if (!isThorough && !(await this.#isWorthwhile(region, sizeBytes, effort))) continue;
       this.#regions.delete(prefix);
-      await this.#engine.compact?.(region.first, region.last + '\0');
+      const span = { start: region.first, end: region.last + '\0', sizeBytes };
+      await compactInPieces(this.#engine, span, isStopped);
     }
   }
 
   /** Takes the deleted entries to be as large as those that remain. */
   async #isWorthwhile(
     { first, last, deletedCount }: Region,
+    sizeBytes: number,
     effort: CompactionEffort,
   ): Promise<boolean> {
-    const sizeBytes = await this.#engine.approximateSize(first, last + '\0');
     if (sizeBytes <= CHEAP_BYTES) return true;
     if (effort === 'idle' && sizeBytes <= deletedCount * IDLE_BYTES_PER_ENTRY) return true;
     const cursor = this.#engine.iterate(first, last + '\0', { limit: SAMPLE_ENTRIES });

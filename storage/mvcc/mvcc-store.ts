@@ -514,12 +514,16 @@ export class MvccStore implements Mvcc {
     await this.#engine.loose.compact?.(KEY_MAX, KEY_MAX);
   }
 
-  async compact(effort: CompactionEffort, isStopped: () => boolean): Promise<void> {
+  async compact(
+    effort: CompactionEffort,
+    isStopped: () => boolean,
+    thoroughIn: readonly Span[] = [],
+  ): Promise<void> {
     for (const number of this.#engine.mostlyHidden()) {
       if (isStopped()) return;
       await this.#exclusive(() => this.#engine.dropHiddenRows(number).catch(unlessDamaged));
     }
-    await this.#engine.debt.pay(effort, isStopped);
+    await this.#engine.debt.pay(effort, isStopped, thoroughIn);
   }
 
   clearStaged(range: RangeId): Promise<void> {

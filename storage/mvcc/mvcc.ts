@@ -132,8 +132,12 @@ export interface Mvcc {
   purge(span: Span, isAllowed: () => boolean): Promise<boolean>;
   /** Call before deletions that `compact` is to free: the engine cannot drop an entry that shares a file with its deletion. */
   flushEngine(): Promise<void>;
-  /** Frees the disk space of what was deleted from the engine or replaced there. */
-  compact(effort: CompactionEffort, isStopped: () => boolean): Promise<void>;
+  /** Frees the disk space of what was deleted from the engine or replaced there; within `thoroughIn`, at any cost. */
+  compact(
+    effort: CompactionEffort,
+    isStopped: () => boolean,
+    thoroughIn?: readonly Span[],
+  ): Promise<void>;
   /** Who is asked about versions that do not verify. True: it sees to them, and their reader gets a `DamagedEntry`. */
   watchDamage(takesOn: (span: Span) => boolean): void;
   /** Bytes of all versions, roughly. */

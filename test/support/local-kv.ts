@@ -82,7 +82,7 @@ export class LocalKv implements KvClient, LocalStore {
           return true;
         });
       }
-      return Promise.resolve(spans.map(() => true));
+      return Promise.resolve({ isRemoved: spans.map(() => true), silent: [] });
     },
     vacuum: () => Promise.resolve(),
   };

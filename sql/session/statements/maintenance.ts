@@ -1,11 +1,14 @@
-/** VACUUM and ANALYZE. VACUUM has all nodes free what `--history` has passed, of whichever table. */
+/** VACUUM and ANALYZE. Without a list of tables, both cover the tables that the role may maintain. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
+import { tableSpan } from '../../../src/kv/keyspace.ts';
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
+import { isPartitioned, tablesBelow } from '../../catalog/family-tree.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Analyze, Vacuum } from '../../parser/ast-statement.ts';
 import type { SessionContext } from '../session-context.ts';
 import { mustExist, withCatalog } from '../table-lookup.ts';
-import { mayMaintain, owns } from './rights-checks.ts';
+import { mayMaintain, owns, ownsDatabase } from './rights-checks.ts';
 import { runSchemaStatement } from './schema-statements.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 
@@ -22,14 +25,42 @@ export function* maintain(
   const isOff = (value = 'on'): boolean => /^(false|off|0)$/i.test(value);
   const isAnalyzing =
     kind === 'analyze' || options.some(({ name, value }) => name === 'analyze' && !isOff(value));
-  const isSkipped = tables.length > 0 && relations.length === 0;
-  if (kind === 'vacuum' && !isSkipped) yield* wait(ctx.shared.kv.space.vacuum(ctx.signal));
-  if (!isAnalyzing) return;
-  if (tables.length === 0) {
+  const { isSuperuser } = ctx.settings.config.user;
+  if (tables.length === 0 && (isAnalyzing || !isSuperuser)) {
     const all = yield* withCatalog(ctx, (catalog) => catalog.all());
-    for (const each of all) if (each.kind === 'table' && owns(ctx, each)) relations.push(each);
+    const mayMaintainAll = ownsDatabase(ctx);
+    for (const each of all) {
+      if (each.kind === 'table' && (mayMaintainAll || owns(ctx, each))) relations.push(each);
+    }
   }
+  if (kind === 'vacuum') {
+    const spans = isSuperuser
+      ? undefined
+      : (yield* storedTableIds(ctx, relations, tables.length > 0)).map(tableSpan);
+    if (spans?.length !== 0) yield* wait(ctx.shared.kv.space.vacuum(spans, ctx.signal));
+  }
+  if (!isAnalyzing) return;
   const nowMs = ctx.time.statementMs;
   yield* runSchemaStatement(ctx, job, { kind: 'analyze', relations, nowMs }, mode);
   for (const { id } of relations) ctx.shared.changes.forget(id);
+}
+
+/** The tables among the relations that are stored in ranges, and the partitions of those that the statement names. */
+function* storedTableIds(
+  ctx: SessionContext,
+  relations: readonly RelationDescriptor[],
+  areNamed: boolean,
+): Steps<number[]> {
+  const ids = new Set<number>();
+  for (const table of relations) {
+    if (table.kind !== 'table' || isTemporary(table)) continue;
+    ids.add(table.id);
+    if (!areNamed || !isPartitioned(table)) continue;
+    const below = yield* withCatalog(ctx, (catalog) =>
+      tablesBelow(table, (id) => catalog.byId(id)),
+    );
+    for (const partition of below.values())
+      if (mayMaintain(ctx, partition, 'vacuum')) ids.add(partition.id);
+  }
+  return [...ids];
 }

@@ -62,14 +62,18 @@ export function owns(ctx: SessionContext, relation: RelationDescriptor): boolean
   return limitedRights(ctx)?.owns(relation) !== false;
 }
 
+export function ownsDatabase(ctx: SessionContext): boolean {
+  const database = ownedObject(ctx.roles, 'd', ctx.shared.catalogCache.database);
+  return limitedRights(ctx)?.owns(database) !== false;
+}
+
 /** VACUUM and ANALYZE pass over what belongs to others. */
 export function mayMaintain(
   ctx: SessionContext,
   relation: RelationDescriptor,
   command: 'vacuum' | 'analyze',
 ): boolean {
-  const database = ownedObject(ctx.roles, 'd', ctx.shared.catalogCache.database);
-  if (owns(ctx, relation) || limitedRights(ctx)?.owns(database) === true) return true;
+  if (owns(ctx, relation) || ownsDatabase(ctx)) return true;
   const who = 'only table or database owner';
   ctx.warn(SQLSTATE.WARNING, `skipping "${relation.name}" --- ${who} can ${command} it`);
   return false;
