@@ -30,6 +30,8 @@ const UNCOUNTED_SHARE = 1 / 4096;
 /** The share of its reserve that a node is expected to free, and how long a commit waits for that. */
 const FREEING_SHARE = 0.5;
 const WAIT_MAX_MS = 10_000;
+/** How long a commit that would fit by itself waits for the other commits of its gateway. */
+const QUEUE_MAX_MS = 60_000;
 const MEASURE_MS = 100;
 const TELL_MS = 1000;
 const FORGET_MS = 5000;
@@ -140,7 +142,7 @@ export class DiskWatch {
 
   /**
    * Runs a commit of new data once it fits beside the other commits of this gateway. Until the figures show those, and
-   * while a node is freeing space, it waits rather than fails. `checkLive` throws if the wait is to end.
+   * while a node is freeing space, it waits, up to a deadline. `checkLive` throws if the wait is to end.
    */
   async admit<T>(
     replicas: readonly NodeId[],
@@ -150,11 +152,14 @@ export class DiskWatch {
     const { scheduler, clock } = this.#ports.env;
     const cost = txnBytes * COPIES;
     const roomAt = (node: NodeId): number => this.#rooms.get(node)?.roomBytes ?? Infinity;
-    const deadlineMs = clock.monotonicMs() + WAIT_MAX_MS;
-    while (replicas.some((node) => this.#admittedBytes + cost >= roomAt(node))) {
+    const startMs = clock.monotonicMs();
+    for (;;) {
+      const crowded = replicas.find((node) => this.#admittedBytes + cost >= roomAt(node));
+      if (crowded === undefined) break;
       this.check(replicas, txnBytes, 'put');
       const full = replicas.find((node) => cost >= roomAt(node));
-      if (full !== undefined && clock.monotonicMs() > deadlineMs) throw noRoom(full, 'put');
+      const maxMs = full === undefined ? QUEUE_MAX_MS : WAIT_MAX_MS;
+      if (clock.monotonicMs() - startMs > maxMs) throw noRoom(full ?? crowded, 'put');
       await scheduler.sleep(MEASURE_MS);
       checkLive();
     }

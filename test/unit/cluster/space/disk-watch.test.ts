@@ -1,0 +1,32 @@
+/** Commits that wait for room on a small disk. */
+import { expect, it } from 'vitest';
+import { DiskWatch } from '../../../../cluster/space/disk-watch.ts';
+import { nodeId } from '../../../../src/base/ids.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../../src/sim/world.ts';
+
+const MIB = 2 ** 20;
+
+it('refuses a commit that keeps waiting behind another, which does not end', async () => {
+  const world = new SimWorld(1);
+  const self = nodeId(1);
+  const { env } = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
+  const disks = new DiskWatch({
+    env,
+    self,
+    transport: { register: () => undefined, cast: () => undefined, isUp: () => true },
+    peers: () => [],
+    space: () => ({ freeBytes: 90 * MIB, sizeBytes: 100 * MIB }),
+    unflushedBytes: () => 0,
+    isFreeing: () => false,
+  });
+  disks.start();
+  const admit = (commit: () => Promise<void>): Promise<void> =>
+    disks.admit([self], 10 * MIB, { checkLive: () => undefined, commit });
+  void admit(() => new Promise(() => undefined));
+  let refusal: unknown;
+  admit(() => Promise.resolve()).catch((error: unknown) => (refusal = error));
+  await world.run(30_000);
+  expect(refusal).toBeUndefined();
+  await world.run(40_000);
+  expect(refusal).toMatchObject({ code: 'disk_full' });
+});
