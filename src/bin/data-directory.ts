@@ -10,6 +10,7 @@ import { ConfigError } from '../node/config.ts';
 /** Permission bits of the group and of other users. As a umask it also covers the files that LevelDB creates. */
 export const GROUP_AND_OTHERS = 0o077;
 const OWNER_ONLY = 0o700;
+/** Marks a directory that is shared on purpose, such as /tmp. */
 const STICKY = 0o1000;
 
 /** The entries that Quorate creates. Anything else in the directory is the user's and keeps its mode. */
@@ -30,33 +31,64 @@ export function makeDataDirectory(dir: string): void {
 }
 
 function closeToOthers(dir: string): void {
-  const { mode } = fs.statSync(dir);
-  if ((mode & GROUP_AND_OTHERS) === 0) return;
   for (const name of fs.readdirSync(dir)) {
-    if (OWN_ENTRY.test(name)) closeTree(path.join(dir, name));
+    const entry = path.join(dir, name);
+    if (!OWN_ENTRY.test(name)) continue;
+    if (isTrustedLink(entry)) closeTarget(entry);
+    else closeTree(entry);
   }
-  // A sticky directory, such as /tmp, is shared on purpose.
-  if ((mode & STICKY) === 0 && removeAccess(dir, mode)) return;
+  if (!removeAccess(dir, fs.statSync(dir))) warnOfOpen(dir);
+}
+
+function warnOfOpen(entry: string): void {
   process.stderr.write(
-    `quorate: other users can list ${dir}: give the data a directory of its own, owned by this user\n`,
+    `quorate: other users can list ${entry}: give the data a directory of its own, owned by this user\n`,
   );
 }
 
-function closeTree(entry: string): void {
+/** In a shared directory, another user could plant a link in order to have the modes of unrelated files changed. */
+function isTrustedLink(entry: string): boolean {
   const stats = fs.lstatSync(entry, { throwIfNoEntry: false });
-  if (stats === undefined || !(stats.isFile() || stats.isDirectory())) return;
-  if (!removeAccess(entry, stats.mode) || !stats.isDirectory()) return;
-  for (const name of fs.readdirSync(entry)) closeTree(path.join(entry, name));
+  return stats?.isSymbolicLink() === true && [0, process.geteuid?.()].includes(stats.uid);
 }
 
-/** False if the entry is gone, belongs to another user, or is on a file system without modes. */
-function removeAccess(entry: string, mode: number): boolean {
+/** The mode of the data directory does not protect a link's target. Its contents may be the user's, and keep their modes. */
+function closeTarget(link: string): void {
+  unlessUnreadable(() => {
+    const stats = fs.statSync(link);
+    if ((stats.isFile() || stats.isDirectory()) && !removeAccess(link, stats)) warnOfOpen(link);
+  });
+}
+
+/** Follows no links. */
+function closeTree(entry: string): void {
+  unlessUnreadable(() => {
+    const stats = fs.lstatSync(entry);
+    if (!stats.isFile() && !stats.isDirectory()) return;
+    if (!removeAccess(entry, stats) || !stats.isDirectory()) return;
+    for (const name of fs.readdirSync(entry)) closeTree(path.join(entry, name));
+  });
+}
+
+/** The node that needs a missing or unreadable entry reports it, and the other nodes still start. */
+function unlessUnreadable(work: () => void): void {
+  try {
+    work();
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throw error;
+  }
+}
+
+/** False if the entry stays open: it is shared on purpose, belongs to another user, or its file system has no modes. */
+function removeAccess(entry: string, { mode }: fs.Stats): boolean {
+  if ((mode & GROUP_AND_OTHERS) === 0) return true;
+  if ((mode & STICKY) !== 0) return false;
   try {
     fs.chmodSync(entry, mode & OWNER_ONLY);
-    return true;
-  } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException;
-    if (['EPERM', 'ENOTSUP', 'ENOENT'].includes(code)) return false;
-    throw error;
+    // Some file systems accept the call and keep the mode.
+    return (fs.statSync(entry).mode & GROUP_AND_OTHERS) === 0;
+  } catch {
+    // Network and FUSE file systems refuse with many different codes.
+    return false;
   }
 }

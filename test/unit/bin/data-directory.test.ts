@@ -49,3 +49,40 @@ it('leaves a shared directory open, closes the data in it, and warns', () => {
   expect(modesOf('.', 'raft', 'node.json')).toEqual(['1777', '700', '600']);
   expect(write).toHaveBeenCalledWith(expect.stringContaining(`other users can list ${dir}`));
 });
+
+it('closes the data in a directory that is closed already', () => {
+  fillAsOlderVersion(0o700);
+  makeDataDirectory(dir);
+  expect(modesOf('raft', 'raft/log-1', 'node.json')).toEqual(['700', '600', '600']);
+});
+
+it('closes the target of a linked entry, but changes nothing inside it', () => {
+  fillAsOlderVersion(0o755);
+  fs.mkdirSync(path.join(dir, 'data'));
+  fs.symlinkSync('../raft', path.join(dir, 'data/raft'));
+  fs.symlinkSync('../notes.txt', path.join(dir, 'raft/notes'));
+  fs.symlinkSync('missing', path.join(dir, 'data/state'));
+  fs.symlinkSync('log', path.join(dir, 'data/log'));
+  makeDataDirectory(path.join(dir, 'data'));
+  expect(modesOf('raft', 'raft/log-1', 'notes.txt', '.')).toEqual(['700', '644', '644', '755']);
+});
+
+it('leaves a shared directory open that a link points to, and warns', () => {
+  fillAsOlderVersion(0o1777);
+  fs.mkdirSync(path.join(dir, 'data'));
+  fs.symlinkSync('..', path.join(dir, 'data/raft'));
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  makeDataDirectory(path.join(dir, 'data'));
+  expect(modesOf('.', 'notes.txt')).toEqual(['1777', '644']);
+  expect(write).toHaveBeenCalledWith(expect.stringContaining('other users can list'));
+});
+
+it.each(['EPERM', 'ENOSYS', 'no error'])('warns and starts if chmod does nothing (%s)', (code) => {
+  fillAsOlderVersion(0o755);
+  vi.spyOn(fs, 'chmodSync').mockImplementation(() => {
+    if (code !== 'no error') throw Object.assign(new Error(code), { code, syscall: 'chmod' });
+  });
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  makeDataDirectory(dir);
+  expect(write).toHaveBeenCalledExactlyOnceWith(expect.stringContaining(`can list ${dir}:`));
+});
