@@ -1,5 +1,6 @@
 /** Answers that every evaluator gives, and what they share. */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import { reached } from '../../src/base/probe.ts';
 import type { RangeReply, RefusedReply } from '../protocol/requests.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -35,5 +36,6 @@ export async function whenApplied(
 ): Promise<RangeReply> {
   const marker = { kind: 'noop', ts: replica.host.hlc.read() } as const;
   if (await replica.proposeAndWait(leader, marker)) return again();
+  reached('leader: deposed while a request waited for its log');
   return { kind: 'unavailable', reason: 'the log takes no entries now' };
 }

@@ -294,6 +294,7 @@ export class SnapshotTransfer {
     if (group.isApplying || !group.mayInstall(state.appliedIndex)) return REFUSED;
     if (!store.unappliedSplits.mayGiveUp(group, state.descriptor)) return REFUSED;
     if (store.checkpoints.hasUnrecorded) {
+      reached('snapshot: refused until a checkpoint has a split or merge');
       store.checkpoints.schedule();
       return REFUSED;
     }

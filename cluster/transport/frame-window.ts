@@ -5,6 +5,8 @@
  * those of its successor. So each has a window of its own. Bounded: what lies `WINDOW` frames behind the newest of its
  * epoch counts as seen, and of more than `EPOCHS` the one that was first heard of is forgotten.
  */
+import { reached } from '../../src/base/probe.ts';
+
 const WINDOW = 1024;
 const EPOCHS = 8;
 
@@ -24,6 +26,8 @@ export class FrameWindow {
     let of = this.#last;
     if (of?.epoch !== epoch) {
       of = this.#epochs.find((known) => known.epoch === epoch) ?? this.#begin(epoch);
+      if (of !== this.#epochs.at(-1))
+        reached('transport: frames of two processes of a peer were interleaved');
       this.#last = of;
     }
     if (seq <= of.newest - WINDOW || of.seen[seq % WINDOW] === seq) return false;

@@ -32,6 +32,7 @@ export const PROBES = [
   'index: entries went to a scratch file',
   'index: the rest was filled row by row',
   'latest reads: a write gathered first',
+  'leader: deposed while a request waited for its log',
   'lease: a latest read was refused',
   'lock: a grant was lost',
   'lock: a free row had changed',
@@ -62,9 +63,12 @@ export const PROBES = [
   'row program: waited for a lock',
   'row program: waited for a record',
   'replica: discarded',
+  'router: a guess was moved to a new neighbour',
   'snapshot: a chunk was sent again',
   'snapshot: installed',
   'snapshot: older than a tombstone',
+  'snapshot: refused until a checkpoint has a split or merge',
+  'transport: frames of two processes of a peer were interleaved',
   'vote: a marker was made',
 ] as const;
 export type Probe = (typeof PROBES)[number];

@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Probe } from '../../src/base/probe.ts';
 import { PROBES } from '../../src/base/probe.ts';
-import type { Fault } from '../../src/sim/faults.ts';
 import { RESHAPES } from '../../src/sim/reshaper.ts';
 import type { SimulationReport } from '../../src/sim/simulation.ts';
 import { simulate } from '../../src/sim/simulation.ts';
@@ -97,37 +96,5 @@ describe('the simulator', () => {
     });
     expect(failure, story.join('\n')).toBeUndefined();
     expect(reached).toContain('row program: passed the turn of another');
-  });
-});
-
-/** What the simulator has found, with what found it. */
-describe('regressions', () => {
-  const cases: [string, number, number, (readonly string[])?, (readonly Fault[])?][] = [
-    ['a router asked for keys at a range that was no longer next to them', 1023, 0.4],
-    ['a range was installed whose split was in memory only, and made again', 2097, 0.4],
-    ['a deposed leader tried again at once, for ever', 113, 0.25, ['registers'], ['suspension']],
-  ];
-  it('a late frame of a dead process made a peer refuse all calls of the living one (seed 2097)', async () => {
-    const { failure } = await simulate({
-      seed: 2097,
-      minutes: 0.4,
-      thinkMs: THINK_MS,
-      settings: SHORT_LIVED,
-      reshapes: [],
-    });
-    expect(failure).toBeUndefined();
-  });
-
-  it.each(cases)('%s (seed %i)', async (_, seed, minutes, names, faults) => {
-    const workloads = names?.flatMap((name) => WORKLOADS[name]?.() ?? []);
-    const { failure } = await simulate({
-      seed,
-      minutes,
-      workloads,
-      faults,
-      thinkMs: THINK_MS,
-      reshapes: [],
-    });
-    expect(failure).toBeUndefined();
   });
 });

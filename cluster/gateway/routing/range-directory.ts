@@ -5,6 +5,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import { rangeId } from '../../../src/base/ids.ts';
+import { reached } from '../../../src/base/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -130,8 +131,12 @@ function guessed(descriptors: readonly RangeDescriptor[]): RangeDescriptor[] {
   descriptors.forEach((descriptor, i) => {
     const near = found.at(-1) ?? descriptors.slice(i).find(({ generation }) => generation > 0);
     const isRight = descriptor.generation > 0 || near?.rangeId === descriptor.rangeId;
-    if (isRight || near === undefined) found.push(descriptor);
-    else found.push({ ...descriptor, rangeId: near.rangeId, replicas: near.replicas });
+    if (isRight || near === undefined) {
+      found.push(descriptor);
+      return;
+    }
+    reached('router: a guess was moved to a new neighbour');
+    found.push({ ...descriptor, rangeId: near.rangeId, replicas: near.replicas });
   });
   return found;
 }
