@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { foundingRoster } from '../../cluster/membership/roster.ts';
 import type { MemberConfig, NodeConfig } from '../node/config.ts';
+import { ConfigError } from '../node/config.ts';
 import { membersOf } from '../node/members.ts';
 import { isOfFormerMember, readConfig } from './node-file.ts';
 
@@ -29,11 +30,30 @@ export function nodeDirOf(dataDir: string, id: number): string {
   return path.join(dataDir, `node${id}`);
 }
 
-/** What nodes under this directory were told at earlier starts, in the order of their ids. */
-export function knownNodes(dataDir: string): NodeConfig[] {
+export function nodeDirsIn(dataDir: string): string[] {
   if (!fs.existsSync(dataDir)) return [];
   const names = fs.readdirSync(dataDir).filter((name) => /^node\d+$/.test(name));
-  const configs = names.flatMap((name) => readConfig(path.join(dataDir, name)) ?? []);
+  return names.map((name) => path.join(dataDir, name));
+}
+
+/**
+ * The saved configurations of the nodes under this directory, in the order of their ids. A damaged or unreadable one is
+ * left out: it affects only its own node, and is reported when that node is started. Throws `ConfigError` if that leaves
+ * none, because the directory would be mistaken for a new one.
+ */
+export function knownNodes(dataDir: string): NodeConfig[] {
+  let damage: ConfigError | undefined;
+  const configs: NodeConfig[] = [];
+  for (const dir of nodeDirsIn(dataDir)) {
+    try {
+      const config = readConfig(dir);
+      if (config !== undefined) configs.push(config);
+    } catch (error) {
+      if (!(error instanceof ConfigError)) throw error;
+      damage ??= error;
+    }
+  }
+  if (damage !== undefined && configs.length === 0) throw damage;
   return configs.sort((a, b) => a.nodeId - b.nodeId);
 }
 
@@ -49,14 +69,23 @@ export function membersIn(dir: string): readonly NodeDirectory[] {
     own === undefined
       ? knownNodes(dir).map((config) => ({ dir: nodeDirOf(dir, config.nodeId), config }))
       : [{ dir, config: own }];
-  return all.filter((each) => !isOfFormerMember(each.dir));
+  return all.filter((each) => !isOfFormerMember(each.dir, each.config));
 }
 
-/** As the last supervisor has written them down. */
+export function clusterFileOf(dataDir: string): string {
+  return path.join(dataDir, 'cluster.json');
+}
+
+/** The nodes in `cluster.json`. That file is not synced, and is rewritten at each start, so a damaged one is ignored. */
 export function listedNodes(dataDir: string): readonly HostNode[] {
-  const file = path.join(dataDir, 'cluster.json');
-  if (!fs.existsSync(file)) return [];
-  return (JSON.parse(fs.readFileSync(file, 'utf8')) as { nodes: HostNode[] }).nodes;
+  try {
+    const { nodes } = JSON.parse(fs.readFileSync(clusterFileOf(dataDir), 'utf8')) as {
+      nodes?: HostNode[];
+    };
+    return Array.isArray(nodes) ? nodes : [];
+  } catch {
+    return [];
+  }
 }
 
 /** The one that has heard of the newest roster. */
@@ -70,14 +99,16 @@ export function todayIn(dataDir: string): Today | undefined {
   const known = knownNodes(dataDir);
   const config = bestInformed(known);
   if (config === undefined) return undefined;
-  const isFormer = (id: number): boolean => isOfFormerMember(nodeDirOf(dataDir, id));
+  const configOf = (id: number): NodeConfig | undefined =>
+    known.find(({ nodeId }) => nodeId === id);
+  const isFormer = (id: number): boolean => isOfFormerMember(nodeDirOf(dataDir, id), configOf(id));
   const members = membersOf(config).filter(({ id }) => !isFormer(id));
   const founding = foundingRoster(config.members);
   const hasGrown = (config.roster ?? founding).nextId > founding.nextId;
   if (!hasGrown && members.length === founding.nodes.length) return undefined;
   const listed = listedNodes(dataDir);
   const nodes = members.flatMap(({ id, peerPort }) => {
-    const own = known.find(({ nodeId }) => nodeId === id) ?? listed.find((each) => each.id === id);
+    const own = configOf(id) ?? listed.find((each) => each.id === id);
     if (own === undefined) return [];
     return { id, host: own.host, sqlPort: own.sqlPort, httpPort: own.httpPort, peerPort };
   });

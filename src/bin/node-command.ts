@@ -147,7 +147,8 @@ async function untilGone({ sql, dir }: Target, id: number): Promise<void> {
   for (let quiet = 0; ; quiet++) {
     const node = await sql.node(id).catch((error: unknown) => {
       // The only one that could be asked was the one that has left.
-      if (dir !== undefined && readConfig(dir)?.nodeId === id && isOfFormerMember(dir)) return;
+      const config = dir === undefined ? undefined : readConfig(dir);
+      if (dir !== undefined && config?.nodeId === id && isOfFormerMember(dir, config)) return;
       throw error;
     });
     if (node === undefined) return;

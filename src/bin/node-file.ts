@@ -13,10 +13,18 @@ export function configFileOf(dir: string): string {
   return path.join(dir, CONFIG_FILE);
 }
 
-/** Undefined: no node has been started there. */
+/** Undefined if no node has been started there. Throws `ConfigError` if the file is damaged or unreadable. */
 export function readConfig(dir: string): NodeConfig | undefined {
   const file = configFileOf(dir);
-  return fs.existsSync(file) ? decodeConfig(fs.readFileSync(file, 'utf8'), file) : undefined;
+  let text: string;
+  try {
+    text = fs.readFileSync(file, 'utf8');
+  } catch (cause) {
+    const { code = String(cause) } = cause as NodeJS.ErrnoException;
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
+    throw new ConfigError(`cannot read ${file}: ${code}`);
+  }
+  return decodeConfig(text, file);
 }
 
 /** Durably. Only the holder of the directory's lock may, or who has just made the directory. */
@@ -45,9 +53,8 @@ export function noteStruckOff(dir: string): void {
   replaceFile(path.join(dir, STRUCK_OFF), '');
 }
 
-export function isOfFormerMember(dir: string): boolean {
+export function isOfFormerMember(dir: string, config: NodeConfig | undefined): boolean {
   if (fs.existsSync(path.join(dir, STRUCK_OFF))) return true;
-  const config = readConfig(dir);
   return config?.roster !== undefined && isStruckOff(config.roster, config.nodeId);
 }
 

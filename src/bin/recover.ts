@@ -22,9 +22,9 @@ import { hearMembers } from './ask-members.ts';
 import type { DirectoryLock } from './directory-lock.ts';
 import { lockDirectory } from './directory-lock.ts';
 import type { NodeDirectory } from './host-nodes.ts';
-import { membersIn } from './host-nodes.ts';
+import { membersIn, nodeDirsIn } from './host-nodes.ts';
 import { openCertificates } from './join.ts';
-import { recoveryFileOf, replaceFile } from './node-file.ts';
+import { readConfig, recoveryFileOf, replaceFile } from './node-file.ts';
 import type { NodeSurvey } from './recover-directory.ts';
 import {
   asideIn,
@@ -70,6 +70,8 @@ export async function runRecover(args: readonly string[]): Promise<number> {
 }
 
 function survivorsIn(dir: string): readonly NodeDirectory[] {
+  // Throws for a damaged `node.json`: a recovery without that node could give up writes that it holds.
+  for (const nodeDir of nodeDirsIn(dir)) readConfig(nodeDir);
   const members = membersIn(dir);
   if (members.length === 0) throw new ConfigError(`${dir} holds no member of a cluster`);
   return members;

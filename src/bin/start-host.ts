@@ -16,7 +16,7 @@ import { hostWarnings } from '../node/placement.ts';
 import { ACCESS_FLAGS, accessSettingsOf } from './access-flags.ts';
 import { addNode } from './add-node.ts';
 import type { HostNode, Today } from './host-nodes.ts';
-import { MEMBERS_CHANGED, knownNodes, listedNodes, todayIn } from './host-nodes.ts';
+import { MEMBERS_CHANGED, clusterFileOf, knownNodes, todayIn } from './host-nodes.ts';
 import { parseAddresses } from './join.ts';
 import { readRules } from './client-rules.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from './setting-flags.ts';
@@ -42,7 +42,7 @@ export async function runStartHost(args: readonly string[]): Promise<number> {
 /** Only before the first start: later a node that is missing has been decommissioned. */
 async function joinAll(values: Values, join: string): Promise<void> {
   const { count, dataDir, known, host, settings } = hereOf(values);
-  if (listedNodes(dataDir).length > 0) return;
+  if (fs.existsSync(clusterFileOf(dataDir))) return;
   const sqlPort = basePort(values, 'sql-port', SQL_PORT, count);
   const httpPort = basePort(values, 'http-port', HTTP_PORT, count);
   const ports = {

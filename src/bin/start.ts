@@ -39,7 +39,7 @@ export async function runStart(args: readonly string[]): Promise<number> {
   const values = parse(args);
   const dir = path.resolve(values.data);
   const known = readConfig(dir);
-  if (known !== undefined && isOfFormerMember(dir)) {
+  if (known !== undefined && isOfFormerMember(dir, known)) {
     process.stdout.write(`quorate: ${farewell(known.nodeId, dir)}\n`);
     return STOPPED;
   }

@@ -20,11 +20,11 @@ import { fileURLToPath } from 'node:url';
 import type { DemoConsole } from './demo-console.ts';
 import { IN_DEMO } from './demo-line.ts';
 import { makeDataDirectory } from './data-directory.ts';
-import { lockDirectory } from './directory-lock.ts';
+import { isLocked, lockDirectory } from './directory-lock.ts';
 import { CANNOT_GO_ON, COULD_NOT_START, START_AGAIN } from './exit-codes.ts';
-import { checkPort } from './free-port.ts';
+import { portProblem } from './free-port.ts';
 import type { HostNode, Today } from './host-nodes.ts';
-import { knownNodes, nodeDirOf, todayIn } from './host-nodes.ts';
+import { clusterFileOf, knownNodes, nodeDirOf, todayIn } from './host-nodes.ts';
 import type { NodeFailure, OutputStart } from './node-failure.ts';
 import { failureOf, hasRoomAgain, lastWordsOf, outputStartOf } from './node-failure.ts';
 import { farewell, readConfig } from './node-file.ts';
@@ -67,7 +67,7 @@ const REASONS_AFTER_MS = 10_000;
 const REBUILD_LOOK_MS = 500;
 const MEMBERS_LOOK_MS = 250;
 
-/** Runs until it is told to stop, or no node is left; returns the exit code. Nothing is started where a port is taken. */
+/** Runs until it is told to stop, or no node is left; returns the exit code. */
 export async function runHost(options: HostOptions): Promise<number> {
   if (options.nodes.length === 0) {
     say(`all nodes in ${options.dataDir} have been struck off: it can be deleted`);
@@ -79,22 +79,42 @@ export async function runHost(options: HostOptions): Promise<number> {
     throw new ConfigError(`another cluster is running on ${options.dataDir}`);
   }
   try {
-    const given = new Set<string>();
-    if (options.console !== undefined && options.console.port > 0) {
-      given.add(`${options.console.host}:${options.console.port}`);
-    }
-    for (const { host, sqlPort, httpPort, peerPort } of options.nodes) {
-      for (const port of [sqlPort, httpPort, peerPort]) {
-        const address = `${host}:${port}`;
-        if (given.has(address)) throw new ConfigError(`port ${port} on ${host} is given twice`);
-        given.add(address);
-        await checkPort(host, port);
-      }
-    }
-    return await new Supervisor(options).run();
+    return await new Supervisor(options).run(await checkPorts(options));
   } finally {
     await lock.release();
   }
+}
+
+/**
+ * Returns why a node cannot listen, by node id. Throws instead if no node can listen, if a node of an earlier supervisor
+ * is still running, or at the first start, when other ports can still be chosen.
+ */
+async function checkPorts(options: HostOptions): Promise<ReadonlyMap<number, string>> {
+  const given = new Set<string>();
+  if (options.console !== undefined && options.console.port > 0) {
+    given.add(`${options.console.host}:${options.console.port}`);
+  }
+  const problems = new Map<number, string>();
+  for (const { id, host, sqlPort, httpPort, peerPort } of options.nodes) {
+    for (const port of [sqlPort, httpPort, peerPort]) {
+      const address = `${host}:${port}`;
+      if (given.has(address)) throw new ConfigError(`port ${port} on ${host} is given twice`);
+      given.add(address);
+      const problem = problems.has(id) ? undefined : await portProblem(host, port);
+      if (problem !== undefined) problems.set(id, problem.text);
+    }
+  }
+  for (const [id, problem] of problems) {
+    const dir = nodeDirOf(options.dataDir, id);
+    if (hasData(dir) && (await isLocked(dir).catch(() => false))) {
+      throw new ConfigError(`${problem}: node ${id} is still running, stop it first`);
+    }
+  }
+  const [first] = problems.values();
+  const stopsAll =
+    problems.size === options.nodes.length || knownNodes(options.dataDir).length === 0;
+  if (first !== undefined && stopsAll) throw new ConfigError(first);
+  return problems;
 }
 
 export function intOf(name: string, text: string, min: number, max: number): number {
@@ -129,7 +149,7 @@ class Supervisor {
     this.#clusterId = options.clusterId ?? clusterIdOf(options.dataDir);
   }
 
-  async run(): Promise<number> {
+  async run(portProblems: ReadonlyMap<number, string>): Promise<number> {
     const { nodes, dataDir, notes } = this.#options;
     await this.#openConsole();
     const stopped = new Promise<void>((resolve) => (this.#stopped = resolve));
@@ -139,8 +159,20 @@ class Supervisor {
     process.on('SIGHUP', stop);
     say(`starting ${nodes.length} node${nodes.length === 1 ? '' : 's'} in ${dataDir} ...`);
     for (const note of notes) say(note);
-    this.#sayLost();
-    for (const node of nodes) this.#spawn(node);
+    const hasRunBefore = knownNodes(dataDir).length > 0;
+    for (const node of nodes) {
+      const problem = portProblems.get(node.id);
+      if (problem !== undefined) {
+        this.#onStartFailed(node, problem);
+        continue;
+      }
+      const dir = this.#nodeDir(node);
+      const isLost = hasRunBefore && !hasData(dir);
+      this.#spawn(node);
+      if (isLost && this.#children.has(node.id)) {
+        say(`node ${node.id} has no data in ${dir}: it is rebuilt from the others`);
+      }
+    }
     this.#writeClusterFile();
     setInterval(() => this.#followMembers(), MEMBERS_LOOK_MS).unref();
     if (await this.#whenReady()) {
@@ -182,16 +214,6 @@ class Supervisor {
     this.#writeClusterFile();
   }
 
-  /** Where others have been before, a node without a directory has lost it. */
-  #sayLost(): void {
-    const { nodes, dataDir } = this.#options;
-    if (knownNodes(dataDir).length === 0) return;
-    for (const node of nodes) {
-      if (hasData(this.#nodeDir(node))) continue;
-      say(`node ${node.id} has no data in ${this.#nodeDir(node)}: it is rebuilt from the others`);
-    }
-  }
-
   #nodeDir(node: HostNode): string {
     return nodeDirOf(this.#options.dataDir, node.id);
   }
@@ -199,9 +221,9 @@ class Supervisor {
   /** One that is struck off and still runs ends by itself. */
   #followMembers(): void {
     try {
-      this.#today = todayIn(this.#options.dataDir);
+      this.#today = todayIn(this.#options.dataDir) ?? this.#today;
     } catch (error) {
-      // A file of a node is damaged, which that node says.
+      // No `node.json` is readable. Each node reports that when it is started.
       if (!(error instanceof ConfigError)) throw error;
     }
     const nodes = this.#today?.nodes;
@@ -247,12 +269,23 @@ class Supervisor {
       const isExpected =
         error instanceof ConfigError || (error instanceof Error && 'syscall' in error);
       if (!isExpected) throw error;
-      const failure = failureOf(this.#nodeDir(node), error.message);
-      say(`node ${node.id} could not start: ${failure.cause}`);
-      this.#keepDown(node, failure);
-      // Not at once: the caller may be about to start the other nodes.
-      setImmediate(() => this.#stopIfHopeless());
+      this.#onStartFailed(node, error.message);
     }
+  }
+
+  /** The node failed before it had a process. */
+  #onStartFailed(node: HostNode, cause: string): void {
+    this.#keepUnstarted(node, failureOf(this.#nodeDir(node), cause));
+    // Not at once: the caller may be about to start the other nodes.
+    setImmediate(() => this.#stopIfHopeless());
+  }
+
+  #keepUnstarted(node: HostNode, failure: NodeFailure): void {
+    say(`node ${node.id} could not start: ${failure.cause}`);
+    if (failure.neededBytes === undefined) {
+      say('  it stays down: remove the cause, and start this command again');
+    }
+    this.#keepDown(node, failure);
   }
 
   #startProcess(node: HostNode): void {
@@ -326,9 +359,7 @@ class Supervisor {
     const how = signal === null ? `exit code ${code ?? 0}` : signal;
     const ended = `node ${node.id} (pid ${this.#pids.get(node.id) ?? 0}) ended: ${how}`;
     if (code === COULD_NOT_START && (!this.#hasServed || isDiskFull)) {
-      say(`node ${node.id} could not start: ${failure.cause}`);
-      if (!isDiskFull) say('  it stays down: remove the cause, and start this command again');
-      this.#keepDown(node, failure);
+      this.#keepUnstarted(node, failure);
     } else if (this.#console?.keepsDown(node.id) === true) {
       say(`${ended}, as the console has asked`);
     } else if (code === CANNOT_GO_ON) {
@@ -424,7 +455,7 @@ class Supervisor {
   }
 
   #writeClusterFile(): void {
-    const file = path.join(this.#options.dataDir, 'cluster.json');
+    const file = clusterFileOf(this.#options.dataDir);
     const nodes = [...this.#nodes.values()].map(({ id, ...node }) => ({
       id,
       pid: this.#pids.get(id) ?? 0,

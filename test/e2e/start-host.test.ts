@@ -3,10 +3,12 @@
  * addresses), come up by one command each, survive kill -9 of one, stop in order, and start again from what they know.
  */
 import fs from 'node:fs';
+import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { lockDirectory } from '../../src/bin/directory-lock.ts';
 import { WireClient } from '../../src/client/wire-client.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';
@@ -182,6 +184,35 @@ describe('the nodes of one host', () => {
     expect(await start.exit).toBe(0);
     holder.child.kill('SIGTERM');
     expect(await holder.exit).toBe(0);
+  });
+
+  it('go on when the configuration of one is damaged, or its port is taken', async () => {
+    const expectServingWithout = async (id: number, cause: string): Promise<void> => {
+      start = new Start(host);
+      await start.serving();
+      expect(start.output).toContain(`node ${id} could not start: ${cause}\n`);
+      expect(await query(HOST, first + 1, 'SELECT count(*) FROM t')).toEqual([['3']]);
+      start.child.kill('SIGINT');
+      expect(await start.exit).toBe(0);
+    };
+    const file = path.join(dir, 'node1', 'node.json');
+    const intact = fs.readFileSync(file);
+    fs.writeFileSync(file, '{');
+    await expectServingWithout(1, `${file} is not JSON`);
+    fs.writeFileSync(file, intact);
+
+    const server = net.createServer();
+    await new Promise<void>((resolve) => server.listen(first + 2, HOST, resolve));
+    try {
+      await expectServingWithout(3, `port ${first + 2} on ${HOST} is taken`);
+      // The taken port and the locked directory stand for a node that has outlived its supervisor.
+      const lock = await lockDirectory(path.join(dir, 'node3'));
+      const refused = new Start(host);
+      expect(await refused.exit.finally(() => lock?.release())).toBe(1);
+      expect(refused.output).toContain('node 3 is still running');
+    } finally {
+      server.close();
+    }
   });
 });
 

@@ -1,0 +1,53 @@
+/** A damaged file of one node does not hide the other nodes of a host. */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { clusterFileOf, knownNodes, listedNodes, nodeDirOf } from '../../../src/bin/host-nodes.ts';
+import { configFileOf, readConfig, saveConfig } from '../../../src/bin/node-file.ts';
+import { runRecover } from '../../../src/bin/recover.ts';
+import { hostOptionsOf } from '../../../src/bin/start-host.ts';
+import { DEFAULT_SETTINGS } from '../../../src/node/config.ts';
+
+const root = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-host-'));
+afterAll(() => fs.rmSync(root, { recursive: true }));
+
+function makeHost(): string {
+  const dir = fs.mkdtempSync(path.join(root, 'data-'));
+  const host = '127.0.0.1';
+  const members = [1, 2, 3].map((id) => ({ id, host, peerPort: 7730 + id }));
+  for (const { id, peerPort } of members) {
+    fs.mkdirSync(nodeDirOf(dir, id));
+    const ports = { sqlPort: 7710 + id, httpPort: 7720 + id, peerPort };
+    const config = { nodeId: id, host, clusterId: 'c', members, settings: DEFAULT_SETTINGS };
+    saveConfig(nodeDirOf(dir, id), { ...config, ...ports });
+  }
+  return dir;
+}
+
+it.each([
+  ['is not JSON', (file: string) => fs.writeFileSync(file, '{')],
+  ['cannot read', (file: string) => fs.mkdirSync(file)],
+])('keeps all nodes and their ports if one node.json fails with "%s"', async (cause, damage) => {
+  const dir = makeHost();
+  const file = configFileOf(nodeDirOf(dir, 1));
+  fs.rmSync(file);
+  damage(file);
+  expect(knownNodes(dir).map(({ nodeId }) => nodeId)).toEqual([2, 3]);
+  const { nodes } = hostOptionsOf(['--nodes-per-host', '3', '--data', dir]);
+  expect(nodes.map(({ sqlPort }) => sqlPort)).toEqual([7711, 7712, 7713]);
+  expect(() => readConfig(nodeDirOf(dir, 1))).toThrow(cause);
+  await expect(runRecover(['--data', dir])).rejects.toThrow(cause);
+});
+
+it('does not take a directory for a new one if no node.json is readable', () => {
+  const dir = makeHost();
+  for (const id of [2, 3]) fs.rmSync(nodeDirOf(dir, id), { recursive: true });
+  fs.writeFileSync(configFileOf(nodeDirOf(dir, 1)), '{');
+  expect(() => hostOptionsOf(['--nodes-per-host', '3', '--data', dir])).toThrow('is not JSON');
+});
+
+it.each(['', 'null', '{}'])('ignores a cluster.json that contains "%s"', (text) => {
+  fs.writeFileSync(clusterFileOf(root), text);
+  expect(listedNodes(root)).toEqual([]);
+});
