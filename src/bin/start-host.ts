@@ -16,7 +16,7 @@ import { hostWarnings } from '../node/placement.ts';
 import { ACCESS_FLAGS, accessSettingsOf } from './access-flags.ts';
 import { addNode } from './add-node.ts';
 import type { HostNode, Today } from './host-nodes.ts';
-import { MEMBERS_CHANGED, clusterFileOf, knownNodes, todayIn } from './host-nodes.ts';
+import { MEMBERS_CHANGED, clusterFileOf, knownNodes, listedNodes, todayIn } from './host-nodes.ts';
 import { parseAddresses } from './join.ts';
 import { readRules } from './client-rules.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from './setting-flags.ts';
@@ -81,7 +81,7 @@ export function hostOptionsOf(args: readonly string[]): HostOptions {
   const nodes =
     today === undefined
       ? ownMembers(founders, here).map((each, index) =>
-          nodeOf(each, { host, values, known, index }),
+          nodeOf(each, { host, values, known, dataDir, index }),
         )
       : nodesOf(today, founders);
   const members = today?.members ?? founders;
@@ -205,12 +205,19 @@ function ownMembers(
 
 function nodeOf(
   { id, peerPort }: MemberConfig,
-  of: { host: string; values: Values; known: readonly NodeConfig[]; index: number },
+  of: {
+    host: string;
+    values: Values;
+    known: readonly NodeConfig[];
+    dataDir: string;
+    index: number;
+  },
 ): HostNode {
-  const { host, values, known, index } = of;
-  const before = known.find(({ nodeId }) => nodeId === id);
-  // One whose directory is gone had its place in the row of the others' ports.
+  const { host, values, known, dataDir, index } = of;
   const [first] = known;
+  // A node without a readable `node.json` keeps the ports in `cluster.json`, or else its place in the sequence of ports.
+  const listed = first === undefined ? [] : listedNodes(dataDir);
+  const before = known.find(({ nodeId }) => nodeId === id) ?? listed.find((each) => each.id === id);
   const place = first === undefined ? 0 : id - first.nodeId;
   const port = (flag: 'sql-port' | 'http-port', usual: number, own: number | undefined): number =>
     values[flag] === undefined && own !== undefined

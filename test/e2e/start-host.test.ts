@@ -191,7 +191,8 @@ describe('the nodes of one host', () => {
       start = new Start(host);
       await start.serving();
       expect(start.output).toContain(`node ${id} could not start: ${cause}\n`);
-      expect(await query(HOST, first + 1, 'SELECT count(*) FROM t')).toEqual([['3']]);
+      const port = id === 1 ? first + 2 : first;
+      expect(await query(HOST, port, 'SELECT count(*) FROM t')).toEqual([['3']]);
       start.child.kill('SIGINT');
       expect(await start.exit).toBe(0);
     };

@@ -40,6 +40,14 @@ it.each([
   await expect(runRecover(['--data', dir])).rejects.toThrow(cause);
 });
 
+it('takes the ports of a node with a damaged node.json from cluster.json', () => {
+  const dir = makeHost();
+  const node = { id: 1, host: '127.0.0.1', sqlPort: 7801, httpPort: 7802, peerPort: 7731 };
+  fs.writeFileSync(clusterFileOf(dir), JSON.stringify({ nodes: [node] }));
+  fs.writeFileSync(configFileOf(nodeDirOf(dir, 1)), '{');
+  expect(hostOptionsOf(['--nodes-per-host', '3', '--data', dir]).nodes[0]).toEqual(node);
+});
+
 it('does not take a directory for a new one if no node.json is readable', () => {
   const dir = makeHost();
   for (const id of [2, 3]) fs.rmSync(nodeDirOf(dir, id), { recursive: true });
