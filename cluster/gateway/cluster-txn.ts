@@ -36,7 +36,6 @@ import type {
   TableFence,
 } from '../../src/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
-import { tableSpan } from '../../src/kv/keyspace.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply, RangeReply } from '../protocol/requests.ts';
 import type { SendOptions } from './routing/range-router.ts';
@@ -571,8 +570,8 @@ export class ClusterTxn implements SessionTxn {
     return this.#reads.count;
   }
 
-  forgetReads({ readCount }: Pick<KvMark, 'readCount'>, tableId?: number): void {
-    this.#reads.dropSince(readCount, tableId === undefined ? undefined : tableSpan(tableId));
+  forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {
+    this.#reads.dropSince(readCount, within);
   }
 
   #dropWrites(mark: KvMark): void {

@@ -13,7 +13,7 @@ import type { Key } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
+import { ROW_END, indexPrefix, tableSpan } from '../../src/kv/keyspace.ts';
 import type { KvClient, KvRow, SessionTxn, TableFence } from '../../src/kv/kv-client.ts';
 import type {
   CheckDescriptor,
@@ -237,7 +237,7 @@ export class TableRewrite implements SchemaRows {
       const found = yield* link.haveRows(txn, [...wanted.keys()]);
       const missing = [...wanted.values()].find((_, i) => found[i] !== true);
       if (missing !== undefined) throw link.notPresent(missing, format);
-      if (tree === undefined) txn.forgetReads({ readCount }, referenced.id);
+      if (tree === undefined) txn.forgetReads({ readCount }, tableSpan(referenced.id));
     });
   }
 

@@ -221,8 +221,8 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.whenUnlocked();
   }
 
-  forgetReads(mark: Pick<KvMark, 'readCount'>, tableId?: number): void {
-    this.#txn.forgetReads(mark, tableId);
+  forgetReads(mark: Pick<KvMark, 'readCount'>, within?: Span): void {
+    this.#txn.forgetReads(mark, within);
   }
 
   listenTo(signal: AbortSignal): void {

@@ -196,6 +196,8 @@ export class TransactionBlock {
     const savepoint = this.#savepoints[index];
     if (savepoint === undefined) return;
     this.txn.rollbackTo(savepoint.mark);
+    // Only ALTER SEQUENCE reads the state of a sequence. Once it is undone, a later nextval is no conflict.
+    this.txn.forgetReads(savepoint.mark, this.catalog.keys.span('sequences'));
     this.undoBesideWrites(savepoint, settings);
     this.#dropSavepoints(index + 1);
     this.isFailed = false;

@@ -219,10 +219,10 @@ export interface KvTxn {
   /** Those that a mark would name now. */
   readonly readCount: number;
   /**
-   * Takes the reads since then, of all tables or of one, out of the read set: nothing rests on them that anyone will
+   * Takes the reads since then, all or those within a span, out of the read set: nothing rests on them that anyone will
    * see.
    */
-  forgetReads(mark: Pick<KvMark, 'readCount'>, tableId?: number): void;
+  forgetReads(mark: Pick<KvMark, 'readCount'>, within?: Span): void;
   /**
    * Restarts a statement whose results nobody has seen: drops writes *and reads* since `mark`, and moves the snapshot
    * to now, validating the reads before the mark there; throws `conflict` if they have changed.

@@ -327,9 +327,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#reads.length;
   }
 
-  forgetReads({ readCount }: Pick<KvMark, 'readCount'>, tableId?: number): void {
+  forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {
     const kept = this.#reads.splice(readCount).filter((span) => {
-      return tableId !== undefined && !spanCovers(tableSpan(tableId), span);
+      return within !== undefined && !spanCovers(within, span);
     });
     this.#reads.push(...kept);
   }

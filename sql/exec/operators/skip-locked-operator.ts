@@ -10,6 +10,7 @@
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
+import { tableSpan } from '../../../src/kv/keyspace.ts';
 import type { FreeRowOptions, KvTxn, LockOptions } from '../../../src/kv/kv-client.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
@@ -89,7 +90,7 @@ export class SkipLockedOperator implements Operator {
     const { txn, proposed } = this.#options;
     const before = { readCount: txn.readCount };
     const batch = yield* this.#input.next();
-    for (const tableId of proposed) txn.forgetReads(before, tableId);
+    for (const tableId of proposed) txn.forgetReads(before, tableSpan(tableId));
     return batch;
   }
 
