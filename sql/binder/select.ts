@@ -103,6 +103,7 @@ class SelectBinder {
     const { where, having, distinct } = this.#select;
     // First, so that of two mistakes the one that Postgres finds is reported.
     let items = this.#items();
+    this.#windowCalls.endSelectList();
     if (where !== undefined) {
       const condition = this.#binder('WHERE').condition(where, 'WHERE');
       this.#rel = { kind: 'filter', input: this.#rel, condition };

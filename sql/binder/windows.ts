@@ -75,6 +75,7 @@ export class WindowCollector {
   readonly #columns = new Map<string, RelColumn>();
   /** Where each call was written, with its column. */
   readonly #places: { readonly id: ColumnId; readonly position: number }[] = [];
+  #isSelectListBound = false;
 
   constructor(named: readonly NamedWindow[]) {
     this.#written = named.map(({ name, spec }) => ({ name, spec, calls: [] }));
@@ -89,15 +90,21 @@ export class WindowCollector {
     return this.#places.find(({ id }) => columns.has(id))?.position;
   }
 
+  /** Each volatile call in the select list is computed separately. One in ORDER BY or DISTINCT ON means the first of them. */
+  endSelectList(): void {
+    this.#isSelectListBound = true;
+  }
+
   add(ctx: BindContext, parts: CallParts, over: Window, position: number): Scalar {
     const written = this.#find(ctx, over);
     const detail = windowCallDetail({ ...parts, frame: DEFAULT_FRAME });
     const operands = scalarsOfWindowCall({ ...parts, frame: DEFAULT_FRAME });
     const key = `${this.#written.indexOf(written)} ${detail} ${operands.map(scalarKey).join()}`;
-    let column = operands.some(isVolatile) ? undefined : this.#columns.get(key);
+    const isShared = this.#isSelectListBound || !operands.some(isVolatile);
+    let column = isShared ? this.#columns.get(key) : undefined;
     if (column === undefined) {
       column = ctx.newColumn(parts.fn.name, parts.fn.resultType);
-      this.#columns.set(key, column);
+      if (!this.#columns.has(key)) this.#columns.set(key, column);
       written.calls.push({ ...parts, column });
     }
     this.#places.push({ id: column.id, position });
