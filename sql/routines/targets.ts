@@ -90,6 +90,10 @@ function fitted(activation: Activation, target: Target, given: Typed): Typed {
   }
   const type = fields.length === 0 ? declared : typeOfTarget(activation, target);
   if (given.type === type) return given;
+  if (fields.length > 0 && isReshaping(given, type)) {
+    const { type: own, value } = unmixed(given.type, given.value);
+    return { type: isAnonymous(own) ? own : typeOfRows(fieldsOf(own)), value };
+  }
   if (!isAnyRecord(type)) {
     if (fields.length > 0) requireSameShape(given, type);
     return { type, value: convert(given.value, given.type, type, activation.host.evalContext) };
@@ -101,7 +105,23 @@ function fitted(activation: Activation, target: Target, given: Typed): Typed {
   throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
 }
 
-/** The type of a record variable fixes the fields of an anonymous row within it. */
+/** Whether an anonymous row within a record variable is replaced by a row with other fields. */
+function isReshaping({ type, value }: Typed, wanted: SqlType): boolean {
+  const areRows = type.name === 'record' && wanted.name === 'record';
+  return value !== null && areRows && isAnonymous(wanted) && !isSameShape(type, wanted);
+}
+
+/** The type of a record variable after one of its fields, at any depth, has got a value of another type. */
+function withFieldType(row: SqlType, [name, ...rest]: readonly string[], type: SqlType): SqlType {
+  if (name === undefined) return type;
+  const fields = fieldsOf(row);
+  const at = fields.findIndex((field) => field.name === name);
+  return typeOfRows(
+    fields.with(at, { name, type: withFieldType(must(fields[at]).type, rest, type) }),
+  );
+}
+
+/** The rows in an array within a record variable all have the same fields. */
 export function requireSameShape({ type, value }: Typed, wanted: SqlType): void {
   if (value === null || !isAnonymous(wanted) || isSameShape(type, wanted)) return;
   throw notSupported(
@@ -128,5 +148,10 @@ function put(activation: Activation, target: Target, { type, value }: Typed): vo
     return changed;
   };
   const whole = must(activation.types[slot]);
-  activation.store(slot, whole, withField(whole, activation.values[slot] ?? null, 0));
+  const isKept = isSameShape(type, typeOfTarget(activation, target));
+  activation.store(
+    slot,
+    isKept ? whole : withFieldType(whole, target.fields, type),
+    withField(whole, activation.values[slot] ?? null, 0),
+  );
 }
