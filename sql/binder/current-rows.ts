@@ -19,6 +19,8 @@ export interface RowBehind {
   readonly tableId: number;
   readonly columns: readonly RelColumn[];
   readonly isLocked: boolean;
+  /** The table has partitions or children. The only column is the stored key, which also names the row's own table. */
+  readonly isInTree: boolean;
 }
 
 interface WithKeys {
@@ -36,9 +38,11 @@ function passKeys(rel: Rel, locked: ReadonlySet<number> | undefined): WithKeys |
   switch (rel.kind) {
     case 'scan': {
       const isMeant = locked === undefined || locked.has(rel.keyColumn.id);
-      const isPlain = rel.asOf === undefined && rel.tree === undefined;
-      if (!isMeant || !isPlain || isSystemRelation(rel.table)) return undefined;
-      const behind = { tableId: rel.table.id, columns: keyOf(rel), isLocked: locked !== undefined };
+      const [isLocked, isInTree] = [locked !== undefined, rel.tree !== undefined];
+      if (!isMeant || rel.asOf !== undefined || isSystemRelation(rel.table)) return undefined;
+      if (isInTree && !isLocked) return undefined;
+      const columns = isInTree ? [rel.keyColumn] : keyOf(rel);
+      const behind = { tableId: rel.table.id, columns, isLocked, isInTree };
       return { rel, behind: [behind] };
     }
     case 'lock':

@@ -196,8 +196,8 @@ function wantsValues(scans: readonly ScanNode[]): boolean {
 /** The keys stand behind the query's own columns, one after the other. */
 function cursorKeys(behind: readonly RowBehind[], width: number): readonly CursorKey[] {
   let next = width;
-  return behind.map(({ tableId, columns, isLocked }) => {
-    return { tableId, isLocked, slots: columns.map(() => next++) };
+  return behind.map(({ tableId, columns, isLocked, isInTree }) => {
+    return { tableId, isLocked, isInTree, slots: columns.map(() => next++) };
   });
 }
 

@@ -59,6 +59,8 @@ export interface CursorKey {
   readonly tableId: number;
   readonly slots: readonly number[];
   readonly isLocked: boolean;
+  /** The table has partitions or children, and the only slot holds the row's stored key. */
+  readonly isInTree: boolean;
 }
 
 export interface PastSource {

@@ -1,7 +1,9 @@
 /** A cursor FOR UPDATE or FOR SHARE skips the rows that its own transaction has changed since it was declared. */
 import { must } from '../../../src/base/assert.ts';
+import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
+import { tableIdOf } from '../../../src/kv/keyspace.ts';
 import type { KvReads, SessionTxn } from '../../../src/kv/kv-client.ts';
 import type { TableCodec } from '../../exec/table-codec.ts';
 import { codecOf } from '../../exec/table-codec.ts';
@@ -10,38 +12,36 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowTest } from './cursor-rows.ts';
 
-interface LockedTable {
-  readonly codec: TableCodec;
-  /** Where the rows of the cursor have its primary key. */
-  readonly slots: readonly number[];
-}
-
 /** Call this when the cursor is declared. Undefined: the cursor locks no rows. */
 export function changedRowTest(txn: SessionTxn | undefined, plan: Plan): RowTest | undefined {
-  const locked = plan.cursorKeys
-    .filter(({ isLocked }) => isLocked)
-    .map(({ tableId, slots }) => ({
-      codec: codecOf(must(plan.tables.find(({ id }) => id === tableId))),
-      slots,
-    }));
+  const locked = plan.cursorKeys.filter(({ isLocked }) => isLocked);
   if (txn === undefined || locked.length === 0) return undefined;
   const declared = txn.view();
-  return (row) => isChanged(txn, declared, locked, row);
+  const tables = new Map(plan.tables.map((table) => [table.id, table]));
+  const codecAt = (key: Key): TableCodec => codecOf(must(tables.get(must(tableIdOf(key)))));
+  const keysOf = (row: Row): Key[] =>
+    locked.map(({ tableId, slots, isInTree }) => {
+      const values = slots.map((slot) => row[slot] ?? null);
+      return isInTree ? (values[0] as Key) : primaryKey(codecOf(must(tables.get(tableId))), values);
+    });
+  return (row) => isChanged(txn, declared, keysOf(row), codecAt);
+}
+
+function primaryKey(codec: TableCodec, values: Row): Key {
+  const row = emptyRow(codec.table);
+  for (const [i, ordinal] of codec.primaryOrdinals.entries()) row[ordinal] = values[i] ?? null;
+  return codec.primaryKey(row);
 }
 
 function* isChanged(
   txn: SessionTxn,
   declared: KvReads,
-  locked: readonly LockedTable[],
-  row: Row,
+  keys: readonly Key[],
+  codecAt: (key: Key) => TableCodec,
 ): Steps<boolean> {
-  for (const { codec, slots } of locked) {
-    const keyRow = emptyRow(codec.table);
-    for (const [i, ordinal] of codec.primaryOrdinals.entries()) {
-      keyRow[ordinal] = row[must(slots[i])] ?? null;
-    }
-    const key = codec.primaryKey(keyRow);
+  for (const key of keys) {
     if (!txn.wrote(key)) continue;
+    const codec = codecAt(key);
     const before = yield* wait(declared.get(key, codec.fence));
     const now = yield* wait(txn.get(key, codec.fence));
     if (before === undefined || now === undefined || Buffer.compare(before, now) !== 0) return true;

@@ -43,7 +43,7 @@ export function* declareCursor(
   });
   const keeping = keepingOf(statement, opened.plan.isReversible);
   portal.open(opened, cursorOf(ctx, opened, keeping, changedRowTest(ctx.block?.txn, opened.plan)));
-  portal.keys = opened.plan.cursorKeys;
+  portal.keys = opened.plan.cursorKeys.filter(({ isInTree }) => !isInTree);
   try {
     ctx.portals.add(portal);
   } catch (error) {
