@@ -79,9 +79,8 @@ export class TemporaryTxn implements SessionTxn {
     return keys.map((key) => this.#store.rows.get(key) !== undefined);
   }
 
-  /** The store does not record which transaction has written a row, so every temporary key counts. */
   wrote(key: Key): boolean {
-    return isTemporaryId(tableIdOf(key) ?? 0) || this.#txn.wrote(key);
+    return isTemporaryId(tableIdOf(key) ?? 0) ? this.#store.wrote(key) : this.#txn.wrote(key);
   }
 
   scan(span: Span, table: Fence, options?: ScanOptions): KvCursor {

@@ -58,6 +58,17 @@ export class TemporaryRows {
     return changed === undefined ? valueIn(this.#state, key) : bytesOf(changed.entries.get(key));
   }
 
+  /** Whether a key has the same value as in an earlier state, or is missing in both. */
+  isAsIn(earlier: RowsState, key: Key): boolean {
+    const prefix = prefixOf(key);
+    const textIn = (state: RowsState): string | undefined =>
+      getIn(state.get(prefix)?.entries ?? [], key);
+    const changed = this.#changed.get(prefix);
+    return (
+      textIn(earlier) === (changed === undefined ? textIn(this.#state) : changed.entries.get(key))
+    );
+  }
+
   /** Without a value it goes. */
   set(key: Key, value: Uint8Array | undefined): void {
     const prefix = prefixOf(key);

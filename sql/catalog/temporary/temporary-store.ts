@@ -42,6 +42,9 @@ export interface TemporaryMark {
 const NO_OBJECTS: Objects = { descriptors: new Map(), names: new Map(), readers: new Map() };
 const EMPTY: TemporaryMark = { objects: NO_OBJECTS, rows: NO_ROWS, bytes: 0 };
 
+/** With this many restored keys the store stops listing them, and every key counts as written. */
+const RESTORED_KEYS_MAX = 10_000;
+
 export class TemporaryStore {
   readonly rows = new TemporaryRows();
   /** By `stateId`: numbers of sequences are not transactional. */
@@ -50,6 +53,8 @@ export class TemporaryStore {
   readonly #onFirstUse: () => void;
   #objects = NO_OBJECTS;
   #committed = EMPTY;
+  /** Keys that the transaction has written with their committed value, or has added and deleted again. */
+  readonly #restored = new Set<Key>();
   #bytes = 0;
   #nextId: number = TEMPORARY_IDS.first + 1;
   #version = 0;
@@ -142,6 +147,14 @@ export class TemporaryStore {
   put(key: Key, value: Uint8Array | undefined): void {
     this.#hold(this.#bytes + entryBytes(key, value));
     this.rows.set(key, value);
+    if (this.#restored.size < RESTORED_KEYS_MAX && this.rows.isAsIn(this.#committed.rows, key))
+      this.#restored.add(key);
+  }
+
+  /** False guarantees that the transaction has neither put nor deleted the key. */
+  wrote(key: Key): boolean {
+    if (this.#restored.size === RESTORED_KEYS_MAX) return true;
+    return this.#restored.has(key) || !this.rows.isAsIn(this.#committed.rows, key);
   }
 
   mark(): TemporaryMark {
@@ -157,6 +170,7 @@ export class TemporaryStore {
 
   /** What there is now stays, as far as ON COMMIT lets it. What nothing refers to any more goes here. */
   commit(): void {
+    if (this.#restored.size > 0) this.#restored.clear();
     const { objects, rows } = this.#committed;
     if (objects === this.#objects && rows === this.rows.state()) return;
     const tables = this.tables().filter(({ traits }) => traits?.onCommit === undefined);
@@ -172,6 +186,7 @@ export class TemporaryStore {
   }
 
   rollback(): void {
+    this.#restored.clear();
     this.rollbackTo();
     this.#sweepSequences();
   }
