@@ -19,8 +19,16 @@ import { codecOf } from './table-codec.ts';
 import type { UpdatedKeys } from './table-writer.ts';
 import type { EventHandler } from './triggers/event-queue.ts';
 
-/** The key of the written row, the key that it refers to (NULL if no row can match), and a serial number. */
-type CheckEvent = readonly [rowKey: Key, referenced: Key | null, serial: number];
+/**
+ * The key of the written row, the key that it refers to (NULL if no row can match), and a serial number. `isRewrite`:
+ * a referential action has written the row again, so earlier checks of it do not count.
+ */
+type CheckEvent = readonly [
+  rowKey: Key,
+  referenced: Key | null,
+  serial: number,
+  isRewrite: boolean,
+];
 
 /** Referenced keys that are looked up in one request. */
 const KEYS_AT_ONCE = 5000;
@@ -36,7 +44,8 @@ export class ReferenceCheck implements EventHandler {
   readonly #exists = new Map<Key, boolean>();
   #cachedBytes = 0;
   #serial = 0;
-  /** For rows that a referential action has written again: the serial number of the only check that counts. */
+  #hasRewrites = false;
+  /** The serial number of the last rewrite of each row. It is built only when a check would fail without it. */
   #latest: { readonly serials: KeyMap<number>; readonly budget: MemoryBudget } | undefined;
 
   constructor(context: EventContext, link: ForeignKeyLink) {
@@ -58,11 +67,7 @@ export class ReferenceCheck implements EventHandler {
     const { ports, queue } = this.#context;
     const reference = this.#link.referenceOf(after, ports.ctx);
     if (!keys.wasWritten && isSame(this.#link.referenceOf(before, ports.ctx), reference)) return;
-    this.#queue(keys.after, reference);
-    if (!keys.wasWritten || !queue.isRunning || reference === 'nothing') return;
-    this.#latest ??= { serials: new KeyMap(), budget: MemoryBudget.ofNode('foreign key', ports) };
-    this.#latest.budget.add(datumBytes(keys.after));
-    this.#latest.serials.set(keys.after, this.#serial);
+    this.#queue(keys.after, reference, keys.wasWritten && queue.isRunning);
   }
 
   /** Queues a deferred check, for what the row refers to now. */
@@ -71,13 +76,47 @@ export class ReferenceCheck implements EventHandler {
     if (row !== undefined) this.inserted(row, rowKey);
   }
 
-  #queue(rowKey: Key, reference: Reference): void {
+  #queue(rowKey: Key, reference: Reference, isRewrite = false): void {
     if (reference === 'nothing') return;
     const { queue, ports, mayRemoveRows } = this.#context;
     const key = keyIn(reference);
     // The answer of `select` is known already.
     const isKnown = !mayRemoveRows && key !== null && this.#exists.get(key) === true;
-    if (!isKnown || ports.txn.wrote(key)) queue.add(this, [rowKey, key, ++this.#serial]);
+    if (isKnown && !ports.txn.wrote(key)) return;
+    queue.add(this, [rowKey, key, ++this.#serial, isRewrite]);
+    if (!isRewrite) return;
+    this.#hasRewrites = true;
+    this.#noteRewrite(rowKey, this.#serial);
+  }
+
+  #noteRewrite(rowKey: Key, serial: number): void {
+    if (this.#latest === undefined) return;
+    const { serials, budget } = this.#latest;
+    if (serials.get(rowKey) === undefined) budget.add(datumBytes(rowKey));
+    serials.set(rowKey, serial);
+  }
+
+  /** Whether a later check of the same row replaces this one. */
+  *#isSuperseded([rowKey, , serial]: CheckEvent): Steps<boolean> {
+    if (this.#latest !== undefined) return serial < (this.#latest.serials.get(rowKey) ?? 0);
+    const found = { isLater: false };
+    yield* this.#eachRewrite((key, own) => (found.isLater ||= key === rowKey && own > serial));
+    if (!found.isLater) return false;
+    const budget = MemoryBudget.ofNode('foreign key', this.#context.ports);
+    this.#latest = { serials: new KeyMap(), budget };
+    yield* this.#eachRewrite((key, own) => this.#noteRewrite(key, own));
+    return true;
+  }
+
+  *#eachRewrite(visit: (rowKey: Key, serial: number) => unknown): Steps<void> {
+    if (!this.#hasRewrites) return;
+    const { queue } = this.#context;
+    yield* queue.select();
+    yield* queue.readAhead(this, (event) => {
+      const [rowKey, , serial, isRewrite] = event as CheckEvent;
+      if (isRewrite) visit(rowKey, serial);
+      return true;
+    });
   }
 
   /** Where the statement itself removes no referenced row, a check that passes now needs no place in the queue. */
@@ -95,8 +134,7 @@ export class ReferenceCheck implements EventHandler {
 
   *fire(event: Row): Steps<void> {
     if (yield* this.#passes(event as CheckEvent)) return;
-    const [rowKey, referenced, serial] = event as CheckEvent;
-    if (serial < (this.#latest?.serials.get(rowKey) ?? 0)) return;
+    const [rowKey, referenced] = event as CheckEvent;
     const { ports, links } = this.#context;
     // A trigger may have inserted the referenced row into a buffer.
     yield* ports.tables.triggers.settle();
@@ -108,7 +146,8 @@ export class ReferenceCheck implements EventHandler {
     const now = keyIn(reference);
     if (reference === 'nothing' || (link === this.#link && now !== referenced)) return;
     const [exists] = now === null ? [false] : yield* link.haveRows(ports.txn, [now]);
-    if (exists !== true) throw link.notPresent(row, ports.ctx);
+    if (exists === true || (yield* this.#isSuperseded(event as CheckEvent))) return;
+    throw link.notPresent(row, ports.ctx);
   }
 
   /** False: a trigger may have changed the schema since the link was made. */

@@ -76,7 +76,7 @@ export class Referrers {
   /** Shows the rows that refer to a row now. `visit` must not write. */
   *each(key: Key, referenced: Row, visit: Visit, limit?: 1): Steps<void> {
     if (this.#isOutdated()) this.#dropCache(1);
-    if (this.#cache.get(key) === undefined) yield* this.#fillCache();
+    if (this.#cache.get(key) === undefined) yield* this.#fillCache(limit && key);
     const cached = this.#cache.get(key);
     if (cached === undefined) {
       yield* this.#search([referenced], (each) => each === key, visit, limit);
@@ -124,8 +124,11 @@ export class Referrers {
     this.#window = window;
   }
 
-  /** Leaves the cache empty if only one referenced row is to be searched for, or if there is no memory for more. */
-  *#fillCache(): Steps<void> {
+  /**
+   * Leaves the cache empty if only one referenced row is to be searched for, or if there is no memory for more. It also
+   * gives up at the first referrer of `forbidden`, because the statement is about to fail.
+   */
+  *#fillCache(forbidden: Key | undefined): Steps<void> {
     this.#dropCache(this.#window);
     while (this.#window >= 2) {
       const rows: Row[] = [];
@@ -143,7 +146,14 @@ export class Referrers {
         return;
       }
       const isWanted = (key: Key): boolean => this.#cache.get(key) !== undefined;
-      if (yield* this.#search(rows, isWanted, (...found) => this.#tryCache(...found))) break;
+      const seen = { isForbidden: false };
+      const visit: Visit = (referrer, referenced) =>
+        !(seen.isForbidden = referenced === forbidden) && this.#tryCache(referrer, referenced);
+      if (yield* this.#search(rows, isWanted, visit)) break;
+      if (seen.isForbidden) {
+        this.#dropCache(this.#window);
+        return;
+      }
       this.#dropCache(count / 4);
     }
     this.#window = Math.max(1, this.#window) * 2;
