@@ -1,11 +1,17 @@
 /**
  * The events that a transaction has deferred. They fire at COMMIT, or when SET CONSTRAINTS makes their constraint
- * immediate. A check that passes when its statement ends is not kept. The list only grows at its end, so a savepoint is
- * a length.
+ * immediate. A check that passes when its statement ends is not kept.
+ *
+ * The list spills to a scratch file beyond `work_mem`. It only grows at its end, so a savepoint is a length. Events that
+ * have fired stay in the list, because a rollback to a savepoint makes them pending again.
  */
 import type { ConstraintTiming } from '../catalog/descriptors.ts';
+import { queryCanceled } from '../errors/sql-error.ts';
 import type { Row } from '../types/datum.ts';
-import { rowBytes } from '../types/datum-size.ts';
+import { MemoryBudget } from './memory-budget.ts';
+import type { StatementMemory } from './node-memory.ts';
+import type { ExecPorts } from './operator.ts';
+import { RowStore } from './spill/row-store.ts';
 import type { RowEvent } from './triggers/trigger-host.ts';
 
 /** A constraint as far as its time is concerned. */
@@ -26,9 +32,17 @@ export type Deferral = {
   | { readonly kind: 'referrers'; readonly referenced: number; readonly cause: 'delete' | 'update' }
 );
 
-export interface DeferredEvent {
+/** The events that have not fired yet and have the same handler. */
+interface PendingEvents {
   readonly deferral: Deferral;
-  readonly event: Row;
+  /** Position of the first one in the list. Each of them has this number as its last value. */
+  readonly first: number;
+}
+
+/** Events that are to fire now. `events` has others between them. */
+export interface DueEvents {
+  readonly groups: readonly PendingEvents[];
+  readonly events: RowStore;
 }
 
 /** What SET CONSTRAINTS has said, the last of it last. */
@@ -39,33 +53,30 @@ interface Setting {
 }
 
 export interface DeferredMark {
-  readonly unchecked: readonly DeferredEvent[];
+  readonly pending: readonly PendingEvents[];
   readonly count: number;
-  readonly bytes: number;
   readonly settings: readonly Setting[];
 }
 
-/** Where the session's memory is counted. */
-interface Memory {
-  take(bytes: number): boolean;
-  mustTake(bytes: number, what: string): void;
-  giveBack(bytes: number): void;
-}
-
-const ENTRY_BYTES = 64;
+/** Gives the list a share of the node's memory. It is called for the first event of a transaction. */
+export type DeferredPorts = () => Pick<ExecPorts, 'workMemBytes' | 'scratch'> & {
+  readonly memory: StatementMemory;
+};
 
 export class DeferredConstraints {
-  readonly #memory: Memory;
-  #bytes = 0;
-  #unchecked: DeferredEvent[] = [];
+  readonly #ports: DeferredPorts;
+  #events: RowStore | undefined;
+  #memory: StatementMemory | undefined;
+  #pending: readonly PendingEvents[] = [];
   #settings: readonly Setting[] = [];
+  #hasEnded = false;
 
-  constructor(memory: Memory) {
-    this.#memory = memory;
+  constructor(ports: DeferredPorts) {
+    this.#ports = ports;
   }
 
   get isEmpty(): boolean {
-    return this.#unchecked.length === 0;
+    return this.#pending.length === 0;
   }
 
   isDeferred({ oid = 0, timing }: TimedConstraint): boolean {
@@ -76,16 +87,27 @@ export class DeferredConstraints {
 
   /** Whether a change of the table's schema would take away what is to be checked. */
   concerns(tableId: number): boolean {
-    return this.#unchecked.some(({ deferral }) => {
+    return this.#pending.some(({ deferral }) => {
       return tableId === (deferral.kind === 'referrers' ? deferral.referenced : deferral.table);
     });
   }
 
-  add(unchecked: DeferredEvent): void {
-    const bytes = bytesOf(unchecked);
-    this.#memory.mustTake(bytes, 'a deferred check');
-    this.#bytes += bytes;
-    this.#unchecked.push(unchecked);
+  add(deferral: Deferral, event: Row): void {
+    // The session was closed while its statement was running.
+    if (this.#hasEnded) throw queryCanceled();
+    const events = (this.#events ??= this.#newList());
+    let group = this.#pending.findLast((each) => isSame(each.deferral, deferral));
+    if (group === undefined) {
+      group = { deferral, first: events.count };
+      this.#pending = [...this.#pending, group];
+    }
+    events.add([...event, group.first]);
+  }
+
+  #newList(): RowStore {
+    const ports = this.#ports();
+    this.#memory = ports.memory;
+    return new RowStore(new MemoryBudget('list of deferred checks', ports), ports);
   }
 
   set(constraints: ReadonlySet<number> | undefined, isDeferred: boolean): void {
@@ -94,40 +116,40 @@ export class DeferredConstraints {
   }
 
   /** Takes what is to be checked now: all of it, or that of constraints that are deferred no more. */
-  take(isCommitting: boolean): readonly DeferredEvent[] {
-    const isDue = ({ deferral }: DeferredEvent): boolean =>
+  take(isCommitting: boolean): DueEvents | undefined {
+    const isDue = ({ deferral }: PendingEvents): boolean =>
       isCommitting || !this.isDeferred(deferral.constraint);
-    const due = this.#unchecked.filter(isDue);
-    if (due.length > 0) this.#unchecked = this.#unchecked.filter((each) => !isDue(each));
-    this.#resize(due.reduce((bytes, each) => bytes - bytesOf(each), this.#bytes));
-    return due;
+    const groups = this.#pending.filter(isDue);
+    if (groups.length === 0 || this.#events === undefined) return undefined;
+    this.#pending = this.#pending.filter((each) => !isDue(each));
+    return { groups, events: this.#events };
   }
 
   mark(): DeferredMark {
-    const { length: count } = this.#unchecked;
-    return { unchecked: this.#unchecked, count, bytes: this.#bytes, settings: this.#settings };
+    return { pending: this.#pending, count: this.#events?.count ?? 0, settings: this.#settings };
   }
 
-  rollbackTo({ unchecked, count, bytes, settings }: DeferredMark): void {
-    this.#unchecked = unchecked.slice(0, count);
+  rollbackTo({ pending, count, settings }: DeferredMark): void {
+    this.#events?.truncate(count);
+    this.#pending = pending;
     this.#settings = settings;
-    this.#resize(bytes);
   }
 
   /** The transaction has ended. */
-  clear(): void {
-    this.#unchecked = [];
-    this.#resize(0);
-  }
-
-  /** Never fails: checks that a rollback brings back stay uncounted if there is no room for them. */
-  #resize(bytes: number): void {
-    const more = Math.max(0, bytes) - this.#bytes;
-    if (more < 0) this.#memory.giveBack(-more);
-    if (more < 0 || this.#memory.take(more)) this.#bytes += more;
+  close(): void {
+    this.#hasEnded = true;
+    this.#pending = [];
+    this.#events?.close();
+    this.#memory?.end();
   }
 }
 
-function bytesOf({ event }: DeferredEvent): number {
-  return ENTRY_BYTES + rowBytes(event);
+function isSame(a: Deferral, b: Deferral): boolean {
+  if (a.constraint.oid !== b.constraint.oid || a.constraint.timing !== b.constraint.timing)
+    return false;
+  return a.kind === b.kind && a.table === b.table && causeOf(a) === causeOf(b);
+}
+
+function causeOf(deferral: Deferral): RowEvent | undefined {
+  return 'cause' in deferral ? deferral.cause : undefined;
 }

@@ -3,6 +3,7 @@
  * reports its rows to a watcher (triggers/row-events.ts), which queues events (triggers/event-queue.ts) for the handlers
  * in referential-checks.ts, referential-actions.ts, key-rechecks.ts and triggers/.
  */
+import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { KvReads, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
@@ -11,7 +12,7 @@ import { isCheckedAfterwards } from '../catalog/exclusion.ts';
 import { isPartitioned, ordinalsIn, tablesOf } from '../catalog/family-tree.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { Datum, Row } from '../types/datum.ts';
-import type { Deferral, DeferredConstraints, DeferredEvent } from './deferred-constraints.ts';
+import type { Deferral, DeferredConstraints, DueEvents } from './deferred-constraints.ts';
 import { isReferredToAbove, referredToAbove } from './family-references.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { KeyRecheck, currentIndex } from './key-rechecks.ts';
@@ -204,14 +205,14 @@ export class ReferentialWork {
   }
 
   /** Fires events that were deferred, in their order. */
-  *fireDeferred(events: readonly DeferredEvent[]): Steps<void> {
-    const handlers = new Map<string, EventHandler | undefined>();
-    for (const { deferral, event } of events) {
-      const name = `${deferral.kind} ${deferral.constraint.oid} ${'cause' in deferral && deferral.cause}`;
-      if (!handlers.has(name)) handlers.set(name, yield* this.#handlerOf(deferral));
-      const handler = handlers.get(name);
+  *fireDeferred({ groups, events }: DueEvents): Steps<void> {
+    const handlers = new Map<Datum | undefined, EventHandler | undefined>();
+    for (const { deferral, first } of groups) handlers.set(first, yield* this.#handlerOf(deferral));
+    for (let at = must(groups[0]).first; at < events.count; at++) {
+      const event = events.peek(at) ?? (yield* events.get(at));
+      const handler = handlers.get(event.at(-1));
       if (handler instanceof ReferenceCheck) yield* handler.resume(event[0] as Key);
-      else if (handler !== undefined) this.queue.add(handler, [...event]);
+      else if (handler !== undefined) this.queue.add(handler, event.slice(0, -1));
       if (this.queue.isSelectionDue) yield* this.queue.select();
       yield* this.queue.breather.after(1);
     }

@@ -55,6 +55,10 @@ const LARGE_ROW_BYTES = 1 << 20;
 /** A written row is copied on its way through the transaction, the Raft log and the memtable. */
 const WRITE_COPIES = 5;
 
+function requireHeapToWrite({ length }: Uint8Array): void {
+  if (length > LARGE_ROW_BYTES) requireHeap(length * WRITE_COPIES);
+}
+
 const codecs = new WeakMap<TableDescriptor, TableCodec>();
 
 /** The codec of a descriptor; the same object for the same descriptor. */
@@ -146,14 +150,17 @@ export class TableCodec {
 
   encodeValue(row: Row): Uint8Array {
     const value = this.#encodeValue(row);
-    if (value.length > LARGE_ROW_BYTES) requireHeap(value.length * WRITE_COPIES);
+    requireHeapToWrite(value);
     return value;
   }
 
   /** Undefined where their keys do not rise. */
   tryPack(rows: readonly Row[], pieces: readonly string[]): PackedPart | undefined {
     const areRising = pieces.every((each, i) => i === 0 || (pieces[i - 1] ?? '') < each);
-    return areRising ? this.packed(pieces, this.#encodeValue.all(rows)) : undefined;
+    if (!areRising) return undefined;
+    const all = this.#encodeValue.all(rows);
+    requireHeapToWrite(all.values);
+    return this.packed(pieces, all);
   }
 
   /** Rows with these pieces of the primary key, which rise. */

@@ -3,6 +3,7 @@
  * arrays. Rows come one at a time, so a LIMIT above costs what it reads.
  */
 import { SqlError } from '../errors/sql-error.ts';
+import { eachElement } from '../types/array.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/decimal.ts';
 import { intervalSpan } from '../types/compare.ts';
@@ -171,7 +172,7 @@ export const SET_FUNCTIONS: readonly SetEntry[] = [
     argTypes: ['anyarray'],
     resultType: 'anyelement',
     volatility: 'immutable',
-    rows: ([array]) => (array as ArrayValue).elements,
+    rows: ([array]) => eachElement(array as ArrayValue),
   },
   ...[['anyarray', INT4] as const, ['anyarray', INT4, BOOL] as const].map((argTypes): SetEntry => ({
     name: 'generate_subscripts',

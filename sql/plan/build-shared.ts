@@ -128,6 +128,7 @@ export function* runTogether<T>(
 ): Steps<T> {
   const together: ChangesTogether = { written: new RowKeySet(txnOf(frame)), references: undefined };
   frame.execution.together = together;
+  frame.execution.memory?.closedAtEnd.add(together.written);
   const result = yield* run();
   const changes = [...plans].filter(({ isChange }) => isChange).reverse();
   for (const plan of changes) {

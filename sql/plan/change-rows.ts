@@ -154,6 +154,7 @@ function* insertAll(
     yield* inserter.flush();
   } finally {
     source.close();
+    inserter.close();
   }
   return inserter.result();
 }
@@ -222,6 +223,10 @@ class Inserter {
   /** Makes RETURNING's rows of what is not written yet. */
   returnEarly(rows: RowStore, breather: Breather): Steps<void> {
     return this.returned.addAll(rows, breather);
+  }
+
+  close(): void {
+    if (this.#frame.execution.together === undefined) this.#touched.close();
   }
 
   result(): Changed {

@@ -4,6 +4,7 @@
  */
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
+import type { DeferredPorts } from '../exec/deferred-constraints.ts';
 import type { KvClient } from '../../src/kv/kv-client.ts';
 import type { TableUse } from '../../src/kv/lock-queue.ts';
 import type { TableLock } from './transaction-block.ts';
@@ -320,6 +321,7 @@ export class SessionContext {
         portals: this.portals,
         notifications: this.notifications,
         memory: this.keptMemory,
+        deferredPorts: this.#deferredPorts,
       },
       insteadOf?.settingsAtBegin ?? this.settings.mark(),
       { isExplicit, isReadOnly, asOf },
@@ -327,6 +329,12 @@ export class SessionContext {
     if (this.temporary.isInUse) block.useTemporary(this.temporary);
     return block;
   }
+
+  readonly #deferredPorts: DeferredPorts = () => ({
+    workMemBytes: this.settings.config.workMemBytes,
+    scratch: this.shared.scratch,
+    memory: this.shared.memory.share(),
+  });
 
   /** The newest time at which this node reads by itself, microseconds since 2000-01-01 UTC: one for a message. */
   followerReadMicros(): bigint {

@@ -1,6 +1,6 @@
 /**
  * Counts what one session keeps between statements against the node's memory: prepared statements, portals, settings,
- * savepoints, temporary tables, notifications and deferred checks. Everything is released when the session ends.
+ * savepoints, temporary tables and notifications. Everything is released when the session ends.
  */
 import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
 import { SqlError } from '../errors/sql-error.ts';

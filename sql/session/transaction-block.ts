@@ -12,7 +12,7 @@ import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { KvMark, SessionTxn } from '../../src/kv/kv-client.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { DeferredMark } from '../exec/deferred-constraints.ts';
+import type { DeferredMark, DeferredPorts } from '../exec/deferred-constraints.ts';
 import { DeferredConstraints } from '../exec/deferred-constraints.ts';
 import type { CatalogMark, TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { AdvisoryLocks } from './advisory-locks.ts';
@@ -90,6 +90,7 @@ export class TransactionBlock {
   readonly #portalsAtBegin: number;
   readonly #notifications: Notifications;
   readonly #memory: SessionMemory;
+  readonly #deferredPorts: DeferredPorts;
   #savepoints: SavepointRecord[] = [];
 
   constructor(
@@ -101,6 +102,7 @@ export class TransactionBlock {
       readonly portals: SessionPortals;
       readonly notifications: Notifications;
       readonly memory: SessionMemory;
+      readonly deferredPorts: DeferredPorts;
     },
     settingsAtBegin: SettingsMark,
     modes: Pick<TransactionBlock, 'isExplicit' | 'isReadOnly' | 'asOf'>,
@@ -113,6 +115,7 @@ export class TransactionBlock {
     this.#portalsAtBegin = parts.portals.count;
     this.#notifications = parts.notifications;
     this.#memory = parts.memory;
+    this.#deferredPorts = parts.deferredPorts;
     this.settingsAtBegin = settingsAtBegin;
     this.isExplicit = modes.isExplicit;
     this.isReadOnly = modes.isReadOnly;
@@ -139,7 +142,7 @@ export class TransactionBlock {
 
   /** Constraints that are still to be checked. */
   get deferred(): DeferredConstraints {
-    this.#deferred ??= new DeferredConstraints(this.#memory);
+    this.#deferred ??= new DeferredConstraints(this.#deferredPorts);
     return this.#deferred;
   }
 
@@ -256,7 +259,7 @@ export class TransactionBlock {
   /** The block has committed or rolled back. */
   releaseMemory(): void {
     if (this.#savepoints.length > 0) this.#dropSavepoints(0);
-    this.#deferred?.clear();
+    this.#deferred?.close();
   }
 
   #dropSavepoints(from: number): void {

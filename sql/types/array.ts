@@ -19,6 +19,15 @@ export function listArray(elements: readonly Datum[], lowerBound = 1): ArrayValu
   return { lengths: [elements.length], lowerBounds: [lowerBound], elements };
 }
 
+/** An array that is not in memory, so `elements` is empty. Only `unnest` may get one, from a spilled transition table. */
+export interface StreamedArray extends ArrayValue {
+  stream(): Iterable<Datum>;
+}
+
+export function eachElement(array: ArrayValue | StreamedArray): Iterable<Datum> {
+  return 'stream' in array ? array.stream() : array.elements;
+}
+
 export function checkCount(count: number): void {
   if (count <= MAX_ELEMENTS) return;
   const message = `array size exceeds the maximum allowed (${MAX_ELEMENTS})`;

@@ -2,6 +2,7 @@
  * Rows that an operator has put aside, in a scratch file: in blocks, which are read back one at a time. Several readers
  * may read them, each from the beginning, once all have been added.
  */
+import { must } from '../../../src/base/assert.ts';
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import type { ScratchFile, ScratchFiles } from '../../../src/base/scratch.ts';
 import { ScratchError } from '../../../src/base/scratch.ts';
@@ -47,10 +48,16 @@ export class RowFile {
     const start = this.#ends[index - 1] ?? 0;
     const end = this.#ends[index];
     if (end === undefined || this.#file === undefined) return undefined;
-    const from = new ByteReader(yield* wait(this.#file.read(start, end - start).catch(notKept)));
-    const rows: Batch = [];
-    while (from.remaining > 0) rows.push(readRow(from));
-    return rows;
+    return rowsIn(yield* wait(this.#file.read(start, end - start).catch(notKept)));
+  }
+
+  blockSync(index: number): Batch {
+    const start = this.#ends[index - 1] ?? 0;
+    try {
+      return rowsIn(must(this.#file).readSync(start, must(this.#ends[index]) - start));
+    } catch (error) {
+      return notKept(error);
+    }
   }
 
   reader(): Operator {
@@ -78,6 +85,13 @@ export class RowFile {
     if (this.#block.length > 2 * BLOCK_BYTES) this.#block = new ByteWriter(1 << 10);
     else this.#block.reset();
   }
+}
+
+function rowsIn(block: Uint8Array): Batch {
+  const from = new ByteReader(block);
+  const rows: Batch = [];
+  while (from.remaining > 0) rows.push(readRow(from));
+  return rows;
 }
 
 function notKept(error: unknown): never {

@@ -93,6 +93,37 @@ export class RowStore {
     }
   }
 
+  /** Drops the rows from a place on. Their room in the file is given back only by `close`. */
+  truncate(count: number): void {
+    if (count >= this.count) return;
+    const last = this.#blockOf(count);
+    const isOpen = last === this.#open;
+    const dropped = isOpen ? [] : this.#blocks.splice(this.#blocks.lastIndexOf(last));
+    for (const block of dropped) {
+      if (block.filed === undefined) this.#budget.giveBack(block.bytes, block.count);
+    }
+    last.count = count - last.first;
+    if (last.filed === undefined) {
+      for (const row of must(last.rows).splice(last.count)) last.bytes -= rowBytes(row);
+      this.#recent = this.#open = last;
+      return;
+    }
+    last.rows &&= last.rows.slice(0, last.count);
+    this.#blocks.push(last);
+    this.#recent = this.#open = emptyBlock(count);
+  }
+
+  get hasSpilled(): boolean {
+    return this.#file !== undefined;
+  }
+
+  /** The same as `get`, for a reader that cannot wait. */
+  getSync(place: number): Row {
+    const block = this.#blockOf(place);
+    const rows = block.rows ?? this.#keep(block, must(this.#file).blockSync(must(block.filed)));
+    return must(rows[place - block.first]);
+  }
+
   /** It is empty afterwards. */
   close(): void {
     if (this.#blocks.length > 0) this.release(Infinity);
@@ -114,7 +145,13 @@ export class RowStore {
   }
 
   *#load(block: Block): Steps<Row[]> {
-    block.rows = must(yield* must(this.#file).block(must(block.filed)));
+    return this.#keep(block, must(yield* must(this.#file).block(must(block.filed))));
+  }
+
+  #keep(block: Block, rows: Row[]): Row[] {
+    // The block may have been truncated since it was written.
+    rows.length = block.count;
+    block.rows = rows;
     if (this.#loaded.push(block) > this.#loadedMax) must(this.#loaded.shift()).rows = undefined;
     return block.rows;
   }

@@ -154,7 +154,7 @@ export class EventQueue {
       this.#position = at;
       if (handler.firesFirst === true) yield* handler.fire(event);
       else if (early.has(handler) && (yield* handler.mustDefer?.(event) ?? wait(true))) {
-        must(deferred).add({ deferral: must(handler.deferral), event: event.slice(0, -1) });
+        must(deferred).add(must(handler.deferral), event.slice(0, -1));
       }
       yield* this.breather.after(1);
     }

@@ -16,9 +16,9 @@ import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { recordOf } from '../../catalog/row-types.ts';
 import type { TriggerEvent, TriggerTiming } from '../../parser/ast-routine.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { MemoryBudget } from '../memory-budget.ts';
 import type { ReferentialPorts } from '../referential-work.ts';
 import type { EventHandler, EventQueue } from './event-queue.ts';
+import { TransitionTable } from './transition-table.ts';
 import type { Transition } from './trigger-host.ts';
 
 /** What a change may do to the table that it names. */
@@ -34,7 +34,7 @@ export interface TableChange {
 /** The changes that share statement triggers. */
 interface ChangeGroup {
   readonly number: number;
-  readonly transition: Transition | undefined;
+  transition: Transition | undefined;
   /** A trigger has seen the transition tables. */
   isClosed: boolean;
   /** How many of its changes have ended. Only the AFTER event of the last one fires. */
@@ -46,7 +46,6 @@ export class ChangeGroups {
   readonly #ports: ReferentialPorts;
   readonly #all: ChangeGroup[] = [];
   #latest: Map<string, ChangeGroup> | undefined;
-  #budget: MemoryBudget | undefined;
 
   constructor(ports: ReferentialPorts) {
     this.#ports = ports;
@@ -58,7 +57,10 @@ export class ChangeGroups {
     const known = this.#latest?.get(name);
     if (known?.isClosed === false) return { group: known, isFirst: false };
     const isKept = table.triggers?.some((t) => t.events.includes(event) && hasTransition(t));
-    const transition = isKept === true ? { old: [], new: [] } : undefined;
+    const transition =
+      isKept === true
+        ? { old: new TransitionTable(this.#ports), new: new TransitionTable(this.#ports) }
+        : undefined;
     const group = { number: this.#all.length, transition, isClosed: false, endCount: 0 };
     this.#all.push(group);
     (this.#latest ??= new Map()).set(name, group);
@@ -77,14 +79,15 @@ export class ChangeGroups {
     return group.transition;
   }
 
-  /** Counts a row that a transition table keeps. */
-  charge(row: Row): void {
-    (this.#budget ??= MemoryBudget.ofNode('transition tables', this.#ports)).addRow(row);
-  }
-
   close(): void {
-    this.#budget?.reset();
+    for (const group of this.#all) dropTransition(group);
   }
+}
+
+function dropTransition(group: ChangeGroup): void {
+  group.transition?.old.close();
+  group.transition?.new.close();
+  group.transition = undefined;
 }
 
 function hasTransition({ oldTable, newTable }: TriggerDescriptor): boolean {
@@ -136,7 +139,8 @@ export class ChangeScope {
       const group = must(this.#joined[event]);
       const after = (this.#after[event] ??= new AfterStatement(this, event));
       group.endCount++;
-      if (after.triggers.length > 0) this.#queue.add(after, [group.number, group.endCount]);
+      if (after.triggers.length === 0 && group.transition === undefined) continue;
+      this.#queue.add(after, [group.number, group.endCount]);
     }
   }
 
@@ -185,8 +189,7 @@ export class ChangeScope {
     if (transition === undefined) return;
     const { table: root, tree } = this.change;
     const member = tree && membersById(tree).get(table.id);
-    this.groups.charge(row);
-    transition[side].push(recordOf(root, member ? rowOfRoot(root, member, row) : row));
+    transition[side].add(recordOf(root, member ? rowOfRoot(root, member, row) : row));
   }
 }
 
@@ -208,6 +211,8 @@ class AfterStatement implements EventHandler {
     for (const trigger of this.triggers) {
       yield* this.#scope.fireForStatement(trigger, this.#event, group.number);
     }
+    // This is the last event of a closed group. A cascade may have any number of groups.
+    if (group.isClosed) dropTransition(group);
   }
 }
 

@@ -4,15 +4,16 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { TriggerEvent } from '../../parser/ast-routine.ts';
-import type { Datum, Row } from '../../types/datum.ts';
+import type { Row } from '../../types/datum.ts';
 import type { KvReads } from '../../../src/kv/kv-client.ts';
+import type { TransitionTable } from './transition-table.ts';
 
 export type RowEvent = Exclude<TriggerEvent, 'truncate'>;
 
 /** All rows that a statement has changed in one way, as values of its table's type. */
 export interface Transition {
-  readonly old: Datum[];
-  readonly new: Datum[];
+  readonly old: TransitionTable;
+  readonly new: TransitionTable;
 }
 
 /** Writes the rows that a statement has made and still holds. */

@@ -144,8 +144,8 @@ function declareVariables(
   declare(TEXTS, args.length === 0 ? null : listArray(args, 0));
   if ((oldTable ?? newTable) === undefined) return;
   const rowsType = must(arrayOf(rowType));
-  declare(rowsType, listArray(transition?.old ?? []));
-  declare(rowsType, listArray(transition?.new ?? []));
+  declare(rowsType, transition?.old.value ?? listArray([]));
+  declare(rowsType, transition?.new.value ?? listArray([]));
   const tables = new Map<string, number>();
   if (oldTable !== undefined) tables.set(oldTable, OLD_TABLE);
   if (newTable !== undefined) tables.set(newTable, NEW_TABLE);

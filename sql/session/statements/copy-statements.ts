@@ -25,7 +25,7 @@ import type { Copy } from '../../parser/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import { quoteIdentifier } from '../../parser/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { referentialWork } from './deferred-checks.ts';
+import { withReferentialWork } from './deferred-checks.ts';
 import { execPorts, executionOf, lockOptions } from '../run/execution.ts';
 import type { PastReads } from '../run/past-reads.ts';
 import { fitting } from '../run/past-reads.ts';
@@ -82,7 +82,17 @@ export function* runCopy(
   }
   if (statement.table === undefined) throw notSupported('COPY from a query');
   const { table: name } = statement;
-  const references = referentialWork(ctx, must(ctx.block));
+  return yield* withReferentialWork(ctx, must(ctx.block), (references) =>
+    copyToTable(ctx, call, { name, references }, format),
+  );
+}
+
+function* copyToTable(
+  ctx: SessionContext,
+  call: CopyCall,
+  { name, references }: { readonly name: QualifiedName; readonly references: ReferentialWork },
+  format: CopyFormat,
+): Steps<string> {
   const { table, tree } = yield* restarting(
     ctx,
     () => tableInForce(ctx, name, references),

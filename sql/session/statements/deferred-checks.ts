@@ -14,23 +14,28 @@ export function* checkDeferred(
   isCommitting: boolean,
 ): Steps<void> {
   // NB: what triggers do may leave more.
-  for (
-    let due = block.deferred.take(isCommitting);
-    due.length > 0;
-    due = block.deferred.take(isCommitting)
-  ) {
+  for (;;) {
+    const due = block.deferred.take(isCommitting);
+    if (due === undefined) return;
     const check = (): Steps<void> =>
-      ctx.routines.around([], referentialWork(ctx, block).fireDeferred(due));
+      withReferentialWork(ctx, block, (work) => ctx.routines.around([], work.fireDeferred(due)));
     if (!ctx.routines.isRunning) ctx.sequences.begin(sequenceNames(ctx));
     yield* restarting(ctx, check, () => true);
     if (ctx.sequences.isInUse) yield* ctx.sequences.end();
   }
 }
 
-export function referentialWork(ctx: SessionContext, block: TransactionBlock): ReferentialWork {
+/** For a statement without a plan. Its memory and scratch files are released when `use` ends. */
+export function* withReferentialWork<T>(
+  ctx: SessionContext,
+  block: TransactionBlock,
+  use: (work: ReferentialWork) => Steps<T>,
+): Steps<T> {
   const { txn, isExplicit: isInBlock } = block;
-  return new ReferentialWork({
+  const memory = ctx.shared.memory.share();
+  const work = new ReferentialWork({
     ...execPorts(ctx),
+    memory,
     txn,
     lock: lockOptions(ctx),
     isInBlock,
@@ -38,4 +43,9 @@ export function referentialWork(ctx: SessionContext, block: TransactionBlock): R
     tables: ctx.related,
     newRowId: () => ctx.shared.kv.uniqueInt(),
   });
+  try {
+    return yield* use(work);
+  } finally {
+    memory.end();
+  }
 }

@@ -15,7 +15,8 @@ import type { TransactionBlock } from '../transaction-block.ts';
 import { checkBody } from '../routines/routine-statements.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { referentialWork } from './deferred-checks.ts';
+import type { ReferentialWork } from '../../exec/referential-work.ts';
+import { withReferentialWork } from './deferred-checks.ts';
 import { holdersAsDependents } from '../../schema/type-dependents.ts';
 import { Breather } from '../../exec/operator.ts';
 import { dropWithDependents } from '../../schema/drop-objects.ts';
@@ -104,7 +105,14 @@ function* truncating(
   truncate: () => Steps<void>,
 ): Steps<void> {
   if (tables.every(({ triggers }) => triggers === undefined)) return yield* truncate();
-  const work = referentialWork(ctx, block);
+  yield* withReferentialWork(ctx, block, (work) => betweenTriggers(work, tables, truncate));
+}
+
+function* betweenTriggers(
+  work: ReferentialWork,
+  tables: readonly TableDescriptor[],
+  truncate: () => Steps<void>,
+): Steps<void> {
   const scopes = tables.map((table) => work.scopeOf({ table, events: ['truncate'], columns: [] }));
   for (const scope of scopes) yield* scope.begin();
   yield* truncate();

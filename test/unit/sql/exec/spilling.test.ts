@@ -23,6 +23,10 @@ beforeAll(async () => {
   for (const session of [roomy, tight]) await linesOf(session, table);
 });
 
+const LOGGED = `CREATE TABLE log (name text, id int, v int);
+  CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS
+    $$ BEGIN INSERT INTO log VALUES (TG_NAME, NEW.id, NEW.v); RETURN NULL; END $$;`;
+
 const FRAMES = [
   'ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING',
   'ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING',
@@ -49,6 +53,20 @@ it.each([
   'DECLARE c CURSOR WITH HOLD FOR TABLE t; FETCH 3 c; COMMIT; FETCH ALL c; CLOSE c',
   `CREATE TABLE c (id int PRIMARY KEY, t int REFERENCES t ON DELETE CASCADE, s text);
     INSERT INTO c SELECT id, 1 + id % 2, s FROM t; DELETE FROM t WHERE id = 1; SELECT sum(id) FROM c`,
+  // Deferred events. A savepoint drops some, and brings back others that have fired.
+  `${LOGGED} CREATE CONSTRAINT TRIGGER a AFTER UPDATE ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+    CREATE CONSTRAINT TRIGGER b AFTER UPDATE ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+    UPDATE t SET v = 1 WHERE id < 21; SAVEPOINT s; UPDATE t SET v = 2 WHERE id < 30; SET CONSTRAINTS a IMMEDIATE;
+    TABLE log; ROLLBACK TO s; UPDATE t SET v = 3 WHERE id < 9; SET CONSTRAINTS b IMMEDIATE;
+    SET CONSTRAINTS ALL IMMEDIATE; TABLE log`,
+  // More than the node has room for: deferred events, then transition tables.
+  `${LOGGED} CREATE CONSTRAINT TRIGGER a AFTER UPDATE ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+    UPDATE t SET s = s || s; SET CONSTRAINTS a IMMEDIATE; TABLE log`,
+  `${LOGGED} CREATE FUNCTION compare() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+      INSERT INTO log SELECT id, length(o.s), length(n.s) FROM o JOIN n USING (id) ORDER BY id;
+      EXECUTE 'INSERT INTO log SELECT count(*) FROM n'; RETURN NULL; END $$;
+    CREATE TRIGGER a AFTER UPDATE ON t REFERENCING OLD TABLE o NEW TABLE n EXECUTE FUNCTION compare();
+    UPDATE t SET s = s || s; TABLE log`,
   // More runs than are merged at a time.
   'SELECT id, length(s) FROM (SELECT id, s FROM t, generate_series(1, 4) ORDER BY v OFFSET 0) x',
 ])('%s', async (sql) => {
@@ -84,6 +102,19 @@ it.each([
 
 it.each([
   ['22012', 'DELETE FROM t RETURNING s, 1 / (id - 299)'],
+  [
+    '22012',
+    `CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM 1 / 0; END $$;
+    CREATE CONSTRAINT TRIGGER a AFTER DELETE ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION fail();
+    DELETE FROM t`,
+  ],
+  [
+    '55000',
+    `CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS
+      $$ DECLARE c refcursor := 'kept'; BEGIN OPEN c FOR TABLE o; RETURN NULL; END $$;
+    CREATE TRIGGER a AFTER DELETE ON t REFERENCING OLD TABLE o EXECUTE FUNCTION keep();
+    DELETE FROM t; FETCH ALL kept`,
+  ],
   ['53200', 'SELECT array_agg(s || s) OVER () FROM t'],
   ['53200', "SELECT string_agg(s, '') FROM t, generate_series(1, 2)"],
   [

@@ -43,7 +43,6 @@ it.each<[what: string, before: string, each: (i: number) => string, release: str
     (i) => `SELECT pg_notify('c${i}', repeat('x', 7000) || g) FROM generate_series(1, 15) g`,
     'ROLLBACK',
   ],
-  ['deferred triggers', DEFERRED, () => `INSERT INTO t VALUES ('${LONG}')`, 'ROLLBACK'],
 ])('limits %s, and releases them', async (_what, before, each, release) => {
   const { memory, open } = nodeOf(4 * MIB);
   const session = await open();
@@ -54,6 +53,19 @@ it.each<[what: string, before: string, each: (i: number) => string, release: str
   expect(await linesOf(await open(), 'PREPARE p AS SELECT 1; EXECUTE p')).toEqual(['1']);
   await linesOf(session, release);
   expect([memory.sessionBytes, memory.heldBytes]).toEqual([0, 0]);
+});
+
+it('counts deferred events until their transaction or session ends', async () => {
+  const { memory, open } = nodeOf(4 * MIB);
+  const session = await open();
+  await linesOf(session, DEFERRED);
+  for (const closes of [false, true]) {
+    await repeated(session, 5, () => `INSERT INTO t VALUES ('${LONG}')`);
+    expect(memory.heldBytes).toBeGreaterThan(400_000);
+    if (closes) session.close();
+    else await linesOf(session, 'ROLLBACK; BEGIN');
+    expect(memory.heldBytes).toBe(0);
+  }
 });
 
 it('shares one budget among sessions, and gets back what a closed one kept', async () => {
@@ -110,6 +122,14 @@ it.each([
   const session = await nodeOf(Infinity).open();
   installHeapGauge({ hasRoomFor: (bytes) => bytes < 8 * MIB, isExhausted: () => false });
   await expect(linesOf(session, `SELECT ${value} IS NULL`)).rejects.toMatchObject(FULL);
+});
+
+it('asks the heap for room for a large row at the end of a batch', async () => {
+  const session = await nodeOf(Infinity).open();
+  await linesOf(session, 'CREATE TABLE t (id int PRIMARY KEY, v text)');
+  installHeapGauge({ hasRoomFor: (bytes) => bytes < 8 * MIB, isExhausted: () => false });
+  const sql = `INSERT INTO t SELECT i, repeat('x', i / 40 * 2000000) FROM generate_series(1, 40) i`;
+  await expect(linesOf(session, sql)).rejects.toMatchObject(FULL);
 });
 
 it.each<[limitMib: number, nodeCount: number, budgetMib: number | undefined]>([
