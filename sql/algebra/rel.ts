@@ -49,6 +49,8 @@ export interface ScanRel {
   readonly alias: string;
   /** The clause AS OF SYSTEM TIME that says when it is read, by its index; undefined: with the statement. */
   readonly asOf: number | undefined;
+  /** The scan is part of a policy. It reads the present even in a transaction that reads the past. */
+  readonly isInPolicy?: boolean | undefined;
   readonly columns: readonly RelColumn[];
   /** The row's key in the clustered index, as a datum of type bytea's kin: only LOCK and changes of rows look at it. */
   readonly keyColumn: RelColumn;

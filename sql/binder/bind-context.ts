@@ -88,7 +88,8 @@ interface Statement {
   lastId: number;
   relations: number;
   asOf: number | undefined;
-  readonly views: Set<ViewDescriptor>;
+  /** True for the views that only policies read. */
+  readonly views: Map<ViewDescriptor, boolean>;
   readonly pastViews: { readonly asOf: number; readonly view: ViewDescriptor }[];
   readonly accesses: RelationAccess[];
 }
@@ -166,7 +167,7 @@ export class BindContext {
       lastId: 0,
       relations: 0,
       asOf: undefined,
-      views: new Set(),
+      views: new Map(),
       pastViews: [],
       accesses: [],
     };
@@ -320,7 +321,7 @@ export class BindContext {
 
   #noteView(view: ViewDescriptor): void {
     const { asOf, views, pastViews } = this.#statement;
-    if (asOf === undefined) views.add(view);
+    if (asOf === undefined) views.set(view, this.isInPolicy && views.get(view) !== false);
     else pastViews.push({ asOf, view });
   }
 
@@ -347,8 +348,10 @@ export class BindContext {
   }
 
   /** Likewise for a condition of the table's policies, which has the rights of who meets it. */
-  inPolicy(table: TableDescriptor, text: string, catalog: CatalogNames): BindContext {
+  inPolicy(table: TableDescriptor, text: string, uses: readonly ViewUse[]): BindContext {
     const { parameters, evalContext, rights } = this;
+    const names = this.#statement.catalog;
+    const catalog = new NamesThen(names.present?.() ?? names, uses);
     const bindQuery = this.#bindQuery;
     const options = { text, catalog, parameters, evalContext, bindQuery, rights: this.#port };
     return new BindContext(
@@ -360,6 +363,10 @@ export class BindContext {
         policyTables: [...this.policyTables, table.id],
       },
     );
+  }
+
+  get isInPolicy(): boolean {
+    return this.policyTables.length > 0;
   }
 
   get isRowSecurityOn(): boolean {
@@ -420,7 +427,12 @@ export class BindContext {
 
   /** Those of users that the statement reads. */
   get views(): readonly ViewDescriptor[] {
-    return [...this.#statement.views];
+    return [...this.#statement.views.keys()];
+  }
+
+  /** The views among them that only policies read. */
+  get viewsOfPolicies(): readonly ViewDescriptor[] {
+    return this.views.filter((view) => this.#statement.views.get(view) === true);
   }
 
   bindQuery(query: Query, outer: Scope): BoundQuery {

@@ -317,6 +317,7 @@ function scanOf(
     table,
     alias,
     asOf: ctx.asOf,
+    isInPolicy: ctx.isInPolicy,
     columns: table.columns.map((column) => ctx.newColumn(column.name, column.type)),
     keyColumn: ctx.newColumn('(key)', BYTEA),
   };

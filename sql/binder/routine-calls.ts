@@ -126,7 +126,7 @@ function bindArguments(
     return own[0] ?? bindParameterDefault(binder, parameter, type);
   });
   const collated = types.map((type) => withCollationOf(ctx, type, values));
-  return { call: { ...call, types: collated }, args, places };
+  return { call: { ...call, types: collated, isInPolicy: ctx.isInPolicy }, args, places };
 }
 
 function bindDefault(

@@ -22,7 +22,6 @@ import { ExpressionBinder } from './expression-binder.ts';
 import { and, or } from './predicates.ts';
 import type { ScopeColumn } from './scope.ts';
 import { Scope } from './scope.ts';
-import { NamesThen } from '../catalog/stored-names.ts';
 
 export type Command = Exclude<PolicyCommand, 'all'>;
 
@@ -86,7 +85,8 @@ export class TablePolicies {
       const condition = conditionOf(policy);
       if (condition === undefined) continue;
       const bind = (): Scalar => bindCondition(this.#ctx, this.#scan, condition);
-      const scalar = implicit(this.#ctx.readingAsOf(this.#scan.asOf, bind));
+      // Today's data decides which rows of the past are visible.
+      const scalar = implicit(this.#ctx.readingAsOf(undefined, bind));
       if (policy.isPermissive) permitting.push(scalar);
       else restricting.push({ policy: policy.name, scalar });
     }
@@ -151,7 +151,7 @@ function bindCondition(
   const { sql, uses } = condition;
   const { expr, hasQuery: isReading } = parsedOf(condition);
   if (isReading && ctx.policyTables.includes(table.id)) throw recursion(table);
-  const own = ctx.inPolicy(table, sql, new NamesThen(ctx.catalog, uses));
+  const own = ctx.inPolicy(table, sql, uses);
   const then = uses.find(({ relationId }) => relationId === table.id);
   const named = (then?.columns ?? []).flatMap(({ id, name }): readonly ScopeColumn[] => {
     const column = columns[table.columns.findIndex((each) => each.id === id)];

@@ -36,6 +36,8 @@ export interface CatalogNames {
   isOwnDatabase?(name: string): boolean;
   /** The same at another time, by the index of a clause AS OF SYSTEM TIME; missing: there is none. */
   at?(asOf: number): CatalogNames;
+  /** Today's catalog, even in a transaction that reads the past. Missing: this one. */
+  present?(): CatalogNames;
   /** Within a view: the columns that a relation had when the view was made. Undefined: those that it has. */
   columnsThen?(relation: RelationDescriptor): readonly ViewUseColumn[] | undefined;
 }

@@ -122,6 +122,8 @@ export interface RoutineCall {
   readonly folding?: Folding;
   /** An immutable function with the same arguments for all rows: a statement calls it once. */
   readonly isInvariant?: boolean;
+  /** The call is part of a policy. It reads the present even in a transaction that reads the past. */
+  readonly isInPolicy?: boolean;
 }
 
 export function resolvedBodyOf({ resolved, body }: RoutineDescriptor): ResolvedBody | undefined {

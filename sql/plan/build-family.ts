@@ -28,6 +28,7 @@ import { conjunctsOf } from '../optimize/conditions.ts';
 import { split } from '../optimize/push-filters.ts';
 import type { Row } from '../types/datum.ts';
 import type { ScanNeeds } from './build-scan.ts';
+import { sourceAt } from './build-scan.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { Pruning } from './prune-partitions.ts';
 import { pruning } from './prune-partitions.ts';
@@ -119,6 +120,7 @@ function scanOf({ table, ordinals }: Member, { root, newId }: Reading): ScanRel 
     table,
     alias: root.alias === root.table.name ? table.name : root.alias,
     asOf: root.asOf,
+    isInPolicy: root.isInPolicy,
     columns: table.columns.map(({ name, type }, i) => {
       return root.columns[must(ordinals[i])] ?? { id: newId(), name, type };
     }),
@@ -194,8 +196,8 @@ function turnFor(
 /** Once for an execution. */
 function* mustBeInForce(scan: ScanRel, { execution, memo }: Frame): Steps<void> {
   if (memo.has(scan)) return;
-  const { table, asOf } = scan;
-  const { reads = execution.txn } = asOf === undefined ? execution : must(execution.past?.[asOf]);
+  const { table } = scan;
+  const { reads = execution.txn } = sourceAt(scan, execution) ?? execution;
   yield* wait(must(reads, 'a transaction').get(noRowKey(table), codecOf(table).fence));
   memo.set(scan, true);
 }

@@ -1,5 +1,6 @@
 /** Scans: a table, the conditions on it, and the access path that serves them best. */
 import { must } from '../../src/base/assert.ts';
+import type { Execution, PastSource } from './statement-planner.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
@@ -108,7 +109,7 @@ export function buildScan(
   const whole = mayCoverNone ? compileWith(wholeTable(scan)) : undefined;
   const isOne = path.equal.every(isSingle);
   const isSystem = isSystemRelation(scan.table);
-  const isNow = scan.asOf === undefined;
+  const isNow = scan.asOf === undefined && scan.isInPolicy !== true;
   const isPoint =
     path.isPoint && path.isPrimary && isOne && waiting.length === 0 && !isSystem && isNow;
   const isWaiting = [...path.covered].some(mayWait);
@@ -198,7 +199,7 @@ interface CompiledScan {
   /** The same as `predicate`; undefined: it has to be asked of one row after the other. */
   readonly conditions: ScanConditions | undefined;
   readonly length: ScanLength;
-  readonly asOf: number | undefined;
+  readonly time: ScanTime;
   readonly limit: number;
   readonly lock: LockTarget | undefined;
 }
@@ -239,7 +240,7 @@ function compileScan(
     spec: specOf(scan, path, ordinals, withKey),
     conditions: rest.some(isVolatile) ? undefined : scanConditions([...guard.no, ...early], env),
     length: { rows: isLong ? path.rows : 0 },
-    asOf: scan.asOf,
+    time: { asOf: scan.asOf, isInPolicy: scan.isInPolicy },
     limit: rest.length === 0 ? needs.limit : Infinity,
     lock: needs.lock,
   };
@@ -299,12 +300,23 @@ function openScan(scan: CompiledScan, frame: Frame, whole?: CompiledScan, sieve?
   return operator;
 }
 
+type ScanTime = Pick<ScanRel, 'asOf' | 'isInPolicy'>;
+
+/** The source of a scan that reads at another time than its statement. */
+export function sourceAt(
+  { asOf, isInPolicy }: ScanTime,
+  execution: Execution,
+): PastSource | undefined {
+  if (asOf !== undefined) return must(execution.past?.[asOf]);
+  return isInPolicy === true ? execution.present?.() : undefined;
+}
+
 function sourceOf(
-  { spec, asOf }: Pick<CompiledScan, 'spec' | 'asOf'>,
+  { spec, time }: Pick<CompiledScan, 'spec' | 'time'>,
   { execution, memo }: Frame,
 ): RowSource {
-  const { txn, past, kv, signal } = execution;
-  const { openSystemRows, reads = txn } = asOf === undefined ? execution : must(past?.[asOf]);
+  const { txn, kv, signal } = execution;
+  const { openSystemRows, reads = txn } = sourceAt(time, execution) ?? execution;
   if (!isSystemRelation(spec.codec.table)) return reads ?? new LatestSource(kv, signal);
   // One for all that reads them at this time.
   let rows = memo.get(openSystemRows) as RowSource | undefined;
@@ -316,7 +328,7 @@ function sourceOf(
 const LOOKUP_KEYS_MAX = 256;
 
 function* lookUpPoints(
-  { access, spec, asOf, predicate }: CompiledScan,
+  { access, spec, time, predicate }: CompiledScan,
   frames: readonly Frame[],
 ): Steps<readonly (() => readonly Row[])[]> {
   const keys: (readonly Key[])[] = [];
@@ -331,7 +343,7 @@ function* lookUpPoints(
   }
   const [first] = frames;
   if (first === undefined) return [];
-  const fetched = yield* fetchPoints(spec, sourceOf({ spec, asOf }, first), keys);
+  const fetched = yield* fetchPoints(spec, sourceOf({ spec, time }, first), keys);
   return fetched.map((rows, i) => {
     const frame = frames[i] ?? first;
     return () => decodePoints(spec, rows, predicate && predicateIn(predicate, frame));

@@ -140,7 +140,7 @@ function* planQuery(
   const locks = relsIn(rel).some((part) => part.kind === 'lock');
   const isWaiting = someInRel(rel, mayWait);
   const needsNames = someInRel(rel, asksForNames);
-  const { views } = ctx;
+  const { views, viewsOfPolicies } = ctx;
   const tables = tablesIn(bound);
   const isPlain =
     !needsNames && ctx.isWithoutRoutines && views.length === 0 && !tables.some(isTemporary);
@@ -174,7 +174,7 @@ function* planQuery(
     pointRead: isPlain ? pointReadOf(node.point, project, subplans) : undefined,
     rowProgram: undefined,
     open: (execution) =>
-      checkingViews(views, execution, () =>
+      checkingViews({ views, viewsOfPolicies }, execution, () =>
         changes
           ? openWithChanges(node, project, shared.values(), execution)
           : openQuery(opened, project, execution),
@@ -227,13 +227,14 @@ function isReversible(rel: Rel): boolean {
  * not the one that the statement was planned with.
  */
 function* checkingViews(
-  views: readonly ViewDescriptor[],
-  { txn }: Execution,
+  { views, viewsOfPolicies }: Pick<BindContext, 'views' | 'viewsOfPolicies'>,
+  { txn, present }: Execution,
   open: () => Steps<Running | undefined>,
 ): Steps<Running | undefined> {
   for (const view of views) {
     const { key, fence } = noRowOf(view);
-    yield* wait(txn?.get(key, fence));
+    const reads = viewsOfPolicies.includes(view) ? present?.().reads : undefined;
+    yield* wait((reads ?? txn)?.get(key, fence));
   }
   return yield* open();
 }
@@ -400,7 +401,7 @@ function* planChange(
     wantsValues: wantsValues(builder.found.scans),
     rowProgram: isPlain ? rowProgramOf(node.point, table, change.kind) : undefined,
     open: (execution) =>
-      checkingViews(ctx.views, execution, () =>
+      checkingViews(ctx, execution, () =>
         openChange(node, change.kind, execution, changes ? shared.values() : undefined),
       ),
     explain: (how) => explained({ ...node, rows, subplans, children: [node.source] }, how),

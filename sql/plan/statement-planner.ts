@@ -91,6 +91,8 @@ export interface Execution extends ExecPorts {
   firstWriteCount?: number | undefined;
   /** For each clause AS OF SYSTEM TIME what its tables are read from, by its index. */
   past?: readonly PastSource[] | undefined;
+  /** What policies read from in a transaction that reads the past. Missing in any other. */
+  readonly present?: (() => PastSource) | undefined;
   /** To be ended by who opens the plan. */
   memory?: StatementMemory | undefined;
   /** The rows of system tables, as of this statement. */

@@ -336,6 +336,13 @@ export class SessionContext {
     memory: this.shared.memory.share(),
   });
 
+  /** The transaction in which policies read while the session's own reads the past. Undefined if it does not. */
+  presentBlock(): TransactionBlock | undefined {
+    const { block } = this;
+    if (block?.asOf === undefined) return undefined;
+    return (block.present ??= this.newBlock(false, { isReadOnly: true }));
+  }
+
   /** The newest time at which this node reads by itself, microseconds since 2000-01-01 UTC: one for a message. */
   followerReadMicros(): bigint {
     const { statementMs } = this.time;

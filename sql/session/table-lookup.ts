@@ -43,6 +43,8 @@ import type { FindConfiguration } from '../catalog/search-objects.ts';
 import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
 
 const LOOKUP_BYTES = 1 << 20;
+/** Stands for today's catalog where the index of an AS OF SYSTEM TIME clause is expected. */
+const PRESENT = -1;
 
 /** The catalog of the block, or of the moment outside one. */
 export function* withCatalog<T>(
@@ -178,8 +180,13 @@ export class StatementNames implements CatalogNames, RightsPort {
     return names;
   }
 
+  present(): StatementNames {
+    return this.#ctx.block?.asOf === undefined ? this : this.at(PRESENT);
+  }
+
   get #catalog(): TxnCatalog | undefined {
     const { block } = this.#ctx;
+    if (this.#asOf === PRESENT) return this.#ctx.presentBlock()?.catalog;
     return this.#asOf === undefined ? block?.catalog : this.#past[this.#asOf]?.catalog;
   }
 

@@ -82,6 +82,10 @@ export class TransactionBlock {
   routinesInForce: Set<number> | undefined;
   /** What AND CHAIN has begun it with. */
   chainedModes: TransactionModes | undefined;
+  /** See `SessionContext.presentBlock`. */
+  present: TransactionBlock | undefined;
+  /** `txn` without the session's temporary objects. */
+  readonly #clusterTxn: SessionTxn;
   #deferred: DeferredConstraints | undefined;
   /** What ROLLBACK restores. */
   readonly settingsAtBegin: SettingsMark;
@@ -107,7 +111,7 @@ export class TransactionBlock {
     settingsAtBegin: SettingsMark,
     modes: Pick<TransactionBlock, 'isExplicit' | 'isReadOnly' | 'asOf'>,
   ) {
-    this.txn = parts.txn;
+    this.txn = this.#clusterTxn = parts.txn;
     this.catalog = parts.catalog;
     this.startMs = parts.startMs;
     this.#advisory = parts.advisory;
@@ -260,6 +264,15 @@ export class TransactionBlock {
   releaseMemory(): void {
     if (this.#savepoints.length > 0) this.#dropSavepoints(0);
     this.#deferred?.close();
+    this.endPresent();
+  }
+
+  /** The next policy that reads a table takes a new snapshot. Changes to temporary tables stay with this block. */
+  endPresent(): void {
+    if (this.present === undefined) return;
+    this.present.#clusterTxn.rollback();
+    this.present.releaseMemory();
+    this.present = undefined;
   }
 
   #dropSavepoints(from: number): void {

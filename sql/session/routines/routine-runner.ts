@@ -120,7 +120,23 @@ export class RoutineRunner implements RoutineHost {
 
   /** Within an expression. `reads`: what its statement reads. Rows come as an array. */
   call(call: RoutineCall, args: readonly Datum[], reads: KvReads | undefined): Datum {
-    return once(call.routine.name, () => this.#call(call, args, reads, false));
+    return once(call.routine.name, () => {
+      const present = call.isInPolicy === true ? this.#ctx.presentBlock() : undefined;
+      return present === undefined
+        ? this.#call(call, args, reads, false)
+        : this.#callIn(present, call, args);
+    });
+  }
+
+  *#callIn(block: TransactionBlock, call: RoutineCall, args: readonly Datum[]): Steps<Datum> {
+    const ctx = this.#ctx;
+    const own = ctx.block;
+    ctx.block = block;
+    try {
+      return yield* this.#call(call, args, block.txn.view(), false);
+    } finally {
+      ctx.block = own;
+    }
   }
 
   /** The same for a function of the system that runs queries. */

@@ -1,11 +1,13 @@
 /** The surroundings of a statement's execution, from the session's state. */
+import { must } from '../../../src/base/assert.ts';
 import type { KvTxn, LockOptions } from '../../../src/kv/kv-client.ts';
 import type { ExecPorts } from '../../exec/operator.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
 import { NO_SESSION } from '../no-session.ts';
 import type { SessionContext } from '../session-context.ts';
-import type { Execution } from '../../plan/statement-planner.ts';
+import { openSystemRows } from '../system-rows.ts';
+import type { Execution, PastSource } from '../../plan/statement-planner.ts';
 
 /** DDL waits this long for other schema changes when lock_timeout says nothing. */
 const DDL_LOCK_TIMEOUT_MS = 10000;
@@ -34,10 +36,22 @@ export function executionOf(
     kv: ctx.shared.kv,
     txn,
     openSystemRows: ctx.openSystemRows,
+    present: ctx.block?.asOf === undefined ? undefined : presentOf(ctx),
     lock: lockOptions(ctx),
     isInBlock: ctx.block?.isExplicit === true && !isOneOfMany,
     isOneOfMany,
     related: ctx.related,
+  };
+}
+
+/** The source is made on first use, because most statements have no policy that reads a table. */
+function presentOf(ctx: SessionContext): Execution['present'] {
+  let source: PastSource | undefined;
+  return () => {
+    const { txn, catalog } = must(ctx.presentBlock());
+    if (source?.reads !== txn)
+      source = { reads: txn, openSystemRows: () => openSystemRows(ctx, catalog) };
+    return source;
   };
 }
 

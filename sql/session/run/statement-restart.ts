@@ -83,6 +83,7 @@ export function rewind(
   shared.env.counters.statementRestarts++;
   ctx.advisory.undoStatement();
   if (block === undefined) return undefined;
+  block.endPresent();
   const { txn, catalog } = block;
   if (catalogMark !== undefined) catalog.rollbackTo(catalogMark);
   if (error instanceof SchemaMismatch && !catalog.isAtSnapshot && schema !== 'moved') {
