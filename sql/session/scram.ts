@@ -11,7 +11,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import { HmacSha256 } from '../functions/hmac-sha256.ts';
 import { Sha256 } from '../functions/sha256.ts';
-import { normalizedPassword, saslprep } from '../../src/base/saslprep.ts';
+import { passwordForms } from '../../src/base/saslprep.ts';
 import type { PasswordExchange, StretchPassword } from './session-api.ts';
 
 const NONCE_BYTES = 18;
@@ -165,8 +165,7 @@ export async function isPassword(
   const { secret } = options;
   const { salt, iterations, storedKey } = secret ?? noSecret(options);
   if (iterations < 1 || iterations > ITERATIONS_MAX) return false;
-  // Older versions also normalized the passwords that SASLprep prohibits.
-  for (const text of new Set([saslprep(password), normalizedPassword(password)])) {
+  for (const text of passwordForms(password)) {
     const salted = await stretch(text, Buffer.from(salt, 'base64'), iterations);
     const clientKey = new HmacSha256(salted).of(Buffer.from('Client Key'));
     if (isSame(new Sha256().add(clientKey).digest(), storedKey)) return secret !== undefined;

@@ -15,8 +15,12 @@ export function saslprep(password: string): string {
   return prepared === password || isAllowed(mapped(password)) ? prepared : password;
 }
 
-/** Without the check. Versions up to c7906ddc hashed this text. */
-export function normalizedPassword(password: string): string {
+/** The texts that a stored verifier may be made of. Versions up to c7906ddc also normalized prohibited passwords. */
+export function passwordForms(password: string): readonly string[] {
+  return [...new Set([saslprep(password), normalizedPassword(password)])];
+}
+
+function normalizedPassword(password: string): string {
   return mapped(password).normalize('NFKC');
 }
 

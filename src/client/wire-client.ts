@@ -7,6 +7,7 @@ import tls from 'node:tls';
 import { parse, serialize } from 'pg-protocol';
 import type { BackendMessage, DatabaseError, Field } from 'pg-protocol/dist/messages.js';
 import { ScramClient } from './scram-client.ts';
+import { passwordForms } from '../base/saslprep.ts';
 
 export interface QueryResult {
   readonly columns: readonly string[];
@@ -69,9 +70,20 @@ export class WireClient {
     this.#scram = new ScramClient(password);
   }
 
+  /** SCRAM proves one text per connection, so the form that older versions stored takes a second connection. */
   static async connect(options: ConnectOptions): Promise<WireClient> {
+    const [password = '', older] = passwordForms(options.password ?? '');
+    try {
+      return await WireClient.#logIn(options, password);
+    } catch (error) {
+      if (older === undefined || (error as Partial<DatabaseError>).code !== '28P01') throw error;
+      return await WireClient.#logIn(options, older);
+    }
+  }
+
+  static async #logIn(options: ConnectOptions, password: string): Promise<WireClient> {
     const socket = await connected(options);
-    const client = new WireClient(socket, options.password ?? '');
+    const client = new WireClient(socket, password);
     socket.on('error', (error) => client.#onClose(error));
     socket.on('close', () => client.#onClose(new Error('the connection was closed')));
     if (options.timeoutMs !== undefined) {

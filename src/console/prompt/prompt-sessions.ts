@@ -19,6 +19,7 @@ import type { ActivityPorts } from './activity.ts';
 import { activityOf } from './activity.ts';
 import type { ClientPorts, Login } from './prompt-client.ts';
 import { PromptClient } from './prompt-client.ts';
+import { passwordForms } from '../../base/saslprep.ts';
 
 export interface PromptPorts extends ClientPorts, ActivityPorts {
   readonly self: number;
@@ -63,8 +64,15 @@ export class PromptSessions {
   async open(request: SessionRequest, caller: Caller): Promise<SessionAnswer> {
     const { self: node, env } = this.#ports;
     const login = loginOf(request, caller);
-    const client = new PromptClient(this.#ports, caller);
-    const error = (await this.#whyNotKnown(login, caller)) ?? (await client.logIn(login));
+    const unknown = await this.#whyNotKnown(login, caller);
+    if (unknown !== undefined) return { error: unknown };
+    let client = new PromptClient(this.#ports, caller);
+    let error = await client.logIn(login);
+    const [, older] = passwordForms(login.password ?? '');
+    if (error?.code === '28P01' && older !== undefined) {
+      client = new PromptClient(this.#ports, caller);
+      error = await client.logIn({ ...login, password: older });
+    }
     if (error !== undefined) return { error };
     const owner = ownerOf(caller);
     if (!this.#makeRoom(owner)) {

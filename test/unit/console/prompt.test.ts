@@ -3,6 +3,7 @@ import tls from 'node:tls';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { issueAuthority, issueForNode } from '../../../src/bin/issue-certificate.ts';
+import { WireClient } from '../../../src/client/wire-client.ts';
 import type { Activity, QueryDone } from '../../../src/console/api.ts';
 import type { Caller } from '../../../src/console/calls.ts';
 import { json } from '../../../src/console/calls.ts';
@@ -204,6 +205,16 @@ describe('who gets a prompt', () => {
     expect(await codeOf({ user: 'root', password: 'y' })).toBe('28P01');
     const { query } = await open({ user: 'root', password: 'x' });
     expect((await query('SELECT current_user')).results[0]?.rows).toEqual([['root']]);
+  });
+
+  it('accepts a prohibited password that an older version normalized, as does the shell', async () => {
+    await admin.query("CREATE ROLE older LOGIN PASSWORD '\u00e9\u{1f600}'");
+    const login = { user: 'older', password: 'e\u0301\u{1f600}' };
+    await (await open(login)).ask('close');
+    const address = { host: '127.0.0.1', port: sql.port, database: 'db' };
+    (await WireClient.connect({ ...address, ...login })).close();
+    const wrong = { ...address, ...login, password: 'a\u0301\u{1f600}' };
+    await expect(WireClient.connect(wrong)).rejects.toMatchObject({ code: '28P01' });
   });
 
   it('elsewhere: the role that has logged in, by the rule for its address and database', async () => {
