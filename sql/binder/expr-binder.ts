@@ -20,6 +20,8 @@ export interface ExprBinder {
   readonly scope: Scope;
   bind(expr: Expr): Scalar;
   placed(expr: Expr): Placed;
+  /** Binds ahead of time: the next `bind` of the expression returns this result, so that it is not registered twice. */
+  peek(expr: Expr): Scalar;
   /** The same binder where other names are known. */
   within(scope: Scope, ctx?: BindContext): ExprBinder;
 }

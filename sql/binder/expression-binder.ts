@@ -64,6 +64,7 @@ const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
 export class ExpressionBinder implements ExprBinder {
   readonly ctx: BindContext;
   readonly scope: Scope;
+  #peeked: Map<Expr, Scalar> | undefined;
 
   constructor(ctx: BindContext, scope: Scope) {
     this.ctx = ctx;
@@ -88,8 +89,19 @@ export class ExpressionBinder implements ExprBinder {
     throw ctx.error(SQLSTATE.DATATYPE_MISMATCH, message, value.position);
   }
 
+  peek(expr: Expr): Scalar {
+    const scalar = this.bind(expr);
+    (this.#peeked ??= new Map()).set(expr, scalar);
+    return scalar;
+  }
+
   bind(expr: Expr): Scalar {
     const { ctx } = this;
+    const peeked = this.#peeked?.get(expr);
+    if (peeked !== undefined) {
+      this.#peeked?.delete(expr);
+      return peeked;
+    }
     switch (expr.kind) {
       case 'number':
         return numberConstant(ctx, expr);

@@ -12,7 +12,7 @@ import { isInput, isOutput, isTriggerFunction } from '../catalog/routines.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isAggregateName } from '../functions/aggregates.ts';
-import { isExtensionFunction } from '../functions/extension-functions.ts';
+import { extensionOfFunction } from '../functions/extension-functions.ts';
 import type { ResolvedSetFunction } from '../functions/function-types.ts';
 import { isScalarFunctionName, isSetFunctionName } from '../functions/scalar-functions.ts';
 import { isWindowFunctionName } from '../functions/window-functions.ts';
@@ -35,7 +35,7 @@ import { chooseRoutine } from './routine-choice.ts';
 import { Scope } from './scope.ts';
 import { addSetCall } from './set-calls.ts';
 import { routineScalar, signatureOf } from './routine-scalars.ts';
-import { prefersUserRoutine } from './system-overloads.ts';
+import { prefersUserRoutine, prefersUserRoutineToExtension } from './system-overloads.ts';
 
 type Routines = readonly RoutineDescriptor[];
 
@@ -59,12 +59,14 @@ export function withRoutines<T>(
   if (schema === 'pg_catalog') return ofSystem();
   const find = (): Routines => ctx.at(position, () => ctx.catalog.routines?.(schema, name) ?? []);
   const isKnown = isSystemFunctionName(name) || typeByName(name) !== undefined;
+  const extension = extensionOfFunction(name);
   const isFirst =
-    schema !== undefined ||
     !isKnown ||
     unfitting.has(call) ||
-    prefersUserRoutine(binder, call, () => call, name);
-  const [first, second] = isFirst || isExtensionFunction(name) ? [find(), undefined] : [[], find];
+    (extension === undefined
+      ? schema !== undefined || prefersUserRoutine(binder, call, () => call, name)
+      : ctx.at(position, () => prefersUserRoutineToExtension(binder, call, extension)));
+  const [first, second] = isFirst ? [find(), undefined] : [[], find];
   const isUnfit = (error: unknown): error is SqlError =>
     error instanceof SqlError &&
     [SQLSTATE.UNDEFINED_FUNCTION, SQLSTATE.FEATURE_NOT_SUPPORTED].some((s) => s === error.code) &&
@@ -139,7 +141,7 @@ function bindDefault(
   return { ctx, value: binder.within(scope, ctx).placed(parseExpression(sql)) };
 }
 
-function bindParameterDefault(
+export function bindParameterDefault(
   binder: ExprBinder,
   parameter: RoutineParameter,
   type: SqlType,

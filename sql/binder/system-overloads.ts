@@ -30,7 +30,7 @@ export function systemOverloads(name: string): readonly Overload[] {
   return builtIn.get(name) ?? [...(BINARY.get(name) ?? []), ...(UNARY.get(name) ?? [])];
 }
 
-/** The arguments are bound once to decide and once more for the call. Without this, nested calls take exponential time. */
+/** An aggregate binds its arguments again in a scope of its own. Without this, nested ones take exponential time. */
 const decisions = new WeakMap<BindContext, Map<object, boolean>>();
 
 /** Whether a call without a schema means a user-defined routine. `node` is the call or operation as it was parsed. */
@@ -40,11 +40,37 @@ export function prefersUserRoutine(
   call: () => FunctionCall,
   name: string,
 ): boolean {
+  if (binder.ctx.catalog.overloadsSystem?.(name) !== true) return false;
+  return decideOnce(binder, node, call, 'pg_catalog');
+}
+
+/**
+ * Whether a call that has the name of an extension's function means a user-defined routine. The extension's function
+ * competes only if the extension is installed in a schema that the call searches.
+ */
+export function prefersUserRoutineToExtension(
+  binder: ExprBinder,
+  call: FunctionCall,
+  extension: string,
+): boolean {
+  const { catalog } = binder.ctx;
+  if ((catalog.routines?.(call.schema, call.name) ?? []).length === 0) return false;
+  const home = catalog.extensionSchema?.(extension);
+  const searched = call.schema === undefined ? (catalog.searchPath ?? []) : [call.schema];
+  if (home === undefined || (home !== 'pg_catalog' && !searched.includes(home))) return true;
+  return decideOnce(binder, call, () => call, home);
+}
+
+function decideOnce(
+  binder: ExprBinder,
+  node: object,
+  call: () => FunctionCall,
+  home: string,
+): boolean {
   const { ctx } = binder;
-  if (ctx.catalog.overloadsSystem?.(name) !== true) return false;
   const known = decisions.get(ctx) ?? new Map<object, boolean>();
   decisions.set(ctx, known);
-  const decision = known.get(node) ?? decide(binder, call());
+  const decision = known.get(node) ?? decide(binder, call(), home);
   known.set(node, decision);
   return decision;
 }
@@ -53,9 +79,10 @@ interface Candidate extends Overload {
   readonly routine?: RoutineDescriptor;
 }
 
-function decide(binder: ExprBinder, call: FunctionCall): boolean {
+/** `home`: the schema of the built-in candidates. */
+function decide(binder: ExprBinder, call: FunctionCall, home: string): boolean {
   const { ctx } = binder;
-  const routines = (ctx.catalog.routines?.(undefined, call.name) ?? []).filter(
+  const routines = (ctx.catalog.routines?.(call.schema, call.name) ?? []).filter(
     ({ word }) => word !== 'procedure',
   );
   const own = candidatesOf(ctx, routines, call, call.args.length);
@@ -63,7 +90,7 @@ function decide(binder: ExprBinder, call: FunctionCall): boolean {
   const path = ctx.catalog.searchPath ?? [];
   const system = systemOverloads(call.name);
   const isAhead = ({ schema }: RoutineDescriptor): boolean =>
-    path.indexOf(schema) < path.indexOf('pg_catalog');
+    call.schema !== undefined || path.indexOf(schema) <= path.indexOf(home);
   const visible = own.filter(
     (each) => isAhead(each.routine) || !system.some((other) => haveSameArguments(each, other)),
   );
@@ -71,7 +98,7 @@ function decide(binder: ExprBinder, call: FunctionCall): boolean {
     ...visible,
     ...system.filter((other) => !visible.some((each) => haveSameArguments(each, other))),
   ];
-  const given = call.args.map((arg) => binder.bind(arg).type);
+  const given = call.args.map((arg) => binder.peek(arg).type);
   const isOperator = routines.some(({ word }) => word === 'operator');
   const exact = isOperator ? exactOperator(candidates, given) : undefined;
   if (exact !== undefined) return exact.routine !== undefined;

@@ -22,6 +22,8 @@ export interface CatalogNames {
   routines?(schema: string | undefined, name: string): readonly RoutineDescriptor[];
   /** Whether a user may have given a routine this name of a built-in function or operator. Missing: no. */
   overloadsSystem?(name: string): boolean;
+  /** The schema that an extension is installed in. Missing or undefined: it is not installed. */
+  extensionSchema?(name: string): string | undefined;
   /** The schemas that names without a schema are looked up in. */
   readonly searchPath?: readonly string[];
   /** Whether the schema exists; may throw `CatalogMiss` too. Missing: unknown. */
@@ -44,6 +46,9 @@ export interface CatalogNames {
 
 export type FindCollation = (schema: string | undefined, name: string) => Collation | undefined;
 export type FindType = (schema: string | undefined, name: string) => SqlType | undefined;
+
+/** The name in a `CatalogMiss` that asks for the installed extensions. */
+export const EXTENSIONS_KEY = '\u0001';
 
 /** The catalog has to be read before the statement can be planned. */
 export class CatalogMiss extends Error {

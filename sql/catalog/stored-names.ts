@@ -52,6 +52,7 @@ export function withoutTemporary(today: CatalogNames): CatalogNames {
     collation: today.collation,
     searchPath: today.searchPath ?? [],
     overloadsSystem: (name) => today.overloadsSystem?.(name) === true,
+    extensionSchema: (name) => today.extensionSchema?.(name),
     configuration: (schema, name) => today.configuration?.(schema, name),
     routines: (schema, name) => today.routines?.(schema, name) ?? [],
     byId: (id) => today.byId(id),

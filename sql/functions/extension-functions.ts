@@ -143,15 +143,27 @@ export const EXTENSION_FUNCTIONS: readonly FunctionEntry[] = [
   ...RESETS,
 ];
 export const EXTENSION_SETS: readonly SetEntry[] = [ARMOR_HEADERS, NORMAL_RAND, ...QUERYING_SETS];
-const NAMES = new Set(
-  [...EXTENSION_FUNCTIONS, ...EXTENSION_SETS, ...(TRIGRAM_FAMILY.functions ?? [])]
-    .map(({ name }) => name)
-    .concat('unaccent'),
+const NAMES: Readonly<Record<string, readonly { readonly name: string }[]>> = {
+  'uuid-ossp': UUIDS,
+  pgcrypto: [...CRYPTO, ...PASSWORD_FUNCTIONS, ...ENCRYPTION_FUNCTIONS, ARMOR_HEADERS],
+  tablefunc: [NORMAL_RAND, ...QUERYING_SETS],
+  pg_trgm: TRIGRAM_FAMILY.functions ?? [],
+  unaccent: [{ name: 'unaccent' }],
+};
+const EXTENSION_OF = new Map(
+  Object.entries(NAMES).flatMap(([extension, functions]) =>
+    functions.map(({ name }) => [name, extension] as const),
+  ),
 );
+
+export function extensionOfFunction(name: string): string | undefined {
+  if (isHstoreFunction(name)) return 'hstore';
+  return name.startsWith('pg_stat_statements') ? 'pg_stat_statements' : EXTENSION_OF.get(name);
+}
 
 /** Such a function may be called by the schema that its extension is said to be in. */
 export function isExtensionFunction(name: string): boolean {
-  return NAMES.has(name) || isHstoreFunction(name) || name.startsWith('pg_stat_statements');
+  return extensionOfFunction(name) !== undefined;
 }
 
 /** Those of pg_trgm, citext and hstore. */

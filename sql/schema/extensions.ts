@@ -24,6 +24,7 @@ import { readersAsDependents } from './view-changes.ts';
 import { indexesOfExtension } from './extension-indexes.ts';
 import { SHIPPED_DICTIONARIES } from '../types/search/shipped.ts';
 import { dependentsOfDictionary } from './search-objects.ts';
+import { extensionOfFunction } from '../functions/extension-functions.ts';
 
 interface Extension {
   /** Of PostgreSQL's that it answers to. */
@@ -93,11 +94,23 @@ export function* createExtension(
   yield* createTypeOfExtension(editor, home, name);
   const oid = yield* editor.newObjectId();
   yield* catalog.writeExtension({ name, schema: home, oid });
+  yield* invalidateOverloads(editor, name);
   if (name === COUNTING) yield* beginCounting(editor, { name, schema: home, oid });
   yield* catalog.writeComment({ catalog: CLASS.extension, object: oid, text: known.comment });
   if (user.oid === BOOTSTRAP) return;
   const roles = yield* editor.rolesInTxn();
   yield* editor.writeRoles(withObject(roles, { kind: 'e', of: oid, owner: user.oid }));
+}
+
+/** Ends the plans that chose between a function of the extension and a user-defined one of the same name. */
+function* invalidateOverloads(editor: SchemaEditor, extension: string): Steps<void> {
+  const { catalog } = editor.ports;
+  for (const each of yield* catalog.aside(catalog.all())) {
+    if (each.kind !== 'overloads' || extensionOfFunction(each.name) !== extension) continue;
+    const overloads = yield* catalog.descriptorInTxn(each.id);
+    if (overloads?.kind !== 'overloads') continue;
+    yield* editor.writeType({ ...overloads, version: overloads.version + 1 });
+  }
 }
 
 /** A version has all that the earlier ones with its major number have. */
@@ -166,6 +179,7 @@ export function* removeExtension(editor: SchemaEditor, extension: ExtensionEntry
   if (type !== undefined) yield* dropType(editor, type);
   if (extension.name === COUNTING) yield* endCounting(editor, extension);
   yield* catalog.removeExtension(extension.name);
+  yield* invalidateOverloads(editor, extension.name);
   yield* catalog.writeComment({
     catalog: CLASS.extension,
     object: extension.oid,

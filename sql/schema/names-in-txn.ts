@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
-import { CatalogMiss } from '../catalog/catalog-names.ts';
+import { CatalogMiss, EXTENSIONS_KEY } from '../catalog/catalog-names.ts';
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
 import { asRelation, collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
 import { typeKeyName } from '../catalog/descriptors.ts';
@@ -21,6 +21,7 @@ import { asConfiguration, configurationKeyName } from '../catalog/search-objects
 import { findMade } from './search-lookup.ts';
 import { mustHaveUsage } from './roles/type-usage.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
 
 /** Beyond these, a name that is found is missing again the next time. */
 const LOOKUPS_MAX = 10_000;
@@ -63,6 +64,7 @@ class NamesInTxn implements CatalogNames {
   readonly #found = new Map<string, Descriptor | undefined>();
   readonly #routines = new Map<string, readonly RoutineDescriptor[]>();
   readonly #roles: RolesDescriptor;
+  #extensions: readonly ExtensionEntry[] | undefined;
 
   constructor(editor: SchemaEditor, roles: RolesDescriptor) {
     this.#editor = editor;
@@ -92,6 +94,11 @@ class NamesInTxn implements CatalogNames {
 
   overloadsSystem(name: string): boolean {
     return this.#roles.overloadedNames?.includes(name) === true;
+  }
+
+  extensionSchema(name: string): string | undefined {
+    if (this.#extensions === undefined) throw new CatalogMiss(undefined, EXTENSIONS_KEY);
+    return this.#extensions.find((each) => each.name === name)?.schema;
   }
 
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
@@ -125,6 +132,10 @@ class NamesInTxn implements CatalogNames {
     { schema, relation }: CatalogMiss,
     replace?: (found: Descriptor) => Descriptor,
   ): Steps<void> {
+    if (relation === EXTENSIONS_KEY) {
+      this.#extensions = yield* this.#editor.ports.catalog.extensions();
+      return;
+    }
     if (typeof relation === 'number') {
       const found = yield* this.#editor.ports.catalog.descriptorInTxn(relation);
       this.#found.set(String(relation), found && replace ? replace(found) : found);

@@ -12,7 +12,7 @@ import type {
 import { asRelation, collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
 import { keyNameOf, typeKeyName } from '../catalog/descriptors.ts';
 import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
-import { CatalogMiss } from '../catalog/catalog-names.ts';
+import { CatalogMiss, EXTENSIONS_KEY } from '../catalog/catalog-names.ts';
 import type { RightsPort } from '../binder/access-log.ts';
 import { mustHave } from '../catalog/roles/relation-privileges.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
@@ -41,6 +41,7 @@ import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { routineKeyName } from '../catalog/routines.ts';
 import type { FindConfiguration } from '../catalog/search-objects.ts';
 import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
+import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 /** Stands for today's catalog where the index of an AS OF SYSTEM TIME clause is expected. */
@@ -156,6 +157,7 @@ export class StatementNames implements CatalogNames, RightsPort {
   readonly #taken = new Set<Descriptor>();
   readonly #types = new Set<Descriptor>();
   #roles: RolesDescriptor | undefined;
+  #extensions: readonly ExtensionEntry[] | undefined;
   /** Whether they exist. */
   readonly #schemas = new Map<string, boolean>();
   readonly #epoch: number;
@@ -293,6 +295,12 @@ export class StatementNames implements CatalogNames, RightsPort {
     ).includes(name);
   }
 
+  extensionSchema(name: string): string | undefined {
+    if (this.#extensions === undefined)
+      throw new CatalogMiss(undefined, EXTENSIONS_KEY, this.#asOf);
+    return this.#extensions.find((each) => each.name === name)?.schema;
+  }
+
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
     this.#mustUse(schema);
     const schemas =
@@ -396,6 +404,10 @@ export class StatementNames implements CatalogNames, RightsPort {
     if (relation === '' && schema !== undefined) {
       const isThere = yield* this.#with((catalog) => catalog.hasSchema(schema));
       this.#schemas.set(schema, isThere);
+      return;
+    }
+    if (relation === EXTENSIONS_KEY) {
+      this.#extensions = yield* this.#with((catalog) => catalog.aside(catalog.extensions()));
       return;
     }
     if (relation === ROLES_ID) {
