@@ -12,6 +12,7 @@ import { policiesNaming } from './policies.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { viewsOf } from './view-changes.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
+import { mustKeepLabelUsers } from './label-users.ts';
 
 const LABEL_BYTES = 63;
 
@@ -55,6 +56,7 @@ export function* alterLabels(
   if (labels === undefined) return;
   if (change.kind === 'rename value') yield* refuseNamed(editor, type, change.from);
   yield* editor.writeType({ ...type, labels, version: type.version + 1 });
+  if (change.kind === 'rename value') yield* mustKeepLabelUsers(editor, type, change.from);
 }
 
 function* withLabel(

@@ -1,0 +1,113 @@
+/**
+ * Routines and trigger conditions that name an enum label. They store the label as text, which does not follow a rename.
+ * Views and policies are checked for any change of a type (type-holders.ts).
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import type { Descriptor, TypeDescriptor } from '../catalog/descriptors.ts';
+import type { RoutineDescriptor, RoutineParameter } from '../catalog/routines.ts';
+import { resolvedBodyOf } from '../catalog/routines.ts';
+import { NamesThen } from '../catalog/stored-names.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { bindInTxn } from './names-in-txn.ts';
+import { shownRoutine } from './routines/stored-routines.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { shownTrigger } from './triggers/stored-triggers.ts';
+import type { Triggered } from './triggers/stored-triggers.ts';
+import { ExpressionBinder } from '../binder/expression-binder.ts';
+import { bindParameterDefault } from '../binder/routine-calls.ts';
+import { Scope } from '../binder/scope.ts';
+import { tableOfView } from '../catalog/triggered-views.ts';
+import { contextIn } from '../compile/row-expressions.ts';
+import { currentType } from '../catalog/row-types.ts';
+import { typeOid } from '../types/sql-type.ts';
+
+interface StoredText {
+  /** The object as messages name it. */
+  readonly owner: string;
+  readonly sql: string;
+  readonly bind: (names: CatalogNames) => unknown;
+}
+
+/** Runs after the label was renamed, and fails if stored text still has the old one. */
+export function* mustKeepLabelUsers(
+  editor: SchemaEditor,
+  type: TypeDescriptor,
+  label: string,
+): Steps<void> {
+  const all = yield* editor.ports.catalog.all();
+  for (const { owner, sql, bind } of all.flatMap((each) => textsOf(editor, each))) {
+    // Quotes and backslashes in the label may be escaped in the text.
+    if (!sql.includes(label.split(/['"\\]/u)[0] ?? '')) continue;
+    yield* editor.ports.yieldIfDue();
+    const { bound: failure } = yield* bindInTxn(editor, (names) => failureOf(() => bind(names)));
+    const isOfLabel =
+      failure?.sqlState === SQLSTATE.INVALID_TEXT_REPRESENTATION &&
+      failure.message.endsWith(`${type.name}: "${label}"`);
+    if (!isOfLabel) continue;
+    throw notSupported(
+      `cannot rename enum label "${label}" because ${owner} uses it`,
+      `Drop ${owner}, and create it again afterwards.`,
+    );
+  }
+}
+
+function failureOf(bind: () => unknown): SqlError | undefined {
+  try {
+    bind();
+    return undefined;
+  } catch (error) {
+    if (error instanceof SqlError) return error;
+    throw error;
+  }
+}
+
+function textsOf(editor: SchemaEditor, found: Descriptor): readonly StoredText[] {
+  if (found.kind === 'routine') return textsOfRoutine(editor, found);
+  return found.kind === 'table' || found.kind === 'view' ? textsOfTriggers(editor, found) : [];
+}
+
+function textsOfRoutine(editor: SchemaEditor, routine: RoutineDescriptor): readonly StoredText[] {
+  const { expressions } = editor.ports;
+  const owner = shownRoutine(editor, routine);
+  const texts = routine.parameters.flatMap((parameter): StoredText[] => {
+    const sql = parameter.defaultSql;
+    if (sql === undefined) return [];
+    const bind = (names: CatalogNames): unknown => {
+      const binder = new ExpressionBinder(contextIn(sql, names), new Scope());
+      return bindParameterDefault(binder, parameter, withCurrentType(names, parameter).type);
+    };
+    return [{ owner, sql, bind }];
+  });
+  const body = resolvedBodyOf(routine);
+  if (body === undefined) return texts;
+  const bind = (names: CatalogNames): unknown => {
+    const parameters = routine.parameters.map((each) => withCurrentType(names, each));
+    return expressions.standardBody({ ...routine, parameters }, new NamesThen(names, body.uses));
+  };
+  return [...texts, { owner, sql: body.sql, bind }];
+}
+
+function textsOfTriggers(editor: SchemaEditor, relation: Triggered): readonly StoredText[] {
+  return (relation.triggers ?? []).flatMap((trigger): StoredText[] => {
+    if (trigger.when === undefined) return [];
+    const { sql, uses } = trigger.when;
+    const table = relation.kind === 'view' ? tableOfView(relation) : relation;
+    const bind = (names: CatalogNames): unknown =>
+      bindTriggerCondition(
+        contextIn(sql, new NamesThen(names, uses)),
+        table,
+        trigger,
+        parseExpression(sql),
+      );
+    return [{ owner: shownTrigger(editor, relation, trigger), sql, bind }];
+  });
+}
+
+/** A routine stores the types of its parameters as they were when it was created. */
+function withCurrentType(names: CatalogNames, parameter: RoutineParameter): RoutineParameter {
+  return { ...parameter, type: currentType(names, typeOid(parameter.type)) ?? parameter.type };
+}
