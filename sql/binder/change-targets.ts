@@ -97,7 +97,6 @@ function tableTarget(
     if (triggers !== undefined) ctx.runs('volatile');
     const called = routinesAmong(checks.flatMap(({ types = [] }) => types));
     for (const { volatility } of called) ctx.runs(volatility);
-    if (kind !== 'delete') for (const { types } of checks) ctx.callsHeld(types);
   }
   const hidden = hiddenOfTarget(ctx, target);
   target.access.columns = [...target.columns, ...hidden];

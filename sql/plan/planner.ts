@@ -68,6 +68,7 @@ import { isTableOfView } from '../catalog/triggered-views.ts';
 import { checksNewRows } from '../exec/referential-work.ts';
 import { runStoredRoutinesIn } from '../compile/stored-context.ts';
 import { StoredCalls } from './stored-calls.ts';
+import { checkStoredCalls } from './write-calls.ts';
 
 /** What a stage counts for: enough for the clock to be looked at behind it. */
 const STAGE_ROWS = 32;
@@ -107,6 +108,12 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
   }
 }
 
+function secure(ctx: BindContext, rel: Rel): Rel {
+  const secured = withAccessControl(ctx, rel);
+  checkStoredCalls(ctx, rel);
+  return secured;
+}
+
 // -- queries ----------------------------------------------------------------------------------------------------------
 
 function* planQuery(
@@ -119,7 +126,7 @@ function* planQuery(
   },
   { isCursor = false, values, statisticsOf }: PlanRequest,
 ): Work<Plan> {
-  const bound = withAccessControl(ctx, query.rel);
+  const bound = secure(ctx, query.rel);
   const parameterTypes = ctx.parameters.finish();
   const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
@@ -352,7 +359,7 @@ function* planChange(
   { change: bound, returning }: Bound<Change>,
   { statisticsOf }: PlanRequest,
 ): Work<Plan> {
-  const secured = withAccessControl(ctx, { kind: 'change', change: bound });
+  const secured = secure(ctx, { kind: 'change', change: bound });
   yield STAGE_ROWS;
   const rel = optimize(secured, ctx.evalContext, statisticsOf);
   yield STAGE_ROWS;

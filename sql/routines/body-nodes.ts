@@ -8,9 +8,11 @@ import { bodyOf } from './compile-plpgsql.ts';
 export function nodesOf(routine: RoutineDescriptor): readonly object[] {
   const hasText = routine.word === 'function' || routine.word === 'procedure';
   if (!hasText) return [];
-  const nodes = new Set<object>([
-    routine.language === 'sql' ? statementsOf(routine) : bodyOf(routine),
-  ]);
+  return nodesIn(routine.language === 'sql' ? statementsOf(routine) : bodyOf(routine));
+}
+
+export function nodesIn(tree: object): readonly object[] {
+  const nodes = new Set([tree]);
   // NB: it goes on to those that are added.
   for (const node of nodes) {
     for (const part of Object.values(node) as unknown[]) {

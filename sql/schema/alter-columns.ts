@@ -38,6 +38,7 @@ import { typesNamedIn } from './named-types.ts';
 import type { Action, Alteration } from './alteration.ts';
 import { verifyLater } from './alteration.ts';
 import { routinesUsing, shownRoutine } from './routines/stored-routines.ts';
+import { mustEvaluate } from './roles/execute-rights.ts';
 
 export function* addColumnAction(
   alteration: Alteration,
@@ -57,6 +58,8 @@ export function* addColumnAction(
     constraints: alteration.columnConstraints,
   });
   yield* checkGenerated(editor, builder, action.column);
+  const { generatedSql: sql, defaultTypes: types } = builder.mustColumn(name);
+  yield* mustEvaluate(editor, { sql, types });
   yield* fillNewColumn(alteration, column);
   return true;
 }
@@ -223,6 +226,7 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   yield* refuseUsed(editor, before, column);
   mustLetConvert(builder, column, action.using !== undefined);
   const inUsing = action.using && (yield* typesNamedIn(editor, action.using, before.columns));
+  yield* mustEvaluate(editor, { types: inUsing });
   const convert = editor.ports.expressions.conversion(
     alsoHolding(before, inUsing),
     column,

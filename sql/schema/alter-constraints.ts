@@ -15,6 +15,7 @@ import type { Action, Alteration } from './alteration.ts';
 import { verifyLater } from './alteration.ts';
 import { viewsBrokenBy } from './indirect-readers.ts';
 import { viewsAsDependents } from './view-changes.ts';
+import { mustEvaluate } from './roles/execute-rights.ts';
 
 export function* addConstraintAction(
   alteration: Alteration,
@@ -50,6 +51,7 @@ export function* addConstraintAction(
   }
   for (const check of builder.checks.slice(checkCount)) {
     if (check.isNotValidated === true) continue;
+    yield* mustEvaluate(editor, { types: check.types });
     alteration.verify.push(() => rows.verifyCheck(builder.finish(), check));
   }
   for (const key of builder.foreignKeys.slice(keyCount)) {

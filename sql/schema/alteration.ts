@@ -14,6 +14,7 @@ import { tellReferenced, verifyReference } from './foreign-keys.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { codecOf } from '../exec/table-codec.ts';
+import { mustEvaluateIndex } from './roles/execute-rights.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -68,6 +69,7 @@ function* finish(alteration: Alteration): Steps<void> {
     bindAgain(editor, after, check);
     if (check.isNotValidated !== true) alteration.verify.push(() => rows.verifyCheck(after, check));
   }
+  for (const index of alteration.newIndexes) yield* mustEvaluateIndex(editor, before, index);
   yield* editor.writeTable(after);
   yield* tellReferenced(editor, before.foreignKeys, after);
   const kept = new Set([after.primary, ...after.indexes].map((index) => index.id));

@@ -10,7 +10,7 @@ import { withModifier } from '../types/sql-type.ts';
 import { typesNamedIn } from './named-types.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { createOwnedSequence } from './sequence-change.ts';
-import { addUse, linkDefault } from './sequence-uses.ts';
+import { addUse, linkDefault, sequencesInDefault } from './sequence-uses.ts';
 import { fullName } from '../parser/relation-names.ts';
 
 /** `expr`: undefined or NULL for none. */
@@ -41,6 +41,19 @@ export function* setDefault(
   const place = { tableId: builder.id, columnId: column.id };
   for (const { id } of linked?.sequences ?? []) yield* addUse(editor, id, place);
   return changed;
+}
+
+/** Gives a column the default of another column, without resolving its names again. */
+export function* copyDefault(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  column: ColumnDescriptor,
+  { defaultSql, defaultTypes }: ColumnDescriptor,
+): Steps<void> {
+  if (defaultSql === undefined) return;
+  builder.replaceColumn({ ...column, defaultSql, defaultTypes });
+  const place = { tableId: builder.id, columnId: column.id };
+  for (const id of yield* sequencesInDefault(editor, defaultSql)) yield* addUse(editor, id, place);
 }
 
 /** Gives a column a sequence of its own, which its default takes numbers of. */

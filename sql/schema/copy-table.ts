@@ -19,7 +19,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { LikeClause, LikeOption, SequenceOption } from '../parser/ast-schema.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
-import { addOwnSequence, setDefault } from './column-defaults.ts';
+import { addOwnSequence, copyDefault } from './column-defaults.ts';
 import { mustUseType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { shownName } from './schema-names.ts';
@@ -114,7 +114,7 @@ export function* copyColumn(
     yield* addOwnSequence(editor, builder, column, { schema: builder.schema, options, identity });
   }
   if (identity === undefined && defaultSql !== undefined && copied.includes('defaults')) {
-    yield* setDefault(editor, builder, column, parseExpression(defaultSql));
+    yield* copyDefault(editor, builder, column, source);
   }
 }
 

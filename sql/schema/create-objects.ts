@@ -13,6 +13,7 @@ import { methodOf, methodParts } from './index-methods.ts';
 import { indexOptionsOf } from './index-options.ts';
 import { childIdsOf, isPartitioned } from '../catalog/family-tree.ts';
 import { notSupported } from '../errors/sql-error.ts';
+import { mustEvaluateIndex } from './roles/execute-rights.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
   const table = yield* editor.mustHaveRows(statement.table);
@@ -51,6 +52,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     ...methodParts(table, columns, method, statement.storage),
     ...(isBuilding ? { isBuilding } : {}),
   });
+  yield* mustEvaluateIndex(editor, table, index);
   yield* editor.takeName(schema, name, { kind: 'index', id: table.id });
   const after = builder.finish();
   yield* editor.writeTable(after);

@@ -9,10 +9,9 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ColumnOptions } from '../parser/ast-partition.ts';
 import type { ColumnDefinition, CreateTable, TableConstraint } from '../parser/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast.ts';
-import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { formatType } from '../types/sql-type.ts';
-import { addOwnSequence, setDefault } from './column-defaults.ts';
+import { addOwnSequence, copyDefault, setDefault } from './column-defaults.ts';
 import { copyColumn } from './copy-table.ts';
 import { collatedType, createTable } from './create-table.ts';
 import { changeFamily, changeTable, link, tableWithId } from './family-links.ts';
@@ -159,7 +158,7 @@ function* inheritColumn(
   builder.replaceColumn(changed);
   if (defaultSql === undefined) return true;
   if (known.defaultSql !== undefined) return known.defaultSql === defaultSql;
-  yield* setDefault(editor, builder, changed, parseExpression(defaultSql));
+  yield* copyDefault(editor, builder, changed, column);
   return true;
 }
 

@@ -22,6 +22,7 @@ import { indexColumnsOf } from './index-columns.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { typesNamedIn } from './named-types.ts';
 import { SYSTEM_COLUMNS } from '../catalog/catalog-names.ts';
+import { mustEvaluate } from './roles/execute-rights.ts';
 
 const { INVALID_OBJECT_DEFINITION, INVALID_TABLE_DEFINITION } = SQLSTATE;
 
@@ -243,6 +244,7 @@ function* valueOf(
   const name = keyOfColumn(parent, must(key.columns[column]));
   const { expressions } = editor.ports;
   const types = yield* typesNamedIn(editor, expr);
+  yield* mustEvaluate(editor, { types });
   let sql: string;
   try {
     sql = expressions.defaultSql(expr, name, type, types);

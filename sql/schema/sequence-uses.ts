@@ -56,6 +56,21 @@ export function* linkDefault(
   return { expr: yield* withQualifiedStrings(editor, linked), sequences };
 }
 
+/** The sequences of a stored default. The user has not written their names, and needs no USAGE on their schemas. */
+export function* sequencesInDefault(editor: SchemaEditor, sql: string): Steps<readonly number[]> {
+  const { catalog, searchPath } = editor.ports;
+  const ids: number[] = [];
+  for (const text of textsIn(parseExpression(sql))) {
+    const { schema, name } = relationOfText(text.value);
+    for (const each of schema === undefined ? searchPath : [schema]) {
+      const entry = yield* catalog.nameInTxn(each, name);
+      if (entry?.kind === 'sequence') ids.push(entry.id);
+      if (entry !== undefined) break;
+    }
+  }
+  return ids;
+}
+
 /** Adds the schema to the relations that a default or check names in strings, so that no search path changes them. */
 export function* withQualifiedStrings(editor: SchemaEditor, expr: Expr): Steps<Expr> {
   const texts = new Set(textsIn(expr));

@@ -89,6 +89,11 @@ export class Rights {
     this.#reachable = rolesAbove(roles, oid, false);
   }
 
+  /** The rights of another role in the same state of the roles. */
+  ofRole(oid: number): Rights {
+    return rightsOf(this.#roles, oid);
+  }
+
   /** Whether what the other may do is its right too; so it owns what the other owns. */
   hasRightsOf(role: number): boolean {
     return this.isSuperuser || this.#inherited.has(role);

@@ -1,0 +1,27 @@
+/** EXECUTE on the functions that a schema change evaluates itself, for example for the entries of a new index. */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { expressionsOfIndex } from '../../plan/write-calls.ts';
+import type { StoredExpression } from '../../routines/execute-checks.ts';
+import { mustExecute, routineIdsOf } from '../../routines/execute-checks.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+
+export function* mustEvaluate(editor: SchemaEditor, expression: StoredExpression): Steps<void> {
+  const rights = yield* editor.rights();
+  if (rights.isSuperuser) return;
+  const routines: (Descriptor | undefined)[] = [];
+  for (const id of routineIdsOf(expression))
+    routines.push(yield* editor.ports.catalog.descriptorInTxn(id));
+  mustExecute(expression, routines, rights);
+}
+
+/** An index of an empty table calls nothing yet. */
+export function* mustEvaluateIndex(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  index: IndexDescriptor,
+): Steps<void> {
+  const calling = expressionsOfIndex(index).filter((each) => routineIdsOf(each).length > 0);
+  if (calling.length === 0 || (yield* editor.ports.rows.isEmpty(table))) return;
+  for (const expression of calling) yield* mustEvaluate(editor, expression);
+}
