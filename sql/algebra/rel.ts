@@ -73,6 +73,11 @@ export interface ValuesRel {
   readonly kind: 'values';
   readonly columns: readonly RelColumn[];
   readonly rows: readonly (readonly Scalar[])[];
+  /**
+   * Set for a long list without columns and subqueries: one expression of each shape that occurs in it. Walks visit these
+   * instead of the rows, and rewrites leave the rows unchanged.
+   */
+  readonly samples?: readonly Scalar[] | undefined;
 }
 /** The calls run in step, as those of `ProjectSetRel` do. */
 export interface FunctionRel {

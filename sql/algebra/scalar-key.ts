@@ -28,7 +28,8 @@ export function scalarKey(scalar: Scalar): string {
 function keyWithin(scalar: Scalar, places: Places): string {
   const key = (operand: Scalar): string =>
     places.size === 0 ? scalarKey(operand) : keyWithin(operand, places);
-  const operands = operandsOf(scalar).map(key).join(' ');
+  const parts = scalar.kind === 'in' ? [scalar.operand, ...scalar.items] : operandsOf(scalar);
+  const operands = parts.map(key).join(' ');
   return `(${headOf(scalar, places)}:${typeKey(scalar.type)} ${operands})`;
 }
 
@@ -101,7 +102,7 @@ function detailOf(rel: Rel, places: Places): string {
     case 'function':
       return `${rel.calls.map(setCallDetail).join()} ${rel.ordinality !== undefined}`;
     case 'values':
-      return `${rel.columns.length}`;
+      return `${rel.columns.length} ${rel.samples && rel.rows.flat().map(scalarKey).join()}`;
     case 'project':
       return rel.items.map((item) => places.get(item.column.id)).join();
     case 'project set':

@@ -176,6 +176,8 @@ export interface InScalar {
   readonly type: SqlType;
   readonly operand: Scalar;
   readonly items: readonly Scalar[];
+  /** The items are many, and all are constants. Walks and rewrites skip them. */
+  readonly isLong?: boolean;
   readonly negated: boolean;
 }
 /** `left` compared with the elements of an array: whether it holds for any, or for all. */

@@ -52,7 +52,7 @@ export function operandsOf(scalar: Scalar): readonly Scalar[] {
         scalar.otherwise,
       ];
     case 'in':
-      return [scalar.operand, ...scalar.items];
+      return scalar.isLong === true ? [scalar.operand] : [scalar.operand, ...scalar.items];
     default:
       return unreachable(scalar);
   }
@@ -115,6 +115,7 @@ export function rewriteScalar(
         otherwise: go(scalar.otherwise),
       };
     case 'in':
+      if (scalar.isLong === true) return { ...scalar, operand: go(scalar.operand) };
       return { ...scalar, operand: go(scalar.operand), items: mapSame(scalar.items, go) };
     case 'subquery':
       return {
@@ -297,6 +298,7 @@ export function scalarsOf(rel: Rel): readonly Scalar[] {
     case 'working':
       return [];
     case 'values': {
+      if (rel.samples !== undefined) return rel.samples;
       // NB: `flat` takes many times as long.
       const values: Scalar[] = [];
       for (const row of rel.rows) for (const value of row) values.push(value);
@@ -421,6 +423,7 @@ export function mapScalars(rel: Rel, change: (scalar: Scalar) => Scalar): Rel {
     case 'working':
       return rel;
     case 'values':
+      if (rel.samples !== undefined) return rel;
       return { ...rel, rows: rel.rows.map((row) => row.map(change)) };
     case 'filter':
       return { ...rel, condition: change(rel.condition) };

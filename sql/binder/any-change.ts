@@ -7,6 +7,7 @@ import { bindDelete, bindUpdate } from './changes.ts';
 import { bindInsert } from './insert.ts';
 import { bindMerge } from './merge.ts';
 import type { Scope } from './scope.ts';
+import { atOnce } from '../../src/base/work.ts';
 
 /** `around`: the scope of the WITH clause that the statement is part of. */
 export function bindChange(
@@ -16,7 +17,7 @@ export function bindChange(
 ): Bound<Change> {
   switch (statement.kind) {
     case 'insert':
-      return bindInsert(ctx, statement, around);
+      return atOnce(bindInsert(ctx, statement, around));
     case 'update':
       return bindUpdate(ctx, statement, around);
     case 'delete':

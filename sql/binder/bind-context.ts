@@ -66,6 +66,8 @@ export interface BindOptions {
   readonly checkerOf: CheckerOf;
   /** Missing: it is no statement of its own. */
   readonly top?: TopWith | undefined;
+  /** Results of `LongListFound.work` by list. Missing: the caller does not catch that exception. */
+  readonly longLists?: ReadonlyMap<object, unknown>;
   /** Where the query is to be kept. */
   readonly notes?: QueryNotes | undefined;
   /** False: nobody will look whether the functions that it was bound with are still the same. */
@@ -135,6 +137,7 @@ export class BindContext {
   readonly checkerOf: CheckerOf;
   readonly notes: QueryNotes | undefined;
   readonly top: TopWith | undefined;
+  readonly longLists: BindOptions['longLists'];
   readonly variables: Variables | undefined;
   /** Whose bodies this is part of. */
   readonly #inlined: readonly RoutineDescriptor[];
@@ -175,6 +178,7 @@ export class BindContext {
     this.checkerOf = options.checkerOf;
     this.notes = options.notes;
     this.top = options.top;
+    this.longLists = options.longLists;
     this.variables = options.variables;
     this.#inlined = within?.inlined ?? [];
     this.text = options.text;

@@ -20,7 +20,7 @@ import { bindReturning, bindSet, checksOfViews, planChecks, writersChecks } from
 import { constant, wrongValueType } from './coerce.ts';
 import { bindDefault } from './defaults.ts';
 import { ExpressionBinder } from './expression-binder.ts';
-import { bindQuery, checkWidths, withTypes } from './query.ts';
+import { bindQuery, withTypes } from './query.ts';
 import { Scope } from './scope.ts';
 import { SetCallCollector } from './set-calls.ts';
 import { bindWith, withQueries } from './with-queries.ts';
@@ -40,13 +40,16 @@ import type { Placed } from './coerce.ts';
 import { expandedFields } from './rows.ts';
 import { typesOfIndex } from '../catalog/held-types.ts';
 import { withTypeSchemas } from './type-schemas.ts';
+import type { Work } from '../../src/base/work.ts';
+import { samplesOf } from './long-lists.ts';
+import { unevenRow } from './values.ts';
 
 /** `around`: where it stands in a WITH. */
-export function bindInsert(
+export function* bindInsert(
   ctx: BindContext,
   statement: Insert,
   around = new Scope(),
-): Bound<InsertChange> {
+): Work<Bound<InsertChange>> {
   const target = bindChangeTarget(ctx, statement.table, 'insert', { alias: statement.alias });
   const { table } = target.scan;
   const outer = bindWith(ctx, statement.with, around);
@@ -54,7 +57,13 @@ export function bindInsert(
   // The table's own columns are known for errors only.
   const hidden = [{ alias: target.name, schema: undefined, columns: target.columns }];
   const inner = new Scope({ parent: outer, hidden });
-  const { rel, columns } = bindSource(ctx, { statement, inner, outer, changed: target, targets });
+  const { rel, columns } = yield* bindSource(ctx, {
+    statement,
+    inner,
+    outer,
+    changed: target,
+    targets,
+  });
   const written = targets.slice(0, columns.length).map(({ ordinal }) => ordinal);
   const binder = new ExpressionBinder(ctx, inner.in('INSERT'));
   const source = { changed: target, statement, targets };
@@ -160,16 +169,16 @@ interface ScopedSource extends Source {
 }
 
 /** Rows for the first of the target columns; there may be fewer of them when no columns are named. */
-function bindSource(
+function* bindSource(
   ctx: BindContext,
   parts: ScopedSource,
-): { readonly rel: Rel; readonly columns: readonly RelColumn[] } {
+): Work<{ readonly rel: Rel; readonly columns: readonly RelColumn[] }> {
   const { source } = parts.statement;
   if (source === undefined) {
     return { rel: { kind: 'values', columns: [], rows: [[]] }, columns: [] };
   }
   const { body } = source;
-  if (body.kind === 'values' && isBare(source)) return bindRows(ctx, parts, body);
+  if (body.kind === 'values' && isBare(source)) return yield* bindRows(ctx, parts, body);
   const query = bindQuery(ctx, source, parts.outer, true);
   checkCount(ctx, parts, query.columns.length, source.position);
   const targets = parts.targets.slice(0, query.columns.length);
@@ -191,28 +200,34 @@ function isBare(query: Query): boolean {
   );
 }
 
-function bindRows(
+function* bindRows(
   ctx: BindContext,
   parts: ScopedSource,
   values: Values,
-): { readonly rel: Rel; readonly columns: readonly RelColumn[] } {
+): Work<{ readonly rel: Rel; readonly columns: readonly RelColumn[] }> {
   // One row is like a select list.
   const setCalls = values.rows.length === 1 ? new SetCallCollector() : undefined;
   const binder = new ExpressionBinder(ctx, parts.inner.in('VALUES', { setCalls }));
   const [written = []] = values.rows;
-  const widths: (readonly unknown[])[] = [];
-  const rows = values.rows.map((row) => {
+  const rows: Scalar[][] = [];
+  let width = 0;
+  let uneven: number | undefined;
+  for (const row of values.rows) {
     const placed = placedRow(binder, row);
-    widths.push(placed);
-    if (widths.length === 1) checkCount(ctx, parts, placed.length, values.position, written);
-    return placed.length === widths[0]?.length ? rowValues(ctx, parts, placed) : [];
-  });
-  checkWidths(ctx, values, widths);
-  const targets = parts.targets.slice(0, widths[0]?.length);
+    if (rows.length === 0) {
+      width = placed.length;
+      checkCount(ctx, parts, width, values.position, written);
+    }
+    if (placed.length !== width) uneven ??= rows.length;
+    rows.push(placed.length === width ? rowValues(ctx, parts, placed) : []);
+    yield 1;
+  }
+  if (uneven !== undefined) throw unevenRow(ctx, values, uneven);
+  const targets = parts.targets.slice(0, width);
   const columns = targets.map(({ name, type }) => ctx.newColumn(name, type));
   const [only = []] = rows;
   if (setCalls === undefined || setCalls.calls.length === 0) {
-    return { rel: { kind: 'values', columns, rows }, columns };
+    return { rel: { kind: 'values', columns, rows, samples: yield* samplesOf(rows) }, columns };
   }
   const input = setCalls.expand({ kind: 'values', columns: [], rows: [[]] }, only);
   const items = columns.map((column, i) => ({ column, expr: must(only[i]) }));

@@ -36,6 +36,8 @@ import type { FieldPair } from './row-comparisons.ts';
 import { fieldPairs, mustCompareRows, rowComparison } from './row-comparisons.ts';
 import { fieldAt, isRowNull, rowFields, rowOf } from './rows.ts';
 import { isAnonymous } from '../types/mixed-records.ts';
+import type { Work } from '../../src/base/work.ts';
+import { boundAhead, isLiteral } from './long-lists.ts';
 
 export function and(operands: readonly Scalar[]): Scalar {
   return logical('and', operands);
@@ -172,6 +174,12 @@ export function bindInList(binder: ExprBinder, expr: InList): Scalar {
     return not(or(equal), negated);
   }
   const left = binder.placed(operand);
+  const long = boundAhead(ctx, items, () => bindConstants(binder, left.scalar.type, items));
+  // A query of WITH may be bound several times, with operands of different types.
+  if (long?.operandType.oid === left.scalar.type.oid) {
+    const typed = coerceTo(ctx, left, long.type, 'IN');
+    return { kind: 'in', type: BOOL, negated, operand: typed, items: long.items, isLong: true };
+  }
   const placed = items.map((item) => binder.placed(item));
   // Like Postgres: values that look at no column take one type together, each of the others is compared by itself.
   const isVariable = ({ scalar }: Placed): boolean => {
@@ -179,7 +187,8 @@ export function bindInList(binder: ExprBinder, expr: InList): Scalar {
   };
   const variables = placed.filter(isVariable);
   const values = variables.length === 0 ? placed : placed.filter((item) => !isVariable(item));
-  const type = values.length > 1 ? sharedType([left, ...values]) : undefined;
+  const type =
+    values.length > 1 ? sharedType([left, ...values].map(({ scalar }) => scalar.type)) : undefined;
   const single = type === undefined ? placed : variables;
   const symbol = negated ? '<>' : '=';
   const comparisons = single.map((right) => bindOperator(ctx, symbol, { left, right }, position));
@@ -194,12 +203,43 @@ export function bindInList(binder: ExprBinder, expr: InList): Scalar {
   return negated ? and([list, ...comparisons]) : or([list, ...comparisons]);
 }
 
+interface BoundConstants {
+  readonly operandType: SqlType;
+  readonly type: SqlType;
+  readonly items: readonly Scalar[];
+}
+
+/** The items of a long IN list. Undefined unless they are constants of one type. */
+function* bindConstants(
+  binder: ExprBinder,
+  operandType: SqlType,
+  written: readonly Expr[],
+): Work<BoundConstants | undefined> {
+  const placed: Placed[] = [];
+  const types = new Map([[operandType.oid, operandType]]);
+  for (const expr of written) {
+    if (!isLiteral(expr)) return undefined;
+    const item = binder.placed(expr);
+    placed.push(item);
+    types.set(item.scalar.type.oid, item.scalar.type);
+    yield 1;
+  }
+  const type = sharedType([...types.values()]);
+  if (type === undefined) return undefined;
+  const items: Scalar[] = [];
+  for (const item of placed) {
+    const typed = coerceTo(binder.ctx, item, type, 'IN');
+    if (typed.kind !== 'constant') return undefined;
+    items.push(typed);
+    yield 1;
+  }
+  return { operandType, type, items };
+}
+
 /** The type that all take, if there is one. */
-function sharedType(values: readonly Placed[]): SqlType | undefined {
+function sharedType(types: readonly SqlType[]): SqlType | undefined {
   // NB: few types, however long the list.
-  const byOid = new Map(
-    values.map(({ scalar }) => [scalar.type.oid, withModifier(scalar.type, -1)]),
-  );
+  const byOid = new Map(types.map((type) => [type.oid, withModifier(type, -1)]));
   try {
     const type = commonType([...byOid.values()], 'IN');
     // There are no arrays of arrays: of different types they are compared one by one.

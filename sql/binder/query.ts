@@ -6,7 +6,7 @@ import { columnsIn } from '../algebra/walk.ts';
 import type { ProjectItem, Rel, RelColumn, SortKeyRel } from '../algebra/rel.ts';
 import { notSupported, SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Expr, Query, QueryBody, SetOperation, SortItem, Values } from '../parser/ast.ts';
+import type { Expr, Query, QueryBody, SetOperation, SortItem } from '../parser/ast.ts';
 import { displayName, INT8, sameType } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { CastContext } from '../types/casts.ts';
@@ -14,7 +14,7 @@ import { bindAsOf } from './as-of.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { withCollationOf } from './collations.ts';
-import { coerceCommon, commonTypeOf, finishUnknown, tryCoerce } from './coerce.ts';
+import { commonTypeOf, finishUnknown, tryCoerce } from './coerce.ts';
 import { bindSortItem, requireComparable } from './expr-binder.ts';
 import { missingItem, placeOf } from './item-places.ts';
 import { ExpressionBinder } from './expression-binder.ts';
@@ -23,8 +23,8 @@ import { bindSelect } from './select.ts';
 import { Scope } from './scope.ts';
 import { startOf } from './start-of.ts';
 import { bindWith, withQueries } from './with-queries.ts';
-import { expandedFields } from './rows.ts';
 import { isSameShape } from '../types/mixed-records.ts';
+import { bindValues } from './values.ts';
 
 /** A query is what a SELECT is to those who use it. */
 export type FullQuery = BoundSelect;
@@ -104,52 +104,6 @@ function bindOperand(
       return bindQuery(ctx, body, scope, keepsUnknown);
     default:
       return unreachable(body);
-  }
-}
-
-function bindValues(
-  ctx: BindContext,
-  values: Values,
-  outer: Scope,
-  keepsUnknown: boolean,
-): FullQuery {
-  const binder = new ExpressionBinder(ctx, outer.in('VALUES'));
-  const rows = values.rows.map((fields) =>
-    fields.flatMap((expr) => expandedFields(binder, expr) ?? binder.placed(expr)),
-  );
-  checkWidths(ctx, values, rows);
-  const width = rows[0]?.length ?? 0;
-  const columns: RelColumn[] = [];
-  const scalars: Scalar[][] = rows.map(() => []);
-  for (let i = 0; i < width; i++) {
-    const placed = rows.map((row) => must(row[i]));
-    const [only] = placed;
-    const isOpen = keepsUnknown && rows.length === 1 && only !== undefined;
-    const { type, scalars: column } = isOpen
-      ? { type: only.scalar.type, scalars: [only.scalar] }
-      : coerceCommon(ctx, placed, 'VALUES');
-    columns.push(ctx.newColumn(`column${i + 1}`, withCollationOf(ctx, type, column)));
-    column.forEach((scalar, r) => scalars[r]?.push(scalar));
-  }
-  const rel: Rel = { kind: 'values', columns, rows: scalars };
-  const positions = rows[0]?.map(({ position }) => position) ?? [];
-  return { rel, columns, sources: columns.map(() => undefined), positions };
-}
-
-/** `bound`: its rows, where `t.*` is several values. */
-export function checkWidths(
-  ctx: BindContext,
-  values: Values,
-  bound: readonly (readonly unknown[])[],
-): void {
-  const width = bound[0]?.length;
-  for (const [i, row] of values.rows.entries()) {
-    if (bound[i]?.length === width) continue;
-    throw ctx.error(
-      SQLSTATE.SYNTAX_ERROR,
-      'VALUES lists must all be the same length',
-      row[0]?.position ?? values.position,
-    );
   }
 }
 

@@ -29,6 +29,7 @@ import { costlyInvariants, oncePerExecution } from './invariants.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
 import { datumBytes } from '../types/datum-size.ts';
 import { guardedBinary, guardedCall, guardedCast, guardedUnary } from './large-values.ts';
+import { operandsOf } from '../algebra/walk.ts';
 
 /** What a plan keeps for each part of an expression: the bound node, its closure and its text for EXPLAIN. */
 const SCALAR_BYTES = 200;
@@ -49,6 +50,16 @@ export interface CompileEnv {
 export function compileScalar(scalar: Scalar, env: CompileEnv): Compiled {
   const invariants = costlyInvariants(scalar);
   return compilePart(scalar, invariants === undefined ? env : { ...copyOf(env), invariants });
+}
+
+/** Counts the memory of expressions that a plan keeps without compiling them. */
+export function noteKept(scalars: readonly Scalar[]): void {
+  let bytes = scalars.length * SCALAR_BYTES;
+  for (const scalar of scalars) {
+    if (scalar.kind === 'constant') bytes += datumBytes(scalar.value);
+    else noteKept(operandsOf(scalar));
+  }
+  noteBuilt(bytes);
 }
 
 function copyOf(env: CompileEnv): CompileEnv {
@@ -328,9 +339,10 @@ function compileIn(scalar: InScalar, env: CompileEnv): Compiled {
   const { negated } = scalar;
   const keyOf = groupKeyFor(scalar.operand.type);
   if (scalar.items.every((item) => item.kind === 'constant')) {
-    const values = scalar.items.map((item) => compilePart(item, env)(NO_ROW, NO_FRAME));
-    const hasNull = values.includes(null);
-    const keys = new Set(values.filter((value) => value !== null).map(keyOf));
+    noteKept(scalar.items);
+    const keys = new Set<unknown>();
+    for (const { value } of scalar.items) keys.add(value === null ? null : keyOf(value));
+    const hasNull = keys.has(null);
     return (row, frame) => {
       const value = operand(row, frame);
       if (value === null) return null;
@@ -416,6 +428,3 @@ function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled 
     return result;
   };
 }
-
-/** For constants, which look at nothing. */
-const NO_FRAME = undefined as never;

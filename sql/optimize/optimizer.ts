@@ -11,6 +11,7 @@ import { seekValues } from './sought-values.ts';
 import { joinThroughSemiJoins } from './subquery-ties.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TableStatistics } from '../catalog/statistics.ts';
+import type { Work } from '../../src/base/work.ts';
 
 interface Pass {
   readonly name: string;
@@ -32,9 +33,17 @@ const QUERY_PASSES: readonly Pass[] = [
 
 export type StatisticsOf = (table: TableDescriptor) => TableStatistics | undefined;
 
-export function optimize(rel: Rel, ctx: EvalContext, statisticsOf?: StatisticsOf): Rel {
-  const known = statisticsOf === undefined ? rel : withStatistics(rel, statisticsOf);
-  return optimizeQuery(afterPasses(WHOLE_PASSES, known, ctx), ctx);
+/** What a stage of planning counts for: enough for the clock to be looked at behind it. */
+export const STAGE_ROWS = 32;
+
+export function* optimize(rel: Rel, ctx: EvalContext, statisticsOf?: StatisticsOf): Work<Rel> {
+  let result = statisticsOf === undefined ? rel : withStatistics(rel, statisticsOf);
+  for (const pass of [...WHOLE_PASSES, ...QUERY_PASSES]) {
+    yield STAGE_ROWS;
+    result = pass.run(result, ctx);
+  }
+  yield STAGE_ROWS;
+  return inSubqueries(result, ctx);
 }
 
 function withStatistics(rel: Rel, statisticsOf: StatisticsOf): Rel {
@@ -62,11 +71,10 @@ function withStatistics(rel: Rel, statisticsOf: StatisticsOf): Rel {
 }
 
 function optimizeQuery(rel: Rel, ctx: EvalContext): Rel {
-  return inSubqueries(afterPasses(QUERY_PASSES, rel, ctx), ctx);
-}
-
-function afterPasses(passes: readonly Pass[], rel: Rel, ctx: EvalContext): Rel {
-  return passes.reduce((result, pass) => pass.run(result, ctx), rel);
+  return inSubqueries(
+    QUERY_PASSES.reduce((result, pass) => pass.run(result, ctx), rel),
+    ctx,
+  );
 }
 
 function inSubqueries(rel: Rel, ctx: EvalContext): Rel {

@@ -25,8 +25,9 @@ import { lookaheadOf } from './lookahead.ts';
 import type { LaterPart } from './later-parts.ts';
 import { LaterParts } from './later-parts.ts';
 import { ColumnLabel, ColumnName, Comma, Dot, Invalid, LeftParen } from './tokens.ts';
-import { RightParen } from './tokens.ts';
+import { RightBracket, RightParen } from './tokens.ts';
 import type { SqlToken } from './tokens.ts';
+import type { LongList, ParserInput } from './long-lists.ts';
 
 /** A rule of the grammar. */
 export type Rule<Result, Args extends unknown[] = []> = ParserMethod<Args, Result>;
@@ -67,6 +68,7 @@ export class GrammarBase extends EmbeddedActionsParser {
   protected readonly tokenMatcher = tokenMatcher;
   readonly #choices: Choices;
   #source = '';
+  #lists: ParserInput['lists'];
   #nesting = 0;
   /** Of what is parsed now: the nesting that it began with. */
   #nestingBefore = 0;
@@ -110,9 +112,16 @@ export class GrammarBase extends EmbeddedActionsParser {
     return lookahead;
   }
 
-  /** Makes `text`, scanned into `tokens`, the input. */
-  protected open(text: string, tokens: SqlToken[]): void {
+  /** Overrides chevrotain, which records an error when the outermost rule leaves tokens. */
+  protected isAtEndOfInput(): boolean {
+    return true;
+  }
+
+  /** `start`: index of the first token to parse. */
+  protected open({ text, tokens, lists }: ParserInput, start = 0): void {
     this.input = tokens;
+    this.importLexerState(start - 1);
+    this.#lists = lists;
     this.#source = text;
     this.#nesting = 0;
     this.#nestingBefore = 0;
@@ -122,6 +131,7 @@ export class GrammarBase extends EmbeddedActionsParser {
   /** Lets go of the text, so that an idle parser holds no memory. */
   protected close(): void {
     this.input = [];
+    this.#lists = undefined;
     this.#source = '';
     this.#laterParts.clear();
   }
@@ -298,6 +308,36 @@ export class GrammarBase extends EmbeddedActionsParser {
     }
     if (index > this.#parameterCount) this.#parameterCount = index;
     return index;
+  }
+
+  // -- Long lists -----------------------------------------------------------------------------------------------
+
+  /** If a list that was parsed ahead begins at the next token, skips its finished items and returns it. */
+  protected takeLongList(isOfRows: boolean): LongList | undefined {
+    const list = this.#lists?.get(this.exportLexerState() + 1);
+    if (list?.isOfRows !== isOfRows) return undefined;
+    this.importLexerState(list.next - 1);
+    this.#parameterCount = Math.max(this.#parameterCount, list.parameterCount);
+    this.#height = Math.max(this.#height, list.height);
+    return list;
+  }
+
+  /** Adds items to `items` until the token `end` is passed. Returns false if no further item can be parsed ahead. */
+  protected extendList<T>(list: LongList, items: T[], parse: () => T, end: number): boolean {
+    this.beginStatement();
+    while (list.next < end) {
+      const item = parse();
+      // These clauses are numbered within their statement, and deep parts wait for its end.
+      if (this.#asOf.length > 0 || !this.#laterParts.isEmpty) return false;
+      // The last item is left to the list's own rule, which must not accept a trailing comma.
+      if (!this.isNext(Comma) || this.isSecond(RightBracket)) return false;
+      items.push(item);
+      this.importLexerState(this.exportLexerState() + 1);
+      list.next = this.exportLexerState() + 1;
+      list.parameterCount = Math.max(list.parameterCount, this.#parameterCount);
+      list.height = Math.max(list.height, this.#height);
+    }
+    return true;
   }
 
   // -- Looking ahead --------------------------------------------------------------------------------------------

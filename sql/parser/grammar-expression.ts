@@ -111,7 +111,7 @@ export abstract class ExpressionGrammar extends TypeGrammar {
   );
 
   protected readonly expressionList: Rule<Expr[]> = this.RULE('expressionList', (): Expr[] => {
-    const list: Expr[] = [];
+    const list = this.takeLongList(false)?.expressions.slice() ?? [];
     this.AT_LEAST_ONE_SEP({
       SEP: T.Comma,
       DEF: () => {

@@ -488,7 +488,7 @@ export abstract class OperandGrammar extends CallGrammar {
     (position: number): Expr => {
       const outer = this.enter();
       this.CONSUME(T.LeftBracket);
-      const elements: Expr[] = [];
+      const elements = this.takeLongList(false)?.expressions.slice() ?? [];
       this.MANY_SEP({
         SEP: T.Comma,
         DEF: () => {

@@ -265,16 +265,21 @@ export abstract class QueryGrammar extends FromGrammar {
 
   /** `(a, b), (c, d)` */
   protected readonly rowList: Rule<Expr[][]> = this.RULE('rowList', (): Expr[][] => {
-    const rows: Expr[][] = [];
+    const rows = this.takeLongList(true)?.rows.slice() ?? [];
     this.AT_LEAST_ONE_SEP({
       SEP: T.Comma,
       DEF: () => {
-        this.CONSUME(T.LeftParen);
-        rows.push(this.SUBRULE(this.expressionList));
-        this.CONSUME(T.RightParen);
+        rows.push(this.SUBRULE(this.valuesRow));
       },
     });
     return rows;
+  });
+
+  protected readonly valuesRow: Rule<Expr[]> = this.RULE('valuesRow', (): Expr[] => {
+    this.CONSUME(T.LeftParen);
+    const row = this.SUBRULE(this.expressionList);
+    this.CONSUME(T.RightParen);
+    return row;
   });
 
   /** `TABLE t` is `SELECT * FROM t`. */

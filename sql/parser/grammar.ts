@@ -3,7 +3,7 @@
  * bottom: names, types, expressions, windows, calls, operands, FROM, queries, changes, tables, enum types, policies,
  * CREATE, ALTER, settings, COPY, the other statements, and roles, each in a file of its own.
  *
- * One serves a process, since parsing is synchronous.
+ * One serves a process, since it keeps no state between two calls.
  */
 import type { ParsedStatement, Statement } from './ast-statement.ts';
 import type { GrammarOptions, Rule } from './grammar-base.ts';
@@ -14,6 +14,10 @@ import * as T from './tokens.ts';
 import { K } from './tokens.ts';
 import type { Expr } from './ast.ts';
 import { SqlError } from '../errors/sql-error.ts';
+import type { LongList, ParserInput } from './long-lists.ts';
+
+/** Tokens between two chances to yield. */
+export const STEP_TOKENS = 512;
 
 export class Grammar extends RoutineGrammar {
   constructor(options: GrammarOptions) {
@@ -22,11 +26,18 @@ export class Grammar extends RoutineGrammar {
     else this.selfAnalysisDone = true;
   }
 
-  /** Throws nothing but `SqlError`, and RangeError when the JavaScript stack is nearly full already. */
-  parseStatements(text: string, tokens: SqlToken[]): ParsedStatement[] {
-    this.open(text, tokens);
+  /**
+   * Adds the statements from the token `start` on to `found`, until `STEP_TOKENS` are passed. Returns the index of the next
+   * token. Throws nothing but `SqlError`, and RangeError when the JavaScript stack is nearly full already.
+   */
+  parseSomeStatements(input: ParserInput, start: number, found: ParsedStatement[]): number {
+    this.open(input, start);
     try {
-      return this.statements();
+      while (!this.isAtEnd() && this.exportLexerState() < start + STEP_TOKENS) {
+        if (this.isNext(T.Semicolon)) this.importLexerState(this.exportLexerState() + 1);
+        else found.push(this.#parseStatement());
+      }
+      return this.exportLexerState() + 1;
     } catch (error) {
       throw error instanceof SqlError ? this.firstError(error) : error;
     } finally {
@@ -34,9 +45,36 @@ export class Grammar extends RoutineGrammar {
     }
   }
 
+  #parseStatement(): ParsedStatement {
+    this.beginStatement();
+    const start = this.here();
+    const statement = this.statement();
+    this.parseLaterParts();
+    if (!this.isNext(T.Semicolon) && !this.isAtEnd()) throw this.syntaxErrorAt(this.LA(1));
+    const { parameterCount, asOf } = this;
+    const parsed = { statement, start, end: this.behind(), parameterCount };
+    return asOf.length === 0 ? parsed : { ...parsed, asOf };
+  }
+
+  /** Parses some more items of a long list. Returns false if the rest is left to the statement. */
+  parseSomeItems(input: ParserInput, list: LongList): boolean {
+    this.open(input, list.next);
+    const end = list.next + STEP_TOKENS;
+    try {
+      return list.isOfRows
+        ? this.extendList(list, list.rows, () => this.valuesRow(), end)
+        : this.extendList(list, list.expressions, () => this.expr(), end);
+    } catch (error) {
+      if (error instanceof SqlError) return false;
+      throw error;
+    } finally {
+      this.close();
+    }
+  }
+
   /** One expression and nothing else. */
   parseExpression(text: string, tokens: SqlToken[]): Expr {
-    this.open(text, tokens);
+    this.open({ text, tokens });
     try {
       const expr = this.expr();
       this.parseLaterParts();
@@ -50,30 +88,6 @@ export class Grammar extends RoutineGrammar {
   private isAtEnd(): boolean {
     return this.LA(1).tokenType.name === 'EOF';
   }
-
-  readonly statements: Rule<ParsedStatement[]> = this.RULE('statements', (): ParsedStatement[] => {
-    const found: ParsedStatement[] = [];
-    this.MANY_SEP({
-      SEP: T.Semicolon,
-      DEF: () => {
-        this.OPTION({
-          GATE: () => !this.isNext(T.Semicolon) && !this.isAtEnd(),
-          DEF: () => {
-            this.beginStatement();
-            const start = this.here();
-            const statement = this.SUBRULE(this.statement);
-            if (!this.RECORDING_PHASE) this.parseLaterParts();
-            const end = this.behind();
-            const { parameterCount, asOf } = this;
-            const parsed = { statement, start, end, parameterCount };
-            found.push(asOf.length === 0 ? parsed : { ...parsed, asOf });
-          },
-        });
-      },
-    });
-    if (!this.RECORDING_PHASE && !this.isAtEnd()) throw this.syntaxErrorAt(this.LA(1));
-    return found;
-  });
 
   protected readonly statement: Rule<Statement> = this.RULE('statement', (): Statement =>
     this.OR<Statement>([

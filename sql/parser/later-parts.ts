@@ -19,7 +19,12 @@ export interface LaterPart {
 export class LaterParts {
   readonly #waiting: LaterPart[] = [];
   readonly #byStandIn = new Map<object, LaterPart>();
-  #closings: ReadonlyMap<number, Closing> | undefined;
+  /** A long text is parsed in several calls. */
+  readonly #closings = new WeakMap<readonly SqlToken[], ReadonlyMap<number, Closing>>();
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
+  }
 
   add(part: LaterPart): void {
     this.#waiting.push(part);
@@ -50,14 +55,14 @@ export class LaterParts {
 
   /** The end of the parentheses that open at a token; undefined if they do not end. */
   closingOf(tokens: readonly SqlToken[], opening: number): Closing | undefined {
-    this.#closings ??= closingsIn(tokens);
-    return this.#closings.get(opening);
+    let closings = this.#closings.get(tokens);
+    if (closings === undefined) this.#closings.set(tokens, (closings = closingsIn(tokens)));
+    return closings.get(opening);
   }
 
   clear(): void {
     this.#waiting.length = 0;
     this.#byStandIn.clear();
-    this.#closings = undefined;
   }
 }
 

@@ -5,11 +5,16 @@
 import type { Expr } from './ast.ts';
 import type { ParsedStatement } from './ast-statement.ts';
 import { grammarChoices } from './choices.ts';
-import { Grammar } from './grammar.ts';
-import { scan } from './scanner.ts';
+import { Grammar, STEP_TOKENS } from './grammar.ts';
+import { scan, scanInParts } from './scanner.ts';
 import { Parameter } from './tokens.ts';
 import { SqlError, statementTooComplex } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Work } from '../../src/base/work.ts';
+import { atOnce } from '../../src/base/work.ts';
+import type { LongList, ParserInput } from './long-lists.ts';
+import { findLongLists } from './long-lists.ts';
+import type { SqlToken } from './tokens.ts';
 
 let shared: Grammar | undefined;
 
@@ -24,15 +29,36 @@ function grammar(): Grammar {
  * throws, and then none of the statements may run.
  */
 export function parseStatements(text: string): ParsedStatement[] {
+  return atOnce(parseInParts(text));
+}
+
+/** The same for a caller that can yield. It counts tokens. */
+export function* parseInParts(text: string): Work<ParsedStatement[]> {
   const cutNames: string[] = [];
-  const onCut = (name: string, left: string): void => {
+  const tokens = yield* scanInParts(text, (name, left) => {
     cutNames.push(`identifier "${name}" will be truncated to "${left}"`);
-  };
-  const statements = guarded(() => grammar().parseStatements(text, scan(text, onCut)));
-  const [first, ...others] = statements;
-  return first === undefined || cutNames.length === 0
-    ? statements
-    : [{ ...first, cutNames }, ...others];
+  });
+  const lists = tokens.length > STEP_TOKENS ? yield* parseLongLists(text, tokens) : undefined;
+  const input = { text, tokens, lists };
+  const statements: ParsedStatement[] = [];
+  for (let start = 0; start < tokens.length;) {
+    if (start > 0) yield STEP_TOKENS;
+    start = guarded(() => grammar().parseSomeStatements(input, start, statements));
+  }
+  const [first] = statements;
+  if (first !== undefined && cutNames.length > 0) statements[0] = { ...first, cutNames };
+  return statements;
+}
+
+function* parseLongLists(text: string, tokens: SqlToken[]): Work<ParserInput['lists']> {
+  const lists = new Map<number, LongList>();
+  const input = { text, tokens, lists };
+  for (const list of yield* findLongLists(tokens)) {
+    do yield STEP_TOKENS;
+    while (guarded(() => grammar().parseSomeItems(input, list)));
+    lists.set(list.start, list);
+  }
+  return lists;
 }
 
 /** An expression by itself: what `print.ts` stored for a CHECK or DEFAULT. */

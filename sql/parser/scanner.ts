@@ -14,6 +14,8 @@ import * as T from './tokens.ts';
 import type { SqlToken } from './tokens.ts';
 import { noteBuilt } from './statement-size.ts';
 import { requireHeap } from '../errors/out-of-memory.ts';
+import type { Work } from '../../src/base/work.ts';
+import { atOnce } from '../../src/base/work.ts';
 
 /** Identifiers are cut to this many bytes, as in Postgres (NAMEDATALEN - 1). */
 const IDENTIFIER_BYTES_MAX = 63;
@@ -26,6 +28,8 @@ const OPERATOR = 8;
 /** For each token: what the syntax tree keeps, and what parsing and planning need at their peak. */
 const TREE_BYTES = 64;
 const PLANNING_BYTES = 200;
+/** Tokens between two chances to yield. */
+const STEP_TOKENS = 512;
 
 /** Followed by the end of a word. */
 const UESCAPE = /^uescape(?![\w$\x80-\uffff])/i;
@@ -68,10 +72,18 @@ function classOf(code: number): number {
   return code < 128 ? (CLASSES[code] ?? 0) : code > 127 ? IDENTIFIER_START : 0;
 }
 
+export function scan(text: string): SqlToken[] {
+  return atOnce(scanInParts(text, undefined));
+}
+
 /** `onCut` hears of each identifier that is too long, and what is left of it. */
-export function scan(text: string, onCut?: (name: string, left: string) => void): SqlToken[] {
+export function* scanInParts(
+  text: string,
+  onCut: ((name: string, left: string) => void) | undefined,
+): Work<SqlToken[]> {
   const scanner = new Scanner(text, onCut);
-  scanner.run();
+  while (scanner.scanSome()) yield STEP_TOKENS;
+  requireHeap(scanner.tokens.length * PLANNING_BYTES);
   return scanner.tokens;
 }
 
@@ -95,9 +107,13 @@ class Scanner {
     return left;
   }
 
-  run(): void {
-    while (this.#skipBlanks() && this.#next()) noteBuilt(TREE_BYTES);
-    requireHeap(this.tokens.length * PLANNING_BYTES);
+  /** Returns false at the end of the text. */
+  scanSome(): boolean {
+    for (let count = 0; count < STEP_TOKENS; count++) {
+      if (!this.#skipBlanks() || !this.#next()) return false;
+      noteBuilt(TREE_BYTES);
+    }
+    return true;
   }
 
   /** Whitespace and comments; false at the end of the text and after an unterminated comment. */

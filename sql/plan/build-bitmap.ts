@@ -67,7 +67,7 @@ function indexNode(path: AccessPath, { scan, env, sourceOf }: BitmapParts): Plan
     details: shown.length === 0 ? [] : [`Index Cond: ${shown.join(' AND ')}`],
     open: (frame) => {
       const input = {
-        access: () => access(frame),
+        access: () => (access.yielding ?? access)(frame),
         predicate: undefined,
         source: sourceOf(frame),
         limit: Infinity,

@@ -14,7 +14,12 @@ import { decodePoints, fetchPoints } from '../exec/operators/point-lookups.ts';
 import { FilterOperator } from '../exec/operators/row-operators.ts';
 import { LatestSource, NeedsSnapshot } from '../exec/operators/latest-source.ts';
 import { LockedPointsOperator, ScanOperator } from '../exec/operators/scan-operators.ts';
-import type { RowSource, ScanLength, ScanSpec } from '../exec/operators/scan-operators.ts';
+import type {
+  PendingAccess,
+  RowSource,
+  ScanLength,
+  ScanSpec,
+} from '../exec/operators/scan-operators.ts';
 import { BitmapScan } from '../exec/operators/bitmap-scan.ts';
 import { entryReaderOf } from '../exec/entry-readers.ts';
 import type { Sieve } from '../exec/vectors/row-tests.ts';
@@ -263,7 +268,7 @@ function inTurn(
 function openScan(scan: CompiledScan, frame: Frame, whole?: CompiledScan, sieve?: Sieve): Operator {
   const { execution } = frame;
   const { spec, limit, lock, length, conditions } = scan;
-  const access = (): Access => scan.access(frame);
+  const access = (): Access | PendingAccess => (scan.access.yielding ?? scan.access)(frame);
   const predicate = scan.predicate === undefined ? undefined : predicateIn(scan.predicate, frame);
   let operator: Operator;
   if (lock === undefined) {
@@ -291,7 +296,7 @@ function openScan(scan: CompiledScan, frame: Frame, whole?: CompiledScan, sieve?
       written,
       reads: execution.reads,
     };
-    operator = new LockedPointsOperator(spec, { access, predicate }, locking);
+    operator = new LockedPointsOperator(spec, { access, predicate }, locking, execution);
   }
   for (const { condition, isActing: acts } of scan.behind) {
     const how = { mayWait: true, isActing: acts };

@@ -15,9 +15,16 @@ import { indexPrefix } from '../../src/kv/keyspace.ts';
 import { isSingle } from '../optimize/access-path.ts';
 import type { AccessPath, Bound } from '../optimize/access-path.ts';
 import type { CompileEnv } from '../compile/compile-scalar.ts';
-import { compileScalar } from '../compile/compile-scalar.ts';
+import { compileScalar, noteKept } from '../compile/compile-scalar.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW } from '../compile/frame.ts';
+import type { Work } from '../../src/base/work.ts';
+import { atOnce, inParts } from '../../src/base/work.ts';
+import { mergeSort } from '../../src/base/merge-sort.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { evaluating } from '../exec/evaluation-wait.ts';
+import type { Breather } from '../exec/operator.ts';
+import type { PendingAccess } from '../exec/operators/scan-operators.ts';
 
 /** Entries of the index to read, in the order of the index. Points are at most one entry each. */
 export type Access =
@@ -25,7 +32,14 @@ export type Access =
   | { readonly kind: 'spans'; readonly spans: readonly Span[] };
 
 /** May throw `EvaluationWait`. */
-export type CompiledAccess = (frame: Frame) => Access;
+export interface CompiledAccess {
+  (frame: Frame): Access;
+  /** The same for a caller that can yield. Missing: there is at most one key. */
+  readonly yielding?: (frame: Frame) => Access | PendingAccess;
+}
+
+/** Keys that are encoded, sorted or turned into spans without a yield. */
+const KEYS_AT_ONCE = 1024;
 
 const NOTHING: Access = { kind: 'points', keys: [] };
 
@@ -62,27 +76,70 @@ export function compileAccess(
       ? elementPieces(column, must(part.values[0]), env)
       : piecesOf(column, part.values, env);
   });
-  return (frame) => {
-    const texts = combinations(parts, frame);
+  const atOnceOf = (lists: readonly PieceList[], frame: Frame): Access => {
+    const texts = combinations(lists);
     return texts.length === 0 ? NOTHING : toAccess(texts, frame);
   };
+  const listsOf = (frame: Frame): PieceList[] => parts.map((part) => part(frame));
+  const yielding = (frame: Frame): Access | PendingAccess => {
+    const lists = listsOf(frame);
+    const count = lists.reduce((product, { length }) => product * Math.max(1, length), 1);
+    if (count <= KEYS_AT_ONCE) return atOnceOf(lists, frame);
+    const finish = (breather: Breather): Steps<Access> =>
+      accessInParts(lists, (texts) => toAccess(texts, frame), breather);
+    return { kind: 'pending', finish };
+  };
+  return Object.assign((frame: Frame) => atOnceOf(listsOf(frame), frame), { yielding });
+}
+
+function* accessInParts(
+  lists: readonly PieceList[],
+  toAccess: (texts: readonly string[]) => Access,
+  breather: Breather,
+): Steps<Access> {
+  const texts = yield* breather.through(manyCombinations(lists));
+  const keys: Key[] = [];
+  const spans: Span[] = [];
+  for (let at = 0; at < texts.length; at += KEYS_AT_ONCE) {
+    const part = yield* evaluating(() => toAccess(texts.slice(at, at + KEYS_AT_ONCE)));
+    if (part.kind === 'points') keys.push(...part.keys);
+    else spans.push(...part.spans);
+    yield* breather.after(KEYS_AT_ONCE);
+  }
+  return spans.length === 0 ? { kind: 'points', keys } : { kind: 'spans', spans };
 }
 
 /** A piece of a key, or undefined where no row can match: NULL, a number that the column cannot hold. */
 type Piece = (frame: Frame) => string | undefined;
 
-/** Those of all values that a column may have. */
-type Pieces = (frame: Frame) => readonly string[];
+/** The values that a column may have. They are evaluated already; `pieceAt` encodes one, and never waits. */
+interface PieceList {
+  readonly length: number;
+  pieceAt(index: number): string | undefined;
+}
+
+type Pieces = (frame: Frame) => PieceList;
 
 function piecesOf(
   column: KeyColumn,
   values: readonly (Scalar | undefined)[],
   env: CompileEnv,
 ): Pieces {
+  if (values.length > KEYS_AT_ONCE && values.every((value) => value?.kind === 'constant')) {
+    const pieceAt = (index: number): string | undefined => {
+      const { type, value } = must(values[index]);
+      return encodedPiece(column, fitterFor(column.type, type), value);
+    };
+    noteKept(values);
+    return () => ({ length: values.length, pieceAt });
+  }
   const pieces = values.map((value) =>
     value === undefined ? nullPiece(column) : pieceOf(column, value, env),
   );
-  return (frame) => pieces.map((piece) => piece(frame)).filter((text) => text !== undefined);
+  return (frame) => {
+    const texts = pieces.map((piece) => piece(frame));
+    return { length: texts.length, pieceAt: (index) => texts[index] };
+  };
 }
 
 function elementPieces(column: KeyColumn, array: Scalar, env: CompileEnv): Pieces {
@@ -90,13 +147,13 @@ function elementPieces(column: KeyColumn, array: Scalar, env: CompileEnv): Piece
   const fit = fitterFor(column.type, elementOf(array.type));
   const encode = pieceEncoderFor(column);
   return (frame) => {
-    const value = compiled(NO_ROW, frame) as ArrayValue | null;
-    const texts: string[] = [];
-    for (const element of value?.elements ?? []) {
+    const elements = (compiled(NO_ROW, frame) as ArrayValue | null)?.elements ?? [];
+    const pieceAt = (index: number): string | undefined => {
+      const element = elements[index] ?? null;
       const fitted = element === null ? BELOW : fit(element);
-      if (typeof fitted !== 'symbol') texts.push(encode(fitted));
-    }
-    return texts;
+      return typeof fitted === 'symbol' ? undefined : encode(fitted);
+    };
+    return { length: elements.length, pieceAt };
   };
 }
 
@@ -108,24 +165,55 @@ function nullPiece(column: KeyColumn): Piece {
 function pieceOf(column: KeyColumn, value: Scalar, env: CompileEnv): Piece {
   const compiled = compileScalar(value, env);
   const fit = fitterFor(column.type, value.type);
-  return (frame) => {
-    const datum = compiled(NO_ROW, frame);
-    if (datum === null) return undefined;
-    const fitted = fit(datum);
-    return typeof fitted === 'symbol' ? undefined : encodeKeyPiece(column, fitted);
-  };
+  return (frame) => encodedPiece(column, fit, compiled(NO_ROW, frame));
+}
+
+function encodedPiece(column: KeyColumn, fit: Fitter, datum: Datum): string | undefined {
+  if (datum === null) return undefined;
+  const fitted = fit(datum);
+  return typeof fitted === 'symbol' ? undefined : encodeKeyPiece(column, fitted);
 }
 
 /** The pieces of the leading columns, all combinations, without doubles, in key order. */
-function combinations(parts: readonly Pieces[], frame: Frame): readonly string[] {
-  let texts = [''];
-  for (const pieces of parts) {
-    const values = [...new Set(pieces(frame))];
-    const heads = texts;
-    texts = [];
-    for (const head of heads) for (const tail of values) texts.push(head + tail);
+function combinations(lists: readonly PieceList[]): readonly string[] {
+  if (lists.some(({ length }) => length !== 1)) return atOnce(manyCombinations(lists));
+  let text = '';
+  for (const list of lists) {
+    const piece = list.pieceAt(0);
+    if (piece === undefined) return [];
+    text += piece;
   }
-  return texts.length > 1 ? texts.sort() : texts;
+  return [text];
+}
+
+function* manyCombinations(lists: readonly PieceList[]): Work<readonly string[]> {
+  let texts = [''];
+  for (const list of lists) {
+    const tails = yield* distinctPieces(list);
+    const heads = texts;
+    const joined: string[] = [];
+    // No piece is a prefix of another, so the combinations come in key order.
+    yield* inParts(heads.length * tails.length, (from, to) => {
+      for (let at = from; at < to; at++) {
+        joined.push(must(heads[Math.floor(at / tails.length)]) + must(tails[at % tails.length]));
+      }
+    });
+    texts = joined;
+  }
+  return texts;
+}
+
+/** In key order. */
+function* distinctPieces(list: PieceList): Work<readonly string[]> {
+  const pieces: string[] = [];
+  yield* inParts(list.length, (from, to) => {
+    for (let at = from; at < to; at++) {
+      const piece = list.pieceAt(at);
+      if (piece !== undefined) pieces.push(piece);
+    }
+  });
+  yield* mergeSort(pieces, (a, b) => (a < b ? -1 : Number(a > b)));
+  return pieces.filter((piece, i) => i === 0 || piece !== pieces[i - 1]);
 }
 
 // -- ranges ---------------------------------------------------------------------------------------------------------
@@ -200,11 +288,10 @@ const ABOVE = Symbol('above all values of the column');
 
 const INT_LIMITS = { int2: 15, int4: 31, int8: 63 } as const;
 
+type Fitter = (datum: Datum) => Datum | typeof BELOW | typeof ABOVE;
+
 /** A value as a datum of the column; integers of another width may lie beyond what it can hold. */
-function fitterFor(
-  column: SqlType,
-  value: SqlType,
-): (datum: Datum) => Datum | typeof BELOW | typeof ABOVE {
+function fitterFor(column: SqlType, value: SqlType): Fitter {
   if (column.name === value.name) return (datum) => datum;
   const { name } = column;
   if (name !== 'int2' && name !== 'int4' && name !== 'int8') return (datum) => datum;

@@ -28,6 +28,7 @@ import {
   isVolatileRel,
   mayWait,
   routinesCalledBy,
+  scalarsOf,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
@@ -79,6 +80,7 @@ import { readExtremes } from './extremes.ts';
 import { OuterColumns, RowEnv, evaluateIn, predicateIn } from '../compile/row-env.ts';
 import { pointProject, pointValues } from './point-plan.ts';
 import {
+  compileRows,
   LateLimitOperator,
   constantCount,
   functionRows,
@@ -381,15 +383,14 @@ export class PlanBuilder {
 
   #values(rel: ValuesRel): PlanNode {
     const env = this.env([]);
-    const rows = rel.rows.map((row) => row.map((value) => env.compile(value)));
-    const single = rows.length === 1 ? rows[0] : undefined;
-    const waits = rel.rows.some((row) => row.some(mayWait));
-    const batchRows = rel.rows.some((row) => row.some((expr) => this.#seesInserted(expr)))
-      ? 1
-      : undefined;
+    const rows = compileRows(rel, env);
+    const single = rel.rows.length === 1 ? rows(0) : undefined;
+    const values = scalarsOf(rel);
+    const waits = values.some(mayWait);
+    const batchRows = values.some((expr) => this.#seesInserted(expr)) ? 1 : undefined;
     return {
       columns: rel.columns.map((column) => column.id),
-      rows: rows.length,
+      rows: rel.rows.length,
       isOrdered: false,
       children: [],
       title: rel.columns.length === 0 ? 'Result' : 'Values Scan',

@@ -1,5 +1,5 @@
 /**
- * The planner: a statement's tree bound, optimized, and made into a plan that sessions share. Synchronous; what it does
+ * The planner: a statement's tree bound, optimized, and made into a plan that sessions share. It never waits; what it does
  * not know of the catalog it asks for by throwing `CatalogMiss`.
  */
 import { must } from '../../src/base/assert.ts';
@@ -29,7 +29,7 @@ import { ProjectOperator, ResumedOperator } from '../exec/operators/row-operator
 import { NeedsSnapshot } from '../exec/operators/latest-source.ts';
 import { isBounded } from '../optimize/access-path.ts';
 import { withParameters } from '../optimize/known-parameters.ts';
-import { optimize } from '../optimize/optimizer.ts';
+import { STAGE_ROWS, optimize } from '../optimize/optimizer.ts';
 import type { ResultColumn } from '../session/session-api.ts';
 import type { ChangeNode } from './change-plan.ts';
 import type { ScanNode } from './build-scan.ts';
@@ -69,9 +69,8 @@ import { checksNewRows } from '../exec/referential-work.ts';
 import { runStoredRoutinesIn } from '../compile/stored-context.ts';
 import { StoredCalls } from './stored-calls.ts';
 import { checkStoredCalls } from './write-calls.ts';
-
-/** What a stage counts for: enough for the clock to be looked at behind it. */
-const STAGE_ROWS = 32;
+import { bindInsert } from '../binder/insert.ts';
+import { LongListFound } from '../binder/long-lists.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -82,6 +81,19 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
   }
 
   *plan(request: PlanRequest): Work<Plan> {
+    const longLists = new Map<object, unknown>();
+    for (;;) {
+      try {
+        return yield* this.#attempt(request, longLists);
+      } catch (error) {
+        if (!(error instanceof LongListFound)) throw error;
+        yield STAGE_ROWS;
+        longLists.set(error.list, yield* error.work);
+      }
+    }
+  }
+
+  *#attempt(request: PlanRequest, longLists: ReadonlyMap<object, unknown>): Work<Plan> {
     const { statement } = request;
     const parameters = new ParameterTypes(request.parameterTypes);
     const ctx = new BindContext({
@@ -94,17 +106,16 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
       rights: request.rights,
       variables: request.variables,
       top: { clause: statement.with, bindChange },
+      longLists,
     });
     const checksOf = (table: TableDescriptor): readonly TableCheck[] => this.checksOf(table);
     const builder = new PlanBuilder({ checksOf, instruments: request.instruments });
-    if (statement.kind !== 'query')
-      return yield* planChange(
-        ctx,
-        builder,
-        withNamedReturning(bindChange(ctx, statement)),
-        request,
-      );
-    return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
+    if (statement.kind === 'query') {
+      return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
+    }
+    const bound =
+      statement.kind === 'insert' ? yield* bindInsert(ctx, statement) : bindChange(ctx, statement);
+    return yield* planChange(ctx, builder, withNamedReturning(bound), request);
   }
 }
 
@@ -131,7 +142,7 @@ function* planQuery(
   const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
   yield STAGE_ROWS;
-  const rel = optimize(known ?? whole, ctx.evalContext, statisticsOf);
+  const rel = yield* optimize(known ?? whole, ctx.evalContext, statisticsOf);
   yield STAGE_ROWS;
   const changes = relsIn(rel).some((part) => part.kind === 'change');
   if (changes && isCursor) {
@@ -361,7 +372,7 @@ function* planChange(
 ): Work<Plan> {
   const secured = secure(ctx, { kind: 'change', change: bound });
   yield STAGE_ROWS;
-  const rel = optimize(secured, ctx.evalContext, statisticsOf);
+  const rel = yield* optimize(secured, ctx.evalContext, statisticsOf);
   yield STAGE_ROWS;
   const { change } = rel as ChangeRel;
   const table = tableOf(change);

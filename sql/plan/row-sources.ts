@@ -13,14 +13,32 @@ import type { Datum, Row } from '../types/datum.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import { guardedRows } from '../compile/large-values.ts';
+import type { ValuesRel } from '../algebra/rel.ts';
+import type { RowEnv } from '../compile/row-env.ts';
+import { noteKept } from '../compile/compile-scalar.ts';
 
-export function valueRows(rows: readonly (readonly Compiled[])[], frame: Frame): Iterable<Row> {
+/** The row at an index; undefined behind the last. */
+type CompiledRows = (index: number) => readonly Compiled[] | undefined;
+
+/** The rows of a long list are compiled when they are read, where execution can yield. */
+export function compileRows({ rows, samples }: ValuesRel, env: RowEnv): CompiledRows {
+  if (samples === undefined) {
+    const compiled = rows.map((row) => row.map((value) => env.compile(value)));
+    return (index) => compiled[index];
+  }
+  for (const row of rows) noteKept(row);
+  const compile = (scalar: Scalar): Compiled =>
+    scalar.kind === 'constant' ? () => scalar.value : env.compile(scalar);
+  return (index) => rows[index]?.map(compile);
+}
+
+export function valueRows(rows: CompiledRows, frame: Frame): Iterable<Row> {
   // NB: not a generator: a row that had to wait is asked for again.
   let at = 0;
   return {
     [Symbol.iterator]: () => ({
       next: () => {
-        const row = rows[at];
+        const row = rows(at);
         if (row === undefined) return { done: true, value: undefined };
         const value = row.map((compiled) => compiled(NO_ROW, frame));
         at++;

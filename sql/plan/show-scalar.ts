@@ -6,6 +6,8 @@ import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import { formatType, isIntegerType } from '../types/sql-type.ts';
 import { encodeText } from '../types/text-format.ts';
 
+const LONG_LIST_SHOWN = 100;
+
 export function showScalar(scalar: Scalar): string {
   const show = showScalar;
   switch (scalar.kind) {
@@ -57,7 +59,9 @@ export function showScalar(scalar: Scalar): string {
     case 'nullif':
       return `NULLIF(${show(scalar.left)}, ${show(scalar.right)})`;
     case 'in': {
-      const items = scalar.items.map(show).join(', ');
+      const shown = scalar.isLong === true ? scalar.items.slice(0, LONG_LIST_SHOWN) : scalar.items;
+      const more = scalar.items.length - shown.length;
+      const items = shown.map(show).join(', ') + (more > 0 ? `, and ${more} more` : '');
       return `${show(scalar.operand)} ${scalar.negated ? 'NOT ' : ''}IN (${items})`;
     }
     case 'quantified': {

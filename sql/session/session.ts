@@ -359,7 +359,7 @@ export class QuorateSession implements Session {
   *#simple(text: string, sink: ResultSink): Steps<void> {
     const ctx = this.#ctx;
     this.closePortal('');
-    const statements = parsedText(ctx, text);
+    const statements = yield* parsedText(ctx, text);
     ctx.noteCutNames(sink, statements);
     if (statements.length === 0) {
       sink.empty();

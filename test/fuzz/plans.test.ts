@@ -28,7 +28,10 @@ it.each(SEEDS)('reports of seed %i do not depend on plans and ranges', async (se
   const { tables, tuning } = generator.reportSchema();
   const queries = Array.from({ length: REPORTS }, () => render(generator.report()));
 
-  const off = vi.spyOn(optimizer, 'optimize').mockImplementation((rel) => rel);
+  const off = vi.spyOn(optimizer, 'optimize').mockImplementation(function* (rel) {
+    yield 0;
+    return rel;
+  });
   const asWritten = await answers(localHost({}), tables, queries);
   expect(off).toHaveBeenCalled();
   off.mockRestore();

@@ -42,6 +42,12 @@ export type ScanAccess =
   /** Of a secondary index, read before. */
   | { readonly kind: 'entries'; readonly entries: readonly KvRow[] };
 
+/** So many keys or spans that encoding and sorting them has to yield. */
+export interface PendingAccess {
+  readonly kind: 'pending';
+  finish(breather: Breather): Steps<ScanAccess>;
+}
+
 export interface ScanSpec {
   readonly codec: TableCodec;
   /** False: the entries are those of a secondary index, and their rows are to be fetched. */
@@ -56,7 +62,7 @@ export interface ScanSpec {
 
 export interface ScanInput {
   /** Evaluated when the first rows are asked for; may ask to wait. */
-  readonly access: () => ScanAccess;
+  readonly access: () => ScanAccess | PendingAccess;
   readonly source: RowSource;
   /** What the rows must fulfil besides. Never waits. */
   readonly predicate: Predicate | undefined;
@@ -165,8 +171,10 @@ export class ScanOperator implements Operator {
   }
 
   *#entries(): Steps<readonly KvRow[] | undefined> {
-    const { access } = this.#input;
-    this.#access ??= yield* evaluating(access);
+    if (this.#access === undefined) {
+      const access = yield* evaluating(this.#input.access);
+      this.#access = access.kind === 'pending' ? yield* access.finish(this.#breather) : access;
+    }
     if (this.#access.kind === 'points') {
       const { keys } = this.#access;
       const from = this.#nextEntry;
@@ -305,6 +313,8 @@ function presentRows(
   return rows;
 }
 
+const LOCKS_AT_ONCE = 2048;
+
 /**
  * Rows by their keys, locked before they are read: the newest is what is seen, and a busy row is waited for instead of
  * being found changed. Clustered index only.
@@ -316,13 +326,16 @@ export class LockedPointsOperator implements Operator {
   readonly #lock: LockOptions;
   readonly #written: RowKeySet | undefined;
   readonly #reads: KvReads | undefined;
+  readonly #breather: Breather;
   #isDone = false;
 
   constructor(
     spec: ScanSpec,
     input: Omit<ScanInput, 'limit' | 'source'>,
     locking: LockPorts & { readonly lock: LockOptions; readonly reads: KvReads | undefined },
+    ports: ExecPorts,
   ) {
+    this.#breather = new Breather(ports);
     this.#spec = spec;
     this.#input = input;
     this.#txn = locking.txn;
@@ -334,11 +347,21 @@ export class LockedPointsOperator implements Operator {
   *next(): Steps<Batch | undefined> {
     if (this.#isDone) return undefined;
     this.#isDone = true;
-    const access = yield* evaluating(this.#input.access);
-    if (access.kind !== 'points' || access.keys.length === 0) return undefined;
-    const locked = yield* lockRows(this.#txn, access.keys, this.#spec.codec, this.#lock);
-    const { predicate } = this.#input;
+    const asked = yield* evaluating(this.#input.access);
+    const access = asked.kind === 'pending' ? yield* asked.finish(this.#breather) : asked;
+    if (access.kind !== 'points') return undefined;
+    // One batch: all rows are read before the statement writes any, which might give it one of the later keys.
     const batch: Batch = [];
+    for (let at = 0; at < access.keys.length; at += LOCKS_AT_ONCE) {
+      if (at > 0) yield* this.#breather.giveWay();
+      yield* this.#lockAndRead(access.keys.slice(at, at + LOCKS_AT_ONCE), batch);
+    }
+    return batch.length === 0 ? undefined : batch;
+  }
+
+  *#lockAndRead(keys: readonly Key[], batch: Batch): Steps<void> {
+    const locked = yield* lockRows(this.#txn, keys, this.#spec.codec, this.#lock);
+    const { predicate } = this.#input;
     const reads = this.#reads;
     for (const { key, value: latest } of locked) {
       // The statement does not see what its own triggers and functions have written.
@@ -348,7 +371,6 @@ export class LockedPointsOperator implements Operator {
       const row = decodeRow(this.#spec, { key, value });
       if (predicate === undefined || predicate(row)) batch.push(row);
     }
-    return batch.length === 0 ? undefined : batch;
   }
 
   close(): void {

@@ -59,12 +59,15 @@ export class TentativeScan implements Operator {
   /** Undefined: there are too many. */
   *#entries(): Steps<readonly KvRow[] | undefined> {
     const { predicate, limit: rowsWanted } = this.#input;
-    const access = yield* evaluating(this.#input.access);
+    const breather = new Breather(this.#ports);
+    const asked = yield* evaluating(this.#input.access);
+    const access = asked.kind === 'pending' ? yield* asked.finish(breather) : asked;
     const wanted = predicate === undefined ? rowsWanted : Infinity;
     const entries: KvRow[] = [];
     for (const span of access.kind === 'spans' ? access.spans : []) {
       const limit = Math.min(wanted, ENTRIES_MAX + 1) - entries.length;
       if (limit <= 0) break;
+      if (breather.isDue()) yield* breather.giveWay();
       const cursor = this.#input.source.scan(span, this.#spec.codec.fence, { limit });
       try {
         for (let rows = yield* wait(cursor.next()); rows !== undefined;) {

@@ -53,6 +53,9 @@ export class FragmentScalars {
         this.parameters.push(env.compile(part)(NO_ROW, this.#frame));
         return { kind: 'parameter', type, index: this.parameters.length - 1 };
       }
+      // A program has no constants, so the items of a long list become parameters too.
+      if (part.kind === 'in' && part.isLong === true)
+        return this.of({ ...part, isLong: false }, env);
       if (part.kind !== 'column') return undefined;
       return { kind: 'column', type, id: must(env.slotOf(part.id)), name: '', position: -1 };
     });

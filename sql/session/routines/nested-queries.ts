@@ -71,7 +71,7 @@ export class NestedQueries {
 
   *#open(text: string, caller: Caller): Steps<NestedRows> {
     const ctx = this.#ctx;
-    const [parsed, ...more] = parsedText(ctx, text);
+    const [parsed, ...more] = yield* parsedText(ctx, text);
     if (parsed === undefined || more.length > 0 || plannedOf(parsed.statement) === undefined) {
       throw notSupported('this function takes one query, and no other statement');
     }

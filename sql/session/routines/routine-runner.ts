@@ -28,7 +28,6 @@ import type { RoutineHost, StatementText, Subtransaction } from '../../routines/
 import { activationOf } from '../../routines/programs.ts';
 import { listArray } from '../../types/array.ts';
 import type { Datum } from '../../types/datum.ts';
-import { parsedText } from '../run/long-texts.ts';
 import { plannedOf } from '../run/planned-runner.ts';
 import { canRestart } from '../run/statement-restart.ts';
 import type { Notice } from '../session-api.ts';
@@ -362,7 +361,7 @@ export class RoutineRunner implements RoutineHost {
   }
 
   parse(text: string): readonly ParsedStatement[] {
-    return parsedText(this.#ctx, text);
+    return this.#ctx.shared.statements.parse(text);
   }
 
   *execute(statement: NestedStatement): Steps<NestedRows> {

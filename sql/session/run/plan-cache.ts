@@ -96,6 +96,8 @@ export class PlanCache {
   }
 
   get(key: string): KnownPlan | undefined {
+    // Each statement of a script has the whole script in its key, and a lookup would copy it.
+    if (key.length > LONG_TEXT_MAX) return undefined;
     const known = this.#cacheOf(key).get(key);
     if (known === undefined || known.holds) return known;
     this.delete(key);

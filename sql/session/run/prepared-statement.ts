@@ -91,7 +91,7 @@ function* preparedOf(
   source: ParseMessage,
 ): Steps<PreparedStatement> {
   const { text } = source;
-  const statements = parsedText(ctx, text);
+  const statements = yield* parsedText(ctx, text);
   if (source.sink !== undefined) ctx.noteCutNames(source.sink, statements);
   if (statements.length > 1) {
     throw new SqlError(

@@ -11,7 +11,7 @@ import { SizedCache } from './cache-memory.ts';
 
 const STATEMENTS_MAX = 4096;
 const ENTRY_BYTES = 256;
-const TEXT_LENGTH_MAX = 16 * 1024;
+export const CACHED_LENGTH_MAX = 16 * 1024;
 
 export class StatementCache {
   readonly #parsed: SizedCache<Sized<readonly ParsedStatement[]>>;
@@ -24,7 +24,7 @@ export class StatementCache {
     const known = this.#parsed.get(text);
     if (known !== undefined) return known.value;
     const { value, bytes } = sized(() => parseStatements(text));
-    if (text.length > TEXT_LENGTH_MAX) return value;
+    if (text.length > CACHED_LENGTH_MAX) return value;
     this.#parsed.set(text, { value, bytes: ENTRY_BYTES + text.length + bytes });
     return value;
   }

@@ -112,7 +112,10 @@ describe('the optimizer', () => {
   beforeAll(async () => {
     const session = await makeHarness().open();
     await ask(session, tables('') + ROWS);
-    vi.spyOn(optimizer, 'optimize').mockImplementation((rel) => rel);
+    vi.spyOn(optimizer, 'optimize').mockImplementation(function* (rel) {
+      yield 0;
+      return rel;
+    });
     vi.spyOn(decorrelation, 'decorrelate').mockReturnValue(undefined);
     for (const query of QUERIES) expected.set(query, await ask(session, query));
     vi.restoreAllMocks();
