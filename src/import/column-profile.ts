@@ -119,7 +119,8 @@ function shapeOfNumber(value: string): string {
   if (!fitsNumeric(value)) return 'out of range';
   const length = fitsDouble(value) ? '' : 'long ';
   if (value.includes('e')) return `${length}exponent`;
-  if (!isWhole(value)) return `${length}fraction`;
+  // Programs write whole numbers as `12.0`, but `12.00` is an amount, and the next one may have cents.
+  if (!isWhole(value) || value.includes('.00')) return `${length}fraction`;
   return length + (value.length > BIGINT_DIGITS_MAX ? 'big' : 'whole');
 }
 

@@ -39,6 +39,8 @@ const MOMENTS: readonly Pattern[] = [
   { isDoubtful: /^\d\d?-\d\d?-\d\d$/, inAny: true },
   // Ratios, scores, and minutes with seconds.
   { isDoubtful: /^\d:\d\d$/ },
+  // Periods such as 2024-01-31 10:00-12:00. Few time zones are that far west.
+  { isDoubtful: / \d\d?:\d\d ?-(?:09|1\d):\d\d$/, inAny: true },
 ];
 
 export class LookAlikes {
