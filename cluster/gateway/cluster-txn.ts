@@ -92,7 +92,7 @@ export class ClusterTxn implements SessionTxn {
   #markedReads = 0;
   readonly #snapshot: TxnSnapshot;
   #keySets: KvKeySet[] | undefined;
-  /** The first row that it has put, and the position of that write. */
+  /** The first row that the transaction has put, and the position of that write. */
   #firstPut: Key | undefined;
   #firstPutSeq = 0;
   #outcome: TxnEnd = 'abandoned';

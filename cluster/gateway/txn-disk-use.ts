@@ -12,7 +12,7 @@ export function isRowKey(key: Key): boolean {
   return key >= TABLES_SPAN.start;
 }
 
-/** Throws `disk_full`. `txnBytes`: all that the transaction has written so far. */
+/** Throws `disk_full` if the write does not fit. `txnBytes` is the size of the transaction's writes so far. */
 export function checkDiskRoom(
   { disks, router }: DiskServices,
   key: Key,

@@ -42,7 +42,7 @@ import { SpanLocks, spansRightOf } from './span-locks.ts';
 
 /** To end them one by one holds the event loop. */
 const MANY_LOCKS = 1000;
-/** Bytes of keys that are handed over. A transaction that does not fit loses its locks, and fails at its COMMIT. */
+/** The limit on key bytes passed to the next leader. A transaction that does not fit loses its locks and cannot commit. */
 const HANDED_BYTES_MAX = 4 << 20;
 /** Who waited beyond these goes to the end of its queue. */
 const HANDED_PLACES_MAX = 1000;
@@ -64,8 +64,8 @@ interface LockEpoch {
   /** Fences that it has asked for, and has not only a share in by its rows. */
   askedFences?: Set<Key>;
   /**
-   * Row locks that stand in for span locks. The gateway does not know their keys, so they end with the spans. The next
-   * leader gets them as plain row locks, and keeps them until the transaction ends.
+   * Row locks that replace span locks. The gateway does not know their keys, so they are released with the spans. The
+   * next leader gets them as plain row locks, and keeps them until the transaction ends.
    */
   spanKeys?: Set<Key>;
 }
@@ -205,7 +205,7 @@ export class LockTable {
     return this.#spans.at(key).filter(({ txnId, strength }) => compatible(lock, txnId, strength));
   }
 
-  /** As `tryAcquire`, but takes a span lock where that is possible. */
+  /** Acquires the lock without waiting. Takes a span lock if possible, and otherwise a row lock. */
   tryAcquireInSpan(key: Key, txnId: TxnId, strength: LockStrength): boolean {
     if (!this.isFree(key, txnId, strength)) return false;
     const lock = this.#locks.get(key);
@@ -221,12 +221,12 @@ export class LockTable {
     return true;
   }
 
-  /** The transaction has got a row lock where it asked for a span lock. */
+  /** Records that the transaction got a row lock where it asked for a span lock. */
   noteSpanKey(txnId: TxnId, key: Key): void {
     (this.#epochOf(txnId).spanKeys ??= new Set()).add(key);
   }
 
-  /** Ends the span locks of a transaction that goes on. */
+  /** Releases the span locks of a transaction that continues. */
   unlockSpans(txnId: TxnId): void {
     const epoch = this.#txns.get(txnId);
     if (epoch === undefined) return;
@@ -236,7 +236,7 @@ export class LockTable {
     this.unlock(txnId, keys);
   }
 
-  /** The gateway has asked for this row lock by its key, so it does not end with the spans. */
+  /** The gateway has requested this row lock by its key, so it is not released with the spans. */
   noteRowKey(txnId: TxnId, key: Key): void {
     this.#txns.get(txnId)?.spanKeys?.delete(key);
   }
@@ -408,7 +408,7 @@ export class LockTable {
     return lock === undefined ? [] : [...lock.holders.keys()].filter((holder) => holder !== txnId);
   }
 
-  /** The same for many transactions, by lock. */
+  /** Returns the locks that these transactions wait for, each with its waiters and holders. */
   waitsOf(txnIds: readonly TxnId[]): LockWaits[] {
     const byLock = new Map<Lock, TxnId[]>();
     for (const txnId of txnIds) {
@@ -627,7 +627,7 @@ export class LockTable {
     this.#epochOf(txnId).keys.add(key);
   }
 
-  /** Begins one if the transaction has none. */
+  /** Starts a lock epoch if the transaction has none. */
   #epochOf(txnId: TxnId): LockEpoch {
     let epoch = this.#txns.get(txnId);
     if (epoch === undefined) {

@@ -15,7 +15,7 @@ import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import { excludes } from '../../src/kv/lock-strength.ts';
 import type { SpanLock } from '../replica/handed-locks.ts';
 
-/** Per transaction and index. A transaction needs another span only where a conflicting one lies in between. */
+/** The limit for each transaction and index. Another span is needed only where a conflicting span lies in between. */
 const SPANS_MAX = 64;
 
 interface OwnedSpan {
@@ -28,7 +28,7 @@ interface OwnedSpan {
 const NONE: readonly OwnedSpan[] = [];
 
 export class SpanLocks {
-  /** By index prefix. No list is empty. */
+  /** The span locks by index prefix. No list is empty. */
   readonly #byIndex = new Map<Key, OwnedSpan[]>();
 
   get isEmpty(): boolean {
@@ -56,13 +56,13 @@ export class SpanLocks {
     return spans?.filter((span) => spanContains(span, key)) ?? NONE;
   }
 
-  /** Extends or adds a span of the transaction so that it covers the key. False: the key needs a row lock. */
+  /** Extends or adds a span of the transaction so that it covers the key. Returns false if the key needs a row lock. */
   tryCover(key: Key, txnId: TxnId, strength: LockStrength): boolean {
     const prefix = indexPrefixOf(key);
     if (prefix === undefined) return false;
     const spans = this.#byIndex.get(prefix) ?? NONE;
     const own = spans.filter((span) => span.txnId === txnId);
-    // A stronger span does not do: it may have grown over a row lock that it conflicts with, and not count for this key.
+    // A stronger span is not enough: it may have grown over a conflicting row lock, and then does not cover this key.
     if (own.some((span) => span.strength === strength && spanContains(span, key))) return true;
     const isClear = (wanted: Span): boolean =>
       !spans.some(

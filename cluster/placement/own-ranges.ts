@@ -148,7 +148,7 @@ export class OwnRanges {
       if (!this.#isStill(each)) continue;
       const { appliedIndex: index, descriptor } = each.group.state;
       const bytes = await store.sizeOf(descriptor);
-      // A dropped index goes without a commit, so nothing else would have the rows counted again.
+      // A dropped index is purged without a commit, so nothing else would trigger a new row count.
       if (bytes < (each.known.size?.bytes ?? 0) / 2) each.known.counted = undefined;
       each.known.size = { bytes, index, atMs };
     }

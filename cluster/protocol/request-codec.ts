@@ -211,7 +211,7 @@ function readScan(reader: ByteReader, rangeId: number, generation: number): Scan
   };
 }
 
-/** At the end, where releases that do not know it do not look. */
+/** This field comes last, so that older releases ignore it. */
 function writeOpenedBy(out: ByteWriter, { openedBy }: GetRequest | ScanRequest): void {
   if (openedBy !== undefined) out.varint(openedBy);
 }
@@ -248,7 +248,7 @@ function writeLock(out: ByteWriter, request: LockRequest): void {
   writeFences(out, request.fences);
   writeNumbers(out, request.fenceLocks);
   writeKeys(out, request.alsoRead);
-  // At the end, where releases that do not know it do not look.
+  // This field comes last, so that older releases ignore it.
   if (request.inSpans === true) out.u8(1);
 }
 

@@ -79,7 +79,7 @@ export interface LockRequest extends Routed {
   readonly fenceLocks: readonly number[];
   /** Returned after the keys, and not locked. */
   readonly alsoRead: readonly Key[];
-  /** The transaction has very many row locks: the keys get span locks. Older releases take row locks all the same. */
+  /** Requests span locks, because the transaction has very many row locks. Older releases still take row locks. */
   readonly inSpans?: boolean | undefined;
 }
 
@@ -223,7 +223,7 @@ export interface UnlockRequest extends Routed {
   readonly weakened: readonly { readonly key: Key; readonly strength: LockStrength }[];
   /** Of these tables the locks on their schema fences. */
   readonly fences: readonly number[];
-  /** All span locks of the transaction end, too. */
+  /** Also releases all span locks of the transaction. */
   readonly endsSpans?: boolean;
 }
 
@@ -234,11 +234,11 @@ export interface CheckGrantRequest extends Routed {
   readonly grant: LockGrant;
 }
 
-/** Whom does this transaction wait for in this range? For deadlock detection. */
+/** Asks which transactions block this one in the range. Used by deadlock detection. */
 export interface BlockersRequest extends Routed {
   readonly kind: 'blockers';
   readonly txnId: TxnId;
-  /** The same question for many transactions. Older releases ignore it. */
+  /** Asks for the blockers of many transactions at once. Older releases ignore this field. */
   readonly all?: readonly TxnId[];
 }
 
@@ -396,7 +396,7 @@ export interface BlockersReply {
   /** The transaction has a request here that waits. */
   readonly isWaiting: boolean;
   readonly blockers: readonly TxnId[];
-  /** For the request's `all`: those in the queue of a lock, and those that have no waiting request here. */
+  /** The answer to `all`: the transactions that are queued for a lock, and those that have no waiting request here. */
   readonly all?: { readonly waits: readonly LockWaits[]; readonly unknown: readonly TxnId[] };
 }
 /** Transactions that wait for one lock, and its holders. A waiter that strengthens its lock is among the holders, too. */
@@ -411,7 +411,9 @@ export interface DescribeReply {
   readonly neighbours: readonly RangeDescriptor[];
   readonly leader: NodeId | undefined;
   readonly sizeBytes: number;
-  /** Requests wait behind a large commit that is being applied, or did until just now. Older releases do not say. */
+  /**
+   * Whether requests are waiting behind a large commit, or were a moment ago. Older releases do not send this field.
+   */
   readonly isApplying?: boolean;
 }
 

@@ -3,8 +3,9 @@
  * off the range that is to have them (TXN-6). What a transaction held keeps the names under which it was granted, and who
  * waited keeps its place.
  *
- * In the log a first part has the holders, each by one name. Releases that know no more stop there. Transactions with
- * span locks are only in the last part: a release that does not know span locks must not vouch for their grants.
+ * The first part of the log encoding lists the holders, each with one epoch name. Older releases read only that part.
+ * Transactions with span locks are only in the last part: a release that does not know span locks must not vouch for
+ * their grants.
  */
 import { must } from '../../src/base/assert.ts';
 import { ByteDecodeError } from '../../src/base/bytes.ts';
@@ -33,7 +34,7 @@ export interface HeldLocks {
   /** One at least. */
   readonly names: readonly EpochName[];
   readonly keys: readonly (readonly [Key, LockStrength])[];
-  /** Absent where there are none. */
+  /** Absent if the transaction has no span locks. */
   readonly spans?: readonly SpanLock[];
 }
 

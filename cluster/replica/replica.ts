@@ -76,7 +76,9 @@ export interface ReplicaHost {
   wake(rangeId: RangeId): void;
   /** Below which no open transaction reads; undefined: not known (snapshot-floor.ts). */
   snapshotFloor(): Timestamp | undefined;
-  /** Whether the disk of one of the range's replicas is nearly full: then no history is kept that nobody reads. */
+  /**
+   * Whether the disk of one of the range's replicas is nearly full. History is then kept only for open transactions.
+   */
   isDiskNearlyFull(range: RangeDescriptor): boolean;
   /** Runs a statement that another node has sent here; false: it cannot be run here. */
   readonly runProgram: ProgramRunner;
@@ -119,7 +121,7 @@ export class Replica {
   readonly raft: RaftHandle;
   readonly fences: FenceCache;
   #leaderState: LeaderState | undefined;
-  /** Monotonic milliseconds until which `isApplyingLarge`. */
+  /** The monotonic time in milliseconds until which `isApplyingLarge` is true. */
   #applyingUntilMs = Number.NEGATIVE_INFINITY;
   /** How often a snapshot has begun to take the place of the data. */
   installs = 0;
@@ -153,7 +155,7 @@ export class Replica {
     return pending.size + locks.lockCount + lockJobs.size + passing.size === 0;
   }
 
-  /** An entry that takes many turns is being applied, or was a moment ago. */
+  /** Whether an entry that takes many turns of the event loop is being applied, or was a moment ago. */
   get isApplyingLarge(): boolean {
     return this.host.env.clock.monotonicMs() < this.#applyingUntilMs;
   }
@@ -246,7 +248,7 @@ export class Replica {
     const command = proposal?.command ?? decode();
     const result = applyCommand(this.state, this.host.mvcc, command);
     if (isPromise(result)) {
-      // A split takes several turns, too, but no long time.
+      // A split also takes several turns, but it is quick.
       const isLarge = command.kind !== 'split';
       if (isLarge) this.#applyingUntilMs = Number.POSITIVE_INFINITY;
       return result.then((applied) => {
@@ -414,12 +416,15 @@ export class Replica {
     if (isDue && maxTs > threshold) this.#proposeThreshold(leader, target);
   }
 
-  /** As leader: raises the threshold as far as is allowed, without waiting for the next step. True if it was proposed. */
+  /**
+   * On the leader, raises the threshold as far as allowed, without waiting for the next step. Returns true if it
+   * proposed that.
+   */
   raiseThresholdNow(): boolean {
     return this.state.maxTs > this.state.threshold && this.raiseThresholdTo(TS_ZERO);
   }
 
-  /** The same, but only once it can reach `ts`, and also in a range that has no newer versions. */
+  /** On the leader, raises the threshold once it can reach `ts`, even in a range that has no newer versions. */
   raiseThresholdTo(ts: Timestamp): boolean {
     const leader = this.#leaderState;
     if (leader?.isServing !== true || leader.isHandingOver) return false;

@@ -1,6 +1,6 @@
 /**
- * A node's part in reclaiming disk space, put together, and the calls by which SQL reaches the same part of all nodes.
- * Nodes of older versions do not answer them: they count as not done, so dropped spans stay on record until they do.
+ * Assembles the components that reclaim a node's disk space, and the calls through which SQL reaches them on all nodes.
+ * Nodes of older versions do not answer these calls, so drop records are kept until those nodes are upgraded.
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Span } from '../../src/base/span.ts';
@@ -18,7 +18,7 @@ export interface SpacePorts extends CallPorts, Omit<ReclaimerPorts, 'dropped'> {
 
 /** Time for new thresholds to be committed, and applied at the followers. */
 const APPLY_MS = 400;
-/** VACUUM waits this long for another node, which goes on afterwards all the same. */
+/** VACUUM waits this long for another node. After that, the node continues in the background. */
 const VACUUM_MAX_MS = 600_000;
 
 export class ClusterSpace implements SpaceAdmin {

@@ -14,11 +14,11 @@ import { reserveOf } from './disk-shares.ts';
 
 const MIB = 2 ** 20;
 const METHOD = 'disk.room';
-/** With more room than this a node measures rarely and tells nothing. */
+/** With more room than this, a node measures rarely and sends no reports. */
 const AMPLE_BYTES = 16 * 1024 * MIB;
-/** Below this a node keeps its log and its memtable small. */
+/** With less room than this, a node keeps its log and its memtable small. */
 const SHORT_BYTES = 256 * MIB;
-/** Below this every write is checked, also single rows. */
+/** With less room than this, every write is checked, including single rows. */
 const TIGHT_BYTES = 64 * MIB;
 /** Written bytes are in the log, in the engine, and for a while in a second copy there. */
 const COPIES = 3;
@@ -30,12 +30,12 @@ const UNCOUNTED_SHARE = 1 / 4096;
 /** The share of its reserve that a node is expected to free, and how long a commit waits for that. */
 const FREEING_SHARE = 0.5;
 const WAIT_MAX_MS = 10_000;
-/** How long a commit that would fit by itself waits for the other commits of its gateway. */
+/** How long a commit that would fit alone waits for the other commits of its gateway. */
 const QUEUE_MAX_MS = 60_000;
 const MEASURE_MS = 100;
 const TELL_MS = 1000;
 const FORGET_MS = 5000;
-/** After this a commit shows in the figures of all its replicas. */
+/** After this time, a commit is reflected in the measurements of all its replicas. */
 const SETTLE_MS = 300;
 
 interface Room {
@@ -51,7 +51,7 @@ export interface DiskWatchPorts {
   readonly transport: Pick<Transport, 'register' | 'cast' | 'isUp'>;
   readonly peers: () => readonly NodeId[];
   readonly space: () => DiskSpace;
-  /** What the next checkpoint will write, roughly. */
+  /** The estimated bytes that the next checkpoint will write. */
   readonly unflushedBytes: () => number;
   readonly isFreeing: (roomBytes: number) => boolean;
 }
@@ -63,7 +63,7 @@ export class DiskWatch {
   #leastBytes = Infinity;
   #freeBytes = Infinity;
   #told = { roomBytes: Infinity, isFreeing: false, atMs: -Infinity };
-  /** The cost of this gateway's commits that the figures may not show yet. */
+  /** The bytes of this gateway's commits that the measurements may not reflect yet. */
   #admittedBytes = 0;
   #wasNearlyFull = false;
   #isStopped = false;
@@ -113,7 +113,7 @@ export class DiskWatch {
     return room !== undefined && room.roomBytes < room.reserveBytes / 4;
   }
 
-  /** Writes must not take the routes that pass no check. */
+  /** Whether writes must avoid the fast paths, which do not check disk space. */
   get isTight(): boolean {
     return this.#leastBytes < TIGHT_BYTES;
   }
@@ -141,8 +141,9 @@ export class DiskWatch {
   }
 
   /**
-   * Runs a commit of new data once it fits beside the other commits of this gateway. Until the figures show those, and
-   * while a node is freeing space, it waits, up to a deadline. `checkLive` throws if the wait is to end.
+   * Runs a commit of new data once it fits beside the other commits of this gateway. The commit waits, up to a
+   * deadline, while those commits are not yet measured or a node is freeing space. `checkLive` throws to cancel the
+   * wait.
    */
   async admit<T>(
     replicas: readonly NodeId[],
@@ -196,7 +197,7 @@ export class DiskWatch {
     this.forgetSilent();
   }
 
-  /** Called now and then. A node that is down keeps nobody from writing. */
+  /** Called periodically, so that a node that is down does not block writes. */
   forgetSilent(): void {
     const { env, self, transport } = this.#ports;
     const now = env.clock.monotonicMs();

@@ -13,7 +13,7 @@ import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 
 interface Dropped extends DroppedSpan {
-  /** The replicas that it has been removed from, as `#replicasOf` names them. */
+  /** The replicas from which the span has been removed, in the format of `#replicasOf`. */
   purgedFrom: string | undefined;
 }
 
@@ -26,7 +26,7 @@ export interface ReadySpan {
 export class DroppedSpans {
   readonly #store: Store;
   readonly #mvcc: Mvcc;
-  /** Those of the last request, by their start. */
+  /** The spans of the last request, by start key. */
   #spans = new Map<Key, Dropped>();
 
   constructor(store: Store, mvcc: Mvcc) {
@@ -34,7 +34,7 @@ export class DroppedSpans {
     this.#mvcc = mvcc;
   }
 
-  /** Takes these spans instead of the earlier ones, and tells for each whether it is gone from this node. */
+  /** Replaces the requested spans. Returns for each span whether this node has removed it. */
   request(spans: readonly DroppedSpan[]): boolean[] {
     const known = this.#spans;
     this.#spans = new Map();

@@ -30,12 +30,15 @@ export interface ReclaimerPorts {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** The least time between rounds; and the same where only old versions wait and writes cause checkpoints anyway. */
+/**
+ * The minimum pause between rounds. The longer one applies if only old versions are due and writes cause checkpoints
+ * anyway.
+ */
 const PAUSE_MS = 15_000;
 const BUSY_PAUSE_MS = 75_000;
-/** How long deletions that have passed wait for later ones in the same memtable. */
+/** How long deletions below the threshold wait for later deletions in the same memtable. */
 const DELETIONS_WAIT_MS = 20_000;
-/** A memtable, or the log between two looks, with less than this has had next to no writes. */
+/** A memtable, or the log's growth between two checks, counts as idle below this size. */
 const IDLE_TABLE_BYTES = 1 << 20;
 const IDLE_LOG_BYTES = 16 << 10;
 const LOOK_MS = 1000;
@@ -49,12 +52,12 @@ interface ThresholdBounds {
 
 export class SpaceReclaimer {
   readonly #ports: ReclaimerPorts;
-  /** What is running; never rejects. */
+  /** The running round or log trim. The promise never rejects. */
   #running: Promise<void> | undefined;
   #isStopped = false;
   #lookedMs = -Infinity;
   #roundEndedMs: number;
-  /** Since when the oldest deletion in the memtable has been past a threshold. */
+  /** The time at which a threshold passed the oldest deletion in the memtable. */
   #passedSinceMs: number | undefined;
   /** `versionsCollected` at the last compaction. */
   #compactedCount = 0;
@@ -87,7 +90,9 @@ export class SpaceReclaimer {
     return this.#running !== undefined || this.#takesMuchOf(roomBytes);
   }
 
-  /** Frees at once all that the thresholds have passed. Does next to nothing if there is none. See `SpaceAdmin.vacuum`. */
+  /**
+   * Frees all garbage below the thresholds now. Costs little if there is none. For `spans`, see `SpaceAdmin.vacuum`.
+   */
   async vacuum(spans: readonly Span[] | undefined): Promise<void> {
     while (this.#running !== undefined) await this.#running;
     const { mvcc, dropped } = this.#ports;

@@ -38,7 +38,7 @@ export class Checkpoints {
   #endedCount = 0;
   /** Callers of `takeNext` that do not want the work spread over time. */
   #urgentCount = 0;
-  /** As the last checkpoint has them. */
+  /** The thresholds that the last checkpoint recorded. */
   #thresholds = new WeakMap<RaftGroup, Timestamp>();
   #unrecordedSinceMs: number | undefined;
 
@@ -57,7 +57,7 @@ export class Checkpoints {
     return this.#collector.isRunning;
   }
 
-  /** Some threshold has risen since the last checkpoint, so the collector does not go by it yet. */
+  /** Whether a threshold has risen since the last checkpoint. The collector uses only recorded thresholds. */
   get hasUnrecordedThresholds(): boolean {
     for (const group of this.#ports.groups()) {
       if (group.state.threshold > (this.#thresholds.get(group) ?? TS_ZERO)) return true;
@@ -65,7 +65,7 @@ export class Checkpoints {
     return false;
   }
 
-  /** Lets go of the log entries that the last checkpoint holds, as far as the peers have caught up since. */
+  /** Releases the log entries that the last checkpoint covers, as far as the peers have caught up. */
   releaseLog(): void {
     for (const group of this.#ports.groups()) {
       const index = group.hasData ? group.recordedIndex : undefined;

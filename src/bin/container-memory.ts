@@ -7,7 +7,7 @@ import { budgetWithin, sharesOf } from '../node/memory-shares.ts';
 /** The environment variable in which a supervisor tells its nodes how many they are. */
 export const NODES_ON_HOST = 'QUORATE_NODES_ON_HOST';
 
-/** Undefined: the process has no memory limit. */
+/** Returns undefined if the process has no memory limit. */
 export function containerBudget(nodeCount: number): number | undefined {
   const limits = { limitBytes: process.constrainedMemory(), machineBytes: os.totalmem() };
   return budgetWithin(limits, nodeCount);

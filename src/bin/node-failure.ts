@@ -1,6 +1,6 @@
 /**
- * Why a node has ended, or cannot start. The last words of a supervised one are in the files `log` and `stderr`. On a
- * disk that is quite full they are nowhere, and the free space tells.
+ * Finds out why a node has exited or cannot start. A supervised node writes its last error to the files `log` and
+ * `stderr`. On a completely full disk it cannot, so the cause is inferred from the free space.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -12,7 +12,7 @@ const TAIL_BYTES = 16 << 10;
 const UNKNOWN_SPACE = { freeBytes: Infinity, sizeBytes: 0 };
 const NO_SPACE = /No space left on device|Disk quota exceeded|ENOSPC|EDQUOT/;
 
-/** The sizes of a node's files before its process started: what lies before them is of earlier processes. */
+/** The sizes of a node's output files when its process started. Earlier bytes come from earlier processes. */
 export interface OutputStart {
   readonly stderr: number;
   readonly log: number;
@@ -20,11 +20,11 @@ export interface OutputStart {
 
 export interface NodeFailure {
   readonly cause: string;
-  /** Present if the disk was full: with this much free the node is worth starting again. */
+  /** Set if the disk was full: the free space that the node needs before it is restarted. */
   readonly neededBytes?: number;
 }
 
-/** A node that just manages to start on a full disk would have the whole cluster refuse writes, until it fails. */
+/** A node that barely starts on a full disk would make the whole cluster refuse writes until it fails again. */
 export function checkDiskHasRoom(dir: string): void {
   if (spaceOf(dir).freeBytes >= MIB) return;
   throw new ConfigError(`No space left on device for ${dir}: less than 1 MiB is free`);
@@ -76,7 +76,7 @@ function fatalErrorIn(line: string): string[] {
   }
 }
 
-/** 0 if the file cannot be looked at. */
+/** Returns 0 if the file is missing or inaccessible. */
 function sizeOf(file: string): number {
   try {
     return fs.statSync(file).size;

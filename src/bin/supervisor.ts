@@ -67,7 +67,7 @@ const REASONS_AFTER_MS = 10_000;
 const REBUILD_LOOK_MS = 500;
 const MEMBERS_LOOK_MS = 250;
 
-/** Runs until it is told to stop, or no node is left; returns the exit code. */
+/** Runs until a signal arrives or no node is left. Returns the exit code. */
 export async function runHost(options: HostOptions): Promise<number> {
   if (options.nodes.length === 0) {
     say(`all nodes in ${options.dataDir} have been struck off: it can be deleted`);
@@ -276,7 +276,7 @@ class Supervisor {
   /** The node failed before it had a process. */
   #onStartFailed(node: HostNode, cause: string): void {
     this.#keepUnstarted(node, failureOf(this.#nodeDir(node), cause));
-    // Not at once: the caller may be about to start the other nodes.
+    // Deferred, because the caller may be about to start the other nodes.
     setImmediate(() => this.#stopIfHopeless());
   }
 

@@ -190,7 +190,7 @@ export interface KvTxn {
   delete(k: Key, table: TableFence | undefined): MaybePromise<void>;
   /** As `put` of each; the rows are of one index. Absent where few are written. */
   putPacked?(part: PackedPart, table: TableFence): MaybePromise<void>;
-  /** For a statement that has to remember its rows. Absent where few are written. */
+  /** Creates a key set for a statement that has to remember its rows. Absent in transactions that write few rows. */
   newKeySet?(): KvKeySet | undefined;
   /**
    * Sets the schema version of a table in every range that overlaps it: waits for other changes of its schema and for

@@ -22,7 +22,7 @@ export type KvErrorCode =
   | 'unavailable'
   /** The transaction's writes exceed `txn_max_bytes` (54000). */
   | 'too_large'
-  /** A leader holds no more row locks for the transaction (54000). */
+  /** The transaction has reached a leader's limit on row locks (54000). */
   | 'too_many_locks'
   /** The disk of a replica has no room for the transaction's writes (53100). */
   | 'disk_full'

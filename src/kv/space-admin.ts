@@ -1,4 +1,4 @@
-/** What SQL asks of the nodes to get disk space back. */
+/** The interface through which the SQL layer reclaims disk space on all nodes. */
 import type { NodeId } from '../base/ids.ts';
 import type { Span } from '../base/span.ts';
 import type { Timestamp } from '../base/timestamp.ts';
@@ -22,8 +22,8 @@ export interface SpaceAdmin {
    */
   purge(spans: readonly DroppedSpan[]): Promise<PurgeProgress>;
   /**
-   * Resolves when the nodes that are up have freed what no snapshot may read any more. Files are compacted whatever that
-   * costs only within `spans`, or everywhere if that is undefined. Throws `cancelled`.
+   * Resolves when the live nodes have freed the data that no snapshot can read any more. Compaction is forced within
+   * `spans`, or everywhere if `spans` is undefined. Elsewhere it runs only if it is worth the cost. Throws `cancelled`.
    */
   vacuum(spans: readonly Span[] | undefined, signal: AbortSignal): Promise<void>;
 }

@@ -39,7 +39,10 @@ export interface NodeConfig {
 
 /** The shares follow from the budget at every start; only the budget is written down. */
 export interface NodeSettings extends MemoryShares {
-  /** The budget of `--memory`; undefined: `containerBytes`, or else the default one and V8's own bound of the heap. */
+  /**
+   * The budget set by `--memory`. If undefined, `containerBytes` applies, or else the default budget with V8's own heap
+   * limit.
+   */
   readonly memoryBytes?: number | undefined;
   /** The budget that follows from the container's memory limit. Not saved. */
   readonly containerBytes?: number | undefined;

@@ -39,7 +39,7 @@ export interface MemoryShares {
   readonly txnBytes: number;
   /** What one operator of a statement may hold, within the old space: the default of `work_mem`. */
   readonly workMemBytes: number;
-  /** What all statements and sessions hold together, with the caches of statements and plans. */
+  /** The budget shared by all statements and sessions, including the caches of statements and plans. */
   readonly statementsBytes: number;
 }
 
@@ -166,8 +166,8 @@ export function heapBytesOf({ oldSpaceBytes, semiSpaceBytes }: MemoryShares): nu
 }
 
 /**
- * What the heap gauge holds a process to. `v8LimitBytes`: the limit that V8 has, nursery included. Where a budget is
- * stated the old space's share holds even if the process was started without the flags for it.
+ * The limits that the heap gauge enforces. `v8LimitBytes` is V8's own limit, including the nursery. If a budget is set,
+ * the old space's share applies even if the process was started without the matching V8 flags.
  */
 export function heapLimitsOf(
   budgetBytes: number | undefined,

@@ -118,7 +118,7 @@ export class WireSink implements ResultSink {
   }
 
   *#writeLong(rows: RowEncoder, values: readonly Datum[]): Work<MaybePromise<void>> {
-    // As text, and again in the output buffer.
+    // The row is in memory twice: as text, and in the output buffer.
     requireHeap(2 * rowBytes(values));
     const encoded = yield* rows.encodeLong(values, this.#out.encoding);
     rows.write(this.#out, values, encoded);

@@ -54,7 +54,7 @@ export interface Machine {
   storageDelayMs: (() => number) | undefined;
   /** What it is told at its next start, over what all are told. */
   settings: Partial<NodeSettings>;
-  /** What its node is told about the size of its disk; it does not limit what is written. */
+  /** The disk size that is reported to the node. It does not limit writes. */
   diskSpace?: DiskSpace;
   /** The operator has said that it is to go on with what it has. */
   isLossAccepted: boolean;

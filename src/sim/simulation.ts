@@ -46,7 +46,7 @@ export interface SimulationOptions {
   readonly thinkMs?: number | undefined;
   /** In place of those drawn. */
   readonly settings?: Partial<NodeSettings> | undefined;
-  /** Row locks of a transaction before it gets span locks, in place of what is drawn. */
+  /** The number of row locks after which a transaction gets span locks. Overrides the random choice. */
   readonly rowLocks?: number | undefined;
   /** Virtual minutes under faults. */
   readonly minutes: number;
@@ -117,7 +117,7 @@ const NEAR_HORIZON_SHARE = 0.4;
 const LATE_BIRTHS_SHARE = 0.4;
 /** By the seed, in turn: ranges go quiet as ever, or between two requests. */
 const QUIET_AFTER_MS = [DEFAULT_SETTINGS.quietAfterMs, 500, 100];
-/** Of the runs whose workloads are drawn, every so many have span locks in all workloads. */
+/** One in this many runs with random workloads uses span locks in all workloads. */
 const SPAN_LOCKS_EVERY = 4;
 /** Clients that think no longer than this keep a cluster busy. */
 export const THINK_MIN_MS = 60;

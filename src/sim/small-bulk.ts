@@ -11,7 +11,7 @@ export interface SmallBulk {
   readonly settings: Partial<NodeSettings>;
 }
 
-/** `seed`: of the run. What it decides is not drawn from `random`, so that the other draws stay what they were. */
+/** `seed` is the run's seed. Choices based on it do not consume `random`, so other random choices are unaffected. */
 export function drawSmallBulk(random: Random, seed: number): SmallBulk {
   const around = (least: number): number => least * 2 ** random.int(0, 2);
   const sizes = {
@@ -43,7 +43,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
   return { sizes, settings };
 }
 
-/** So few that most transactions get span locks, some from their first row on. */
+/** A row lock limit so low that most transactions get span locks, some from their first row. */
 export function fewRowLocks(seed: number): number {
   return ROW_LOCKS[seed % ROW_LOCKS.length] ?? 0;
 }

@@ -74,7 +74,7 @@ export class BatchWriter {
     if (version.value === undefined) this.list(engineKey, version.ts);
   }
 
-  /** The key's head is replaced without a look at it. No collection will follow that has its space freed. */
+  /** Records that the key's head is replaced without being read. No garbage collection will free its space later. */
   noteOverwrite(key: Key): void {
     this.#target.engine.debt.note(headKey(key));
   }
@@ -111,7 +111,7 @@ export class BatchWriter {
     this.#target.heads.forgetSpan(within);
   }
 
-  /** As `ExtentEngine.drop`, in a batch of its own. */
+  /** Deletes an extent with all its rows, in a separate batch. */
   async dropExtent(extent: Extent): Promise<void> {
     await this.#target.engine.drop(extent);
     this.#target.heads.forgetSpan(extent);

@@ -14,9 +14,9 @@ import { headSpan, historySpan, isVersionKey } from './mvcc-key.ts';
 import type { CompactionEffort } from './mvcc-types.ts';
 
 const PREFIX_BYTES = 7;
-/** Beyond this, new regions share the prefix of one byte. */
+/** Beyond this number of regions, new keys are grouped by their first byte. */
 const REGIONS_MAX = 256;
-/** A region of this size is compacted whatever that frees, and a larger one if it frees about this share. */
+/** A region up to this size is always compacted. A larger one is compacted if that frees about this share of it. */
 const CHEAP_BYTES = 16 << 20;
 const DEAD_SHARE_MIN = 1 / 4;
 /** An idle node rewrites up to this much for each deleted entry: it may have been far larger than those that remain. */
@@ -71,7 +71,7 @@ export class CompactionDebt {
     }
   }
 
-  /** Takes the deleted entries to be as large as those that remain. */
+  /** Assumes that the deleted entries were as large as the remaining ones. */
   async #isWorthwhile(
     { first, last, deletedCount }: Region,
     sizeBytes: number,

@@ -32,12 +32,12 @@ export class DeadRun {
     this.#recordTs = recordTs;
   }
 
-  /** The scan has done as much work without a result as one batch may. */
+  /** Whether the scan has used up one batch's limit of work without finding a row. */
   get isExhausted(): boolean {
     return this.total >= bulkSizes.deadKeysMax;
   }
 
-  /** Counts a key without a row. True: the scan should try to `skip`, or is exhausted. */
+  /** Counts a key without a row. Returns true if the scan should try to `skip`, or is exhausted. */
   step(): boolean {
     this.#spans.steppedCount++;
     this.total++;

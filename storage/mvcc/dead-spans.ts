@@ -30,14 +30,14 @@ const SPAN_BYTES = 150;
 
 interface DeadSpan extends Span {
   ts: Timestamp;
-  /** Used since the eviction hand last passed. */
+  /** Whether the span was used since the eviction hand last passed it. */
   isUsed: boolean;
 }
 
 /** The versions that are in memory at this moment. */
 export interface RecentVersions {
   readonly tables: () => readonly MemoryTable[];
-  /** The tables hold every version above it. */
+  /** The memtables hold every version above this timestamp. */
   readonly floor: () => Timestamp;
 }
 
@@ -67,7 +67,7 @@ export class DeadSpans {
     return this.#generation;
   }
 
-  /** What remains of `span` after the keys at its front that certainly have no row at `ts`: its new start. */
+  /** Returns the new start of `span`, after skipping the leading keys that certainly have no row at `ts`. */
   skipForward({ start, end }: Span, ts: Timestamp): Key {
     let position = start;
     while (position < end) {
@@ -83,7 +83,7 @@ export class DeadSpans {
     return position;
   }
 
-  /** The same for a reverse scan: the new end of `span`. */
+  /** Returns the new end of `span`, after skipping the trailing keys that certainly have no row at `ts`. */
   skipBackward({ start, end }: Span, ts: Timestamp): Key {
     let position = end;
     while (position > start) {

@@ -68,7 +68,7 @@ export class ExtentEngine implements Engine {
   /** By the extent's number, oldest first. They never change. */
   readonly #indexes = new Map<number, ChunkWrites>();
   #indexBytes = 0;
-  /** By the extent's number: loose heads that this process has put into its span, and so may hide a row. */
+  /** For each extent number, how many loose heads this process has put into its span. Each may hide a row. */
   readonly #hiddenCounts = new Map<number, number>();
 
   constructor(loose: Engine, sizes: ExtentSizes) {

@@ -28,7 +28,7 @@ export interface GarbageList {
   readonly engineKeys: readonly string[];
 }
 
-/** Lists that one step of the collection takes, and the number of the list behind them. */
+/** The lists for one step of garbage collection, and the number of the next list. */
 export interface DueLists {
   readonly lists: readonly GarbageList[];
   readonly next: number;
@@ -39,8 +39,9 @@ const STEP_BYTES = 256 << 10;
 const STEP_ENTRIES = 4096;
 
 /**
- * Gives out the numbers of lists, and reads them back. One for each engine. It keeps in memory when each list is due, some
- * 50 bytes for a batch; of the lists that an earlier process wrote it learns that when it first reads them.
+ * Assigns list numbers and reads the lists back. Each engine has one instance. It keeps the due time of each list in
+ * memory, about 50 bytes per batch. The due times of an earlier process's lists are loaded when those lists are first
+ * read.
  */
 export class GarbageLists {
   readonly #engine: Engine;

@@ -51,7 +51,7 @@ export class MemoryTable {
     return this.#keyBytes + this.#entries.versions.bytes + this.#bulk.bytes;
   }
 
-  /** Estimated bytes that a checkpoint of it writes. */
+  /** The estimated bytes that a checkpoint of this memtable writes. */
   get storedBytes(): number {
     return this.bytes - this.#numbers.size * ENTRY_BYTES;
   }
@@ -209,7 +209,7 @@ export class MemoryTable {
     return entry === undefined || (row !== undefined && row < entry) ? row : entry;
   }
 
-  /** The last such key. */
+  /** The last key in the span that has a version above `afterTs`. */
   lastNewer(span: Span, afterTs: Timestamp): Key | undefined {
     const entry = this.#blocks.findNewer(span, afterTs, -1);
     const row = this.#bulk.findNewer(span, afterTs, -1);

@@ -1,12 +1,12 @@
 /**
  * Garbage collection of versions: a few lists of garbage (garbage-list.ts) at a time, engine only, under the store's writer
- * lock, so that no checkpoint moves versions meanwhile. Of the lists that are due at the highest threshold,
- *   - a version in the history goes if its list is due at its key's threshold, or if a newer head is at or below that
- *     threshold. Either way every reader that is allowed sees something newer. The second case is needed because the
- *     threshold of an idle range stops rising, and a list may be due later because of other ranges;
- *   - a head goes if it is a tombstone at or below its key's threshold, nothing older is in the history, and no memtable
- *     has a version that it hides: a backfilled one may lie below it.
- * What may not go yet is listed again, in the batch that deletes the lists.
+ * lock, so that no checkpoint moves versions meanwhile. It processes the lists that are due at the highest threshold:
+ *   - a version in the history is deleted if its list is due at its key's threshold, or if a newer head is at or below
+ *     that threshold. Either way every reader that is allowed sees something newer. The second case is needed because
+ *     the threshold of an idle range stops rising, and a list may be due later because of other ranges;
+ *   - a head is deleted if it is a tombstone at or below its key's threshold, nothing older is in the history, and no
+ *     memtable has a version that it hides: a backfilled one may lie below it.
+ * Entries that cannot be deleted yet are listed again, in the batch that deletes the lists.
  */
 import type { Key } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
@@ -27,7 +27,7 @@ import {
 } from './mvcc-key.ts';
 import type { CollectCursor, CollectStep, Thresholds } from './mvcc-types.ts';
 
-/** Heads that are read at a time: one may be as large as a row. */
+/** The number of heads that are read at a time. A head may be as large as a row. */
 const HEADS_AT_ONCE = 256;
 
 export interface CollectInput {
@@ -51,11 +51,11 @@ interface Listed {
 }
 
 interface Sorted {
-  /** Older versions that may go. */
+  /** Older versions that can be deleted. */
   readonly replaced: Listed[];
   /** Heads that are tombstones at or below their thresholds. */
   readonly tombstones: Listed[];
-  /** Still in the engine, and not garbage yet. */
+  /** Entries that are still in the engine and are not garbage yet. */
   readonly early: Listed[];
 }
 
@@ -68,7 +68,7 @@ export async function collectStep(
   const { lists: due, next } = await lists.readDue(first, end, input.thresholds.highest);
   const listed = due.flatMap((list) => entriesOf(list, input.thresholds));
   const { replaced, tombstones, early } = await sortOut(engine, listed);
-  // First, so that what lies under tombstones of the same lists is gone.
+  // Older versions are deleted first, so that none remains under the tombstones of the same lists.
   for (const { engineKey } of replaced) out.delete(engineKey);
   await out.flush();
   const withHistory = await keysWithHistory(engine, tombstones);
@@ -80,7 +80,7 @@ export async function collectStep(
   if (kept.length < listed.length) {
     for (const { engineKey } of bare) {
       out.delete(engineKey);
-      // Each may rewrite a block of an extent.
+      // Each deletion may rewrite a block of an extent.
       if (out.isFull) await out.flush();
     }
     for (const entry of kept) out.list(entry.engineKey, entry.due);
@@ -99,7 +99,7 @@ function entriesOf({ due, engineKeys }: GarbageList, thresholds: Thresholds): Li
   });
 }
 
-/** Leaves out what is gone from the engine, and heads that are rows again or are listed with a later batch. */
+/** Skips entries that are no longer in the engine, and heads that are rows again or are listed with a later batch. */
 async function sortOut(engine: Engine, listed: readonly Listed[]): Promise<Sorted> {
   const sorted: Sorted = { replaced: [], tombstones: [], early: [] };
   const doubtful: Listed[] = [];

@@ -1,6 +1,6 @@
 /**
- * Removes from the engine all versions of a span that nobody may read any more, such as a dropped index. It writes no
- * tombstones, so it needs next to no free space. It works in bounded steps, and any prefix of them may survive a crash.
+ * Removes from the engine all versions of a span that can no longer be read, such as a dropped index. It writes no
+ * tombstones, so it needs almost no free space. It works in bounded steps, and any prefix of them may survive a crash.
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter, spanCovers } from '../../src/base/span.ts';
@@ -8,11 +8,11 @@ import type { BatchWriter } from './batch-writer.ts';
 import type { ExtentEngine } from './extent-engine.ts';
 import { headSpan, historySpan, keyOfHead } from './mvcc-key.ts';
 
-/** Read in one step, at most. */
+/** The maximum that one step reads. */
 const STEP_ENTRIES = 4096;
 const STEP_BYTES = 8 << 20;
 
-/** One step. Returns the key at which the next one starts; undefined: nothing is left. */
+/** Runs one step. Returns the key at which the next step starts, or undefined if nothing is left. */
 export async function purgeStep(
   engine: ExtentEngine,
   out: BatchWriter,
@@ -27,7 +27,7 @@ export async function purgeStep(
   const last = heads.at(-1);
   const end = last === undefined ? span.end : keyAfter(keyOfHead(last));
   const history = await firstKeys(engine, historySpan({ start: span.start, end }));
-  // A key loses its head last, as in garbage collection.
+  // The head of a key is deleted after its history, as in garbage collection.
   for (const engineKey of history.length > 0 ? history : heads) out.delete(engineKey);
   await out.flush();
   if (history.length > 0) return span.start;

@@ -58,10 +58,10 @@ interface HeadSource {
   readonly heads: HeadCache;
 }
 
-/** The store as it is in the turn of the call. */
+/** The state of the store at the time of the call. */
 export interface ScanLayers {
   readonly tables: readonly MemoryTable[];
-  /** Undefined: the engine holds no versions. */
+  /** Undefined if the engine holds no versions. */
   readonly disk: HeadSource | undefined;
   readonly deadSpans: DeadSpans;
   readonly highestTs: Timestamp;
@@ -95,7 +95,7 @@ function scanOn(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccScanResu
   return batch.hasPending || batch.dead.isExhausted ? resolved(batch, layers) : batch.result();
 }
 
-/** Goes on where the cache has ended, until the batch ends or skips past what was read. */
+/** Continues where the cache ends, until the batch is complete or skips past the entries that were read. */
 async function scanEngine(batch: ScanBatch, { engine, heads: cache }: HeadSource): Promise<void> {
   const { isReverse, position, span } = batch;
   const { start, end } = headSpan(
@@ -245,7 +245,10 @@ class ScanBatch {
     }
   }
 
-  /** Takes what tables and heads hold between the position and `until`; these are all heads there. Returns early after a skip. */
+  /**
+   * Merges the memtables and the heads between the position and `until`. The heads must be complete for that span.
+   * Returns early after a skip.
+   */
   merge({ heads, from, to }: HeadSlice, until: Key): void {
     const { isReverse } = this;
     const cursors = this.#tables.map((table) =>
@@ -361,7 +364,7 @@ class ScanBatch {
     this.#isFull = this.#rows.length >= this.limitRows || this.#bytes >= this.#limitBytes;
   }
 
-  /** Whether the merge stops behind this key: the batch is full, or the position has skipped ahead. */
+  /** Whether the merge stops after this key, because the batch is full or the position has skipped ahead. */
   #stopsAfter(key: Key): boolean {
     if (!this.#isFull && !this.#maySkip) return false;
     this.#maySkip = false;

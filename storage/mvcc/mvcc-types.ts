@@ -109,13 +109,13 @@ export interface Thresholds {
   of(key: Key): Timestamp;
 }
 
-/** How much a compaction may cost for the space that it frees; `thorough`: any amount. */
+/** How much a compaction may cost for the space that it frees. `thorough` has no limit. */
 export type CompactionEffort = 'busy' | 'idle' | 'thorough';
 
-/** What is in memory and in no checkpoint yet. */
+/** Describes the writes that are in memory and not yet in a checkpoint. */
 export interface Unflushed {
   readonly hasVersions: boolean;
-  /** Roughly what it will take on disk. */
+  /** The estimated size on disk. */
   readonly bytes: number;
   /** The lowest and the highest timestamp of the tombstones in the active table. */
   readonly deletions: { readonly first: Timestamp; readonly last: Timestamp } | undefined;

@@ -126,13 +126,13 @@ export interface Mvcc {
   hasGarbageDue(threshold: Timestamp): boolean;
   unflushed(): Unflushed;
   /**
-   * Removes the engine's versions of a span that nobody may read, now or after a restart. `isAllowed` is asked before each
-   * step, while no other writer is at work. False: it said no, or a damaged entry was met.
+   * Removes the engine's versions of a span that cannot be read, now or after a restart. `isAllowed` is called before
+   * each step, under the writer lock. Returns false if it refused, or if an entry is damaged.
    */
   purge(span: Span, isAllowed: () => boolean): Promise<boolean>;
   /** Call before deletions that `compact` is to free: the engine cannot drop an entry that shares a file with its deletion. */
   flushEngine(): Promise<void>;
-  /** Frees the disk space of what was deleted from the engine or replaced there; within `thoroughIn`, at any cost. */
+  /** Frees the disk space of deleted and replaced entries. Within `thoroughIn`, it compacts regardless of the cost. */
   compact(
     effort: CompactionEffort,
     isStopped: () => boolean,

@@ -58,7 +58,7 @@ export interface LogBatch {
 
 export interface LogOptions {
   readonly segmentBytes: number;
-  /** New segments are no larger than this says at the time. */
+  /** Returns the current size limit for new segments. */
   readonly segmentBytesMax: () => number;
   /** Off: every append has a write and a sync of its own. */
   readonly isGroupCommit: boolean;
@@ -269,7 +269,7 @@ export class RaftLogStore {
       // Segments that are written meanwhile are left for the next time.
       for (let left = this.#segments.count; left > 0; left--) {
         this.#maybeFree();
-        // Freeing waits for the flush that runs.
+        // Segments are freed only after the running flush.
         await this.append({ ranges: [] });
         const oldest = this.#segments.oldest();
         if (oldest === undefined || oldest === this.#uncleanable || this.#isCleaning) break;
@@ -555,7 +555,7 @@ export class RaftLogStore {
       await this.#clean(oldest);
       this.#isCleaning = false;
     } catch (error) {
-      // The log has failed, which is known, or an entry is damaged, which the next start will say.
+      // Either the log has failed, which is already reported, or an entry is damaged, which the next start reports.
       this.#log.error({ error: String(error) }, 'log: not cleaned');
     }
   }

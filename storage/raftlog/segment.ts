@@ -78,7 +78,9 @@ export class SegmentPool {
   #making: Promise<void> | undefined;
   /** Making one ahead of need has failed: whoever needs the segment tries again, and meets the failure. */
   #isMakingFailed = false;
-  /** After the spares were removed, none is made until the log has grown to here: an idle log would only keep it. */
+  /**
+   * After the spares were removed, no new spare is created until the log reaches this position. An idle log needs none.
+   */
   #trimmed: { readonly segment: Segment; readonly until: number } | undefined;
   /** The segments being let go, one after the other; never rejects. */
   #freeing: Promise<boolean> = Promise.resolve(true);
@@ -204,7 +206,7 @@ export class SegmentPool {
     this.#spares.push({ name: spare, sizeBytes: segment.sizeBytes });
   }
 
-  /** Gives their space back, once the segments that are being let go have become spares. */
+  /** Deletes the spares, after waiting for the segments that are being turned into spares. */
   async removeSpares(): Promise<void> {
     const segment = this.#segments.at(-1);
     this.#trimmed = segment && { segment, until: (segment.position + segment.sizeBytes) / 2 };

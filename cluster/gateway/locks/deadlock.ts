@@ -1,14 +1,15 @@
 /**
  * Deadlock detection. While some of its transactions have waited for a moment, a gateway works in rounds:
  *
- * 1. It asks the leaders whom its transactions wait for, with one request for each range (lock-waiters.ts).
+ * 1. It asks the leaders which transactions block its waiters, with one request for each range (lock-waiters.ts).
  * 2. It sends the answers to all other gateways, as one report.
  * 3. It looks for cycles in the newest reports of all gateways (wait-graph.ts).
- * 4. Reports are of different moments, so a cycle in them may never have existed. The gateway of the youngest transaction
- *    sends one message round the cycle, and each edge is checked with its leader. If the message comes back, that
- *    transaction is aborted with 40P01.
+ * 4. Reports are taken at different times, so a cycle in them may never have existed. The gateway of the youngest
+ *    transaction sends one message around the cycle, and each edge is checked with its leader. If the message comes
+ *    back, that transaction is aborted with 40P01.
  *
- * So the messages of a round do not depend on the number of waiters, and a deadlock costs three more for each member.
+ * So the messages of a round do not depend on the number of waiters, and a deadlock costs three more messages for each
+ * member of its cycle.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { NodeId, TxnId } from '../../../src/base/ids.ts';
@@ -26,24 +27,24 @@ import { serveOldProbes } from './old-probes.ts';
 import type { Cycle, WaitReport } from './wait-graph.ts';
 import { findCycles } from './wait-graph.ts';
 
-/** All waits are looked at together, and a round begins at most this often. */
+/** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
-/** A gateway with waiters reports twice a second at least. The report of one that has fallen silent is dropped. */
+/** A gateway with waiters reports at least twice a second. A report older than this is dropped. */
 const REPORT_KEPT_MS = 5000;
-/** A confirmation that has not come back is started again after this long, and so much more for each member. */
+/** A confirmation that does not return is retried after this time, plus an allowance for each member of the cycle. */
 const CONFIRM_MS = 400;
 const CONFIRM_MEMBER_MS = 20;
 
-/** These two are sent as they are, under these names. */
+/** The field names of the next two types are part of the wire format. */
 interface SentReport extends WaitReport {
   readonly from: NodeId;
 }
 
 interface Confirmation {
-  /** What is left of the cycle: the first is to wait for the second, and so on. The last is the victim. */
+  /** The unchecked part of the cycle. Each transaction should be waiting for the next one. The last is the victim. */
   readonly rest: readonly TxnId[];
   readonly length: number;
-  /** The number of the victim's wait: a later wait of the same transaction is not ended. */
+  /** Identifies the victim's wait, so that a later wait of the same transaction is not aborted. */
   readonly wait: number;
 }
 
@@ -60,10 +61,10 @@ export class DeadlockDetector {
   readonly #ports: DetectorPorts;
   readonly #casts: GatewayCasts;
   readonly #waiters: LockWaiters;
-  /** The newest of each gateway that has waiters, this one included. */
+  /** The newest report of each gateway that has waiters, including this gateway. */
   readonly #reports = new Map<NodeId, { readonly report: WaitReport; readonly atMs: number }>();
   #isSweeping = false;
-  /** Leaders have answered since the last report. */
+  /** Whether a leader has answered since the last report. */
   #hasNews = false;
 
   constructor(ports: DetectorPorts) {
@@ -90,7 +91,7 @@ export class DeadlockDetector {
   #sweep(): void {
     this.#isSweeping = false;
     const waiters = this.#waiters;
-    // A leader that is slow to answer does not hold back what the others have said.
+    // A slow leader does not delay the report of the other leaders' answers.
     if (this.#hasNews || waiters.isEmpty) this.#report();
     if (waiters.hasDue()) {
       waiters.refresh(() => {
@@ -124,7 +125,7 @@ export class DeadlockDetector {
     }
   }
 
-  /** Only the victim's gateway knows it as a waiter. */
+  /** Only the victim's gateway has the victim among its waiters. */
   #startConfirming(cycle: Cycle, nowMs: number): void {
     const victim = must(cycle[0]);
     const waiter = this.#waiters.of(victim);

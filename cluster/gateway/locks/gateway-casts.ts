@@ -6,7 +6,7 @@ import type { Transport } from '../../transport/transport.ts';
 
 type Method = `deadlock.${'waits' | 'confirm' | 'probe' | 'victim'}`;
 
-/** Sent as it is, under these names. */
+/** The field names are part of the wire format. */
 interface Relayed {
   /** Any id of the receiving gateway: older releases address by transaction. */
   readonly lockId: string;
@@ -23,7 +23,7 @@ export class GatewayCasts {
     this.#self = self;
     this.#transport = transport;
     transport.register('deadlock.relay', (relayed) => {
-      // Relayed once only. What is lost is sent again in a later round.
+      // A message is relayed only once. A lost message is sent again in a later round.
       const { lockId, method, body } = relayed as Relayed;
       this.#deliver(txnNode(lockId as TxnId), method, body);
     });

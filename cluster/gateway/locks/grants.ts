@@ -6,7 +6,8 @@
  * it wherever it is at COMMIT. A grant under which nothing is held there is not asked about.
  *
  * Beyond `bulkSizes.rowLocks` keys, rows get span locks (leader/span-locks.ts), and only the lowest and highest key are
- * noted. Span locks end all together: with the transaction, or with a rollback to before the first of them.
+ * noted. Span locks are released together: when the transaction ends, or when it rolls back to a savepoint before the
+ * first of them.
  *
  * Allocates nothing for a transaction that locks nothing.
  */
@@ -35,7 +36,7 @@ import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/reque
 import type { FenceLeft } from './unlock.ts';
 import { unlock } from './unlock.ts';
 
-/** Bytes of keys with row locks. It is less than what a leader hands over to the next one. */
+/** The limit on the bytes of keys with row locks. It is below what a leader can pass on in a leadership transfer. */
 const KEY_BYTES_MAX = 3 << 20;
 
 type Weaker = UnlockRequest['weakened'][number];
@@ -59,7 +60,7 @@ interface Kept {
   /** What is held under it: how many keys, and the fences of which tables. */
   keyCount: number;
   fences: readonly number[];
-  /** From the lowest to the highest key with a span lock under it. */
+  /** The span from the lowest to the highest key that has a span lock under this grant. */
   spanned: Span | undefined;
 }
 
@@ -172,7 +173,7 @@ export class Grants {
     this.#asked.push({ rangeId, isFirst: false, strength, ...nothing });
   }
 
-  /** Of the request just answered these were not given (SKIP LOCKED). */
+  /** Records the keys of the last request that were not granted (SKIP LOCKED). */
   noteSkipped(skipped: ReadonlySet<Key>): void {
     const last = this.#asked.at(-1);
     if (last === undefined || skipped.size === 0 || this.#wanted?.inSpans === true) return;
@@ -189,7 +190,7 @@ export class Grants {
     if (this.#ranges !== NO_RANGES && !this.#ranges.includes(rangeId)) this.#ranges.push(rangeId);
   }
 
-  /** Of the request just answered these are not wanted after all. A span lock keeps them. */
+  /** Releases keys of the last request that turned out not to be needed. Keys under a span lock stay locked. */
   giveBack(unwanted: readonly Key[], router: RangeRouter, txnId: TxnId): void {
     const last = this.#asked.at(-1);
     if (last === undefined || unwanted.length === 0 || this.#wanted?.inSpans === true) return;
@@ -297,7 +298,9 @@ export class Grants {
     this.#noteUnlocking(unlock(router, txnId, { keys, weakened, fences, spans }));
   }
 
-  /** Forgets the span locks if the first of them was asked for since the mark, and returns where they lie. */
+  /**
+   * Forgets the span locks if the first of them was requested after the mark, and returns the span that covers them.
+   */
   #forgetSpansSince(count: number): readonly Span[] {
     const spans = this.#spans;
     if (spans === undefined || spans.since < count) return [];
@@ -344,7 +347,7 @@ function weaker(known: ReadonlyMap<Key, LockStrength>, key: Key, wanted: LockStr
 
 type Wanted = Pick<LockRequest, 'keys' | 'strength' | 'fenceLocks' | 'inSpans'>;
 
-/** The smallest span that has `span` and the keys, of which there is one at least. */
+/** The smallest span that contains `span` and the keys. There must be at least one key. */
 function widened(span: Span | undefined, keys: readonly Key[]): Span {
   let { start, end } = span ?? { start: must(keys[0]), end: must(keys[0]) };
   for (const key of keys) {

@@ -1,9 +1,9 @@
 /**
- * The transactions of this gateway that wait for a lock, and whom they wait for. One request to the leader of a range asks
- * about all that wait there, and only one such request is under way at a time.
+ * Tracks this gateway's lock waiters and their blockers. One request to the leader of a range covers all waiters in
+ * that range, and only one such request is in flight at a time.
  *
- * The same request finds waits that would never end: frames get lost, and a wait for a row has no time-out of its own. A
- * transaction that the leader does not know, twice in a row, is told to ask for its lock again.
+ * That request also finds waits that would never end, because frames can be lost and a row lock wait has no timeout. If
+ * the leader does not know a waiter in two consecutive checks, the waiter requests its lock again.
  */
 import { must } from '../../../src/base/assert.ts';
 import { ChurnMap } from '../../../src/base/churn-map.ts';
@@ -15,10 +15,10 @@ import type { Attempted, RangeRouter } from '../routing/range-router.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from './wait-graph.ts';
 
-/** Most waits end sooner, and cost no message. */
+/** Most waits end before this time, and cause no message. */
 const FIRST_CHECK_MS = 100;
 const CHECK_AGAIN_MS = 500;
-/** The first time, the answer to the lock request may be on its way. */
+/** One failed check proves nothing, because the reply to the lock request may still be in flight. */
 const UNKNOWN_MAX = 2;
 const OPTIONS = { timeoutMs: 2000 };
 
@@ -30,13 +30,13 @@ export interface Waiter {
   readonly number: number;
   readonly descriptor: RangeDescriptor;
   readonly end: (why: WaitEnd) => void;
-  /** When it is next checked that the leader knows of this wait. */
+  /** The time of the next check that the leader knows about this wait. */
   checkAtMs: number;
   /** How many checks in a row have failed. */
   unknown: number;
-  /** Of the lock that it waits for, as last heard. The waiters of one lock share the array. */
+  /** The last reported holders of the awaited lock. The waiters of one lock share the array. */
   holders: readonly TxnId[] | undefined;
-  /** Until when a cycle with this victim is being confirmed. */
+  /** The deadline of the running confirmation of a cycle in which this waiter is the victim. */
   confirmingUntilMs: number;
 }
 
@@ -63,7 +63,7 @@ export class LockWaiters {
     return this.#asking.size > 0;
   }
 
-  /** Returns how to remove it. */
+  /** Returns a function that removes the waiter. */
   add(txnId: TxnId, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
     const checkAtMs = this.#clock.monotonicMs() + FIRST_CHECK_MS;
     const waiter: Waiter = {
@@ -146,7 +146,7 @@ export class LockWaiters {
     noteCheck(waiter, reply?.isWaiting === true);
   }
 
-  /** Whom it waits for now, as its leader says. None where the leader does not answer. */
+  /** Asks the leader which transactions block the waiter. Returns an empty list if the leader does not answer. */
   async blockersOf(waiter: Waiter): Promise<readonly TxnId[]> {
     return blockersIn(await this.#ask(waiter))?.blockers ?? [];
   }
@@ -156,7 +156,7 @@ export class LockWaiters {
     return this.#router.sendOnce(descriptor, all ? { ...request, all } : request, OPTIONS);
   }
 
-  /** What the leaders have said last. */
+  /** Builds a report from the latest answers of the leaders. */
   report(): WaitReport {
     const byLock = new Map<readonly TxnId[], TxnId[]>();
     for (const { txnId, holders } of this.#waiters.values()) {

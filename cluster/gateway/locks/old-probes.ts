@@ -12,13 +12,13 @@ import { youngestOf } from './wait-graph.ts';
 const PATH_MAX = 64;
 
 interface Probe {
-  /** From the transaction that began to the one whose blockers are asked for now. */
+  /** The path from the transaction that started the probe to the one whose blockers are requested next. */
   readonly path: readonly TxnId[];
 }
 
 interface Verdict {
   readonly victim: TxnId;
-  /** Of the cycle. The previous release does not send it. */
+  /** The length of the cycle. The previous release does not send it. */
   readonly length?: number;
 }
 

@@ -26,7 +26,7 @@ export interface FenceLeft {
 
 export interface Unlocked extends Pick<UnlockRequest, 'keys' | 'weakened'> {
   readonly fences: readonly FenceLeft[];
-  /** Where the span locks lie, if they end. */
+  /** The span that covers the span locks, if they are to be released. */
   readonly spans: readonly Span[];
 }
 

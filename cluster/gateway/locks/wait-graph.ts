@@ -1,9 +1,9 @@
-/** The waits-for graph that the reports of the gateways make up, and its cycles. Pure. */
+/** Builds the waits-for graph from the reports of the gateways, and finds its cycles. Has no side effects. */
 import { must } from '../../../src/base/assert.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { LockWaits } from '../../protocol/requests.ts';
 
-/** What the transactions of one gateway wait for. It is sent as it is, under these names. */
+/** The lock waits of one gateway's transactions. The field names are part of the wire format. */
 export interface WaitReport {
   readonly waits: readonly LockWaits[];
   /** A session may hold locks under one id (the first) and wait under another (the second). */
@@ -14,7 +14,7 @@ export interface WaitReport {
 export type Cycle = readonly TxnId[];
 
 interface Vertex {
-  /** The id under which it waits. If it holds that lock, too, it does not wait for itself. */
+  /** The id under which the transaction waits. If it also holds the awaited lock, it does not wait for itself. */
   readonly waitsAs: TxnId;
   readonly holders: readonly TxnId[];
 }
@@ -58,7 +58,7 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
   return cycles;
 }
 
-/** Ids order by the time at which their transactions began. */
+/** Transaction ids sort by start time. */
 export function youngestOf<T extends string>(ids: readonly T[]): T {
   return ids.reduce((youngest, id) => (id > youngest ? id : youngest));
 }

@@ -205,7 +205,7 @@ export class RangeRouter {
     }
   }
 
-  /** Whether the leader is slow because it applies a large commit. That ends by itself, however long it takes. */
+  /** Whether the leader is slow because it is applying a large commit. That always finishes, but may take long. */
   async #isApplying(descriptor: RangeDescriptor, tries: number): Promise<boolean> {
     const options = { timeoutMs: FIND_LEADER_MS };
     const asked = await this.sendOnce(descriptor, { kind: 'describe' }, options, tries);

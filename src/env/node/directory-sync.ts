@@ -52,7 +52,10 @@ export function syncDirectoryNow(
   }
 }
 
-/** What has to follow a synced LevelDB write in `directory`. Undefined where LevelDB's own sync is enough. */
+/**
+ * Returns the flush that must follow a synced LevelDB write in `directory`, or undefined if LevelDB's own sync is
+ * enough.
+ */
 export function driveCacheFlush(
   directory: string,
   platform: Platform = process.platform,

@@ -1,6 +1,6 @@
 /**
  * The heap gauge of a real process. V8 reports live objects and garbage as one number, so when that number is near the
- * limit the gauge collects garbage and looks again. V8 collects by itself long before, so this happens only when the heap
+ * limit the gauge collects garbage and looks again. V8's own collections run much earlier, so this happens only when the heap
  * really is filling up.
  */
 import { performance } from 'node:perf_hooks';
@@ -17,13 +17,13 @@ interface Thresholds {
 const FOR_ALLOCATIONS: Thresholds = { collectAbove: 0.8, refuseAbove: 0.72 };
 /** V8 may end the process when several collections in a row leave more than 80 %. */
 const FOR_RUNNING: Thresholds = { collectAbove: 0.86, refuseAbove: 0.78 };
-/** An exhausted heap stays so for this long, so that every statement that is filling it gets to see that. */
+/** The heap counts as exhausted for this long, so that every statement that is filling it notices. */
 const EXHAUSTED_MS = 20;
 
 export interface HeapLimits {
-  /** For V8's old space. */
+  /** The limit for V8's old space. */
   readonly heapBytes: number;
-  /** For that and the buffers outside of the heap together. */
+  /** The limit for the old space and the buffers outside the heap together. */
   readonly totalBytes: number;
 }
 

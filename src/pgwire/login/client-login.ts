@@ -72,7 +72,7 @@ export type Startup = Extract<StartupMessage, { kind: 'startup' }>;
 export interface Admitted {
   readonly startup: Startup;
   readonly user: string;
-  /** As the client named it. */
+  /** The database name that the client sent. */
   readonly database: string;
   /** The real name of that database. */
   readonly admittedTo: string;
