@@ -75,6 +75,7 @@ it('a range is not installed from a snapshot while its split is only in memory',
     const replica = must(at.replica(3, newborn));
     replica.giveUpData();
     await at.until(() => replica.hasData);
+    expect(at.node(3).store.checkpoints.hasUnrecorded).toBe(false);
     // Without a checkpoint of the split, this start would replay it and create the installed range again.
     at.cluster.crash(3);
     await at.boot(3);
