@@ -3,6 +3,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { PatternCache } from './pattern-cache.ts';
 import { mapPieces } from '../types/characters.ts';
 import { requireHeap } from '../errors/out-of-memory.ts';
+import { spend } from '../../src/base/work-budget.ts';
 
 type Matcher = (text: string) => boolean;
 
@@ -106,6 +107,7 @@ function endOfPiece(text: string, piece: Piece, at: number): number | undefined 
 function findPiece(text: string, piece: Piece, from: number): number | undefined {
   if (piece.length > SHORT_PIECE && !piece.includes(null)) return findLongPiece(text, piece, from);
   for (let at = from; at <= text.length; at++) {
+    if ((at & 1023) === 1023) spend(piece.length * 100);
     const end = endOfPiece(text, piece, at);
     if (end !== undefined) return end;
   }
@@ -124,6 +126,7 @@ function findLongPiece(text: string, piece: Piece, from: number): number | undef
   for (let at = from; at < text.length;) {
     const code = text.codePointAt(at) ?? 0;
     at += code > 0xffff ? 2 : 1;
+    spend(state.length / 32);
     const mask = byCode.get(code) ?? any;
     for (let i = 0, carry = 1; i < state.length; i++) {
       const word = state[i] ?? 0;

@@ -5,6 +5,7 @@
 import type { Subject } from './automaton.ts';
 import type { Matcher } from './matcher.ts';
 import type { Preference } from './syntax.ts';
+import { spend } from '../../src/base/work-budget.ts';
 
 const NONE = -1;
 
@@ -56,6 +57,7 @@ export function allEnds(matcher: Matcher, subject: Subject, prefers: Preference)
         offer(next[instruction.next] ?? NONE);
       }
     }
+    spend(seen.size);
     return best;
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { Alphabet } from './char-set.ts';
 import type { Direction, Program } from './program.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { spend } from '../../src/base/work-budget.ts';
 
 /** A text, and which conditions hold where in it. */
 export interface Subject {
@@ -36,8 +36,8 @@ interface Settled {
 const STATES_MAX = 2000;
 /** The same for the instructions that all states list. */
 const ENTRIES_MAX = 200_000;
-/** Instructions that one scan may look at to make states. A scan cannot yield. */
-const SCAN_STEPS_MAX = 10_000_000;
+/** A scan reads so many characters in the time of one step of the work budget. */
+const CHARACTERS_PER_STEP = 8;
 
 let newWeight = 0;
 
@@ -56,8 +56,6 @@ export class Automaton {
   readonly #states = new Map<string, State>();
   #start: State | undefined;
   #entryCount = 0;
-  /** Of the running scan. */
-  #steps = 0;
 
   /** `isFloating`: a match may begin anywhere, not only where the scan does. */
   constructor(program: Program, alphabet: Alphabet, direction: Direction, isFloating: boolean) {
@@ -77,15 +75,16 @@ export class Automaton {
     const alphabet = this.#alphabet;
     const { ascii } = alphabet;
     const isForward = this.#direction === 'forward';
-    this.#steps = 0;
     let state = (this.#start ??= this.#stateOf(this.#isFloating ? [] : [this.#program.start]));
     for (let at = from; ;) {
       const conditions = conditionsAt === undefined ? 0 : conditionsAt(at);
       const settled =
         (conditions === 0 ? state.plain : state.settled.get(conditions)) ??
         this.#settle(state, conditions);
-      if (settled.isDone && visit(at)) return at;
-      if (at === to || settled.isDead) return at;
+      if ((settled.isDone && visit(at)) || at === to || settled.isDead) {
+        spend(1 + Math.abs(at - from) / CHARACTERS_PER_STEP);
+        return at;
+      }
       let code = text.charCodeAt(isForward ? at++ : --at);
       let letter = code < 128 ? (ascii[code] ?? -1) : -1;
       if (letter < 0) {
@@ -138,16 +137,7 @@ export class Automaton {
         if ((conditions & (1 << instruction.condition)) !== 0) waiting.push(instruction.next);
       } else isDone = true;
     }
-    this.#steps += seen.size;
-    if (this.#steps > SCAN_STEPS_MAX) {
-      throw new SqlError(
-        '54000',
-        `regular expression takes more than ${SCAN_STEPS_MAX} steps for one value`,
-        {
-          hint: 'Use smaller counts in {m,n}, or a shorter text.',
-        },
-      );
-    }
+    spend(2 * seen.size);
     const isDead = takes.length === 0 && !this.#isFloating;
     const settled: Settled = { isDone, isDead, takes, next: [] };
     state.settled.set(conditions, settled);
@@ -156,6 +146,7 @@ export class Automaton {
   }
 
   #step(settled: Settled, letter: number): State {
+    spend(settled.takes.length);
     const entries = new Set<number>();
     for (const at of settled.takes) {
       const instruction = this.#program.code[at];

@@ -8,8 +8,15 @@ import type { Matcher } from './matcher.ts';
 import { RegexError } from './regex-error.ts';
 import type { Node } from './syntax.ts';
 import { repeatNode } from './syntax.ts';
+import { spend } from '../../src/base/work-budget.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
 
 export type Span = readonly [start: number, end: number];
+
+/** The list may get as long as the text. Growing it makes a copy that is half as long again. */
+export function addPlace(places: number[], at: number): void {
+  if ((places.push(at) & 0xffff) === 0) requireHeap(places.length * 12);
+}
 
 const STEPS_MAX = 2_000_000;
 /** Rounds that refer to groups call each other. */
@@ -34,6 +41,7 @@ export class GroupFinder {
   /** False only because of references: `node` is known to match there otherwise. */
   find(node: Node, start: number, end: number): boolean {
     if (!node.hasGroups) return true;
+    spend(2);
     if (++this.#steps > STEPS_MAX) throw new RegexError('regular expression is too complex');
     switch (node.kind) {
       case 'group':
@@ -153,7 +161,8 @@ export class GroupFinder {
     const isEmptyNeeded = round < min && min - round >= end - from;
     const places: number[] = [];
     this.#matcher.automaton(node, 'forward').scan(this.#subject, from, end, (at) => {
-      if (at === end ? round >= min : round < max && (at > from || isEmptyNeeded)) places.push(at);
+      if (at === end ? round >= min : round < max && (at > from || isEmptyNeeded))
+        addPlace(places, at);
       return false;
     });
     if (node.prefers !== 'short') places.reverse();

@@ -3,6 +3,7 @@ import type { Alphabet } from './char-set.ts';
 import type { Boundaries } from './boundaries.ts';
 import { RegexError } from './regex-error.ts';
 import type { Node } from './syntax.ts';
+import { must } from '../../src/base/assert.ts';
 
 export type Direction = 'forward' | 'backward';
 
@@ -21,6 +22,15 @@ export interface Program {
 
 /** Repetitions are written out, so that nested ones grow fast. */
 const INSTRUCTIONS_MAX = 40_000;
+
+/** Bounds the recursion over the common beginning of alternatives. */
+const SHARED_DEPTH_MAX = 64;
+
+/** The parts of a concatenation, in the order in which they are read. */
+function partsOf(node: Node, direction: Direction): readonly Node[] {
+  if (node.kind !== 'sequence') return [node];
+  return direction === 'forward' ? node.parts : node.parts.toReversed();
+}
 
 export function compileProgram(
   node: Node,
@@ -52,7 +62,11 @@ export function compileProgram(
           ? write(each.left, write(each.right, next))
           : write(each.right, write(each.left, next));
       case 'either':
-        return emit({ op: 'fork', next: each.branches.map((branch) => write(branch, next)) });
+        return writeEither(
+          each.branches.map((branch) => partsOf(branch, direction)),
+          0,
+          next,
+        );
       case 'group':
         return write(each.node, next);
       case 'reference': {
@@ -64,6 +78,30 @@ export function compileProgram(
       case 'repeat':
         return writeRounds(each.node, each.min, each.max, next);
     }
+  };
+  /**
+   * Alternatives that begin alike share their instructions, as in a trie, so that a state lists few of them. The
+   * first `depth` parts of all branches have been written.
+   */
+  const writeEither = (
+    branches: readonly (readonly Node[])[],
+    depth: number,
+    next: number,
+  ): number => {
+    const groups = new Map<unknown, (readonly Node[])[]>();
+    for (const parts of branches) {
+      const part = parts[depth];
+      const key = part?.kind === 'set' && depth < SHARED_DEPTH_MAX ? part.set.key : parts;
+      const group = groups.get(key);
+      if (group === undefined) groups.set(key, [parts]);
+      else group.push(parts);
+    }
+    const entries = Array.from(groups.values(), (group) => {
+      const parts = must(group[0]);
+      if (group.length > 1) return write(must(parts[depth]), writeEither(group, depth + 1, next));
+      return parts.slice(depth).reduceRight((after, part) => write(part, after), next);
+    });
+    return entries.length === 1 ? must(entries[0]) : emit({ op: 'fork', next: entries });
   };
   const writeRounds = (each: Node, min: number, max: number, next: number): number => {
     let entry = next;

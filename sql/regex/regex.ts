@@ -5,7 +5,7 @@
 import { allEnds } from './all-ends.ts';
 import type { Subject } from './automaton.ts';
 import type { Span } from './groups.ts';
-import { GroupFinder } from './groups.ts';
+import { GroupFinder, addPlace } from './groups.ts';
 import { Matcher } from './matcher.ts';
 import { optionsOf, readDirectives } from './options.ts';
 import { parseRegex } from './parser.ts';
@@ -133,7 +133,7 @@ export class Regex {
     this.#matcher
       .automaton(this.#root, 'forward')
       .scan(subject, start, subject.text.length, (at) => {
-        ends.push(at);
+        addPlace(ends, at);
         return false;
       });
     if (this.#root.prefers !== 'short') ends.reverse();

@@ -31,6 +31,7 @@ import {
   stripZeros,
 } from './decimal.ts';
 import type { Decimal } from './decimal.ts';
+import { spend } from '../../src/base/work-budget.ts';
 
 const GUARD_DIGITS = 12;
 /** exp() of more overflows, as in Postgres: results have at most some 2,600 digits before the point. */
@@ -143,9 +144,20 @@ export function powerDecimals(base: Decimal, exponent: Decimal): Decimal {
 export function factorialDecimal(n: bigint): Decimal {
   if (n < 0n) throw new SqlError('22003', 'factorial of a negative number is undefined');
   if (n > 32177n) throw overflow();
-  let product = 1n;
-  for (let i = 2n; i <= n; i++) product *= i;
-  return decimalOfBigint(product);
+  spend(Number(n) * 16);
+  return decimalOfBigint(productOf(1n, n));
+}
+
+/** Splitting the range keeps the factors of each multiplication about equally long, which is much faster. */
+function productOf(from: bigint, to: bigint): bigint {
+  if (from >= to) return from === to ? from : 1n;
+  const middle = (from + to) / 2n;
+  return productOf(from, middle) * productOf(middle + 1n, to);
+}
+
+/** Charges the work budget with multiplications or divisions of numbers that have `digits` digits. */
+function spendOn(digits: number, count: number): void {
+  spend((count * digits ** 1.5) / 400);
 }
 
 function powerInteger(base: Decimal, exponent: number): Decimal {
@@ -156,6 +168,7 @@ function powerInteger(base: Decimal, exponent: number): Decimal {
   if (magnitude < -MAX_DISPLAY_SCALE - MIN_SIGNIFICANT_DIGITS) return makeDecimal(0n, scale);
   // Square and multiply, keeping enough digits that the errors of all steps stay below the last one.
   const digits = scale + Math.max(0, Math.ceil(Math.abs(magnitude))) + GUARD_DIGITS + 8;
+  spendOn(digits, 8);
   let result = DECIMAL_ONE;
   let factor = stripZeros(base);
   for (let rest = Math.abs(exponent); rest > 0; rest = Math.floor(rest / 2)) {
@@ -215,6 +228,7 @@ function expToScale(value: Decimal, scale: number): Decimal {
   let halvings = 0;
   for (let size = Math.abs(decimalToNumber(value)); size > 0.01; size /= 2) halvings++;
   const working = scale + magnitude + halvings + GUARD_DIGITS;
+  spendOn(working, working / 2);
   const one = pow10(working);
   const exact = rescale(value, Math.max(value.scale, working));
   const x = divideRounded(exact.unscaled, pow10(exact.scale - working) << BigInt(halvings));
@@ -242,6 +256,7 @@ function lnToScale(value: Decimal, scale: number): Decimal {
 
 /** ln of a fixed-point number between 1 and 10: roots until near 1, then 2 atanh((x-1)/(x+1)). */
 function lnFixed(x: bigint, working: number): bigint {
+  spendOn(working, working / 2);
   const one = pow10(working);
   let value = x;
   let roots = 0;
@@ -275,7 +290,12 @@ function lnTen(working: number): bigint {
 /** The largest integer whose square does not exceed the value. */
 export function integerRoot(value: bigint): bigint {
   if (value < 2n) return value;
-  let guess = 1n << BigInt((value.toString(2).length + 1) >> 1);
+  const bits = value.toString(16).length * 4;
+  spendOn(bits / 3, 4);
+  // The root of the upper half gives half of the digits, after which Newton's method needs two or three steps.
+  const shift = BigInt(bits >> 2);
+  let guess =
+    bits <= 256 ? 1n << BigInt(bits >> 1) : (integerRoot(value >> (2n * shift)) + 1n) << shift;
   for (;;) {
     const next = (guess + value / guess) >> 1n;
     if (next >= guess) return guess;

@@ -1,5 +1,6 @@
-/** Bounds what may take as long as the product of a document and a query, and gives no way meanwhile. */
+/** Bounds a computation whose time is the product of the sizes of a document and a query. */
 import { SqlError } from '../../errors/sql-error.ts';
+import { spend } from '../../../src/base/work-budget.ts';
 
 const STEPS_MAX = 50_000_000;
 
@@ -12,6 +13,7 @@ export class SearchSteps {
   }
 
   take(steps: number): void {
+    spend(steps / 2);
     this.#left -= steps;
     if (this.#left >= 0) return;
     throw new SqlError('54000', `${this.#what} takes more than ${STEPS_MAX} steps for one value`);
