@@ -17,7 +17,7 @@ import { datumBytes, isVariableSize } from '../types/datum-size.ts';
 import type { SqlType } from '../types/sql-type.ts';
 
 /** Smaller values are not checked. */
-const LARGE_BYTES = 8 << 10;
+export const LARGE_BYTES = 8 << 10;
 
 /** Temporary bytes for each byte of the arguments, by function or operator. 0: it does not read them in full. */
 const FACTORS: ReadonlyMap<string, number> = new Map(
@@ -42,6 +42,11 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
         4,
         '~~* !~~* replace reverse translate format encode decode convert_to convert_from quote_literal',
       ],
+      [
+        4,
+        'regexp_like regexp_count regexp_instr regexp_substr regexp_match regexp_matches regexp_replace',
+      ],
+      [4, 'regexp_split_to_array regexp_split_to_table'],
       [8, '-> ->> #> #>> to_json to_jsonb json_build_object jsonb_build_object row_to_json'],
       [
         200,
@@ -53,30 +58,35 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
 );
 /** The calls that the binder makes to read, write or test a part of an array, row or jsonb value, or to check a domain. */
 const PART_ACCESS = /^((jsonb )?subscript$|(field|write|row|checked) )/;
+const COMPARISONS: ReadonlySet<string> = new Set(['=', '<>', '<', '<=', '>', '>=']);
+/** These read a jsonb value in place, and ask for room themselves for the nodes that they keep. */
+const JSONB_READS =
+  /^(->|#>|@>|<@|@\?|@@|\?[|&]?|jsonb_(path_.*|exists.*|contain.*|extract_path|array_elements|each))$/;
 /** For all other calls. One byte of a text can become an array element or a JSON node. */
 const TEXT_FACTOR = 48;
 /** The size of an array includes the overhead of its elements already. */
 const ARRAY_FACTOR = 8;
-const CAST_FACTOR = 24;
+export const CAST_FACTOR = 24;
 /** Between the string types, and to `bytea`. */
 const COPY_FACTOR = 2;
 const STRING_TYPES: ReadonlySet<string> = new Set(['text', 'varchar', 'bpchar', 'bytea']);
 
-function mayBeLarge(type: SqlType): boolean {
+export function mayBeLarge(type: SqlType): boolean {
   // A numeric has at most 150,000 digits, and its arithmetic is too frequent for a guard.
   return isVariableSize(type) && type.name !== 'numeric';
 }
 
-function factorOf(name: string, types: readonly SqlType[]): number {
+export function factorOf(name: string, types: readonly SqlType[]): number {
   const large = types.filter(mayBeLarge);
-  if (large.length === 0 || PART_ACCESS.test(name)) return 0;
+  if (large.length === 0 || PART_ACCESS.test(name) || COMPARISONS.has(name)) return 0;
+  if (types[0]?.name === 'jsonb' && JSONB_READS.test(name)) return COPY_FACTOR;
   // jsonb || jsonb takes both values apart.
   const known = name === '||' && large[0]?.name === 'jsonb' ? undefined : FACTORS.get(name);
   const areLists = large.every(({ element, fields }) => (element ?? fields) !== undefined);
   return known ?? (areLists ? ARRAY_FACTOR : TEXT_FACTOR);
 }
 
-function sumOfBytes(values: readonly Datum[]): number {
+export function sumOfBytes(values: readonly Datum[]): number {
   let bytes = 0;
   for (const value of values) bytes += datumBytes(value);
   return bytes;
@@ -127,15 +137,13 @@ export function guardedRows(
   return fn.rows(values, ctx);
 }
 
-const COMPARISONS: ReadonlySet<string> = new Set(['=', '<>', '<', '<=', '>', '>=']);
-
 export function guardedBinary({
   symbol,
   leftType,
   rightType,
   impl,
 }: BinaryOperator): BinaryOperator['impl'] {
-  const factor = COMPARISONS.has(symbol) ? 0 : factorOf(symbol, [leftType, rightType]);
+  const factor = factorOf(symbol, [leftType, rightType]);
   if (factor === 0) return impl;
   return (left, right, ctx) => {
     const bytes = reserve(datumBytes(left) + datumBytes(right), factor);

@@ -7,6 +7,10 @@ import type { SqlType } from '../types/sql-type.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry } from './function-entry.ts';
 import { matchedGroups, splitByRegex, withoutGlobal } from './regex-functions.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
+
+/** A substring and its slot in a growing array. */
+const REGEX_PART_BYTES = 64;
 
 export const TEXT_ARRAY = arrayOf(TEXT) as SqlType;
 
@@ -92,7 +96,13 @@ const LISTS = WITH_FLAGS.flatMap((argTypes) => [
   ),
   entry('regexp_split_to_array', argTypes, TEXT_ARRAY, ([value, pattern, flags = '']) => {
     const checked = withoutGlobal('regexp_split_to_array', flags as string);
-    return listArray([...splitByRegex(value as string, pattern as string, checked)]);
+    const parts = splitByRegex(value as string, pattern as string, checked);
+    return listArray(
+      Array.from(parts, (part) => {
+        requireHeap(REGEX_PART_BYTES);
+        return part;
+      }),
+    );
   }),
 ]);
 

@@ -12,6 +12,7 @@ import { containsJsonb } from './jsonb-containment.ts';
 import { deletePath } from './jsonb-set.ts';
 import { follow, pathOf, stepsOf } from './json-path.ts';
 import { PATH_EXISTS, PATH_MATCHES } from './path-functions.ts';
+import { countNodes } from './step-counter.ts';
 
 interface JsonOperator {
   readonly symbol: string;
@@ -53,10 +54,9 @@ function accessors(type: SqlType): readonly JsonOperator[] {
 export function hasKey(node: JsonbNode, key: string): boolean {
   if (node.kind === 'object') return node.placeOf(key) >= 0;
   if (node.kind === 'string') return node.text === key;
-  return (
-    node.kind === 'array' &&
-    [...node.elements()].some((each) => each.kind === 'string' && each.text === key)
-  );
+  if (node.kind !== 'array') return false;
+  for (const each of node.elements()) if (each.kind === 'string' && each.text === key) return true;
+  return false;
 }
 
 /** NULLs among the names are left out. */
@@ -65,9 +65,10 @@ function hasKeys(quantifier: 'some' | 'every'): BinaryImpl {
     const node = JsonbNode.of(value);
     const names = stepsOf(keys).filter((key) => key !== null);
     if (node.kind !== 'array') return names[quantifier]((key) => hasKey(node, key));
-    const strings = new Set<string>();
-    for (const each of node.elements()) if (each.kind === 'string') strings.add(each.text);
-    return names[quantifier]((key) => strings.has(key));
+    countNodes(names.length);
+    const missing = new Set(names);
+    for (const each of node.elements()) if (each.kind === 'string') missing.delete(each.text);
+    return names[quantifier]((key) => !missing.has(key));
   };
 }
 

@@ -4,12 +4,40 @@
  */
 import type { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { jsonbKey } from '../../types/json/jsonb-order.ts';
-import { StepCounter } from './step-counter.ts';
+import { StepCounter, countNodes } from './step-counter.ts';
+import { spend } from '../../../src/base/work-budget.ts';
+import { requireHeap } from '../../errors/out-of-memory.ts';
 
 export function containsJsonb(whole: JsonbNode, part: JsonbNode): boolean {
   const isElement = whole.kind === 'array' && !part.isContainer;
-  if (isElement) return new Contents(whole).scalars.has(jsonbKey(part));
-  return new Search().containsInPlace(whole, part);
+  return isElement ? hasScalar(whole, part) : new Search().containsInPlace(whole, part);
+}
+
+function hasScalar(array: JsonbNode, scalar: JsonbNode): boolean {
+  spend(array.count);
+  for (let i = 0; i < array.count; i++) if (isSameScalar(array.elementAt(i), scalar)) return true;
+  return false;
+}
+
+function isSameScalar(node: JsonbNode, scalar: JsonbNode): boolean {
+  const { kind } = scalar;
+  if (node.kind !== kind) return false;
+  if (kind === 'number') return node.compareNumber(scalar) === 0;
+  return kind !== 'string' || node.content === scalar.content;
+}
+
+/** Temporary bytes of a container's key, for each of its bytes. */
+const KEY_FACTOR = 12;
+
+function* counted<T>(nodes: Iterable<T>): Iterable<T> {
+  for (const node of nodes) {
+    countNodes(1);
+    yield node;
+  }
+}
+
+function* containersIn(array: JsonbNode): Iterable<JsonbNode> {
+  for (const element of counted(array.elements())) if (element.isContainer) yield element;
 }
 
 /** What is in a value, found when it is first asked for: arrays within arrays are compared each with each. */
@@ -26,23 +54,26 @@ class Contents {
   }
 
   get key(): string {
-    this.#key ??= jsonbKey(this.node);
-    return this.#key;
+    if (this.#key !== undefined) return this.#key;
+    if (this.node.isContainer) {
+      const { length } = this.node.bytes;
+      spend(length);
+      requireHeap(length * KEY_FACTOR);
+    }
+    return (this.#key = jsonbKey(this.node));
   }
 
   /** Of an array. */
   get scalars(): ReadonlySet<string> {
     this.#scalars ??= new Set(
-      Array.from(this.node.elements(), (each) => (each.isContainer ? '' : jsonbKey(each))),
+      Array.from(counted(this.node.elements()), (each) => (each.isContainer ? '' : jsonbKey(each))),
     );
     return this.#scalars;
   }
 
   /** Of an array. */
   get containers(): readonly Contents[] {
-    this.#containers ??= Array.from(this.node.elements())
-      .filter((each) => each.isContainer)
-      .map((each) => new Contents(each));
+    this.#containers ??= Array.from(containersIn(this.node), (each) => new Contents(each));
     return this.#containers;
   }
 
@@ -54,7 +85,7 @@ class Contents {
   /** Of an object. */
   get members(): ReadonlyMap<string, Contents> {
     this.#members ??= new Map(
-      Array.from(this.node.entries(), ([name, value]) => [name, new Contents(value)]),
+      Array.from(counted(this.node.entries()), ([name, value]) => [name, new Contents(value)]),
     );
     return this.#members;
   }
@@ -71,9 +102,12 @@ class Search {
     this.#steps.next();
     const { kind, count } = part;
     if (whole.kind !== kind) return false;
-    if (kind === 'number') return whole.compareNumber(part) === 0;
-    if (kind === 'string') return whole.content === part.content;
+    if (!part.isContainer) return isSameScalar(whole, part);
     if (kind === 'array' && count * whole.count > FEW * FEW) {
+      const few = count <= FEW ? [...part.elements()] : undefined;
+      if (few?.some((each) => each.isContainer) === false) {
+        return few.every((each) => hasScalar(whole, each));
+      }
       return this.contains(new Contents(whole), new Contents(part));
     }
     for (let i = 0; i < count; i++) {

@@ -36,7 +36,7 @@ import { decodeText } from '../../types/text-format.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { regexOf } from '../regex-functions.ts';
 import { copyOf } from './jsonb-change.ts';
-import { StepCounter } from './step-counter.ts';
+import { StepCounter, countNodes } from './step-counter.ts';
 import { PathTime, comparePathTimes, pathTimeOf } from './path-times.ts';
 import {
   FALSE,
@@ -54,6 +54,8 @@ import {
   typeNameOf,
 } from './path-values.ts';
 import type { PathValue } from './path-values.ts';
+import { spend } from '../../../src/base/work-budget.ts';
+import { requireHeap } from '../../errors/out-of-memory.ts';
 
 /** What a condition may find out; undefined: unknown. */
 type Truth = boolean | undefined;
@@ -77,19 +79,23 @@ export interface PathInput {
   readonly ctx: EvalContext;
 }
 
+/** Building the object for one pair of `.keyvalue()`, in steps of the work budget. */
+const PAIR_STEPS = 50;
+
 export class PathEvaluator {
   readonly #input: PathInput;
   readonly #path: JsonPath;
   readonly #isLax: boolean;
   /** Whose members have ids: the root, and what else is met. */
-  readonly #documents: unknown[] = [];
+  readonly #documents = new WeakMap<Buffer, number>();
+  #documentCount = 1;
   readonly #steps = new StepCounter('the path');
 
   constructor({ path, isStrict }: ParsedJsonPath, input: PathInput) {
     this.#path = path;
     this.#isLax = !isStrict;
     this.#input = input;
-    this.#documents.push(input.root.document);
+    this.#documents.set(input.root.document, 0);
   }
 
   /** Throws `PathFailure`, and SqlError where nothing may be silent. */
@@ -133,6 +139,7 @@ export class PathEvaluator {
     }
     const isArray = value instanceof JsonbNode && value.kind === 'array';
     if (takesApart && isArray && WANTS_ELEMENT.has(item.kind) && !KEEPS_ARRAY.has(methodOf(item))) {
+      spend(value.count);
       for (const element of value.elements()) {
         yield* this.#run(path, place, element, false, at);
       }
@@ -360,6 +367,9 @@ export class PathEvaluator {
     }
     const id = this.#idOf(value);
     for (const [key, member] of value.entries()) {
+      const { length } = member.bytes;
+      spend(PAIR_STEPS + length / 100);
+      requireHeap(length);
       yield made((out) =>
         out.object([
           ['key', (into) => into.string(key)],
@@ -372,8 +382,9 @@ export class PathEvaluator {
 
   /** Different for different objects; the root has 0. */
   #idOf(node: JsonbNode): string {
-    let document = this.#documents.indexOf(node.document);
-    if (document < 0) document = this.#documents.push(node.document) - 1;
+    let document = this.#documents.get(node.document);
+    if (document === undefined)
+      this.#documents.set(node.document, (document = this.#documentCount++));
     return String(document * DOCUMENT_IDS + node.distanceToEnd);
   }
 
@@ -384,7 +395,9 @@ export class PathEvaluator {
     const found = [...this.#run(path, place, value)];
     if (!takesApart || !this.#isLax) return found;
     return found.flatMap((each) => {
-      return each instanceof JsonbNode && each.kind === 'array' ? [...each.elements()] : [each];
+      if (!(each instanceof JsonbNode) || each.kind !== 'array') return [each];
+      countNodes(each.count);
+      return [...each.elements()];
     });
   }
 

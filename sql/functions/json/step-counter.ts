@@ -1,8 +1,21 @@
-/** A bound on what one value can be asked: a node stands still while it answers, for a few seconds at most. */
+/** Bounds the time and memory of a search in one jsonb value. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { spend } from '../../../src/base/work-budget.ts';
+import { requireHeap } from '../../errors/out-of-memory.ts';
 
 const STEPS_MAX = 5_000_000;
+
+/** An upper estimate of what is kept for one node of a value. */
+const NODE_BYTES = 200;
+/** In steps of the work budget. */
+const NODE_STEPS = 6;
+
+/** Call before nodes of a jsonb value are materialized. */
+export function countNodes(count: number): void {
+  spend(count * NODE_STEPS);
+  requireHeap(count * NODE_BYTES);
+}
 
 export class StepCounter {
   readonly #what: string;
@@ -13,6 +26,7 @@ export class StepCounter {
   }
 
   next(count = 1): void {
+    countNodes(count);
     this.#left -= count;
     if (this.#left >= 0) return;
     const message = `${this.#what} takes more than ${STEPS_MAX} steps`;
