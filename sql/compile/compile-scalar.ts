@@ -19,6 +19,7 @@ import type {
   QuantifiedScalar,
   Scalar,
   SubqueryScalar,
+  CastScalar,
 } from '../algebra/scalar.ts';
 import { isPlainComparison } from '../functions/operators.ts';
 import { comparatorFor, groupKeyFor, isSameKey } from '../types/compare.ts';
@@ -30,6 +31,9 @@ import { noteBuilt } from '../parser/statement-size.ts';
 import { datumBytes } from '../types/datum-size.ts';
 import { guardedBinary, guardedCall, guardedCast, guardedUnary } from './large-values.ts';
 import { operandsOf } from '../algebra/walk.ts';
+import type { OffloaderOf } from './costly-calls.ts';
+import { costlyCallOf, offloading } from './costly-calls.ts';
+import type { BinaryImpl, ScalarImpl, UnaryImpl } from '../functions/function-types.ts';
 
 /** What a plan keeps for each part of an expression: the bound node, its closure and its text for EXPLAIN. */
 const SCALAR_BYTES = 200;
@@ -45,11 +49,18 @@ export interface CompileEnv {
   readonly tested?: Compiled | undefined;
   /** The parts that are evaluated once for each execution. */
   readonly invariants?: ReadonlySet<Scalar> | undefined;
+  /** Missing: the caller cannot wait, so costly calls are computed inline. */
+  readonly offloaderOf?: OffloaderOf | undefined;
 }
 
-export function compileScalar(scalar: Scalar, env: CompileEnv): Compiled {
+export function compileScalar(
+  scalar: Scalar,
+  env: CompileEnv,
+  offloaderOf?: OffloaderOf,
+): Compiled {
   const invariants = costlyInvariants(scalar);
-  return compilePart(scalar, invariants === undefined ? env : { ...copyOf(env), invariants });
+  const isPlain = invariants === undefined && offloaderOf === undefined;
+  return compilePart(scalar, isPlain ? env : { ...copyOf(env), invariants, offloaderOf });
 }
 
 /** Counts the memory of expressions that a plan keeps without compiling them. */
@@ -69,6 +80,7 @@ function copyOf(env: CompileEnv): CompileEnv {
     subquery: (scalar) => env.subquery(scalar),
     tested: env.tested,
     invariants: env.invariants,
+    offloaderOf: env.offloaderOf,
   };
 }
 
@@ -96,7 +108,7 @@ function compileKind(scalar: Scalar, env: CompileEnv): Compiled {
     case 'cast': {
       const operand = compilePart(scalar.operand, env);
       if (scalar.cast.isRelabel) return operand;
-      const apply = guardedCast(scalar.cast.apply, scalar.operand.type, scalar.type);
+      const apply = castImpl(scalar, env);
       return (row, frame) => {
         const value = operand(row, frame);
         return value === null ? null : apply(value, frame.ctx);
@@ -200,11 +212,35 @@ export function compileColumn(column: ColumnScalar, env: CompileEnv): Compiled {
   return (_row, frame) => frame.outer[outer] ?? null;
 }
 
+/** Undefined: the call is always computed inline. */
+function offloadingImpl(
+  scalar: Scalar,
+  inline: ScalarImpl,
+  { offloaderOf }: CompileEnv,
+): ScalarImpl | undefined {
+  if (offloaderOf === undefined) return undefined;
+  const costly = costlyCallOf(scalar);
+  return costly && offloading(costly, inline, offloaderOf);
+}
+
+function castImpl(scalar: CastScalar, env: CompileEnv): UnaryImpl {
+  const inline = guardedCast(scalar.cast.apply, scalar.operand.type, scalar.type);
+  const impl = offloadingImpl(scalar, (args, ctx) => inline(args[0] ?? null, ctx), env);
+  return impl === undefined ? inline : (value, ctx) => impl([value], ctx);
+}
+
+function binaryImpl(scalar: BinaryScalar, env: CompileEnv): BinaryImpl {
+  const inline = guardedBinary(scalar.operator);
+  const ofArgs: ScalarImpl = (args, ctx) => inline(args[0] ?? null, args[1] ?? null, ctx);
+  const impl = offloadingImpl(scalar, ofArgs, env);
+  return impl === undefined ? inline : (left, right, ctx) => impl([left, right], ctx);
+}
+
 function compileBinary(scalar: BinaryScalar, env: CompileEnv): Compiled {
   const left = compilePart(scalar.left, env);
   const right = compilePart(scalar.right, env);
   const { isStrict } = scalar.operator;
-  const impl = guardedBinary(scalar.operator);
+  const impl = binaryImpl(scalar, env);
   if (!isStrict) return (row, frame) => impl(left(row, frame), right(row, frame), frame.ctx);
   return (row, frame) => {
     const a = left(row, frame);
@@ -233,7 +269,8 @@ function compileChain(scalar: ChainScalar, env: CompileEnv): Compiled {
 function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
   const args = scalar.args.map((arg) => compilePart(arg, env));
   const { isStrict } = scalar.fn;
-  const impl = guardedCall(scalar.fn);
+  const inline = guardedCall(scalar.fn);
+  const impl = offloadingImpl(scalar, inline, env) ?? inline;
   const body = scalar.body && compilePart(scalar.body, env);
   return (row, frame) => {
     const values: Datum[] = new Array<Datum>(args.length);

@@ -4,7 +4,7 @@ import type { Rel } from '../algebra/rel.ts';
 import { mapInputs, mapScalars, operandsOf, rewriteScalar, someScalar } from '../algebra/walk.ts';
 import { constant, FALSE, TRUE } from '../binder/coerce.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import type { EvalContext } from '../functions/eval-context.ts';
+import type { EvalContext, Offloader } from '../functions/eval-context.ts';
 import { unreachable } from '../../src/base/assert.ts';
 import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
@@ -16,6 +16,7 @@ import { MICROS_PER_DAY } from '../types/calendar.ts';
 import { isImmutable } from '../algebra/walk.ts';
 import type { Datum } from '../types/datum.ts';
 import { datumBytes } from '../types/datum-size.ts';
+import type { OffloaderOf } from './costly-calls.ts';
 
 const FOLDED_BYTES_MAX = 64 << 10;
 /** A literal may grow this much when it is read as an array or as jsonb. */
@@ -23,13 +24,28 @@ const GROWTH_MAX = 16;
 
 export function foldConstants(rel: Rel, ctx: EvalContext): Rel {
   const inside = mapInputs(rel, (input) => foldConstants(input, ctx));
-  return mapScalars(inside, (scalar) => foldScalar(scalar, ctx));
+  return mapScalars(inside, (scalar) => foldCheapParts(scalar, ctx));
+}
+
+const TOO_COSTLY = new Error('the call is too costly to fold');
+
+const NO_WAITING: Offloader = {
+  yieldIfDue: () => undefined,
+  hasOffloaded: () => false,
+  call: () => {
+    throw TOO_COSTLY;
+  },
+};
+
+/** Folding cannot wait, so this leaves costly calls to execution, which can offload them. */
+export function foldCheapParts(scalar: Scalar, ctx: EvalContext): Scalar {
+  return foldScalar(scalar, ctx, () => NO_WAITING);
 }
 
 /** A plan outlives its statement, so a large value that is made of small ones, as by `repeat`, is left to execution. */
-export function foldScalar(scalar: Scalar, ctx: EvalContext): Scalar {
+export function foldScalar(scalar: Scalar, ctx: EvalContext, offloaderOf?: OffloaderOf): Scalar {
   const oversized: Oversized = new Map();
-  const folded = foldPart(scalar, ctx, oversized);
+  const folded = foldPart(scalar, { ctx, oversized, offloaderOf });
   if (oversized.size === 0) return folded;
   return rewriteScalar(folded, (part) => oversized.get(part));
 }
@@ -37,10 +53,17 @@ export function foldScalar(scalar: Scalar, ctx: EvalContext): Scalar {
 /** Constants that are too large to keep, and the expressions that they were made from. */
 type Oversized = Map<Scalar, Scalar>;
 
-function foldPart(scalar: Scalar, ctx: EvalContext, oversized: Oversized): Scalar {
+interface Folding {
+  readonly ctx: EvalContext;
+  readonly oversized: Oversized;
+  readonly offloaderOf: OffloaderOf | undefined;
+}
+
+function foldPart(scalar: Scalar, folding: Folding): Scalar {
+  const { ctx, oversized, offloaderOf } = folding;
   const folded = rewriteScalar(
     scalar,
-    (part) => (part === scalar ? undefined : foldPart(part, ctx, oversized)),
+    (part) => (part === scalar ? undefined : foldPart(part, folding)),
     (query) => foldConstants(query, ctx),
   );
   if (folded.kind === 'and' || folded.kind === 'or') return foldLogical(folded);
@@ -49,13 +72,13 @@ function foldPart(scalar: Scalar, ctx: EvalContext, oversized: Oversized): Scala
   if (strict !== undefined) return strict;
   if (!isFoldable(folded)) return ofDates(plainEquality(folded));
   try {
-    const value = compileScalar(folded, NOTHING)(NO_ROW, frameOf(ctx));
+    const value = compileScalar(folded, NOTHING, offloaderOf)(NO_ROW, frameOf(ctx));
     const result = constant(folded.type, value);
     if (isOversized(value, scalar)) oversized.set(result, scalar);
     return result;
   } catch (error) {
     // A failure is left to execution, which may never come to it: CASE WHEN false THEN 1/0 END.
-    if (error instanceof SqlError) return folded;
+    if (error instanceof SqlError || error === TOO_COSTLY) return folded;
     throw error;
   }
 }

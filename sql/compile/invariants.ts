@@ -4,11 +4,12 @@
  * `day = ANY ('{2024-01-01,2024-02-01}')`. They are evaluated on first use, once for each execution.
  */
 import type { Scalar } from '../algebra/scalar.ts';
-import { mayWait, operandsOf } from '../algebra/walk.ts';
+import { mayWait, operandsOf, someScalar } from '../algebra/walk.ts';
 import type { Datum } from '../types/datum.ts';
 import { isStringCategory, isUnknown } from '../types/sql-type.ts';
 import type { Compiled } from './frame.ts';
 import { hasOwnMemo } from './frame.ts';
+import { costlyCallOf } from './costly-calls.ts';
 
 /** The largest invariant parts that cost more to evaluate than to look up. Undefined if there are none. */
 export function costlyInvariants(scalar: Scalar): ReadonlySet<Scalar> | undefined {
@@ -24,7 +25,10 @@ export function costlyInvariants(scalar: Scalar): ReadonlySet<Scalar> | undefine
     });
     return 'varying';
   };
-  visit(scalar);
+  // A costly call on constants is left unfolded even when it is the whole expression.
+  if (visit(scalar) === 'costly' && !someScalar(scalar, ({ kind }) => kind === 'parameter')) {
+    return new Set([scalar]);
+  }
   return found;
 }
 
@@ -37,6 +41,7 @@ function isVarying(scalar: Scalar): boolean {
 }
 
 function isCostly(scalar: Scalar): boolean {
+  if (scalar.kind === 'binary') return costlyCallOf(scalar) !== undefined;
   if (scalar.kind !== 'cast') return scalar.kind === 'call';
   const { type } = scalar.operand;
   const isParsed = isUnknown(type) || isStringCategory(type);

@@ -5,6 +5,7 @@ import type { Evaluate, Predicate } from '../exec/operator.ts';
 import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
 import type { Compiled, Frame } from './frame.ts';
+import { mayOffload, sessionOffloader } from './costly-calls.ts';
 
 /** The columns that a subplan takes from outside, in the order of `Frame.outer`. */
 export class OuterColumns {
@@ -56,6 +57,20 @@ export class RowEnv implements CompileEnv {
 
   compile(scalar: Scalar): Compiled {
     return compileScalar(scalar, this);
+  }
+
+  /**
+   * For a caller that handles `OffloadWait`. `offloads` is what `mayOffload` says of all the expressions that the caller
+   * evaluates again after the wait.
+   */
+  compileOffloading(scalar: Scalar, offloads = mayOffload([scalar])): Compiled {
+    return compileScalar(scalar, this, offloads ? sessionOffloader : undefined);
+  }
+
+  /** The same for expressions that are evaluated together. */
+  compileAllOffloading(scalars: readonly Scalar[]): Compiled[] {
+    const offloads = mayOffload(scalars);
+    return scalars.map((scalar) => this.compileOffloading(scalar, offloads));
   }
 }
 

@@ -15,7 +15,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesOf } from '../catalog/type-names.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import { foldScalar } from './fold.ts';
+import { foldScalar, foldCheapParts } from './fold.ts';
 import type { Expr } from '../parser/ast.ts';
 import { SYSTEM_ONLY } from '../catalog/collations.ts';
 import { parseExpression } from '../parser/parse.ts';
@@ -151,13 +151,21 @@ export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types }) => {
 });
 
 export function compileIn(scalar: Scalar, columns: readonly number[]): Compiled {
+  return envFor(scalar, columns).compile(foldScalar(scalar, FOLD_CONTEXT));
+}
+
+/** For an expression without columns that is evaluated within `evaluating`. */
+export function compileOffloading(scalar: Scalar): Compiled {
+  return envFor(scalar, []).compileOffloading(foldCheapParts(scalar, FOLD_CONTEXT));
+}
+
+function envFor(scalar: Scalar, columns: readonly number[]): RowEnv {
   if (hasSubquery(scalar)) {
     throw notSupported('a subquery is not supported here');
   }
-  const env = new RowEnv(columns, new OuterColumns(), () => {
+  return new RowEnv(columns, new OuterColumns(), () => {
     throw notSupported('a subquery is not supported here');
   });
-  return env.compile(foldScalar(scalar, FOLD_CONTEXT));
 }
 
 export function compileRow({ scalar, target }: Omit<BoundOverRow, 'ctx'>): Compiled {

@@ -4,8 +4,12 @@
  * So an evaluation may run several times; what it has done outside itself is recorded, and not done again.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { resumed } from '../../src/base/steps.ts';
+import { resumed, run } from '../../src/base/steps.ts';
 import { notSupported } from '../errors/sql-error.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { CallTarget } from '../functions/eval-context.ts';
+import type { CallOutcome } from '../functions/offloaded-call.ts';
+import type { Row } from '../types/datum.ts';
 
 export class EvaluationWait extends Error {
   override readonly name = 'EvaluationWait';
@@ -22,10 +26,20 @@ export class EvaluationWait extends Error {
   }
 }
 
+/**
+ * The wait for a call in a worker process, or for a turn of the event loop before a costly call. Only expressions compiled
+ * by `RowEnv.compileOffloading` throw it. A caller that evaluates outside of `evaluating` must not resolve it, but repeat
+ * the evaluation within `evaluating`.
+ */
+export class OffloadWait extends EvaluationWait {}
+
 /** What one evaluation has done outside itself, in order: numbers taken, sequences set, routines run. */
 export class EvaluationRecord {
   readonly #done: { readonly action: string; readonly result: unknown }[] = [];
   #at = 0;
+  /** Whether the evaluation has yielded before a costly call. */
+  hasYielded = false;
+  offloaded: Map<CallTarget, { readonly args: Row; readonly outcome: CallOutcome }> | undefined;
 
   /** The evaluation runs again from its start. */
   rewind(): void {
@@ -35,6 +49,8 @@ export class EvaluationRecord {
   /** Another evaluation begins. */
   clear(): void {
     if (this.#done.length > 0) this.#done.length = 0;
+    this.hasYielded = false;
+    this.offloaded = undefined;
     this.#at = 0;
   }
 
@@ -74,6 +90,20 @@ export function* evaluating<T>(evaluate: () => T, rows?: number): Steps<T> {
       yield* error.resolve(rows);
       record.rewind();
     }
+  }
+}
+
+/** For an evaluation that waits for nothing but offloaded calls. It costs no generator unless it has to wait. */
+export function evaluatedOrOffloaded<A, B, T>(
+  evaluate: (a: A, b: B) => T,
+  a: A,
+  b: B,
+): MaybePromise<T> {
+  try {
+    return evaluate(a, b);
+  } catch (error) {
+    if (!(error instanceof OffloadWait)) throw error;
+    return run(evaluating(() => evaluate(a, b)));
   }
 }
 

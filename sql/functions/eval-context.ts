@@ -10,7 +10,7 @@ import type { Addresses } from './socket-address.ts';
 import type { PartitionHooks } from './partition-functions.ts';
 import type { Rights } from '../catalog/roles/rights.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
-import type { RecordField } from '../types/sql-type.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
 import type { RoutineHooks } from './routine-functions.ts';
 
@@ -162,7 +162,29 @@ export interface QueryResult {
 /** It says the texts of queries, and is given their results. */
 export type QueryingWork<T> = Generator<string, T, QueryResult>;
 
+/** Names a built-in for a worker process. Each call in a compiled expression has its own object. */
+export interface CallTarget {
+  readonly kind: 'function' | 'set function' | 'operator' | 'cast';
+  /** For a cast: its `CastContext`. */
+  readonly name: string;
+  /** The argument types. For a cast: the source and target types. */
+  readonly types: readonly SqlType[];
+  /** Temporary bytes for each byte of the arguments. */
+  readonly memoryFactor: number;
+}
+
+export interface Offloader {
+  /** Throws `OffloadWait`, at most once in an evaluation, if earlier calls have used up the session's time slice. */
+  yieldIfDue(): void;
+  /** Whether the running evaluation has waited for this call before. */
+  hasOffloaded(target: CallTarget): boolean;
+  /** Throws `OffloadWait` the first time. Undefined: the caller has to compute the result itself. */
+  call(target: CallTarget, args: readonly Datum[], ctx: EvalContext): Datum | undefined;
+}
+
 export interface EvalContext extends ReadContext {
+  /** Missing: all calls are computed inline. */
+  readonly offloader?: Offloader | undefined;
   readonly objectNames: CatalogAnswers;
   /** Start of the statement, microseconds since 2000-01-01 UTC. `transactionMicros` is what now() says. */
   readonly statementMicros: bigint;

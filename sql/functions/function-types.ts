@@ -31,6 +31,8 @@ export interface BinaryOperator {
   readonly isStrict: boolean;
   readonly volatility: Volatility;
   readonly impl: BinaryImpl;
+  /** Equals `impl` if `resolveBinary` found the operator and the binder has not replaced its implementation. */
+  readonly builtInImpl?: BinaryImpl;
 }
 
 export interface UnaryOperator {
@@ -66,6 +68,8 @@ export interface ResolvedFunction {
   readonly isStrict: boolean;
   readonly volatility: Volatility;
   readonly impl: ScalarImpl;
+  /** Equals `impl` if `resolveFunction` finds this implementation by `name` and `argTypes`. */
+  readonly builtInImpl?: ScalarImpl | undefined;
 }
 
 /** A set-returning function, called in FROM or in a select list: one column. */

@@ -162,6 +162,7 @@ function operatorOf(
   given: readonly [SqlType, SqlType],
 ): BinaryOperator {
   const [leftType = given[0], rightType = given[1]] = argTypes.map(withoutDomain);
+  const impl = entry.implFor(leftType, rightType);
   return {
     symbol: entry.symbol,
     leftType,
@@ -171,7 +172,8 @@ function operatorOf(
     rightCast: castOrNone(given[1], rightType),
     isStrict: entry.isStrict,
     volatility: isTextCatenation(entry, leftType, rightType) ? 'immutable' : entry.volatility,
-    impl: entry.implFor(leftType, rightType),
+    impl,
+    builtInImpl: impl,
   };
 }
 

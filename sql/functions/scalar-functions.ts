@@ -134,6 +134,7 @@ export function resolveFunction(
   const entries = isVariadic ? all?.map(takingArray) : all;
   if (entries === undefined) return undefined;
   const { overload, argTypes: wanted, declared } = choose(name, entries, argTypes);
+  const impl = overload.implFor(wanted);
   return {
     name,
     asksForNames: overload.asksForNames,
@@ -142,7 +143,8 @@ export function resolveFunction(
     resultType: closeResult(overload.resultType, declared, wanted),
     isStrict: overload.isStrict,
     volatility: overload.volatility,
-    impl: overload.implFor(wanted),
+    impl,
+    builtInImpl: isVariadic ? undefined : impl,
   };
 }
 

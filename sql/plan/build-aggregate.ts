@@ -9,7 +9,7 @@ import type {
   Rel,
 } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
-import { columnsIn, mayWait, relsIn, scalarsOf } from '../algebra/walk.ts';
+import { columnsIn, mayWait, relsIn, scalarsOf, isVolatile } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { onlyWhere } from '../binder/predicates.ts';
 import { AggregateOperator } from '../exec/operators/aggregate-operator.ts';
@@ -30,18 +30,25 @@ import type { RowEnv } from '../compile/row-env.ts';
 import { evaluateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
 import { aggregateCost } from './explain-costs.ts';
+import { mayOffload } from '../compile/costly-calls.ts';
+import { withCostlyColumns } from './costly-columns.ts';
 
 interface Builder {
   build(rel: Rel, columns: ReadonlySet<ColumnId>, order?: OrderWish): PlanNode;
   env(columns: readonly ColumnId[]): RowEnv;
 }
 
+interface Wanted {
+  readonly columns: ReadonlySet<ColumnId>;
+  readonly order?: OrderWish | undefined;
+}
+
 /** Of a relation that is `precomputed`. */
 export function buildAggregate(
   builder: Builder,
   given: AggregateRel,
-  wanted: ReadonlySet<ColumnId>,
-  wish: OrderWish | undefined,
+  { columns: wanted, order: wish }: Wanted,
+  newId: () => ColumnId,
 ): PlanNode {
   const beside = besideKeys(given);
   const used = new Set(wanted);
@@ -54,15 +61,18 @@ export function buildAggregate(
   const sorted = groupOrder(rel, wish);
   const input = builder.build(rel.input, columns, sorted?.order);
   const isSorted = sorted !== undefined && input.isOrdered;
-  const env = builder.env(input.columns);
-  const groupBy = rel.groupBy.map((item) => env.compile(item.expr));
+  const { rel: local, made } = hoisted(rel, newId, (expr) => mayOffload([expr]));
+  const inputColumns = [...input.columns, ...made.map(({ column }) => column.id)];
+  const env = builder.env(inputColumns);
+  const extend = withCostlyColumns(input.columns, made, env);
+  const groupBy = local.groupBy.map((item) => env.compile(item.expr));
   const { sets } = rel;
   const keyOf =
     sets === undefined
       ? keyOfSome(items, keys)
       : rowKeyFor([...items, ...sets.marks.slice(0, 1)].map((item) => item.column.type));
   const columnsOfGroup = [...items, ...(sets?.marks ?? [])].map((item) => item.column.id);
-  const calls = rel.calls.map((call) => compileCall(call, env, builder.env(columnsOfGroup)));
+  const calls = local.calls.map((call) => compileCall(call, env, builder.env(columnsOfGroup)));
   const exprs = items.map(({ expr }) => expr);
   const keyColumns = groupColumns(exprs, env);
   const rows = rowsOf(rel);
@@ -95,13 +105,13 @@ export function buildAggregate(
         const merging = rel.calls.map((call, i) => mergingCall(call, items.length + i, frame));
         return new AggregateOperator(parts, { values, keyOf }, merging, execution);
       }
-      const source = input.open(frame);
+      const source = extend(input.open(frame), frame);
       const opened = calls.map((call) => call(frame));
       const by = { values: groupBy.map((c) => evaluateIn(c, frame)), keyOf, columns: keyColumns };
       if (isSorted) return new GroupAggregateOperator(source, by, opened, execution);
       if (sets === undefined) return new AggregateOperator(source, by, opened, execution);
       const repeated = new GroupingSetsOperator(source, sets.members.length, execution);
-      const bySet = groupedBySet(by, sets, input.columns.length);
+      const bySet = groupedBySet(by, sets, inputColumns.length);
       return new AggregateOperator(repeated, bySet, opened, execution);
     },
   };
@@ -174,25 +184,38 @@ function keyOfSome(items: readonly ProjectItem[], keys: readonly number[]): RowK
 /** What may have to wait is computed below the aggregation. */
 export function precomputed(rel: AggregateRel, newId: () => ColumnId): AggregateRel {
   if (!scalarsOf(rel).some(mayWait)) return rel;
+  const { rel: rest, made } = hoisted(rel, newId, mayWait);
+  const passed = outputColumns(rel.input).map((column) => ({ column, expr: columnScalar(column) }));
+  return { ...rest, input: { kind: 'project', input: rel.input, items: [...passed, ...made] } };
+}
+
+/** Replaces the chosen keys, arguments and filters by new columns, which the caller has to compute. */
+function hoisted(
+  rel: AggregateRel,
+  newId: () => ColumnId,
+  isChosen: (expr: Scalar) => boolean,
+): { readonly rel: AggregateRel; readonly made: readonly ProjectItem[] } {
   const made: ProjectItem[] = [];
   const below = (expr: Scalar): Scalar => {
-    if (!mayWait(expr)) return expr;
     const column = { id: newId(), name: 'value', type: expr.type };
     made.push({ column, expr });
     return columnScalar(column);
   };
-  const groupBy = rel.groupBy.map((item) => ({ ...item, expr: below(item.expr) }));
+  const placed = (expr: Scalar): Scalar => (isChosen(expr) ? below(expr) : expr);
+  const groupBy = rel.groupBy.map((item) => ({ ...item, expr: placed(item.expr) }));
   const calls = rel.calls.map((call) => {
-    const filter = call.filter === undefined ? undefined : below(call.filter);
-    // NB: a filter that waits is a column beside them, which they cannot look at.
+    const filter = call.filter === undefined ? undefined : placed(call.filter);
+    // NB: a hoisted filter is a column beside the arguments, which they cannot look at.
     const condition = filter === call.filter ? filter : undefined;
+    // An argument may fail for the rows that its filter rejects, so it stays behind the filter unless it has to wait.
+    const isGuarded =
+      call.filter !== undefined && (condition === undefined || isVolatile(condition));
     const value = (expr: Scalar): Scalar => {
-      return below(condition === undefined || !mayWait(expr) ? expr : onlyWhere(condition, expr));
+      if (!isChosen(expr) || (isGuarded && !mayWait(expr))) return expr;
+      return below(condition === undefined ? expr : onlyWhere(condition, expr));
     };
     const orderBy = call.orderBy.map((key) => ({ ...key, expr: value(key.expr) }));
     return { ...call, args: call.args.map(value), filter, orderBy };
   });
-  const passed = outputColumns(rel.input).map((column) => ({ column, expr: columnScalar(column) }));
-  const input: Rel = { kind: 'project', input: rel.input, items: [...passed, ...made] };
-  return { ...rel, input, groupBy, calls };
+  return { rel: { ...rel, groupBy, calls }, made };
 }

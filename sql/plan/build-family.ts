@@ -81,7 +81,7 @@ export function buildFamily(
 }
 
 function filterOver(input: PlanNode, condition: Scalar, { makeEnv }: FamilyBuilder): PlanNode {
-  const compiled = makeEnv(input.columns).compile(condition);
+  const compiled = makeEnv(input.columns).compileOffloading(condition);
   const how = { mayWait: true, isActing: isActing(condition) };
   return {
     columns: input.columns,
@@ -138,7 +138,11 @@ function ownRows(
   const slots = columns.map((id) => node.columns.indexOf(id));
   if (node.columns.length === slots.length && slots.every((slot, i) => slot === i)) return node;
   const picks = slots.map((slot) => (row: Row) => row[slot] ?? null);
-  return { ...node, columns, open: (frame) => new ProjectOperator(node.open(frame), picks, false) };
+  return {
+    ...node,
+    columns,
+    open: (frame) => new ProjectOperator(node.open(frame), picks, 'never'),
+  };
 }
 
 /** `inputs`: by the numbers that `choose` gives. */

@@ -36,6 +36,7 @@ import { lookingUp, unfiltered } from './repeated-joins.ts';
 import { predicateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
 import { hashJoinCost, lookupJoinCost, loopJoinCost } from './explain-costs.ts';
+import { mayOffload } from '../compile/costly-calls.ts';
 
 export function buildJoin(
   builder: PlanBuilder,
@@ -155,7 +156,7 @@ function lookupJoin(
   const isAsked = ofLeft.length === 0 ? undefined : env.compile(and(ofLeft));
   const slots = slotsOf(left, subplan.node, wantedAbove(facts.needs, outside));
   const condition =
-    outside.length === 0 ? undefined : builder.env(slots.columns).compile(and(outside));
+    outside.length === 0 ? undefined : builder.env(slots.columns).compileOffloading(and(outside));
   const isKept = joinKind === 'semi' || joinKind === 'anti';
   const { limit } = facts;
   const shape = { kind: joinKind, slots, condition, mayWait: true, limit };
@@ -353,8 +354,10 @@ function shapeOf(
 ): Pick<PlanNode, 'columns' | 'details'> & { readonly shape: Shape } {
   const isTest = !['inner', 'left', 'right', 'full'].includes(joinKind);
   const slots = slotsOf(left, right, wantedAbove(isTest ? [] : needs, rest));
-  const condition = rest.length === 0 ? undefined : builder.env(slots.columns).compile(and(rest));
-  const shape = { kind: joinKind, slots, condition, mayWait: rest.some(mayWait) };
+  const offloads = mayOffload(rest);
+  const env = builder.env(slots.columns);
+  const condition = rest.length === 0 ? undefined : env.compileOffloading(and(rest), offloads);
+  const shape = { kind: joinKind, slots, condition, mayWait: offloads || rest.some(mayWait) };
   const details = rest.length === 0 ? [] : [`Join Filter: ${rest.map(showScalar).join(' AND ')}`];
   return { shape, details, columns: columnsGiven(joinKind, { left, right }, slots) };
 }

@@ -56,7 +56,7 @@ function compileCase(
   })();
   return {
     isMatched,
-    condition: condition && env.compile(condition),
+    condition: condition && env.compileOffloading(condition),
     step,
     ofTarget: compilePolicies(ofTarget, rowEnv, shape),
     ofNew: compilePolicies(ofNew, rowEnv, shape),

@@ -7,7 +7,7 @@ import type { PlanNode } from './plan-node.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { evaluateIn } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
-import { guardedRows } from '../compile/large-values.ts';
+import { compileSetCalls } from './row-sources.ts';
 
 interface Builder {
   build(rel: Rel, columns: ReadonlySet<ColumnId>, order: undefined, limit: number): PlanNode;
@@ -28,10 +28,7 @@ export function buildProjectSet(
   const needed = rel.calls.some(isNeverEmpty) ? limit : Infinity;
   const input = builder.build(rel.input, wanted, undefined, needed);
   const env = builder.env(input.columns);
-  const calls = rel.calls.map(({ fn, args }) => ({
-    fn,
-    args: args.map((arg) => env.compile(arg)),
-  }));
+  const calls = compileSetCalls(rel.calls, env);
   return {
     columns: [...input.columns, ...rel.calls.map((call) => call.column.id)],
     rows: input.rows * ROWS_PER_CALL,
@@ -44,10 +41,10 @@ export function buildProjectSet(
     open: (frame) =>
       new ProjectSetOperator(
         input.open(frame),
-        calls.map(({ fn, args }) => ({
+        calls.map(({ fn, args, rows }) => ({
           args: args.map((arg) => evaluateIn(arg, frame)),
           isBeside: fn.isBeside === true,
-          rows: (values) => guardedRows(fn, values, frame.ctx),
+          rows: (values) => rows(values, frame.ctx),
         })),
         frame.execution,
       ),

@@ -52,6 +52,7 @@ import { InvertedScan } from '../exec/operators/inverted-scan.ts';
 import { chooseInverted } from '../optimize/inverted-path.ts';
 import { buildInverted, sorterFor } from './build-inverted.ts';
 import { keysPerRequest } from '../exec/operators/key-chunks.ts';
+import { mayOffload } from '../compile/costly-calls.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -143,7 +144,9 @@ export function buildScan(
     isOrdered: path.isOrdered,
     children: [],
     point: isPlain ? pointScan(compiled) : undefined,
-    lookUps: isBatched ? (frames) => lookUpPoints(compiled, frames) : undefined,
+    lookUps: isBatched
+      ? (frames) => lookUpPoints({ ...compiled, predicate: compiled.inlinePredicate }, frames)
+      : undefined,
     rows,
     spread,
     isSingleRequest: path.isPrimary && isOne && lock === undefined && !isSystem && isNow && mayFit,
@@ -197,7 +200,9 @@ function openRows(whole: CompiledScan, pieces: readonly string[], frame: Frame):
 
 interface CompiledScan {
   readonly access: CompiledAccess;
+  /** May throw `OffloadWait`. */
   readonly predicate: Compiled | undefined;
+  readonly inlinePredicate: Compiled | undefined;
   /** Checked behind the scan, one after the other. */
   readonly behind: readonly Behind[];
   readonly spec: ScanSpec;
@@ -236,11 +241,17 @@ function compileScan(
   const rest = [...guard.yes, ...guard.no, ...own];
   const withKey = needs.columns.has(scan.keyColumn.id);
   const isLong = isLarge(scan) && !isBounded(path) && needs.limit === Infinity;
+  const offloads = mayOffload([...guard.no, ...early]);
+  const predicate = inTurn(guard.no, early, env, offloads);
   return {
     access: compileAccess(scan.table, path, env),
-    predicate: inTurn(guard.no, early, env),
+    predicate,
+    inlinePredicate: offloads ? inTurn(guard.no, early, env, false) : predicate,
     behind: behind.map((conditions) => {
-      return { condition: env.compile(and(conditions)), isActing: conditions.some(isActing) };
+      return {
+        condition: env.compileOffloading(and(conditions)),
+        isActing: conditions.some(isActing),
+      };
     }),
     spec: specOf(scan, path, ordinals, withKey),
     conditions: rest.some(isVolatile) ? undefined : scanConditions([...guard.no, ...early], env),
@@ -256,9 +267,10 @@ function inTurn(
   first: readonly Scalar[],
   others: readonly Scalar[],
   env: RowEnv,
+  offloads: boolean,
 ): Compiled | undefined {
   const [guard, own] = [first, others].map((conditions) => {
-    return conditions.length === 0 ? undefined : env.compile(and(conditions));
+    return conditions.length === 0 ? undefined : env.compileOffloading(and(conditions), offloads);
   });
   if (guard === undefined || own === undefined) return guard ?? own;
   return (row, frame) => guard(row, frame) === true && own(row, frame);

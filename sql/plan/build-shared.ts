@@ -162,7 +162,7 @@ function inOrder({ node, slots }: SharedPlan, frame: Frame): Operator {
   return new ProjectOperator(
     rows,
     slots.map((slot) => (row) => row[slot] ?? null),
-    false,
+    'never',
   );
 }
 

@@ -173,7 +173,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules
       change.onConflict === undefined
         ? undefined
         : compileConflict(builder, change, change.onConflict),
-    returning: returning?.map((item) => rowEnv.compile(item.expr)),
+    returning: returning && rowEnv.compileAllOffloading(returning.map(({ expr }) => expr)),
     policies: compilePolicies(change.policyChecks, rowEnv, rowShapesOf(change).insert),
     isSelfReading:
       change.policyChecks.some(({ condition }) => hasSubquery(condition)) ||
@@ -265,7 +265,7 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange, rules: RowRules
       ...[...change.set, ...(returning ?? [])].map(({ expr }) => expr),
       ...change.policyChecks.map(({ condition }) => condition),
     ].some(hasSubquery),
-    returning: returning?.map((item) => env.compile(item.expr)),
+    returning: returning && env.compileAllOffloading(returning.map(({ expr }) => expr)),
   };
   const { table } = scan;
   const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
@@ -304,7 +304,7 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange, rules: RowRules
   const work: DeleteWork = {
     target,
     isReading: returning?.some(({ expr }) => hasSubquery(expr)) === true,
-    returning: returning?.map((item) => env.compile(item.expr)),
+    returning: returning && env.compileAllOffloading(returning.map(({ expr }) => expr)),
   };
   const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
   return {

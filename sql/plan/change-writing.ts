@@ -21,6 +21,7 @@ import type { Changed, SetWork, TargetSlots } from './change-rows.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { ChangeScope, TableChange } from '../exec/triggers/statement-triggers.ts';
+import { mayOffload } from '../compile/costly-calls.ts';
 
 /** A check constraint over a table's rows. */
 export interface TableCheck {
@@ -31,7 +32,11 @@ export interface TableCheck {
 }
 
 export function compileSet(set: readonly Assignment[], env: RowEnv): SetWork[] {
-  return set.map(({ ordinal, expr }) => ({ ordinal, value: env.compile(expr) }));
+  const offloads = mayOffload(set.map(({ expr }) => expr));
+  return set.map(({ ordinal, expr }) => ({
+    ordinal,
+    value: env.compileOffloading(expr, offloads),
+  }));
 }
 
 export type WriterIn = (

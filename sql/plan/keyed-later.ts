@@ -83,7 +83,7 @@ export function keyedLater(
       const rows = kept.rowsIn(frame, (name, ports) => new MemoryBudget(name, ports));
       const open = (): Operator =>
         rows.isWhole === true && rows.rowsPerKey <= perKeyMax
-          ? new ProjectOperator(kept.read(rows, frame), picks, false)
+          ? new ProjectOperator(kept.read(rows, frame), picks, 'never')
           : indexed.open(frame, sieve);
       return rows.isWhole === undefined ? new OnceFilled(rows, open) : open();
     },

@@ -6,9 +6,11 @@ import { NO_ROW } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { showScalar } from './show-scalar.ts';
+import { evaluatedOrOffloaded } from '../exec/evaluation-wait.ts';
+import { thenMaybe } from '../../src/base/maybe-promise.ts';
 
 export function oneTimeFilter(input: PlanNode, condition: Scalar, env: RowEnv): PlanNode {
-  const compiled = env.compile(condition);
+  const compiled = env.compileOffloading(condition);
   const { point } = input;
   const isNever = condition.kind === 'constant' && condition.value !== true;
   return {
@@ -21,7 +23,10 @@ export function oneTimeFilter(input: PlanNode, condition: Scalar, env: RowEnv): 
     point:
       point === undefined || mayWait(condition)
         ? undefined
-        : (frame) => (compiled(NO_ROW, frame) === true ? point(frame) : undefined),
+        : (frame) =>
+            thenMaybe(evaluatedOrOffloaded(compiled, NO_ROW, frame), (result) =>
+              result === true ? point(frame) : undefined,
+            ),
     open: (frame) =>
       new OneTimeFilterOperator(
         () => compiled(NO_ROW, frame) === true,

@@ -86,12 +86,15 @@ import {
   functionRows,
   rowCounts,
   valueRows,
+  compileSetCalls,
 } from './row-sources.ts';
 import { setAsJoin } from './repeated-joins.ts';
 import { showScalar, showSortKey } from './show-scalar.ts';
 import { compileSortKeys } from './sort-keys.ts';
 import type { FamilyBuilder } from './build-family.ts';
 import { buildFamily } from './build-family.ts';
+import { mayOffload } from '../compile/costly-calls.ts';
+import { withCostlyColumns } from './costly-columns.ts';
 
 /** What is wanted of a relation. */
 interface Needs {
@@ -307,7 +310,7 @@ export class PlanBuilder {
     const columns = columnsIn(rel.condition, new Set(needs.columns));
     const all = { limit: Infinity, limitOf: undefined };
     const input = this.#build(rel.input, { ...needs, columns, ...all });
-    const compiled = this.env(input.columns).compile(rel.condition);
+    const compiled = this.env(input.columns).compileOffloading(rel.condition);
     const how = { mayWait: mayWait(rel.condition), isActing: isActing(rel.condition) };
     return {
       columns: input.columns,
@@ -350,8 +353,10 @@ export class PlanBuilder {
       items.length === input.columns.length &&
       items.every(({ expr }, i) => expr.kind === 'column' && env.slotOf(expr.id) === i);
     if (isSame) return { ...input, ...facts };
-    const compiled = items.map((item) => env.compile(item.expr));
+    const offloads = mayOffload(items.map((item) => item.expr));
+    const compiled = items.map((item) => env.compileOffloading(item.expr, offloads));
     const waits = items.some((item) => mayWait(item.expr));
+    const when = waits ? 'often' : offloads ? 'for offloaded calls' : 'never';
     const picked = items.map(({ expr }) =>
       expr.kind === 'column' ? env.slotOf(expr.id) : undefined,
     );
@@ -369,7 +374,7 @@ export class PlanBuilder {
         const expressions = compiled.map((c) => evaluateIn(c, frame));
         const rows = input.open(frame, sieve && isPure ? sieveBelow(sieve, picked) : undefined);
         const paced = isOneByOne ? new OneByOneOperator(rows) : rows;
-        return new ProjectOperator(paced, expressions, waits, frame.execution);
+        return new ProjectOperator(paced, expressions, when, frame.execution);
       },
     };
   }
@@ -402,11 +407,8 @@ export class PlanBuilder {
 
   #function(rel: FunctionRel): PlanNode {
     const env = this.env([]);
-    const calls = rel.calls.map(({ fn, args }) => ({
-      fn,
-      args: args.map((arg) => env.compile(arg)),
-    }));
-    const names = new Set(calls.map(({ fn }) => fn.name));
+    const calls = compileSetCalls(rel.calls, env);
+    const names = new Set(rel.calls.map(({ fn }) => fn.name));
     return {
       columns: outputColumns(rel).map((column) => column.id),
       rows: 1000,
@@ -427,7 +429,7 @@ export class PlanBuilder {
     const ready = precomputed(rel, this.#newId);
     const extremes = readExtremes(ready);
     return extremes === undefined
-      ? buildAggregate(this, ready, needs.columns, needs.order)
+      ? buildAggregate(this, ready, needs, this.#newId)
       : this.#build(extremes, needs);
   }
 
@@ -521,14 +523,23 @@ export class PlanBuilder {
     }
     // NB: a limit must not reach below a sort.
     const all = this.#build(rel.input, { columns, limit: Infinity });
-    const env = this.env(all.columns);
-    const keys = compileSortKeys(rel.keys, env);
+    const made: ProjectItem[] = [];
+    const localKeys = rel.keys.map((key) => {
+      if (!mayOffload([key.expr])) return key;
+      const column = { id: this.#newId(), name: 'key', type: key.expr.type };
+      made.push({ column, expr: key.expr });
+      return { ...key, expr: columnScalar(column) };
+    });
+    const sortedColumns = [...all.columns, ...made.map(({ column }) => column.id)];
+    const env = this.env(sortedColumns);
+    const extend = withCostlyColumns(all.columns, made, env);
+    const keys = compileSortKeys(localKeys, env);
     const pushed: Pushed | undefined =
       limit === undefined
         ? undefined
         : { reduction: { kind: 'first', keys: rel.keys, limit }, env, rows: limit };
     return {
-      columns: all.columns,
+      columns: sortedColumns,
       rows: all.rows,
       isOrdered: false,
       title: 'Sort',
@@ -541,7 +552,7 @@ export class PlanBuilder {
       open: (frame) => {
         const sortKeys = keys.map((key) => key(frame));
         const rows = (pushed && all.spread?.(frame, pushed)) ?? all.open(frame);
-        return new SortOperator(rows, sortKeys, frame.execution, limit);
+        return new SortOperator(extend(rows, frame), sortKeys, frame.execution, limit);
       },
     };
   }

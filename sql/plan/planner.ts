@@ -328,7 +328,7 @@ function openRows(node: PlanNode, project: readonly number[] | undefined, frame:
   const rows = node.open(frame);
   if (project === undefined) return rows;
   const slots = project.map((slot) => evaluateIn((row) => row[slot] ?? null, frame));
-  return new ProjectOperator(rows, slots, false);
+  return new ProjectOperator(rows, slots, 'never');
 }
 
 function selectTag(count: number): string {

@@ -19,6 +19,7 @@ import type { ConflictWork, InsertWork, TargetSlots, UpdateWork } from './change
 import { assigned } from './change-rows.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW, lockOptionsOf, txnOf } from '../compile/frame.ts';
+import { evaluatedOrOffloaded } from '../exec/evaluation-wait.ts';
 
 /** The row, if there is one. Throws what reading and evaluating throws. */
 export type PointSource = (frame: Frame) => MaybePromise<Datum[] | undefined>;
@@ -37,10 +38,16 @@ export interface PointScan {
 
 export function pointScan({ access, predicate, spec, lock }: PointScan): PointSource {
   const { fence, table } = spec.codec;
-  const rowOf = (key: Key, value: Uint8Array | undefined, frame: Frame): Datum[] | undefined => {
+  const rowOf = (
+    key: Key,
+    value: Uint8Array | undefined,
+    frame: Frame,
+  ): ReturnType<PointSource> => {
     if (value === undefined) return undefined;
     const row = decodeRow(spec, { key, value });
-    return predicate === undefined || predicate(row, frame) === true ? row : undefined;
+    if (predicate === undefined) return row;
+    const passes = evaluatedOrOffloaded(predicate, row, frame);
+    return thenMaybe(passes, (result) => (result === true ? row : undefined));
   };
   if (lock === undefined) {
     return (frame) => {
@@ -86,18 +93,19 @@ function keyOf(access: CompiledAccess, frame: Frame): Key | undefined {
 
 /** The row as other expressions see it. */
 export function pointProject(source: PointSource, items: readonly Compiled[]): PointSource {
+  const project = (row: Row, frame: Frame): Datum[] => {
+    const out: Datum[] = [];
+    for (const item of items) out.push(item(row, frame));
+    return out;
+  };
   return (frame) =>
-    thenMaybe(source(frame), (row) => {
-      if (row === undefined) return undefined;
-      const out: Datum[] = [];
-      for (const item of items) out.push(item(row, frame));
-      return out;
-    });
+    thenMaybe(source(frame), (row) => row && evaluatedOrOffloaded(project, row, frame));
 }
 
 /** One row of values. */
 export function pointValues(values: readonly Compiled[]): PointSource {
-  return (frame) => values.map((value) => value(NO_ROW, frame));
+  const evaluate = (row: Row, frame: Frame): Datum[] => values.map((value) => value(row, frame));
+  return (frame) => evaluatedOrOffloaded(evaluate, NO_ROW, frame);
 }
 
 type WriterOf = (frame: Frame) => TableWriter;
@@ -108,12 +116,14 @@ export function pointUpdate(
   { target, set }: UpdateWork,
   writerOf: WriterOf,
 ): PointProgram {
+  const assign = (row: Row, frame: Frame): Row => assigned(tableRow(row, target), set, row, frame);
   return (frame) =>
     thenMaybe(source(frame), (row) => {
       if (row === undefined) return 0;
       const writer = writerOf(frame);
-      const after = writer.completed(assigned(tableRow(row, target), set, row, frame));
-      return thenMaybe(writer.replace(row[target.key] as Key, after), one);
+      return thenMaybe(evaluatedOrOffloaded(assign, row, frame), (after) =>
+        thenMaybe(writer.replace(row[target.key] as Key, writer.completed(after)), one),
+      );
     });
 }
 
@@ -162,8 +172,10 @@ export function pointUpsert(
         const both = [...before, ...row];
         const { where } = update;
         if (where !== undefined && where(both, frame) !== true) return 0;
-        const after = writer.completed(assigned(before, update.set, both, frame));
-        return thenMaybe(writer.replace(there.key, after), one);
+        const assign = (): Row => assigned(before, update.set, both, frame);
+        return thenMaybe(evaluatedOrOffloaded(assign, both, frame), (after) =>
+          thenMaybe(writer.replace(there.key, writer.completed(after)), one),
+        );
       });
     });
 }

@@ -22,7 +22,11 @@ export function compilePolicies(
   env: RowEnv,
   shape: RowShape,
 ): CompiledPolicy[] {
-  return checks.map((check) => ({ check, condition: env.compile(check.condition), shape }));
+  return checks.map((check) => ({
+    check,
+    condition: env.compileOffloading(check.condition),
+    shape,
+  }));
 }
 
 /** 42501, 44000 or 55000 for the first that the row violates. `row`: of the table, whole. */

@@ -12,10 +12,10 @@ import type { ResolvedSetFunction } from '../functions/function-types.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW } from '../compile/frame.ts';
-import { guardedRows } from '../compile/large-values.ts';
 import type { ValuesRel } from '../algebra/rel.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { noteKept } from '../compile/compile-scalar.ts';
+import { mayOffload, rowsFunctionOf } from '../compile/costly-calls.ts';
 
 /** The row at an index; undefined behind the last. */
 type CompiledRows = (index: number) => readonly Compiled[] | undefined;
@@ -23,7 +23,7 @@ type CompiledRows = (index: number) => readonly Compiled[] | undefined;
 /** The rows of a long list are compiled when they are read, where execution can yield. */
 export function compileRows({ rows, samples }: ValuesRel, env: RowEnv): CompiledRows {
   if (samples === undefined) {
-    const compiled = rows.map((row) => row.map((value) => env.compile(value)));
+    const compiled = rows.map((row) => env.compileAllOffloading(row));
     return (index) => compiled[index];
   }
   for (const row of rows) noteKept(row);
@@ -52,6 +52,21 @@ export function valueRows(rows: CompiledRows, frame: Frame): Iterable<Row> {
 interface SetCall {
   readonly fn: ResolvedSetFunction;
   readonly args: readonly Compiled[];
+  readonly rows: ResolvedSetFunction['rows'];
+}
+
+/** The calls must be started within `evaluating`. */
+export function compileSetCalls(
+  calls: readonly { readonly fn: ResolvedSetFunction; readonly args: readonly Scalar[] }[],
+  env: RowEnv,
+): readonly SetCall[] {
+  const scalars = calls.flatMap(({ args }) => args);
+  const offloads = mayOffload(scalars);
+  return calls.map(({ fn, args }) => ({
+    fn,
+    args: args.map((arg) => env.compileOffloading(arg, offloads)),
+    rows: rowsFunctionOf(fn, scalars),
+  }));
 }
 
 /** Calls that end before others give NULL. `isNumbered`: with the number of the row, from 1. */
@@ -62,9 +77,9 @@ export function functionRows(
 ): Iterable<Row> {
   let sources: readonly Iterator<Datum, unknown>[] | undefined;
   let count = 0n;
-  const open = ({ fn, args }: SetCall): Iterator<Datum, unknown> => {
+  const open = ({ rows, args }: SetCall): Iterator<Datum, unknown> => {
     const values = args.map((arg) => arg(NO_ROW, frame));
-    return guardedRows(fn, values, frame.ctx)[Symbol.iterator]();
+    return rows(values, frame.ctx)[Symbol.iterator]();
   };
   return {
     [Symbol.iterator]: () => ({

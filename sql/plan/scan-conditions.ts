@@ -41,7 +41,7 @@ function conditionOf(conjunct: Scalar, env: RowEnv): Condition {
   const ofNumbers = compileComparison(conjunct, env);
   return {
     slots: [...columnsIn(conjunct)].flatMap((id) => env.slotOf(id) ?? []),
-    ofRow: env.compile(conjunct),
+    ofRow: env.compileOffloading(conjunct),
     ofNumbers,
     turn: !isSilent(conjunct) ? 'as written' : ofNumbers === undefined ? 'silent' : 'cheap',
   };

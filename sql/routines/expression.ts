@@ -10,7 +10,7 @@ import { ExpressionBinder } from '../binder/expression-binder.ts';
 import { onlyExpression } from '../binder/inlining.ts';
 import { Scope } from '../binder/scope.ts';
 import { NO_ROW } from '../compile/frame.ts';
-import { compileIn, frameOf } from '../compile/row-expressions.ts';
+import { compileOffloading, frameOf } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast.ts';
@@ -32,7 +32,7 @@ export interface Closure {
 }
 
 export function closureOf(scalar: Scalar): Closure {
-  const compiled = compileIn(scalar, []);
+  const compiled = compileOffloading(scalar);
   // NB: a list keeps its keys with the parameters, which are not to change then.
   const evaluate: Closure['evaluate'] = someScalar(scalar, ({ kind }) => kind === 'in')
     ? ({ host, values }) => compiled(NO_ROW, frameOf(host.evalContext, values.slice()))

@@ -11,6 +11,7 @@ import type {
   EvalContext,
   NotificationHooks,
   SequenceHooks,
+  Offloader,
 } from '../functions/eval-context.ts';
 import type { TimeZone } from '../types/time-zone.ts';
 
@@ -123,3 +124,16 @@ export const NO_SESSION: EvalContext = {
   triggerDepth: noSession,
   withQueries: noSession,
 };
+
+/**
+ * For work that the gateway repeats if it fails at a leader. A call that has to be offloaded fails it, because only the
+ * gateway has the settings that a worker needs.
+ */
+export function leaderContext(pace?: Pick<Offloader, 'yieldIfDue'>): EvalContext {
+  const offloader: Offloader = {
+    yieldIfDue: () => pace?.yieldIfDue(),
+    hasOffloaded: () => false,
+    call: noSession,
+  };
+  return Object.create(NO_SESSION, { offloader: { value: offloader } }) as EvalContext;
+}

@@ -70,6 +70,8 @@ import { heapExhausted } from '../errors/out-of-memory.ts';
 import type { CacheMemory } from './run/cache-memory.ts';
 import { SessionMemory } from './session-memory.ts';
 import { SessionStatements } from './session-statements.ts';
+import type { CallRunner } from '../functions/offloaded-call.ts';
+import { SessionOffloader } from './session-offloader.ts';
 
 /** See `NodeDatabases`. */
 export interface KnownDatabases {
@@ -101,6 +103,7 @@ export interface SharedState {
   readonly systemCatalogs: SystemCatalogs;
   readonly clientRules: ClientRules | undefined;
   readonly scratch: ScratchFiles | undefined;
+  readonly callRunner: CallRunner | undefined;
   readonly memory: NodeMemory;
   readonly cacheMemory: CacheMemory;
   /** By process id. */
@@ -205,6 +208,7 @@ export class SessionContext {
     return new Promise((resolve) => this.shared.env.scheduler.defer(resolve));
   };
   readonly slice: TimeSlice;
+  readonly offloader: SessionOffloader | undefined;
   /** The node's; behind a meter while a statement is measured. */
   scratch: ScratchFiles | undefined;
   #ownSequences: SequenceAllocator | undefined;
@@ -230,6 +234,7 @@ export class SessionContext {
     this.time = new MessageTime(shared.env);
     this.slice = new TimeSlice(shared.env);
     this.scratch = shared.scratch;
+    this.offloader = shared.callRunner && new SessionOffloader(shared.callRunner, this);
     this.startedMs = this.time.statementMs;
     this.kept = shared;
     this.temporary = new TemporaryStore(this.keptMemory, () => {

@@ -14,6 +14,7 @@ import type {
   NamedTable,
   NotificationHooks,
   SequenceHooks,
+  Offloader,
 } from '../functions/eval-context.ts';
 import { SeededRandom } from '../functions/seeded-random.ts';
 import type { ArrayValue, Datum, Row } from '../types/datum.ts';
@@ -64,6 +65,7 @@ export class SessionEvalContext implements EvalContext {
   readonly extraFloatDigits: number;
   readonly byteaOutput: 'hex' | 'escape';
   readonly versionText = VERSION_TEXT;
+  readonly offloader: Offloader | undefined;
   /** What its statement reads, where that is not the transaction as it is at the time. */
   reads: KvReads | undefined;
   readonly #ctx: SessionContext;
@@ -95,6 +97,7 @@ export class SessionEvalContext implements EvalContext {
     this.intervalStyle = format.intervalStyle;
     this.extraFloatDigits = format.extraFloatDigits;
     this.byteaOutput = format.byteaOutput;
+    this.offloader = ctx.offloader;
     this.#ctx = ctx;
     this.#env = ctx.shared.env;
     this.beginStatement();

@@ -46,6 +46,7 @@ import { NodeDatabases } from './node-databases.ts';
 import { StatementCounts } from './counted/statement-counts.ts';
 import { Onlooker } from './onlooker.ts';
 import { CacheMemory } from './run/cache-memory.ts';
+import type { CallRunner } from '../functions/offloaded-call.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -57,6 +58,8 @@ export interface SessionFactoryOptions {
   readonly clientRules?: ClientRules;
   /** For what statements cannot hold in memory. Missing: they fail then. */
   readonly scratch?: ScratchFiles;
+  /** For calls that would block the event loop. Missing: they are computed inline. */
+  readonly callRunner?: CallRunner;
   /** What all statements and sessions may hold together; missing: `work_mem` is all that bounds them. */
   readonly memory?: NodeMemory;
   /** Settings whose value this node decides: how many connections it takes, its port. */
@@ -81,6 +84,7 @@ export class SqlSessionFactory implements SessionFactory {
       planner: options.planner,
       clientRules: options.clientRules,
       scratch: options.scratch,
+      callRunner: options.callRunner,
       memory,
       cacheMemory,
       startedMs: env.clock.wallMs(),

@@ -44,6 +44,8 @@ export interface Cast {
   readonly isImmutable: boolean;
   /** Never called with null. */
   readonly apply: CastFunction;
+  /** The context in which `findCast` found it. Missing for a cast that a user has created. */
+  readonly context?: CastContext;
 }
 
 const CONTEXTS: readonly CastContext[] = ['implicit', 'assignment', 'explicit'];
@@ -272,6 +274,7 @@ function makeCast(from: SqlType, to: SqlType, context: CastContext): Cast | unde
     isRelabel: apply === IDENTITY,
     isImmutable: isImmutableCast(from, to),
     apply,
+    context,
   };
 }
 

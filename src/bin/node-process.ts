@@ -34,7 +34,13 @@ import { clientSockets } from '../env/node/tcp-sockets.ts';
 import type { NodeConfig } from '../node/config.ts';
 import { ConfigError } from '../node/config.ts';
 import { listenAddressesOf } from '../node/listen-addresses.ts';
-import { formatSize, heapBytesOf, heapFlags, heapLimitsOf } from '../node/memory-shares.ts';
+import {
+  formatSize,
+  heapBytesOf,
+  heapFlags,
+  heapLimitsOf,
+  callWorkersOf,
+} from '../node/memory-shares.ts';
 import { membersOf } from '../node/members.ts';
 import { networkWarnings } from '../node/network-trust.ts';
 import { NodePages } from '../node/node-pages.ts';
@@ -71,6 +77,7 @@ import { DemoNode } from './demo-node.ts';
 import { makeReplay } from './replay-process.ts';
 import { installHeapGauge } from '../base/heap-gauge.ts';
 import { V8HeapGauge } from '../env/node/v8-heap-gauge.ts';
+import { CallPool } from './call-pool.ts';
 
 /** Less than `docker stop` waits before it kills (10 s), with time left for the rest. */
 const DRAIN_MAX_MS = 7000;
@@ -238,7 +245,8 @@ async function openNode(
     port: peerPort,
   }));
   const { clusterId, host, peerPort: port } = config;
-  const { peerQueuesBytes, blockCacheBytes, writeBufferBytes } = config.settings;
+  const { peerQueuesBytes, blockCacheBytes, writeBufferBytes, memoryBytes, containerBytes } =
+    config.settings;
   const reception = new NodeReception({ log, config: () => known.config, node: () => opened.node });
   const onStruckOff = (): void => known.strikeOff();
   const identity = { self: nodeId(config.nodeId), clusterId, certificates };
@@ -262,6 +270,7 @@ async function openNode(
   const usage = watchProcess(dir);
   const tcp = new TcpNetwork(network, log);
   const disk = new NodeDisk(path.join(dir, 'raft'));
+  const memory = new NodeMemory(config.settings.statementsBytes, collectNurseryEarly);
   const ports: NodePorts = {
     env,
     network: faulty?.network(tcp) ?? tcp,
@@ -281,7 +290,8 @@ async function openNode(
         databases: FIRST_DATABASE_NAMES,
         isReady,
         scratch,
-        memory: new NodeMemory(config.settings.statementsBytes, collectNurseryEarly),
+        callRunner: new CallPool(callWorkersOf(memoryBytes ?? containerBytes), memory, log),
+        memory,
         clientRules: {
           written: () => writtenRules(dir, config),
           reload: () => {

@@ -130,6 +130,18 @@ export function txnMaxOf({ txnBytes }: MemoryShares): number {
   return txnBytes * 16;
 }
 
+/**
+ * The worker processes for offloaded calls. They have no share: a running call is charged to `statementsBytes`. Each has
+ * as much heap as the node lets one call take (v8-heap-gauge.ts).
+ */
+export function callWorkersOf(budgetBytes = DEFAULT_MEMORY_BYTES): {
+  readonly count: number;
+  readonly heapBytes: number;
+} {
+  const heapBytes = wholeMib(sharesOf(budgetBytes).oldSpaceBytes * 0.75);
+  return { count: budgetBytes < DEFAULT_MEMORY_BYTES ? 1 : 2, heapBytes };
+}
+
 /** What all shares come to at most, the process itself included. */
 export function sumOf(shares: MemoryShares): number {
   const bounded = Object.keys(SHARES) as Bounded[];

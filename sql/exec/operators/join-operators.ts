@@ -24,7 +24,7 @@ export interface JoinShape {
   readonly rightSlots: readonly number[];
   /** Undefined: all pairs match. */
   readonly condition: Predicate | undefined;
-  /** The condition may ask to wait: it has a subquery. */
+  /** The condition may ask to wait: it has a subquery or a costly call. */
   readonly mayWait?: boolean;
   /** No more rows than these are likely to be taken. */
   readonly limit?: number | undefined;

@@ -4,7 +4,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';
-import { evaluating } from '../evaluation-wait.ts';
+import { evaluating, OffloadWait } from '../evaluation-wait.ts';
 import type { Batch, Evaluate, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
 import { BATCH_BYTES, BATCH_ROWS, Breather } from '../operator.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -45,9 +45,7 @@ export class FilterOperator implements Operator {
         this.#later = batch.reverse();
         continue;
       }
-      const kept = mayWait
-        ? yield* this.#filterEach(batch)
-        : yield* this.#breather.filter(batch, this.#predicate);
+      const kept = mayWait ? yield* this.#filterEach(batch) : yield* this.#filterAll(batch);
       if (kept.length > 0) return kept;
     }
   }
@@ -63,6 +61,22 @@ export class FilterOperator implements Operator {
       if (this.#breather.isDue()) yield* this.#breather.giveWay();
     }
     return undefined;
+  }
+
+  /** Continues row by row from the first row that needs an offloaded call. */
+  *#filterAll(batch: Batch): Steps<Batch> {
+    const kept: Batch = [];
+    let done = 0;
+    try {
+      yield* this.#breather.each(batch, (row) => {
+        if (this.#predicate(row)) kept.push(row);
+        done++;
+      });
+      return kept;
+    } catch (error) {
+      if (!(error instanceof OffloadWait)) throw error;
+      return kept.concat(yield* this.#filterEach(batch.slice(done)));
+    }
   }
 
   /** Row by row, so that what has been waited for is not evaluated again for the rows before. */
@@ -106,11 +120,13 @@ export class OneTimeFilterOperator implements Operator {
   }
 }
 
+/** When the expressions of a projection may ask to wait. */
+export type Waits = 'never' | 'for offloaded calls' | 'often';
+
 export class ProjectOperator implements Operator {
   readonly #input: Operator;
   readonly #expressions: readonly Evaluate[];
-  /** Some expression may ask to wait: then rows are evaluated one at a time. */
-  readonly #mayWait: boolean;
+  readonly #waits: Waits;
   /** Undefined: the expressions only pick columns. */
   readonly #breather: Breather | undefined;
   readonly #meter: BatchMeter | undefined;
@@ -121,15 +137,15 @@ export class ProjectOperator implements Operator {
   constructor(
     input: Operator,
     expressions: readonly Evaluate[],
-    mayWait = true,
+    waits: Waits = 'often',
     ports?: ExecPorts,
   ) {
     this.#breather = ports && new Breather(ports);
     this.#meter = ports && new BatchMeter(ports);
     this.#input = input;
     this.#expressions = expressions;
-    this.#mayWait = mayWait;
-    if (!mayWait && input.visit !== undefined) this.visit = (visit) => this.#visit(visit);
+    this.#waits = waits;
+    if (waits === 'never' && input.visit !== undefined) this.visit = (visit) => this.#visit(visit);
   }
 
   *next(): Steps<Batch | undefined> {
@@ -144,9 +160,9 @@ export class ProjectOperator implements Operator {
         break;
       }
       const row = batch[i] ?? [];
-      const projected = this.#mayWait
-        ? yield* evaluating(() => this.#project(row), batch.length - i)
-        : this.#project(row);
+      const projected =
+        (this.#waits === 'often' ? undefined : this.#tryProject(row)) ??
+        (yield* evaluating(() => this.#project(row), batch.length - i));
       batch[i] = projected;
       meter?.add(projected);
       if (this.#breather?.isDue() === true) yield* this.#breather.giveWay();
@@ -164,6 +180,16 @@ export class ProjectOperator implements Operator {
     while (this.#rest !== undefined) for (const row of must(yield* this.next())) visit(row);
     const out = this.#expressions.map((): Datum => null);
     yield* must(this.#input.visit?.((row) => visit(this.#project(row, out))));
+  }
+
+  /** Undefined: the row needs an offloaded call. */
+  #tryProject(row: Row): Row | undefined {
+    try {
+      return this.#project(row);
+    } catch (error) {
+      if (error instanceof OffloadWait) return undefined;
+      throw error;
+    }
   }
 
   #project(row: Row, out = new Array<Datum>(this.#expressions.length)): Row {

@@ -19,7 +19,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
-import { evaluating } from '../evaluation-wait.ts';
+import { evaluating, OffloadWait, evaluatingWhile } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
 import { Breather } from '../operator.ts';
 import type { RowReader, TableCodec } from '../table-codec.ts';
@@ -64,7 +64,7 @@ export interface ScanInput {
   /** Evaluated when the first rows are asked for; may ask to wait. */
   readonly access: () => ScanAccess | PendingAccess;
   readonly source: RowSource;
-  /** What the rows must fulfil besides. Never waits. */
+  /** What the rows must fulfil besides. It waits for nothing but offloaded calls. */
   readonly predicate: Predicate | undefined;
   /** Instead of `predicate` for packed rows, one after the other. */
   readonly conditions?: (() => readonly Narrow[]) | undefined;
@@ -101,6 +101,8 @@ export class ScanOperator implements Operator {
   #selecting: { readonly selection: Selection; readonly conditions: readonly Narrow[] } | undefined;
   /** Of the cursor's span, so far. */
   #spanRows = 0;
+  /** The place of the next row to test, among the rows that are being visited. */
+  #shown = 0;
   #isDone = false;
 
   constructor(spec: ScanSpec, input: ScanInput, ports: ExecPorts) {
@@ -252,10 +254,36 @@ export class ScanOperator implements Operator {
 
   #visitRows(rows: readonly KvRow[], visit: Visit): Steps<void> {
     const { predicate } = this.#input;
-    return this.#breather.each(rows, (kvRow) => {
-      const row = decodeRow(this.#spec, kvRow);
-      if (predicate === undefined || predicate(row)) visit(row);
-    });
+    if (predicate === undefined) {
+      return this.#breather.each(rows, (kvRow) => visit(decodeRow(this.#spec, kvRow)));
+    }
+    const show = (at: number): void => {
+      const row = decodeRow(this.#spec, must(rows[at]));
+      if (predicate(row)) visit(row);
+      this.#shown = at + 1;
+    };
+    this.#shown = 0;
+    const all = this.#breather.each(rows, (_, at) => show(at));
+    return this.#orRowByRow(all, rows.length, show);
+  }
+
+  /** If a condition needs an offloaded call, `all` is abandoned, and the rest up to `to` is shown one row at a time. */
+  *#orRowByRow(all: Steps<void>, to: number, show: (at: number) => void): Steps<void> {
+    try {
+      yield* all;
+    } catch (error) {
+      if (!(error instanceof OffloadWait)) throw error;
+      yield* evaluatingWhile(() => {
+        show(this.#shown);
+        return this.#shown < to;
+      }, this.#breather);
+    }
+  }
+
+  /** `show` handles the rows between two places, and advances `#shown`. */
+  #showInParts({ from, to }: PackedPart, show: (from: number, to: number) => void): Steps<void> {
+    this.#shown = from;
+    return this.#orRowByRow(this.#breather.inParts(from, to, show), to, (at) => show(at, at + 1));
   }
 
   /** All in one array, one after the other. */
@@ -266,10 +294,11 @@ export class ScanOperator implements Operator {
     const show = isTested ? visit : onlyWhere(predicate, visit);
     if (columns === undefined) {
       const row = new Array<Datum>(read.width).fill(null);
-      return this.#breather.inParts(part.from, part.to, (from, to) => {
+      return this.#showInParts(part, (from, to) => {
         for (let place = from; place < to; place++) {
           read.readPacked(part.rows, place, row);
           show(row);
+          this.#shown = place + 1;
         }
       });
     }
@@ -279,11 +308,13 @@ export class ScanOperator implements Operator {
     };
     const { selection, conditions: own } = this.#selecting;
     const narrows = first !== undefined && isTested ? [...own, first] : own;
-    return this.#breather.inParts(part.from, part.to, (from, to) => {
+    return this.#showInParts(part, (from, to) => {
       for (let at = from; at < to; at += SELECTION_ROWS) {
-        selection.select(part, at, Math.min(to, at + SELECTION_ROWS));
+        const end = Math.min(to, at + SELECTION_ROWS);
+        selection.select(part, at, end);
         for (const narrow of narrows) if (selection.count > 0) narrow(selection);
         selection.visit(show);
+        this.#shown = end;
       }
     });
   }
@@ -369,7 +400,7 @@ export class LockedPointsOperator implements Operator {
       const value = isOwn ? yield* wait(reads.get(key, this.#spec.codec.fence)) : latest;
       if (value === undefined || this.#written?.has(key) === true) continue;
       const row = decodeRow(this.#spec, { key, value });
-      if (predicate === undefined || predicate(row)) batch.push(row);
+      if (predicate === undefined || (yield* evaluating(() => predicate(row)))) batch.push(row);
     }
   }
 

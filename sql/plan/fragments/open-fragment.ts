@@ -42,7 +42,7 @@ export function openFragment(fragment: Fragment, stretch: Stretch, frame: Frame)
     read: codec.narrowReaderOf(ordinals),
     columns: new ScanColumns(table, ordinals, (some) => codec.narrowReaderOf(some)),
   };
-  const tests = fragment.conditions.map((condition) => env.compile(condition));
+  const tests = fragment.conditions.map((condition) => env.compileOffloading(condition));
   const input: ScanInput = {
     access: () => ({ kind: 'spans', spans: [span] }),
     source,

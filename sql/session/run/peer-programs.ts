@@ -11,11 +11,12 @@ import { KvError } from '../../../src/kv/kv-errors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { ReceivedProgram, runProgram } from './row-program.ts';
 import { LruCache } from '../lru-cache.ts';
-import { NO_RELATED, NO_SESSION } from '../no-session.ts';
+import { NO_RELATED, NO_SESSION, leaderContext } from '../no-session.ts';
 import { sourceOfKey } from './plan-cache.ts';
 import { PlannedRunner, plannedOf } from './planned-runner.ts';
 import { SessionContext } from '../session-context.ts';
 import type { SharedState } from '../session-context.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
 
 /** Plans that are being made at a time, and keys that are not asked for again for a while. */
 const PLANNING_MAX = 8;
@@ -25,6 +26,7 @@ const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
 
 export class PeerPrograms {
   readonly #shared: SharedState;
+  readonly #evalContext: EvalContext;
   readonly #planning = new Set<string>();
   /** By plan key, with the version of the table that it was sent for. */
   readonly #unplannable = new LruCache<string, TableFence>(UNPLANNABLE_MAX);
@@ -32,6 +34,7 @@ export class PeerPrograms {
 
   constructor(shared: SharedState) {
     this.#shared = shared;
+    this.#evalContext = shared.callRunner === undefined ? NO_SESSION : leaderContext();
   }
 
   /** As `ProgramRunner`. */
@@ -51,7 +54,7 @@ export class PeerPrograms {
       workMemBytes: WORK_MEM_BYTES,
       pause: () => Promise.resolve(),
       parameters: received.parameters(plan.parameterTypes),
-      evalContext: NO_SESSION,
+      evalContext: this.#evalContext,
       kv,
       txn,
       openSystemRows: () => {

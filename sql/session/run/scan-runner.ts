@@ -14,7 +14,7 @@ import { writeRow } from '../../exec/spill/datum-codec.ts';
 import { codecOf } from '../../exec/table-codec.ts';
 import { decodeProgram } from '../../plan/fragments/fragment-codec.ts';
 import { openFragment } from '../../plan/fragments/open-fragment.ts';
-import { NO_SESSION } from '../no-session.ts';
+import { NO_SESSION, leaderContext } from '../no-session.ts';
 import type { SharedState } from '../session-context.ts';
 import { SessionContext } from '../session-context.ts';
 import { executionOf } from './execution.ts';
@@ -47,9 +47,13 @@ function* answerOf(
 ): Steps<Uint8Array | undefined> {
   const table = yield* ctx.related.byId(fence.tableId);
   if (table?.version !== fence.version) return undefined;
+  const { offloader } = ctx;
   const memory = ctx.shared.memory.share();
   const execution = {
-    ...executionOf(ctx, { parameters, evalContext: NO_SESSION }),
+    ...executionOf(ctx, {
+      parameters,
+      evalContext: offloader === undefined ? NO_SESSION : leaderContext(offloader),
+    }),
     workMemBytes: WORK_MEM_BYTES,
     scratch: undefined,
     memory,

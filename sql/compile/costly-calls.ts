@@ -1,0 +1,220 @@
+/**
+ * Decides which calls of built-in functions, operators and casts are offloaded to a worker process. A call cannot yield,
+ * so it is offloaded if its arguments are large, if it spends its work budget (work-budget.ts), or if this process has no
+ * room for its temporary data.
+ */
+import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
+import { withinBudget, lastSpentSteps } from '../../src/base/work-budget.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import { mayWait, operandsOf, someScalar } from '../algebra/walk.ts';
+import type { CallTarget, EvalContext, Offloader } from '../functions/eval-context.ts';
+import type { ResolvedSetFunction, ScalarImpl } from '../functions/function-types.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
+import { NamedOid } from '../types/datum.ts';
+import { datumBytes } from '../types/datum-size.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { REGCONFIG, namesObjects, withoutDomain } from '../types/sql-type.ts';
+import {
+  LARGE_BYTES,
+  factorOf,
+  guardedRows,
+  mayBeLarge,
+  sumOfBytes,
+  CAST_FACTOR,
+} from './large-values.ts';
+import { listArray } from '../types/array.ts';
+import { noteLargeCall } from './large-call-count.ts';
+
+export interface CostlyCall {
+  readonly target: CallTarget;
+  /** Arguments of this size take 10 to 30 ms. */
+  readonly inlineBytesMax: number;
+}
+
+type Callee = Omit<CallTarget, 'memoryFactor'>;
+
+function namesOf(text: string): ReadonlySet<string> {
+  return new Set(text.split(/\s+/));
+}
+
+const WORD_BYTES_MAX = 32 << 10;
+const DEFAULT_BYTES_MAX = 256 << 10;
+
+/** These take a text apart into words. The operators are those of pg_trgm. */
+const WORD_CALLS =
+  namesOf(`to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery ts_headline
+  json_to_tsvector jsonb_to_tsvector similarity word_similarity strict_word_similarity show_trgm
+  % <% %> <<% %>> <-> <<-> <->> <<<-> <->>> @@`);
+/** These may be slow on small arguments too, and count their steps. */
+const PATTERN_CALLS = /^(!?~\*?$|regexp_|ts_rank|ts_rewrite|ts_headline|(strict_)?word_similarity)/;
+const JSONB_SEARCHES = /^(@>|<@|@\?|@@|jsonb_path_.*|jsonb_contain(s|ed))$/;
+const NUMERIC_CALLS = namesOf('sqrt ln log log10 exp power pow ^ factorial');
+/** Slow for each byte, although they need little memory. */
+const BYTE_CALLS =
+  namesOf(`md5 sha224 sha256 sha384 sha512 digest hmac hashtext ~~ !~~ ~~* !~~* replace reverse translate
+  encode decode convert_to convert_from`);
+/** Most other calls on arrays and rows are faster than sending the elements to another process. */
+const LIST_CALLS = namesOf('@> <@ && array_to_string array_to_json to_json to_jsonb row_to_json');
+/** These yield by themselves. */
+const YIELDING_CALLS = /^(crypt$|pgp_)/;
+/** Calls with a smaller memory factor only copy or search their arguments. */
+const PARSING_FACTOR = 8;
+/** A cast to or from one of these types handles each element. */
+const STRUCTURED_TYPES = namesOf('json jsonb jsonpath array record module multirange');
+
+function isPatternCall(name: string, types: readonly SqlType[]): boolean {
+  const isSubstring = name === 'substring' && types[1]?.name === 'text';
+  return isSubstring || (PATTERN_CALLS.test(name) && types.some(mayBeLarge));
+}
+
+/** False for short constants and for types such as `varchar(20)`. */
+function mayHaveLargeValue(scalar: Scalar): boolean {
+  if (scalar.kind === 'constant') return datumBytes(scalar.value) >= LARGE_BYTES;
+  if (scalar.kind === 'cast' && (scalar.cast.isRelabel || !mayBeLarge(scalar.operand.type))) {
+    return mayHaveLargeValue(scalar.operand);
+  }
+  const { name, modifier } = scalar.type;
+  const isShort = (name === 'varchar' || name === 'bpchar') && modifier >= 0;
+  return isShort ? modifier >= LARGE_BYTES : mayBeLarge(scalar.type);
+}
+
+/** LIKE without `_` is a native substring search. */
+function isPlainLike(name: string, pattern: Scalar | undefined): boolean {
+  if ((name !== '~~' && name !== '!~~') || pattern?.kind !== 'constant') return false;
+  return typeof pattern.value === 'string' && !pattern.value.includes('_');
+}
+
+/** Undefined: the call is never offloaded. */
+function inlineBytesMaxOf({ kind, name, types }: Callee, scalar: Scalar): number | undefined {
+  const operands = operandsOf(scalar);
+  const [first] = types;
+  if (NUMERIC_CALLS.has(name)) return scalar.type.name === 'numeric' ? Infinity : undefined;
+  if (first?.name === 'jsonb' && JSONB_SEARCHES.test(name)) return Infinity;
+  const hasText = types.some((type) => type.name === 'text');
+  const bytesMax =
+    WORD_CALLS.has(name) && (hasText || kind === 'function') ? WORD_BYTES_MAX : DEFAULT_BYTES_MAX;
+  if (isPatternCall(name, types)) return bytesMax;
+  if (!operands.some(mayHaveLargeValue) || isPlainLike(name, operands[1])) return undefined;
+  if (kind === 'cast') {
+    return types.some((type) => STRUCTURED_TYPES.has(type.name)) ? bytesMax : undefined;
+  }
+  if (types.filter(mayBeLarge).every(({ element, fields }) => (element ?? fields) !== undefined)) {
+    return LIST_CALLS.has(name) ? bytesMax : undefined;
+  }
+  if (first?.name === 'jsonb' && name.endsWith('>>')) return undefined;
+  const isSlow =
+    BYTE_CALLS.has(name) || LIST_CALLS.has(name) || factorOf(name, types) >= PARSING_FACTOR;
+  return isSlow ? bytesMax : undefined;
+}
+
+/** Undefined unless a worker finds the same implementation by name, and the call has no side effects. */
+function calleeOf(scalar: Scalar): Callee | undefined {
+  switch (scalar.kind) {
+    case 'call': {
+      const { name, argTypes, impl, builtInImpl, volatility, asksForNames } = scalar.fn;
+      const isPure = volatility !== 'volatile' && !YIELDING_CALLS.test(name);
+      if (impl !== builtInImpl || !isPure || asksForNames === true) return undefined;
+      return { kind: 'function', name, types: argTypes };
+    }
+    case 'binary': {
+      const { symbol, leftType, rightType, impl, builtInImpl } = scalar.operator;
+      if (impl !== builtInImpl) return undefined;
+      return { kind: 'operator', name: symbol, types: [leftType, rightType] };
+    }
+    case 'cast': {
+      const { from, to, context, isRelabel } = scalar.cast;
+      if (context === undefined || isRelabel) return undefined;
+      return { kind: 'cast', name: context, types: [from, to] };
+    }
+    default:
+      return undefined;
+  }
+}
+
+/** Looks at the root of the expression only. */
+export function costlyCallOf(scalar: Scalar): CostlyCall | undefined {
+  const callee = calleeOf(scalar);
+  const inlineBytesMax = callee && inlineBytesMaxOf(callee, scalar);
+  if (callee === undefined || inlineBytesMax === undefined) return undefined;
+  const { kind, name, types } = callee;
+  if (types.some((type) => type.oid !== REGCONFIG.oid && namesObjects(type))) return undefined;
+  const memoryFactor = kind === 'cast' ? CAST_FACTOR : factorOf(name, types);
+  return { target: { kind, name, types: types.map(withoutDomain), memoryFactor }, inlineBytesMax };
+}
+
+function hasCostlyCall(scalar: Scalar): boolean {
+  return someScalar(scalar, (part) => costlyCallOf(part) !== undefined);
+}
+
+/** Nothing can tell that these were called twice. `random()` is not one: `setseed` fixes its sequence. */
+const REPEATABLE_CALLS = namesOf(
+  'gen_random_uuid gen_random_bytes uuid_generate_v4 clock_timestamp',
+);
+
+/** The calls that wait record their effects, so those are not repeated. */
+function hasUnrecordedEffect(scalar: Scalar): boolean {
+  if (scalar.kind !== 'call' || scalar.fn.volatility !== 'volatile') return false;
+  return !REPEATABLE_CALLS.has(scalar.fn.name) && !mayWait({ ...scalar, args: [] });
+}
+
+/** Whether expressions that are evaluated together have a costly call, and can be evaluated again after a wait for it. */
+export function mayOffload(scalars: readonly Scalar[]): boolean {
+  return scalars.some(hasCostlyCall) && areRepeatable(scalars);
+}
+
+function areRepeatable(scalars: readonly Scalar[]): boolean {
+  return !scalars.some((each) => someScalar(each, hasUnrecordedEffect));
+}
+
+/** After a call with this many steps, the clock is read before the next call. */
+const NOTABLE_STEPS = 500;
+
+export type OffloaderOf = (ctx: EvalContext) => Offloader | undefined;
+
+export const sessionOffloader: OffloaderOf = (ctx) => ctx.offloader;
+
+export function offloading(
+  { target, inlineBytesMax }: CostlyCall,
+  inline: ScalarImpl,
+  offloaderOf: OffloaderOf,
+): ScalarImpl {
+  return (args, ctx) => {
+    const offloader = offloaderOf(ctx);
+    if (offloader === undefined || args[0] instanceof NamedOid) return inline(args, ctx);
+    offloader.yieldIfDue();
+    const bytes = sumOfBytes(args);
+    const isSmall =
+      bytes < LARGE_BYTES ||
+      (bytes < inlineBytesMax && heapHasRoomFor(bytes * target.memoryFactor));
+    let result: Datum | undefined;
+    if (isSmall && !offloader.hasOffloaded(target)) {
+      result = withinBudget(inline, args, ctx);
+      if (lastSpentSteps() >= NOTABLE_STEPS) noteLargeCall();
+    }
+    if (result === undefined) result = offloader.call(target, args, ctx);
+    return result === undefined ? inline(args, ctx) : result;
+  };
+}
+
+/**
+ * The rows of a set-returning function. Only JSON path queries are offloaded: the others compute one row at a time.
+ * `scalars` are the expressions that are evaluated together with the call.
+ */
+export function rowsFunctionOf(
+  fn: ResolvedSetFunction,
+  scalars: readonly Scalar[],
+): (args: readonly Datum[], ctx: EvalContext) => Iterable<Datum> {
+  const { name, argTypes: types, routine } = fn;
+  if (routine !== undefined || !JSONB_SEARCHES.test(name) || !areRepeatable(scalars)) {
+    return (args, ctx) => guardedRows(fn, args, ctx);
+  }
+  const all = offloading(
+    {
+      target: { kind: 'set function', name, types, memoryFactor: factorOf(name, types) },
+      inlineBytesMax: Infinity,
+    },
+    (args, ctx) => listArray([...guardedRows(fn, args, ctx)]),
+    sessionOffloader,
+  );
+  return (args, ctx) => (all(args, ctx) as ArrayValue).elements;
+}

@@ -1,0 +1,141 @@
+/**
+ * A call of a built-in function, operator or cast as plain data, and its evaluation outside of the session. A node
+ * offloads calls that would block its event loop to a worker process (`CallRunner`).
+ */
+import { must } from '../../src/base/assert.ts';
+import type { SqlErrorFields } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import type { SqlState } from '../errors/sqlstate.ts';
+import type { CastContext } from '../types/casts.ts';
+import { findCast } from '../types/casts.ts';
+import type { Datum, Row } from '../types/datum.ts';
+import { hasOwnParts } from '../types/enumeration.ts';
+import type { FormatContext } from '../types/format-context.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { typeOfOid } from '../types/sql-type.ts';
+import { listArray } from '../types/array.ts';
+import { resolveTimeZone } from '../types/zone-names.ts';
+import type { CallTarget, EvalContext } from './eval-context.ts';
+import { resolveBinary } from './operators.ts';
+import { resolveFunction, resolveSetFunction } from './scalar-functions.ts';
+
+/** The part of the session that an offloaded call may read. */
+export interface CallSettings {
+  readonly format: Omit<FormatContext, 'timeZone'>;
+  readonly timeZone: string;
+  readonly transactionMicros: bigint;
+  readonly named: ReadonlyMap<string, string | undefined>;
+}
+
+export interface OffloadedCall {
+  readonly target: CallTarget;
+  readonly settings: CallSettings;
+  readonly args: Row;
+}
+
+export type CallOutcome =
+  | { readonly kind: 'value'; readonly value: Datum }
+  | {
+      readonly kind: 'error';
+      readonly sqlState: SqlState;
+      readonly message: string;
+      readonly fields: SqlErrorFields;
+    }
+  /** The worker cannot evaluate the call, for example because it needs the catalog. The session evaluates it. */
+  | { readonly kind: 'declined' };
+
+export const DECLINED: CallOutcome = { kind: 'declined' };
+
+/** The port to worker processes. */
+export interface CallRunner {
+  /** Rejects with the signal's reason when that is aborted. */
+  run(call: OffloadedCall, signal: AbortSignal): Promise<CallOutcome>;
+}
+
+const NAMED_SETTINGS = [
+  'default_text_search_config',
+  'pg_trgm.similarity_threshold',
+  'pg_trgm.word_similarity_threshold',
+  'pg_trgm.strict_word_similarity_threshold',
+];
+
+export function callSettingsOf(ctx: EvalContext): CallSettings {
+  const { dateStyle, dateOrder, intervalStyle, extraFloatDigits, byteaOutput } = ctx;
+  return {
+    format: { dateStyle, dateOrder, intervalStyle, extraFloatDigits, byteaOutput },
+    timeZone: ctx.timeZone.name,
+    transactionMicros: ctx.transactionMicros,
+    named: new Map(NAMED_SETTINGS.map((name) => [name, ctx.setting(name)])),
+  };
+}
+
+export function failedWith({ sqlState, message, detail, hint, context }: SqlError): CallOutcome {
+  return { kind: 'error', sqlState, message, fields: { detail, hint, context } };
+}
+
+export function evaluateOffloaded({ target, settings, args }: OffloadedCall): CallOutcome {
+  let evaluate: Implementation;
+  try {
+    evaluate = implementationOf(target);
+  } catch {
+    return DECLINED;
+  }
+  // Some functions catch errors, so the error alone would not prove that the session was not needed.
+  const session = { isNeeded: false };
+  const needsSession = (): never => {
+    session.isNeeded = true;
+    throw new Error('the call needs its session');
+  };
+  let outcome = DECLINED;
+  try {
+    const value = evaluate(args, contextOf(settings, needsSession));
+    outcome = { kind: 'value', value };
+  } catch (error) {
+    if (error instanceof SqlError && error.sqlState !== 'XX000') outcome = failedWith(error);
+  }
+  return session.isNeeded ? DECLINED : outcome;
+}
+
+type Implementation = (args: Row, ctx: EvalContext) => Datum;
+
+function implementationOf({ kind, name, types: copies }: CallTarget): Implementation {
+  const types = copies.map(restoredType);
+  switch (kind) {
+    case 'function':
+      return must(resolveFunction(name, types)).impl;
+    case 'set function': {
+      const fn = must(resolveSetFunction(name, types));
+      return (args, ctx) => listArray([...fn.rows(args, ctx)]);
+    }
+    case 'operator': {
+      const { impl } = resolveBinary(name, must(types[0]), must(types[1]));
+      return ([left = null, right = null], ctx) => impl(left, right, ctx);
+    }
+    case 'cast': {
+      const { apply } = must(findCast(must(types[0]), must(types[1]), name as CastContext));
+      return ([value = null], ctx) => apply(value, ctx);
+    }
+  }
+}
+
+/** Some code compares built-in types by identity, which a copy does not keep. */
+function restoredType(copy: SqlType): SqlType {
+  const isBuiltIn = !hasOwnParts(copy) && copy.collation === undefined;
+  return (isBuiltIn ? typeOfOid(copy.oid, copy.modifier) : undefined) ?? copy;
+}
+
+/** Reading any other property declines the call. */
+function contextOf(
+  { format, timeZone, transactionMicros, named }: CallSettings,
+  needsSession: () => never,
+): EvalContext {
+  const known: Partial<EvalContext> = {
+    ...format,
+    timeZone: resolveTimeZone(timeZone) ?? needsSession(),
+    transactionMicros,
+    setting: (name) => (named.has(name) ? named.get(name) : needsSession()),
+  };
+  return new Proxy(known, {
+    get: (_, name) => known[name as keyof EvalContext] ?? needsSession(),
+  }) as EvalContext;
+}

@@ -1,0 +1,59 @@
+/** The program of a worker process, which evaluates offloaded calls one at a time (call-pool.ts). */
+import fs from 'node:fs';
+import process from 'node:process';
+import { Worker } from 'node:worker_threads';
+import { evaluateOffloaded } from '../../sql/functions/offloaded-call.ts';
+import type { OffloadedCall } from '../../sql/functions/offloaded-call.ts';
+import type { Datum } from '../../sql/types/datum.ts';
+import { datumBytes } from '../../sql/types/datum-size.ts';
+import { installHeapGauge } from '../base/heap-gauge.ts';
+import { V8HeapGauge } from '../env/node/v8-heap-gauge.ts';
+import type { WorkerReply, WorkerRequest } from './call-channel.ts';
+import { DatumAssembler, datumMessages } from './call-channel.ts';
+
+function send(reply: WorkerReply): Promise<unknown> {
+  return new Promise((resolve) => process.send?.(reply, resolve));
+}
+
+async function answer(call: OffloadedCall): Promise<void> {
+  const outcome = evaluateOffloaded(call);
+  if (outcome.kind !== 'value') {
+    await send(outcome);
+    return;
+  }
+  await send({ kind: 'size', bytes: datumBytes(outcome.value) });
+  for (const message of datumMessages(outcome.value)) await send(message);
+}
+
+/** When a container runs out of memory, Linux is to kill this process rather than the node. */
+function volunteerForOomKiller(): void {
+  try {
+    fs.writeFileSync('/proc/self/oom_score_adj', '1000');
+  } catch {
+    // Other systems have no such setting.
+  }
+}
+
+/** A running call cannot notice that its node was killed, so another thread watches for that. */
+function endWithParent(parentId: number): void {
+  const watch = `setInterval(() => {
+    if (process.ppid !== ${parentId}) process.kill(process.pid, 'SIGKILL');
+  }, 500)`;
+  new Worker(watch, { eval: true }).on('error', () => undefined).unref();
+}
+
+const heapBytes = Number(process.argv[2]);
+installHeapGauge(new V8HeapGauge({ heapBytes, totalBytes: heapBytes }));
+volunteerForOomKiller();
+endWithParent(Number(process.argv[3]));
+
+const assembler = new DatumAssembler();
+const args: Datum[] = [];
+process.on('message', (request: WorkerRequest) => {
+  if (request.kind === 'call') {
+    void answer({ ...request.call, args: args.splice(0) });
+    return;
+  }
+  const datum = assembler.add(request);
+  if (datum !== undefined) args.push(datum);
+});

@@ -1,0 +1,77 @@
+/** The worker processes of a real node. The tests find them in /proc. */
+import fs from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { WireClient } from '../../src/client/wire-client.ts';
+import { ProcessCluster } from '../support/process-cluster.ts';
+
+/** It takes minutes, because nearly every character leads to a new state of the automaton. */
+const ENDLESS = `SELECT repeat(string_agg(md5(g::text), ''), 300) ~ '[0-7].{200}x' FROM generate_series(1, 1000) g`;
+
+function read(file: string): string {
+  try {
+    return fs.readFileSync(file, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+describe.skipIf(process.platform !== 'linux')('call workers', () => {
+  let cluster: ProcessCluster;
+  let client: WireClient;
+
+  const isWorker = (id: string): boolean => read(`/proc/${id}/cmdline`).includes('call-worker');
+
+  function workers(): string[] {
+    return fs.readdirSync('/proc').filter((id) => {
+      const parent = /^PPid:\s*(\d+)/m.exec(read(`/proc/${id}/status`))?.[1];
+      return isWorker(id) && read(`/proc/${parent}/cmdline`).includes(cluster.first.dir);
+    });
+  }
+
+  const codeOf = (sql: string): Promise<string | undefined> =>
+    client.query(sql).then(
+      () => undefined,
+      (error: unknown) => (error as { code: string }).code,
+    );
+
+  beforeAll(async () => {
+    cluster = await ProcessCluster.start({ nodes: 1 });
+    client = await cluster.connect(1);
+  });
+
+  afterAll(() => cluster.stop());
+
+  it.each([
+    ['SIGKILL', '53200'],
+    ['SIGTERM', '58000'],
+  ])('fails the statement whose worker gets %s with %s', async (signal, code) => {
+    const outcome = codeOf(ENDLESS);
+    process.kill(Number(await cluster.until('a worker', () => workers()[0])), signal);
+    expect(await outcome).toBe(code);
+  });
+
+  it('kills the worker of a canceled statement', async () => {
+    const other = await cluster.connect(1);
+    const outcome = codeOf(ENDLESS);
+    const worker = await cluster.until('a worker', () => workers()[0]);
+    await other.query(
+      'SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()',
+    );
+    expect(await outcome).toBe('57014');
+    await cluster.until('the end of the worker', () => !isWorker(worker));
+  });
+
+  it('returns a long array, and ends with its node', async () => {
+    const [result] = await client.query(
+      `SELECT cardinality(a), a[25001] FROM string_to_array(repeat('abcdefghijk ', 25000) || 'z', ' ') a`,
+    );
+    expect(result?.rows).toEqual([['25001', 'z']]);
+    const [worker = ''] = workers();
+    expect(isWorker(worker)).toBe(true);
+    void codeOf(ENDLESS);
+    const isComputing = (): boolean => /^State:\s*R/m.test(read(`/proc/${worker}/status`));
+    await cluster.until('a running call', isComputing);
+    await cluster.kill(1);
+    await cluster.until('the end of the worker', () => !isWorker(worker));
+  });
+});

@@ -1,0 +1,78 @@
+/** Costly calls go to the `CallRunner` port, and give the same results as inline calls. No process is started here. */
+import v8 from 'node:v8';
+import { beforeAll, expect, it } from 'vitest';
+import type { SqlError } from '../../../../sql/errors/sql-error.ts';
+import type { CallOutcome, OffloadedCall } from '../../../../sql/functions/offloaded-call.ts';
+import { evaluateOffloaded } from '../../../../sql/functions/offloaded-call.ts';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
+
+const copyOf = <T>(value: T): T => v8.deserialize(v8.serialize(value)) as T;
+
+/** Each offloaded call as `name outcome`. */
+const calls: string[] = [];
+const callRunner = {
+  run(call: OffloadedCall): Promise<CallOutcome> {
+    const outcome = copyOf(evaluateOffloaded(copyOf(call)));
+    calls.push(`${call.target.name} ${outcome.kind}`);
+    return Promise.resolve(outcome);
+  },
+};
+
+const SETUP = `CREATE TABLE t (id int PRIMARY KEY, v text);
+  INSERT INTO t VALUES (1, 'a'), (2, repeat('ab ', 90000)), (3, 'c');
+  CREATE SEQUENCE s; SET TIME ZONE 'Asia/Tokyo'`;
+const LONG = `repeat('x', 270000)`;
+
+let offloading: Session;
+let inline: Session;
+
+beforeAll(async () => {
+  offloading = await sessionWith(virtualEnv(new VirtualTime()), { callRunner });
+  inline = await sessionWith(virtualEnv(new VirtualTime()), {});
+  for (const session of [offloading, inline]) await linesOf(session, SETUP);
+});
+
+function outcomeOf(session: Session, sql: string): Promise<unknown> {
+  return linesOf(session, sql).catch((error: unknown) => {
+    const { sqlState, message, detail } = error as SqlError;
+    return { sqlState, message, detail };
+  });
+}
+
+it.each<[sql: string, call: string]>([
+  [`SELECT md5(${LONG})`, 'md5 value'],
+  [`SELECT id, nextval('s'), md5(v) FROM t`, 'md5 value'],
+  [`SELECT md5(v) FROM t WHERE id = 2`, 'md5 value'],
+  [`SELECT id FROM t WHERE v ~ '^[ac]'`, '~ value'],
+  [`SELECT id FROM t WHERE ${LONG} ~ 'x$'`, '~ value'],
+  [`SELECT id FROM t ORDER BY md5(v)`, 'md5 value'],
+  [`SELECT count(*), max(md5(v)) FILTER (WHERE id > 1) FROM t`, 'md5 value'],
+  [`SELECT a.id FROM t a JOIN (VALUES ('^a')) b (p) ON a.v ~ b.p OR b.p IS NULL`, '~ value'],
+  [`UPDATE t SET v = reverse(v) WHERE id = 2; SELECT left(v, 3) FROM t`, 'reverse value'],
+  [`UPDATE t SET id = id RETURNING md5(v)`, 'md5 value'],
+  [`DO $$ BEGIN RAISE '%', md5(${LONG}); END $$`, 'md5 value'],
+  [`SELECT (repeat(' ', 270000) || '{2024-01-01}')::timestamptz[]`, 'explicit value'],
+  [`SELECT ('[1,' || repeat(' ', 270000))::jsonb`, 'explicit error'],
+  [`SELECT length(factorial(10000)::text)`, 'factorial value'],
+  [
+    `SELECT count(*) FROM jsonb_path_query('{"a":1}', '$${'.keyvalue()'.repeat(8)}')`,
+    'jsonb_path_query value',
+  ],
+])('%s', async (sql, call) => {
+  calls.length = 0;
+  expect(await outcomeOf(offloading, sql)).toEqual(await outcomeOf(inline, sql));
+  expect(calls).toEqual([call]);
+});
+
+it('computes small calls inline', async () => {
+  calls.length = 0;
+  await linesOf(offloading, `SELECT md5(v), v ~ 'a', sqrt(id::numeric) FROM t WHERE id <> 2`);
+  expect(calls).toEqual([]);
+});
+
+it('matches a regular expression with 2000 alternatives', async () => {
+  const sql = `SELECT (SELECT string_agg(md5(g::text), '') FROM generate_series(1, 300) g)
+    ~ (SELECT string_agg(left(md5((-g)::text), 8), '|') FROM generate_series(1, 2000) g)`;
+  expect(await linesOf(inline, sql)).toEqual(['f']);
+});
