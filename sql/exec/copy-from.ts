@@ -144,7 +144,7 @@ class Inserter {
     }
     for (const [at, row] of read.entries()) {
       if (!(yield* evaluating(() => isWanted(row), read.length - at))) continue;
-      const approved = yield* approver.insert(writer.completed(row));
+      const approved = yield* approver.insert(row);
       if (approved !== undefined) keep(approved, at);
     }
   }

@@ -13,7 +13,7 @@ import { run, wait } from '../../src/base/steps.ts';
 import type { KvRow } from '../../src/kv/kv-client.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/family-tree.ts';
-import { isPartitioned, rowAt, tablesOf } from '../catalog/family-tree.ts';
+import { isPartitioned, membersOf, rowAt } from '../catalog/family-tree.ts';
 import { SqlError, notSupported, viewViolation } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Datum, Row } from '../types/datum.ts';
@@ -38,7 +38,7 @@ import type {
   WriterPorts,
 } from './table-writer.ts';
 import { rowOfRoot } from './triggers/statement-triggers.ts';
-import { evaluating } from './evaluation-wait.ts';
+import { evaluating, evaluatingEach } from './evaluation-wait.ts';
 
 /** `checks`: of views, over the parent's rows. */
 export interface FamilyPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -86,8 +86,7 @@ export class FamilyWriter implements RowWriter {
     this.table = tree.table;
     this.#tree = tree;
     this.#ports = ports;
-    const hasTriggers = tablesOf({ table: tree.table, tree }).some(({ triggers }) => triggers);
-    this.approver = hasTriggers ? this.#approverOfMembers() : undefined;
+    this.approver = mayChangeRows(tree) ? this.#approverOfMembers() : undefined;
   }
 
   /** Those of the table that has the row are asked, with the row as that has it. */
@@ -100,15 +99,15 @@ export class FamilyWriter implements RowWriter {
   }
 
   *#approveInsert(given: Row, command: keyof RowShapes): Steps<Row | undefined> {
-    const { member, writer, row } = yield* this.#routed(this.completed(given), command);
-    if (writer.approver === undefined) return given;
-    const approved = yield* writer.approver.insert(row);
+    const { member, writer, row } = yield* this.#placed(given, command);
+    const approved = writer.approver ? yield* writer.approver.insert(row) : row;
     if (approved === undefined) return undefined;
-    const made = this.completed(rowOfRoot(this.table, member, approved));
+    const own = writer.completed(approved);
+    const made = rowOfRoot(this.table, member, own);
     if (leafFor(this.#tree, made) === member) return withHidden(this.table, made, given);
     const isOfParent = member.table.triggers?.some(({ parentOid }) => parentOid !== undefined);
     const { format, shapes } = this.#ports;
-    if (isOfParent !== true) checkPlace(member.table, approved, format, shapes[command]);
+    if (isOfParent !== true) checkPlace(member.table, own, format, shapes[command]);
     const message =
       'moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported';
     throw notSupported(message);
@@ -120,7 +119,8 @@ export class FamilyWriter implements RowWriter {
     const approved = writer.approver ? yield* writer.approver.update(key, row, given) : given;
     if (approved === undefined) return undefined;
     if (writer.approver && member.ordinals.includes(-1)) this.#approved.set(key, approved);
-    const made = withHidden(this.table, rowOfRoot(this.table, member, approved), after);
+    const own = hasOwnGenerated(this.table, member) ? writer.completed(approved) : approved;
+    const made = withHidden(this.table, rowOfRoot(this.table, member, own), after);
     if (this.#stays(member, made) || this.#proposed !== undefined) return made;
     // A row that moves is deleted and inserted, too. If only the second is refused, it is gone.
     if (!(yield* this.#approveRemoval(key, before))) return undefined;
@@ -169,11 +169,14 @@ export class FamilyWriter implements RowWriter {
   /** Of several rows that fail, the first is told. */
   *insert(rows: readonly Row[], locks: boolean): Steps<void> {
     const shares = new Map<Member, Share>();
+    const ordered: Routed[] = [];
     let failure: Failure | undefined;
     for (const [place, given] of rows.entries()) {
       try {
-        const { member, writer, row } = yield* this.#routed(given, 'insert');
+        const routed = yield* this.#routed(given, 'insert');
+        const { member, writer, row } = routed;
         yield* evaluating(() => this.checkRow(given));
+        ordered.push(routed);
         const share = shares.get(member) ?? { writer, rows: [], places: [] };
         shares.set(member, share);
         share.rows.push(row);
@@ -184,26 +187,23 @@ export class FamilyWriter implements RowWriter {
         break;
       }
     }
-    for (const share of shares.values()) {
-      failure = (yield* this.#insertShare(share, locks, failure?.place)) ?? failure;
+    const all = [...shares.values()];
+    // A CHECK may call a routine that writes, so all of them run before the first key is read.
+    for (const share of all) failure = (yield* checkShare(share, failure)) ?? failure;
+    for (const share of all) failure = (yield* claimShare(share, locks, failure)) ?? failure;
+    if (failure !== undefined) {
+      this.failedRow = failure.place;
+      throw failure.error;
     }
-    if (failure === undefined) return;
-    this.failedRow = failure.place;
-    throw failure.error;
-  }
-
-  /** Its rows that stand before `end`. */
-  *#insertShare(share: Share, locks: boolean, end = Infinity): Steps<Failure | undefined> {
-    const { writer, places } = share;
-    const rows = share.rows.filter((_, i) => must(places[i]) < end);
-    if (rows.length === 0) return undefined;
-    try {
-      yield* writer.insert(rows, locks);
-      this.#ports.count(writer.table.id, rows.length);
-      return undefined;
-    } catch (error) {
-      if (!(error instanceof SqlError)) throw error;
-      return { place: places[writer.failedRow] ?? 0, error };
+    if (all.length > 1 && all.some(({ writer }) => writer.isWatched)) {
+      // Triggers and foreign key checks fire in the order of the rows, whatever their partitions.
+      for (const { writer, row } of ordered) yield* writer.putNew([row]);
+    } else {
+      for (const share of all) yield* share.writer.putNew(share.rows);
+    }
+    for (const share of all) {
+      this.#ports.count(share.writer.table.id, share.rows.length);
+      yield* wait(share.writer.afterWrite());
     }
   }
 
@@ -293,8 +293,14 @@ export class FamilyWriter implements RowWriter {
     };
   }
 
-  /** A new row. */
+  /** A new row, with its generated columns. */
   *#routed(given: Row, command: keyof RowShapes): Steps<Routed> {
+    const { member, writer, row } = yield* this.#placed(given, command);
+    return { member, writer, row: writer.completed(row) };
+  }
+
+  /** A new row as BEFORE triggers get it. They may still repair a value that a generated column would fail on. */
+  *#placed(given: Row, command: keyof RowShapes): Steps<Routed> {
     const { format, shapes } = this.#ports;
     let member = this.#tree;
     while (isPartitioned(member.table)) {
@@ -309,8 +315,7 @@ export class FamilyWriter implements RowWriter {
     // The parent may have no row ids, nor the partition that the row comes from.
     const rowId = member.table.columns.findIndex(({ isHidden }) => isHidden);
     if (rowId >= 0) row[rowId] ??= this.#ports.newRowId();
-    const writer = yield* this.#writerOf(member);
-    return { member, writer, row: writer.completed(row) };
+    return { member, writer: yield* this.#writerOf(member), row };
   }
 
   *#enter(member: Member): Steps<void> {
@@ -331,6 +336,63 @@ export class FamilyWriter implements RowWriter {
     }
     return writer;
   }
+}
+
+/** Checks the constraints of the rows that stand before an earlier failure. */
+function* checkShare(share: Share, earlier: Failure | undefined): Steps<Failure | undefined> {
+  let at = 0;
+  try {
+    yield* evaluatingEach(rowsBefore(share, earlier), (row) => {
+      share.writer.checkRow(row);
+      at++;
+    });
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    return { place: must(share.places[at]), error };
+  }
+}
+
+/** Checks the unique keys of the rows that stand before an earlier failure. */
+function* claimShare(
+  share: Share,
+  locks: boolean,
+  earlier: Failure | undefined,
+): Steps<Failure | undefined> {
+  const { writer, places } = share;
+  const rows = rowsBefore(share, earlier);
+  try {
+    if (rows.length > 0) yield* writer.checkNew(rows, locks, true);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    return { place: places[writer.failedRow] ?? 0, error };
+  }
+}
+
+function rowsBefore({ rows, places }: Share, failure: Failure | undefined): readonly Row[] {
+  return failure === undefined ? rows : rows.filter((_, i) => must(places[i]) < failure.place);
+}
+
+const changingTrees = new WeakMap<Member, boolean>();
+
+/** Whether a table of the tree may store other values than it is given. */
+function mayChangeRows(tree: Member): boolean {
+  const mayChange =
+    changingTrees.get(tree) ??
+    membersOf(tree).some(
+      (member) => member.table.triggers !== undefined || hasOwnGenerated(tree.table, member),
+    );
+  changingTrees.set(tree, mayChange);
+  return mayChange;
+}
+
+/** Whether a table below the root computes a column that the root has as an ordinary one. */
+function hasOwnGenerated({ columns }: TableDescriptor, { table, ordinals }: Member): boolean {
+  return table.columns.some(({ generatedSql }, i) => {
+    const inRoot = columns[ordinals[i] ?? -1];
+    return generatedSql !== undefined && inRoot !== undefined && inRoot.generatedSql === undefined;
+  });
 }
 
 /** The row ids of a parent and its members are not the same. */

@@ -200,6 +200,13 @@ export class TableWriter {
    * by `checkRow`.
    */
   *insert(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
+    yield* this.checkNew(rows, locks, areChecked);
+    yield* this.putNew(rows);
+    if (this.isWatched) yield* wait(this.afterWrite());
+  }
+
+  /** The first step of `insert`, which throws its errors. No routine may run between this and `putNew`. */
+  *checkNew(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
     const { claims, owners, failure } = yield* this.#checkRows(rows, areChecked);
     const first = failure?.row === 0 ? undefined : rows[0];
     const { lock } = this.#ports;
@@ -214,11 +221,24 @@ export class TableWriter {
       this.failedRow = failure.row;
       throw failure.error;
     }
+  }
+
+  /** The second step of `insert`. */
+  *putNew(rows: readonly Row[]): Steps<void> {
     const { txn, watcher, written } = this.#ports;
     const isPut =
       (watcher ?? written) === undefined && (yield* tryPutPacked(txn, this.codec, rows));
-    if (!isPut) yield* wait(eachMaybe(rows, (row) => this.#putNew(row)));
-    if (watcher !== undefined) yield* wait(watcher.afterWrite());
+    if (!isPut) yield* wait(eachMaybe(rows, (row) => this.#putRow(row)));
+  }
+
+  /** The last step of `insert`. It may run routines. */
+  afterWrite(): MaybePromise<void> {
+    return this.#ports.watcher?.afterWrite();
+  }
+
+  /** Whether written rows cause events, so that their order matters. */
+  get isWatched(): boolean {
+    return this.#ports.watcher !== undefined;
   }
 
   /** Up to the first row that fails its checks: what a row before it collides with comes first. */
@@ -286,10 +306,10 @@ export class TableWriter {
 
   /** Inserts a row that `conflictOf` has found to be new. */
   insertChecked(row: Row): MaybePromise<void> {
-    return this.#afterWrite(this.#putNew(row));
+    return this.#thenAfterWrite(this.#putRow(row));
   }
 
-  #afterWrite(written: MaybePromise<void>): MaybePromise<void> {
+  #thenAfterWrite(written: MaybePromise<void>): MaybePromise<void> {
     const { watcher } = this.#ports;
     return watcher === undefined ? written : thenMaybe(written, () => watcher.afterWrite());
   }
@@ -342,7 +362,7 @@ export class TableWriter {
       const entries = index.entries(before, pieces);
       done = thenMaybe(done, () => eachMaybe(entries, ({ key }) => txn.delete(key, fence)));
     }
-    return this.#afterWrite(done);
+    return this.#thenAfterWrite(done);
   }
 
   /** As `insert` of one row. */
@@ -350,7 +370,7 @@ export class TableWriter {
     this.checkRow(row);
     const { txn, lock } = this.#ports;
     const claims = this.#claims(row);
-    if (claims.length === 0) return this.#putNew(row);
+    if (claims.length === 0) return this.#putRow(row);
     const keys = claims.map((claim) => claim.key);
     const { strength, wait, timeoutMs } = lock;
     const claiming = { strength, wait, timeoutMs, isClaim: true };
@@ -361,7 +381,7 @@ export class TableWriter {
         this.failedRow = 0;
         throw this.#duplicate(claim.index, row);
       }
-      return this.#putNew(row);
+      return this.#putRow(row);
     });
   }
 
@@ -376,11 +396,11 @@ export class TableWriter {
     return thenMaybe(txn.lock([key], this.codec.fence, lock), ([locked]) => {
       const value = locked?.value;
       if (value !== undefined) return { key, value };
-      return thenMaybe(this.#putNew(row), () => undefined);
+      return thenMaybe(this.#putRow(row), () => undefined);
     });
   }
 
-  #putNew(row: Row): MaybePromise<void> {
+  #putRow(row: Row): MaybePromise<void> {
     const { txn } = this.#ports;
     const { codec } = this;
     const pieces = codec.primaryPieces(row);
