@@ -25,6 +25,7 @@ import { common } from './acl.ts';
 import { permissionDenied } from './denials.ts';
 import type { Owned, Rights } from './rights.ts';
 import { aclOf } from './rights.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 
 export interface SnapshotReader {
   /** The role that the client acts as. A view or a SECURITY DEFINER function does not change it. */
@@ -128,10 +129,24 @@ function tableOf(
     now.columns.find((column) => column.id === id);
   const columns = then.columns.map((column) => ({ ...column, acl: columnNow(column.id)?.acl }));
   const table = { ...then, ...owned, columns, rowSecurity: now.rowSecurity };
-  const removed = columns.filter(({ id, isHidden }) => !isHidden && columnNow(id) === undefined);
+  const removed = columns.filter(({ id, isHidden, type }) => {
+    const today = columnNow(id);
+    return !isHidden && (today === undefined || hasLostField(type, today.type));
+  });
   if (removed.length === 0) return table;
   if (isLimited) return withoutColumns(table, removed);
   return isPast ? table : { ...table, acl: grantedAtBothTimes(then, now) };
+}
+
+/** Whether a composite type within the type had a field that was dropped since. */
+function hasLostField(then: SqlType, now: SqlType): boolean {
+  if (then.domain !== undefined) return hasLostField(then.domain.base, now);
+  if (now.domain !== undefined) return hasLostField(then, now.domain.base);
+  if (then.element !== undefined) return hasLostField(then.element, now.element ?? now);
+  return (then.fields ?? []).some(({ id, type }) => {
+    const today = now.fields?.find((field) => field.id === id);
+    return today === undefined || hasLostField(type, today.type);
+  });
 }
 
 function withoutColumns(
