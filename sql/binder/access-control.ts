@@ -240,7 +240,8 @@ function checksOfStep(
     case 'delete':
       return policies.checksOfTarget(kind);
     case 'insert':
-      return policies.checksOf(kind, isRead);
+      // MERGE returns no rows, so the rows that it inserts need not be visible.
+      return policies.checksOf(kind, false);
     case 'update':
       return [...policies.checksOfTarget(kind), ...policies.checksOf(kind, isRead)];
   }
