@@ -2,7 +2,7 @@
  * EXECUTE on the functions that a table calls when a row is written: in checks, indexes, generated columns and partition
  * keys. These expressions are compiled once for all users, so the statement that writes is checked instead.
  */
-import type { MergeStep } from '../algebra/change.ts';
+import { must } from '../../src/base/assert.ts';
 import { stepsOfChange } from '../algebra/change-parts.ts';
 import type { Rel } from '../algebra/rel.ts';
 import { relsIn } from '../algebra/walk.ts';
@@ -11,15 +11,26 @@ import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts
 import { usedOrdinals } from '../catalog/index-parts.ts';
 import type { StoredExpression } from '../routines/execute-checks.ts';
 import { mustExecute, routineIdsOf } from '../routines/execute-checks.ts';
+import type { Member } from '../catalog/family-tree.ts';
+import { isPartitioned, tablesOf } from '../catalog/family-tree.ts';
+import { typesOfIndex } from '../catalog/held-types.ts';
+import type { Rights } from '../catalog/roles/rights.ts';
+import { columnNames } from '../parser/column-names.ts';
+import { parseExpression } from '../parser/parse.ts';
 
-/** Only the table that the statement names is checked, because its rows may reach none of the other partitions. */
 export function checkStoredCalls({ caller, catalog }: BindContext, rel: Rel): void {
   if (caller === undefined) return;
   for (const part of relsIn(rel)) {
     if (part.kind !== 'change') continue;
     const { change } = part;
-    const { table } = change.kind === 'insert' ? change : change.scan;
-    for (const expression of stepsOfChange(change).flatMap((step) => evaluatedBy(step, table))) {
+    const target = change.kind === 'insert' ? change : change.scan;
+    const expressions = stepsOfChange(change).flatMap((step) => {
+      if (step.kind === 'insert') return expressionsOfWrite(target, caller);
+      if (step.kind !== 'update') return [];
+      const names = step.set.map(({ ordinal }) => must(target.table.columns[ordinal]).name);
+      return expressionsOfWrite(target, caller, names);
+    });
+    for (const expression of expressions) {
       const routines = routineIdsOf(expression).map((id) => catalog.byId(id));
       for (const routine of routines) if (routine !== undefined) catalog.dependOn?.(routine);
       mustExecute(expression, routines, caller);
@@ -32,19 +43,45 @@ export function expressionsOfIndex(index: IndexDescriptor): readonly StoredExpre
   return [...ofColumns, { sql: index.where, types: index.whereTypes }];
 }
 
-function evaluatedBy(step: MergeStep, table: TableDescriptor): readonly StoredExpression[] {
-  if (step.kind !== 'insert' && step.kind !== 'update') return [];
-  const isWritten = (ordinal: number): boolean =>
-    step.kind === 'insert' || step.set.some((each) => each.ordinal === ordinal);
+/**
+ * `updated`: the columns that an update sets; undefined for an insert. The rows may reach only some partitions or
+ * children, so those count only if the user owns them. Otherwise a role could call any function from its own partition.
+ */
+export function expressionsOfWrite(
+  target: { readonly table: TableDescriptor; readonly tree?: Member | undefined },
+  user: Rights,
+  updated?: readonly string[],
+): readonly StoredExpression[] {
+  const { table } = target;
+  const members = updated === undefined && !isPartitioned(table) ? [] : tablesOf(target);
+  const own = members.filter((each) => each.id !== table.id && user.owns(each));
+  return [table, ...own].flatMap((each) => expressionsOfTable(each, updated));
+}
+
+function expressionsOfTable(
+  table: TableDescriptor,
+  updated: readonly string[] | undefined,
+): readonly StoredExpression[] {
   const { checks, columns, indexes, family } = table;
+  const isWritten = (ordinal: number): boolean => {
+    const { name, generatedSql } = must(columns[ordinal]);
+    if (updated === undefined || updated.includes(name)) return true;
+    // A partition or child may have generated columns that its parent does not have.
+    const sources = generatedSql === undefined ? [] : columnNames(parseExpression(generatedSql));
+    return sources.some((source) => updated.includes(source));
+  };
   const keys = [family?.key, ...(family?.places ?? []).map(({ key }) => key)];
   return [
     ...checks.map(({ types }) => ({ types })),
     ...columns
-      .filter(({ generatedSql }, ordinal) => generatedSql !== undefined && isWritten(ordinal))
+      .filter(
+        (column, i) =>
+          column.generatedSql !== undefined && column.defaultTypes !== undefined && isWritten(i),
+      )
       .map(({ generatedSql, defaultTypes }) => ({ sql: generatedSql, types: defaultTypes })),
     ...indexes
-      .filter((index) => step.kind === 'insert' || usedOrdinals(table, index).some(isWritten))
+      .filter((index) => typesOfIndex(index).length > 0)
+      .filter((index) => updated === undefined || usedOrdinals(table, index).some(isWritten))
       .flatMap(expressionsOfIndex),
     ...keys.flatMap((key) => key?.columns ?? []).flatMap(({ expression }) => expression ?? []),
   ];

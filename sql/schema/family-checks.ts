@@ -4,28 +4,40 @@ import type { CheckDescriptor } from '../catalog/descriptors.ts';
 import { isPartition } from '../catalog/family-tree.ts';
 import type { CheckConstraint } from '../parser/ast-schema.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { addConstraintAction } from './alter-constraints.ts';
+import { alsoHolding } from '../catalog/held-types.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Alteration } from './alteration.ts';
 import { bindCheck } from './create-table.ts';
 import { checkConflict, conditionOf } from './family-rules.ts';
 
 /** Gives a child a check of its parent. Returns false if the child has it already. */
-export function* inheritCheck(alteration: Alteration, check: CheckDescriptor): Steps<boolean> {
+export function inheritCheck(alteration: Alteration, check: CheckDescriptor): boolean {
   const { name, isNotValidated = false } = check;
   const own = alteration.builder.checks.find((each) => each.name === name);
   if (own !== undefined && conditionOf(own) === conditionOf(check)) {
     mustAgree(alteration, own, { isNotValidated });
     return false;
   }
-  yield* addConstraintAction(alteration, {
-    kind: 'check',
+  const { editor, builder } = alteration;
+  if (builder.hasConstraint(name)) {
+    const message = `constraint "${name}" for relation "${builder.name}" already exists`;
+    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+  }
+  // The check keeps the parent's functions and types. Its names are not resolved again.
+  const { expressions, rows } = editor.ports;
+  const { types } = check;
+  const expr = parseExpression(conditionOf(check));
+  const sql = expressions.checkSql(expr, alsoHolding(builder.finish(), types));
+  const added: CheckDescriptor = {
     name,
-    expr: parseExpression(conditionOf(check)),
-    noInherit: false,
-    notValid: isNotValidated,
-    position: 0,
-  });
-  setInherited(alteration, name, true);
+    sql,
+    types,
+    isInherited: true,
+    isNotValidated: isNotValidated || undefined,
+  };
+  builder.checks = [...builder.checks, added];
+  if (!isNotValidated) alteration.verify.push(() => rows.verifyCheck(builder.finish(), added));
   return true;
 }
 
@@ -41,7 +53,9 @@ export function* makeCheckLocal(alteration: Alteration, given: CheckConstraint):
   if (given.noInherit) throw checkConflict(own, 'inherited', `relation "${before.name}"`);
   mustAgree(alteration, own, { isNotValidated: given.notValid });
   noteMerged(alteration, own.name);
-  setInherited(alteration, own.name, undefined);
+  builder.checks = builder.checks.map((each) =>
+    each === own ? { ...each, isInherited: undefined } : each,
+  );
   return true;
 }
 
@@ -59,10 +73,4 @@ function mustAgree(
   if (own.noInherit === true) throw checkConflict(own, 'non-inherited', relation);
   if (own.isNotValidated === true && !isNotValidated)
     throw checkConflict(own, 'NOT VALID', relation);
-}
-
-function setInherited({ builder }: Alteration, name: string, isInherited: true | undefined): void {
-  builder.checks = builder.checks.map((each) =>
-    each.name === name ? { ...each, isInherited } : each,
-  );
 }

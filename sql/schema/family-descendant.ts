@@ -112,7 +112,7 @@ export function* alterDescendant(
       return true;
     });
     for (const check of checks) {
-      if (yield* inheritCheck(alteration, check)) changes.checks.push(check);
+      if (inheritCheck(alteration, check)) changes.checks.push(check);
       else noteMerged(alteration, check.name);
     }
     for (const action of validations) yield* applyAction(alteration, action);

@@ -88,7 +88,7 @@ function* passChecks(alteration: Alteration): Steps<boolean> {
   for (const check of (yield* parentsOf(editor, before)).flatMap(passedChecks)) {
     const own = builder.checks.find(({ name }) => name === check.name);
     const valid = { ...check, isNotValidated: own?.isNotValidated };
-    if (yield* inheritCheck(alteration, valid)) isChanged = true;
+    if (inheritCheck(alteration, valid)) isChanged = true;
   }
   return isChanged;
 }

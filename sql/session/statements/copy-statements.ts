@@ -3,7 +3,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { KvCursor } from '../../../src/kv/kv-client.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { SchemaMismatch } from '../../../src/kv/kv-errors.ts';
@@ -36,7 +36,7 @@ import { SessionEvalContext } from '../session-eval-context.ts';
 import { mustCopy, seesSome } from './rights-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { Job, RunMode } from './statement-runner.ts';
-import { findRelation, findTable, sequenceNames } from '../table-lookup.ts';
+import { withCatalog, findRelation, findTable, sequenceNames } from '../table-lookup.ts';
 import { defaultSqlOf } from '../../catalog/held-types.ts';
 import { relatedTables } from '../run/related-tables.ts';
 import type { Member } from '../../catalog/family-tree.ts';
@@ -49,6 +49,9 @@ import { materializedOf } from '../../catalog/table-kinds.ts';
 import { hasInsteadOf, isTableOfView, tableOfView } from '../../catalog/triggered-views.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { isReg } from '../../binder/named-oids.ts';
+import type { Rights } from '../../catalog/roles/rights.ts';
+import { expressionsOfWrite } from '../../plan/write-calls.ts';
+import { mustExecute, routineIdsOf } from '../../routines/execute-checks.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -176,6 +179,7 @@ function* copyIn(
     const message = 'COPY FROM not supported with row-level security';
     throw notSupported(message, 'Use INSERT statements instead.');
   }
+  yield* mustExecuteStored(ctx, into, ordinals, evalContext.userRights);
   const defaults = table.columns.flatMap((column, ordinal) => {
     if (ordinals.includes(ordinal)) return [];
     if (column.isHidden) return [{ ordinal, evaluate: () => shared.kv.uniqueInt() }];
@@ -207,6 +211,25 @@ function* copyIn(
   yield* ctx.routines.around(tablesOf(into), references.finish());
   if (tree === undefined) block.changes.add(table.id, count);
   return `COPY ${count}`;
+}
+
+/** 42501 unless the user may execute the functions that an INSERT of these columns would call. */
+function* mustExecuteStored(
+  ctx: SessionContext,
+  into: CopyInto,
+  ordinals: readonly number[],
+  user: Rights | undefined,
+): Steps<void> {
+  if (user === undefined) return;
+  const defaults = into.table.columns
+    .filter(({ generatedSql }, i) => generatedSql === undefined && !ordinals.includes(i))
+    .map(({ defaultTypes }) => ({ types: defaultTypes }));
+  for (const expression of [...defaults, ...expressionsOfWrite(into, user)]) {
+    const routines: (Descriptor | undefined)[] = [];
+    for (const id of routineIdsOf(expression))
+      routines.push(yield* withCatalog(ctx, (catalog) => catalog.byId(id)));
+    mustExecute(expression, routines, user);
+  }
 }
 
 function* writerInto(
