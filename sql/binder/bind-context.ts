@@ -258,7 +258,7 @@ export class BindContext {
     return this.#inOther({ text, catalog }, this.#inlined);
   }
 
-  /** The same for stored text that must not depend on its reader. `uses` is missing if an older version stored it. */
+  /** A context for stored text that must not depend on its reader. `uses` is missing if an older version stored it. */
   inStoredText(text: string, uses: readonly ViewUse[] | undefined): BindContext {
     const { catalog } = this.#statement;
     return this.inText(

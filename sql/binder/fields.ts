@@ -41,7 +41,7 @@ export function bindField(binder: ExprBinder, written: FieldAccess): Scalar {
   if (isTable)
     return bindColumnRef(binder, { ...operand, parts: [...operand.parts, name] }, written);
   const scalar = binder.bind(operand);
-  // As in PostgreSQL, `(t.*).a` names the whole row, although only one field of it is left in the tree.
+  // For privileges, `(t.*).a` names the whole row, although only one field of it is left in the tree.
   if (operand.kind === 'star ref') ctx.namesColumnsIn(scalar);
   const field =
     fieldNamed(scalar, name) ??

@@ -55,7 +55,7 @@ export class QueryNotes {
   readonly #calls = new Map<unknown, FunctionCall>();
   readonly #stars = new Map<unknown, readonly SelectExpr[]>();
 
-  /** Of a routine's body: the name that qualifies its parameters. */
+  /** The name that qualifies parameters, if the text is a routine's body. */
   readonly #label: string | undefined;
 
   constructor(label?: string) {

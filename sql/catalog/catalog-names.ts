@@ -8,7 +8,7 @@ import type { FindConfiguration } from './search-objects.ts';
 export interface CatalogNames {
   /** The relation of a name: undefined when there is none. Throws `CatalogMiss` when that is not known yet. */
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined;
-  /** The same for a name without schema, ignoring the session's temporary relations. */
+  /** Finds a name in the search path, ignoring the session's temporary relations. */
   permanentRelation?(name: string): RelationDescriptor | undefined;
   /** In stored text: the relation of `'t'::regclass` or `nextval('s')`. Missing or undefined: execution looks it up. */
   relationInString?: CatalogNames['relation'] | undefined;

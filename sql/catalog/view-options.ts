@@ -3,7 +3,7 @@ import type { ViewDescriptor } from './descriptors.ts';
 
 export const BOOLEAN_VIEW_OPTIONS: readonly string[] = ['security_barrier', 'security_invoker'];
 
-/** As in PostgreSQL, a unique prefix of a word is enough. Undefined: the text is no boolean. */
+/** Parses a boolean, for which a unique prefix of a word is enough. Returns undefined for other text. */
 export function booleanOf(text: string): boolean | undefined {
   if (/^(t|tr|tru|true|y|ye|yes|on|1)$/i.test(text)) return true;
   return /^(f|fa|fal|fals|false|n|no|of|off|0)$/i.test(text) ? false : undefined;

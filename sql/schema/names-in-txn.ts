@@ -40,7 +40,7 @@ export function* withNamesInTxn<T>(
   return bound;
 }
 
-/** The same without the check, for names that only identify an existing object. `types`: those found by name. */
+/** Binds without checking USAGE on types, for names that only identify an object. `types`: those found by name. */
 export function* bindInTxn<T>(
   editor: SchemaEditor,
   bind: (names: CatalogNames) => T,

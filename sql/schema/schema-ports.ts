@@ -92,16 +92,16 @@ export interface SchemaExpressions {
   valueCheck(type: SqlType): (value: Datum) => void;
   /** Throws `CatalogMiss` for what `names` does not know yet. */
   view(query: Query, names: CatalogNames): BoundView;
-  /** Likewise. */
+  /** May throw `CatalogMiss`. */
   standardBody(routine: RoutineDescriptor, names: CatalogNames): ResolvedBody;
-  /** Likewise. */
+  /** May throw `CatalogMiss`. */
   triggerCondition(
     expr: Expr,
     table: TableDescriptor,
     trigger: CreateTrigger,
     names: CatalogNames,
   ): PolicyCondition;
-  /** Likewise. */
+  /** May throw `CatalogMiss`. */
   policyCondition(expr: Expr, table: TableDescriptor, names: CatalogNames): PolicyCondition;
   /** A conversion of a column's values: `USING expr`, or the assignment cast. */
   conversion(

@@ -53,7 +53,7 @@ function isOwnedAlone(object: Ownable, role: Role): boolean {
   return !isPart && ownerOf(object) === role.oid;
 }
 
-/** As in PostgreSQL, relations and types need no further privilege, and other objects those of ALTER ... OWNER TO. */
+/** Relations and types need no further privilege. Other objects need the privileges of ALTER ... OWNER TO. */
 function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
   const { isSuperuser } = yield* editor.rights();
   for (const { id } of yield* descriptorsOf(editor)) {

@@ -29,7 +29,7 @@ export function* routinesNamed(
   return routines;
 }
 
-/** The same for a name that the user has not written: it needs no USAGE on the schema. */
+/** Finds routines by a name that the user has not written, which needs no USAGE on the schema. */
 export function* routinesInSchema(
   editor: SchemaEditor,
   schema: string,

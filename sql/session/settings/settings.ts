@@ -54,7 +54,7 @@ export interface SessionConfig {
   /** The same without the temporary schema, unless the setting names it. */
   readonly namedPath: readonly string[];
   readonly user: CurrentUser;
-  /** The same but for SECURITY DEFINER functions. */
+  /** The role that the client acts as. A SECURITY DEFINER function does not change it. */
   readonly clientUser: CurrentUser;
   /** The same but for SET ROLE. */
   readonly sessionUser: CurrentUser;
@@ -473,7 +473,7 @@ export function bytesSince(mark: SettingsMark, earlier: SettingsMark): number {
   return bytesBeyond(mark.current, earlier.current) + bytesBeyond(mark.session, earlier.session);
 }
 
-/** Of a map, without the values that it shares with another. */
+/** The size of a map, without the values that it shares with another. */
 function bytesBeyond(values: Values, other: Values): number {
   if (values === other) return 0;
   let bytes = 0;
