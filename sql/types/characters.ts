@@ -111,7 +111,10 @@ export function compareText(a: string, b: string): number {
   for (let i = 0; i < length; i++) {
     const x = a.charCodeAt(i);
     const y = b.charCodeAt(i);
-    if (x === y) continue;
+    if (x === y) {
+      if (i === SHORT_PREFIX) i = endOfEqualBlocks(a, b, i + 1) - 1;
+      continue;
+    }
     if (x >= 0xd800 && y >= 0xd800) {
       const xIsSurrogate = x < 0xe000;
       if (xIsSurrogate !== y < 0xe000) return xIsSurrogate ? 1 : -1;
@@ -119,4 +122,16 @@ export function compareText(a: string, b: string): number {
     return x - y;
   }
   return a.length - b.length;
+}
+
+const SHORT_PREFIX = 256;
+const BLOCK_UNITS = 4096;
+
+/** Skips a long common prefix with V8's own comparison, which is much faster than a loop. */
+function endOfEqualBlocks(a: string, b: string, from: number): number {
+  let at = from;
+  while (at < a.length && a.slice(at, at + BLOCK_UNITS) === b.slice(at, at + BLOCK_UNITS)) {
+    at += BLOCK_UNITS;
+  }
+  return at;
 }
