@@ -290,7 +290,11 @@ async function openNode(
         databases: FIRST_DATABASE_NAMES,
         isReady,
         scratch,
-        callRunner: new CallPool(callWorkersOf(memoryBytes ?? containerBytes), memory, log),
+        callRunner: new CallPool(
+          callWorkersOf(memoryBytes ?? containerBytes, heapLimitBytes()),
+          memory,
+          log,
+        ),
         memory,
         clientRules: {
           written: () => writtenRules(dir, config),

@@ -134,12 +134,12 @@ export function txnMaxOf({ txnBytes }: MemoryShares): number {
  * The worker processes for offloaded calls. They have no share: a running call is charged to `statementsBytes`. Each has
  * as much heap as the node lets one call take (v8-heap-gauge.ts).
  */
-export function callWorkersOf(budgetBytes = DEFAULT_MEMORY_BYTES): {
-  readonly count: number;
-  readonly heapBytes: number;
-} {
-  const heapBytes = wholeMib(sharesOf(budgetBytes).oldSpaceBytes * 0.75);
-  return { count: budgetBytes < DEFAULT_MEMORY_BYTES ? 1 : 2, heapBytes };
+export function callWorkersOf(
+  budgetBytes: number | undefined,
+  v8LimitBytes: number,
+): { readonly count: number; readonly heapBytes: number } {
+  const heapBytes = wholeMib(heapLimitsOf(budgetBytes, v8LimitBytes).heapBytes * 0.75);
+  return { count: (budgetBytes ?? DEFAULT_MEMORY_BYTES) < DEFAULT_MEMORY_BYTES ? 1 : 2, heapBytes };
 }
 
 /** What all shares come to at most, the process itself included. */

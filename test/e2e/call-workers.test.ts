@@ -3,6 +3,10 @@ import fs from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { WireClient } from '../../src/client/wire-client.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
+import { NodeMemory } from '../../sql/exec/node-memory.ts';
+import { CallPool } from '../../src/bin/call-pool.ts';
+import { TEXT } from '../../sql/types/sql-type.ts';
+import type { OffloadedCall } from '../../sql/functions/offloaded-call.ts';
 
 /** It takes minutes, because nearly every character leads to a new state of the automaton. */
 const ENDLESS = `SELECT repeat(string_agg(md5(g::text), ''), 300) ~ '[0-7].{200}x' FROM generate_series(1, 1000) g`;
@@ -14,6 +18,21 @@ function read(file: string): string {
     return '';
   }
 }
+
+it('charges a running call to the SQL budget', async () => {
+  const memory = new NodeMemory(1 << 20);
+  const pool = new CallPool({ count: 1, heapBytes: 64 << 20 }, memory, { warn: () => undefined });
+  const target = { kind: 'function', name: 'md5', types: [TEXT], memoryFactor: 2 };
+  const call = { target, args: ['x'.repeat(40_000)] } as unknown as OffloadedCall;
+  const canceled = new AbortController();
+  const running = pool.run(call, canceled.signal);
+  expect(memory.heldBytes).toBeGreaterThan(200_000);
+  canceled.abort(new Error('canceled'));
+  await expect(running).rejects.toThrow('canceled');
+  expect(memory.heldBytes).toBe(0);
+  memory.take(900_000);
+  expect(await pool.run(call, new AbortController().signal)).toMatchObject({ sqlState: '53200' });
+});
 
 describe.skipIf(process.platform !== 'linux')('call workers', () => {
   let cluster: ProcessCluster;
