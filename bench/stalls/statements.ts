@@ -39,6 +39,7 @@ export const HEAVY_STATEMENTS: Readonly<Record<string, string>> = {
   'wide rows': `SELECT count(*) FROM (SELECT md5(upper(repeat('x', 3000000) || g)) m FROM ${series(40)} OFFSET 0) s WHERE m <> ''`,
   'cheap rows, then wide rows': `SELECT count(md5(repeat('x', CASE WHEN g > 5000 THEN 2000000 ELSE 1 END))) FROM ${series(5060)}`,
   'wide values of a scan': `SELECT count(*) FROM stalls WHERE md5(repeat(body, CASE WHEN id > 49940 THEN 60000 ELSE 0 END)) = ''`,
+  'slow patterns of a scan': `SELECT count(*) FROM stalls WHERE repeat(body, CASE WHEN id > 49800 THEN 20 ELSE 0 END) ~ '[0-7].{40}x'`,
   'plpgsql loop': block('WHILE n < 2000000 LOOP n := n + 1; END LOOP;'),
   'plpgsql array': block(
     'FOR i IN 1..200000 LOOP a[i] := i; END LOOP; FOREACH n IN ARRAY a LOOP END LOOP;',
@@ -72,6 +73,7 @@ export const HEAVY_STATEMENTS: Readonly<Record<string, string>> = {
     'v @> v',
   ),
   'jsonb path': ofValue(DOCUMENT, `jsonb_path_query_array(v, '$[*] ? (@.k > 5)')`),
+  'jsonb keyvalue': `SELECT jsonb_path_query_array('{"a": 1}', '$${'.keyvalue()'.repeat(51)}')`,
   'jsonb elements': `SELECT count(*) FROM jsonb_array_elements(${DOCUMENT})`,
   'text length': ofValue(`repeat('x', 50000000)`, 'length(v)'),
   'text trim': ofValue(LETTERS, 'btrim(v)'),
@@ -84,6 +86,10 @@ export const HEAVY_STATEMENTS: Readonly<Record<string, string>> = {
   'regex states': ofValue(
     `(SELECT string_agg(md5(g::text), '') FROM ${series(3000)})`,
     `v ~ '[0-7].{40}x'`,
+  ),
+  'regex alternatives': ofValue(
+    `(SELECT string_agg(md5(g::text), '') FROM ${series(3000)})`,
+    `v ~ (SELECT string_agg(left(md5((-g)::text), 8), '|') FROM ${series(2000)})`,
   ),
   'regex references': ofValue(`repeat('a', 300)`, String.raw`v ~ '^(a*)(a*)(a*)\1\2\3b?c'`),
   'regex replace': ofValue(WORDS, `regexp_replace(v, '[0-9]+', 'n', 'g')`),

@@ -71,6 +71,15 @@ it('computes small calls inline', async () => {
   expect(calls).toEqual([]);
 });
 
+it('repeats no side effect when it yields between two calls', async () => {
+  const env = virtualEnv(new VirtualTime());
+  let nowMs = 0;
+  const clock = { wallMs: () => 0, monotonicMs: () => (nowMs += 50) };
+  const session = await sessionWith({ ...env, clock }, { callRunner });
+  const sql = `SELECT nextval('s'), md5(v) = md5(v || '') FROM (SELECT repeat('x', 9000) || g AS v FROM generate_series(1, 3) g) s`;
+  expect(await linesOf(session, `CREATE SEQUENCE s; ${sql}`)).toEqual(['1|t', '2|t', '3|t']);
+});
+
 it('matches a regular expression with 2000 alternatives', async () => {
   const sql = `SELECT (SELECT string_agg(md5(g::text), '') FROM generate_series(1, 300) g)
     ~ (SELECT string_agg(left(md5((-g)::text), 8), '|') FROM generate_series(1, 2000) g)`;
