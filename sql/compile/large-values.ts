@@ -46,7 +46,7 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
         4,
         'regexp_like regexp_count regexp_instr regexp_substr regexp_match regexp_matches regexp_replace',
       ],
-      [4, 'regexp_split_to_array regexp_split_to_table'],
+      [4, 'regexp_split_to_array regexp_split_to_table string_to_table'],
       [8, '-> ->> #> #>> to_json to_jsonb json_build_object jsonb_build_object row_to_json'],
       [
         200,
@@ -62,6 +62,9 @@ const COMPARISONS: ReadonlySet<string> = new Set(['=', '<>', '<', '<=', '>', '>=
 /** These read a jsonb value in place, and ask for room themselves for the nodes that they keep. */
 const JSONB_READS =
   /^(->|#>|@>|<@|@\?|@@|\?[|&]?|jsonb_(path_.*|exists.*|contain.*|extract_path|array_elements|each))$/;
+/** These make one row at a time. The parser of `json` and the reader of records ask for room themselves. */
+const JSON_SETS = /^jsonb?_(array_elements|each|object_keys|(to|populate)_recordset)/;
+const JSON_SET_FACTOR = 4;
 /** For all other calls. One byte of a text can become an array element or a JSON node. */
 const TEXT_FACTOR = 48;
 /** The size of an array includes the overhead of its elements already. */
@@ -80,6 +83,7 @@ export function factorOf(name: string, types: readonly SqlType[]): number {
   const large = types.filter(mayBeLarge);
   if (large.length === 0 || PART_ACCESS.test(name) || COMPARISONS.has(name)) return 0;
   if (types[0]?.name === 'jsonb' && JSONB_READS.test(name)) return COPY_FACTOR;
+  if (JSON_SETS.test(name)) return JSON_SET_FACTOR;
   // jsonb || jsonb takes both values apart.
   const known = name === '||' && large[0]?.name === 'jsonb' ? undefined : FACTORS.get(name);
   const areLists = large.every(({ element, fields }) => (element ?? fields) !== undefined);

@@ -3,7 +3,7 @@
  * the node is short of memory, batches end early; a statement fails only if even a short batch does not fit.
  */
 import type { Row } from '../types/datum.ts';
-import { rowBytes } from '../types/datum-size.ts';
+import { datumBytes, rowBytes } from '../types/datum-size.ts';
 import type { MemoryPorts } from './memory-budget.ts';
 import type { StatementMemory } from './node-memory.ts';
 import { nodeIsFull } from './node-memory.ts';
@@ -11,6 +11,9 @@ import { BATCH_BYTES, BATCH_ROWS } from './operator.ts';
 
 /** Memory is taken in steps of this size. The first step is free, so that small statements run on a full node. */
 const STEP_BYTES = 32 << 10;
+
+/** A larger value is counted once, although it is in the batches of all operators that pass it on. */
+const WIDE_BYTES = 1 << 20;
 
 const READ_BATCH = { rows: BATCH_ROWS, bytes: BATCH_BYTES };
 /** For rows that are written together. */
@@ -22,6 +25,8 @@ export class BatchMeter {
   #rows = 0;
   #bytes = 0;
   #grantedBytes = STEP_BYTES;
+  /** The sizes of the wide values that are counted by `StatementMemory.holdWide`. */
+  #wideSizes: Set<number> | undefined;
 
   constructor({ memory }: Pick<MemoryPorts, 'memory'>, limits = READ_BATCH) {
     this.#limits = limits;
@@ -30,6 +35,7 @@ export class BatchMeter {
 
   /** The batch should end. It always has room for one row. */
   get isFull(): boolean {
+    if (this.#wideSizes !== undefined) return true;
     const { rows, bytes } = this.#limits;
     return this.#rows >= rows || this.#bytes >= bytes || this.#bytes > this.#grantedBytes;
   }
@@ -37,7 +43,8 @@ export class BatchMeter {
   /** Counts a row of the batch, and returns it. */
   add<T extends Row>(row: T): T {
     this.#rows++;
-    this.#bytes += rowBytes(row);
+    const bytes = rowBytes(row);
+    this.#bytes += bytes < WIDE_BYTES ? bytes : bytes - this.#holdWide(row);
     if (this.#bytes > this.#grantedBytes) this.#takeMemory();
     return row;
   }
@@ -46,9 +53,30 @@ export class BatchMeter {
   reset(): void {
     this.#rows = 0;
     this.#bytes = 0;
+    if (this.#wideSizes !== undefined) this.#releaseWide(this.#wideSizes);
     if (this.#grantedBytes === STEP_BYTES) return;
     this.#memory?.giveBack(this.#grantedBytes - STEP_BYTES);
     this.#grantedBytes = STEP_BYTES;
+  }
+
+  /** Returns the bytes that need not be counted again. A second value of the same size in this batch is another value. */
+  #holdWide(row: Row): number {
+    const memory = this.#memory;
+    if (memory === undefined) return 0;
+    let held = 0;
+    for (const datum of row) {
+      const bytes = datumBytes(datum);
+      if (bytes < WIDE_BYTES || this.#wideSizes?.has(bytes) === true) continue;
+      if (!memory.holdWide(bytes)) throw nodeIsFull(memory.node, 'batch of rows');
+      (this.#wideSizes ??= new Set()).add(bytes);
+      held += bytes;
+    }
+    return held;
+  }
+
+  #releaseWide(sizes: ReadonlySet<number>): void {
+    for (const bytes of sizes) this.#memory?.releaseWide(bytes);
+    this.#wideSizes = undefined;
   }
 
   #takeMemory(): void {

@@ -103,6 +103,8 @@ export class StatementMemory {
   #heldBytes = 0;
   #hasEnded = false;
   #closedAtEnd: Set<Closable> | undefined;
+  /** How many batches hold a wide value, by its size. */
+  #wideCounts: Map<number, number> | undefined;
 
   constructor(node: NodeMemory) {
     this.node = node;
@@ -124,6 +126,23 @@ export class StatementMemory {
     if (this.#hasEnded) return;
     this.#heldBytes -= bytes;
     this.node.giveBack(bytes);
+  }
+
+  /**
+   * As `take`, for a value that several batches may share. Values are told apart by their size, because comparing two
+   * strings would read them in full.
+   */
+  holdWide(bytes: number): boolean {
+    const count = this.#wideCounts?.get(bytes) ?? 0;
+    if (count === 0 && !this.take(bytes)) return false;
+    (this.#wideCounts ??= new Map()).set(bytes, count + 1);
+    return true;
+  }
+
+  releaseWide(bytes: number): void {
+    const count = this.#wideCounts?.get(bytes) ?? 0;
+    if (count > 1) this.#wideCounts?.set(bytes, count - 1);
+    else if (this.#wideCounts?.delete(bytes) === true) this.giveBack(bytes);
   }
 
   /** All of it goes back. Idempotent. */

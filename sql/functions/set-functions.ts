@@ -25,7 +25,7 @@ import type { Volatility } from './function-types.ts';
 import type { DeclaredType } from './open-types.ts';
 import { DECIMAL_STEP, decimalSeries } from './math-functions.ts';
 import { matchedGroups, splitByRegex } from './regex-functions.ts';
-import { TEXT_ARRAY, partsOf } from './text-lists.ts';
+import { TEXT_ARRAY, eachPartOf } from './text-lists.ts';
 
 export interface SetEntry {
   readonly name: string;
@@ -165,7 +165,7 @@ export const SET_FUNCTIONS: readonly SetEntry[] = [
     resultType: TEXT,
     volatility: 'immutable',
     isStrict: false,
-    rows: (args) => partsOf(args) ?? [],
+    rows: eachPartOf,
   })),
   {
     name: 'unnest',

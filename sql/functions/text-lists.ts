@@ -18,15 +18,31 @@ export const TEXT_ARRAY = arrayOf(TEXT) as SqlType;
  * The parts of a text; without a delimiter each character is one. Parts that are like the third argument are NULL.
  * Undefined if the text is. No more than `countMax` are looked for.
  */
-export function partsOf(
+function partsOf(
   [value, delimiter, nullText]: readonly Datum[],
-  countMax?: number,
+  countMax: number,
 ): Datum[] | undefined {
   if (typeof value !== 'string') return undefined;
   if (value === '') return [];
   const text = delimiter as string | null;
   const parts = text === '' ? [value] : value.split(text ?? /(?:)/u, countMax);
   return parts.map((part) => (part === nullText ? null : part));
+}
+
+/** The same parts, one at a time. */
+export function* eachPartOf([value, delimiter, nullText]: readonly Datum[]): Iterable<Datum> {
+  if (typeof value !== 'string' || value === '') return;
+  const parts = typeof delimiter === 'string' ? eachBetween(value, delimiter) : value;
+  for (const part of parts) yield part === nullText ? null : part;
+}
+
+function* eachBetween(value: string, delimiter: string): Iterable<string> {
+  for (let from = 0; ;) {
+    const to = delimiter === '' ? -1 : value.indexOf(delimiter, from);
+    yield value.slice(from, to < 0 ? undefined : to);
+    if (to < 0) return;
+    from = to + delimiter.length;
+  }
 }
 
 const WITH_FLAGS = [

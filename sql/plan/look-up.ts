@@ -10,6 +10,7 @@ import type { Predicate } from '../exec/operator.ts';
 import type { LookUp } from '../exec/operators/loop-joins.ts';
 import type { Row } from '../types/datum.ts';
 import type { LookUps, PlanNode } from './plan-node.ts';
+import { must } from '../../src/base/assert.ts';
 
 type Answer = () => readonly Row[];
 
@@ -75,12 +76,12 @@ function* lookUp(node: PlanNode, frame: Frame): Steps<readonly Row[]> {
   const operator = node.open(frame);
   const budget = MemoryBudget.ofNode('lookup join', frame.execution);
   const rows: Row[] = [];
+  let counted = 0;
   try {
     for (let b = yield* operator.next(); b !== undefined; b = yield* operator.next()) {
-      for (const row of b) {
-        rows.push(row);
-        budget.addRow(row);
-      }
+      // The newest batch is counted by the operator that made it.
+      for (; counted < rows.length; counted++) budget.addRow(must(rows[counted]));
+      for (const row of b) rows.push(row);
     }
   } finally {
     operator.close();

@@ -21,6 +21,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
 import type { SetEntry } from '../set-functions.ts';
 import { invalid, kindNameOf } from './json-functions.ts';
+import { countNodes } from './step-counter.ts';
 
 /** `base`: what a row has where the object says nothing. */
 type Convert = (value: JsonValue, ctx: ReadContext, base?: Datum) => Datum;
@@ -82,6 +83,7 @@ class ArrayReader {
     if (value.kind !== 'array') throw this.#noArray(path);
     let count = 0;
     for (const member of value.elements()) {
+      countNodes(1);
       const isLeaf = this.#dimensions === undefined && member.kind !== 'array';
       if (isLeaf) this.#dimensions = depth + 1;
       if (this.#dimensions === depth + 1) this.#elements.push(this.#element(member));

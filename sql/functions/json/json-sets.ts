@@ -31,10 +31,12 @@ function entriesOf(
   throw invalid(`cannot deconstruct ${what}`);
 }
 
-function namesOf(name: string, value: JsonValue): readonly string[] {
+function* namesOf(name: string, value: JsonValue): Iterable<string> {
   const kind = kindNameOf(value);
-  if (kind === 'object') return Array.from(value.entries(), ([key]) => key);
-  throw invalid(`cannot call ${name} on ${kind === 'array' ? 'an array' : 'a scalar'}`);
+  if (kind !== 'object') {
+    throw invalid(`cannot call ${name} on ${kind === 'array' ? 'an array' : 'a scalar'}`);
+  }
+  for (const [key] of value.entries()) yield key;
 }
 
 function setsOf(type: SqlType): readonly SetEntry[] {

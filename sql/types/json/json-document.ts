@@ -8,6 +8,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { JsonProblem } from './json-errors.ts';
 import { jsonError } from './json-errors.ts';
+import { requireHeap } from '../../errors/out-of-memory.ts';
 
 /** Arrays and objects within each other. */
 export const MAX_JSON_DEPTH = 1000;
@@ -176,6 +177,8 @@ class Reader {
     const at = this.#count++;
     const offset = at * NODE;
     if (offset + NODE > this.#nodes.length) {
+      // The new array, its final copy and the lists that `members` makes.
+      requireHeap(this.#nodes.byteLength * 4);
       const grown = new Int32Array(this.#nodes.length * 2);
       grown.set(this.#nodes);
       this.#nodes = grown;

@@ -5,6 +5,7 @@ import { budgetWithin } from '../../../../src/node/memory-shares.ts';
 import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { harnessOver, linesOf, makeHarness } from '../../../support/sql-harness.ts';
+import { settle } from '../../../support/turn-scheduler.ts';
 
 const MIB = 2 ** 20;
 const FULL = { sqlState: '53200' };
@@ -100,6 +101,64 @@ it.each([
   expect(memory.heldBytes).toBeGreaterThan(0);
   expect(await linesOf(session, 'MOVE 198 IN c; FETCH ALL FROM c; COMMIT')).toHaveLength(1);
   expect(memory.heldBytes).toBe(0);
+});
+
+const HALF = `(SELECT repeat('x', 2500000) AS v OFFSET 0) s`;
+
+it.each([
+  `SELECT max(length(w)) FROM ${HALF}, LATERAL (SELECT v AS w OFFSET 0) l`,
+  `SELECT length(m) FROM (SELECT max(v) AS m FROM ${HALF} OFFSET 0) a`,
+])('counts a wide value once: %s', async (sql) => {
+  const { memory, open } = nodeOf(4 * MIB);
+  expect(await linesOf(await open(), sql)).toEqual(['2500000']);
+  expect(memory.heldBytes).toBe(0);
+});
+
+it.each([
+  `SELECT repeat('x', 2500000), repeat('y', 2500000) FROM generate_series(1, 2)`,
+  `SELECT array_agg(${WIDE}) FROM generate_series(1, 200) g`,
+  `SELECT count(w) FROM generate_series(1, 2) h, LATERAL (SELECT ${WIDE} || h AS w FROM generate_series(1, 200) g OFFSET 0) l`,
+])('releases everything after 53200: %s', async (sql) => {
+  const { memory, open } = nodeOf(4 * MIB);
+  await expect(linesOf(await open(), sql)).rejects.toMatchObject(FULL);
+  expect([memory.sessionBytes, memory.heldBytes]).toEqual([0, 0]);
+});
+
+it('releases everything when a client disconnects during a statement', async () => {
+  const { memory, open } = nodeOf(16 * MIB);
+  const session = await open();
+  await linesOf(
+    session,
+    `SET app.v = '${LONG}'; BEGIN; DECLARE c CURSOR FOR SELECT v FROM ${HALF}, generate_series(1, 2); MOVE 1 IN c`,
+  );
+  const cursorBytes = memory.heldBytes;
+  const running = linesOf(
+    session,
+    `SELECT pg_sleep(9), v FROM (SELECT ${WIDE} AS v FROM generate_series(1, 50) g ORDER BY 1) s`,
+  );
+  await settle();
+  expect(
+    Math.min(cursorBytes, memory.heldBytes - cursorBytes, memory.sessionBytes),
+  ).toBeGreaterThan(0);
+  session.close();
+  await expect(running).rejects.toThrow();
+  expect([memory.sessionBytes, memory.heldBytes]).toEqual([0, 0]);
+});
+
+const STRINGS = `'[' || repeat('"' || repeat('x', 1000) || '",', 400) || '"y"]'`;
+const OBJECT = `jsonb_build_object('k', repeat('x', 400000))`;
+
+it.each([
+  `SELECT 1 WHERE ${OBJECT} @> '{}'`,
+  `SELECT regexp_count(repeat('x', 400000) || 'y', 'y')`,
+  `SELECT count(*) FROM string_to_table(repeat('x', 400000), ',')`,
+  `SELECT count(*) FROM jsonb_object_keys(${OBJECT})`,
+  `SELECT count(*) FROM jsonb_each_text(${OBJECT})`,
+  `SELECT count(*) FROM json_array_elements((${STRINGS})::json) WHERE length(value::text) < 9`,
+])('needs little more room than its arguments: %s', async (sql) => {
+  const session = await nodeOf(Infinity).open();
+  installHeapGauge({ hasRoomFor: (bytes) => bytes < 12 * MIB, isExhausted: () => false });
+  expect(await linesOf(session, sql)).toEqual(['1']);
 });
 
 it('ends a statement when the heap is exhausted, and no handler catches that', async () => {
