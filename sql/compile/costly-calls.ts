@@ -38,6 +38,7 @@ function namesOf(text: string): ReadonlySet<string> {
 }
 
 const WORD_BYTES_MAX = 32 << 10;
+const DIGIT_BYTES_MAX = 32 << 10;
 const DEFAULT_BYTES_MAX = 256 << 10;
 
 /** These take a text apart into words. The operators are those of pg_trgm. */
@@ -88,7 +89,7 @@ function isPlainLike(name: string, pattern: Scalar | undefined): boolean {
 function inlineBytesMaxOf({ kind, name, types }: Callee, scalar: Scalar): number | undefined {
   const operands = operandsOf(scalar);
   const [first] = types;
-  if (NUMERIC_CALLS.has(name)) return scalar.type.name === 'numeric' ? Infinity : undefined;
+  if (NUMERIC_CALLS.has(name)) return scalar.type.name === 'numeric' ? DIGIT_BYTES_MAX : undefined;
   if (first?.name === 'jsonb' && JSONB_SEARCHES.test(name)) return Infinity;
   const hasText = types.some((type) => type.name === 'text');
   const bytesMax =

@@ -107,6 +107,16 @@ export function evaluatedOrOffloaded<A, B, T>(
   }
 }
 
+/** Undefined: the evaluation has to be repeated within `evaluating`. */
+export function unlessOffloaded(holds: () => boolean): boolean | undefined {
+  try {
+    return holds();
+  } catch (error) {
+    if (error instanceof OffloadWait) return undefined;
+    throw error;
+  }
+}
+
 /** As `evaluating` for each item, without a generator for each. */
 export function* evaluatingEach<T>(items: readonly T[], evaluate: (item: T) => void): Steps<void> {
   let at = 0;

@@ -357,7 +357,9 @@ function shapeOf(
   const offloads = mayOffload(rest);
   const env = builder.env(slots.columns);
   const condition = rest.length === 0 ? undefined : env.compileOffloading(and(rest), offloads);
-  const shape = { kind: joinKind, slots, condition, mayWait: offloads || rest.some(mayWait) };
+  const waits = rest.some(mayWait);
+  const onlyOffloads = offloads && !waits;
+  const shape = { kind: joinKind, slots, condition, mayWait: offloads || waits, onlyOffloads };
   const details = rest.length === 0 ? [] : [`Join Filter: ${rest.map(showScalar).join(' AND ')}`];
   return { shape, details, columns: columnsGiven(joinKind, { left, right }, slots) };
 }
@@ -396,6 +398,7 @@ interface Shape {
   readonly slots: JoinSlots;
   readonly condition: Compiled | undefined;
   readonly mayWait: boolean;
+  readonly onlyOffloads?: boolean;
   readonly limit?: number | undefined;
 }
 
@@ -407,12 +410,13 @@ function opened(
 }
 
 function shapeIn(
-  { kind, slots, condition, mayWait: waits, limit }: Shape,
+  { kind, slots, condition, mayWait: waits, onlyOffloads, limit }: Shape,
   frame: Frame,
 ): JoinShape {
   return {
     kind,
     mayWait: waits,
+    onlyOffloads,
     limit,
     leftSlots: slots.left,
     rightSlots: slots.right,

@@ -7,7 +7,7 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { evaluating } from '../evaluation-wait.ts';
+import { evaluating, unlessOffloaded } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
 import { BATCH_ROWS, Breather, visitRows } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
@@ -26,6 +26,8 @@ export interface JoinShape {
   readonly condition: Predicate | undefined;
   /** The condition may ask to wait: it has a subquery or a costly call. */
   readonly mayWait?: boolean;
+  /** It waits for nothing but offloaded calls, so it can be tried without `evaluating`. */
+  readonly onlyOffloads?: boolean | undefined;
   /** No more rows than these are likely to be taken. */
   readonly limit?: number | undefined;
 }
@@ -197,7 +199,9 @@ export abstract class JoinBase implements Operator {
     for (let right = this.nextCandidate(); right !== undefined; right = this.nextCandidate()) {
       if (this.breather.isDue()) yield* this.breather.giveWay();
       this.#setRight(right);
-      if (!(isDirect ? holds() : yield* evaluating(holds))) continue;
+      const known =
+        isDirect || this.shape.onlyOffloads === true ? unlessOffloaded(holds) : undefined;
+      if (!(known ?? (yield* evaluating(holds)))) continue;
       probe.isMatched = true;
       if (!this.#visitPair(right, visit)) break;
       if (!isWanted()) return;
