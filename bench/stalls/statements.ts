@@ -114,6 +114,10 @@ export const HEAVY_STATEMENTS: Readonly<Record<string, string>> = {
      UPDATE stalls SET parent = 0; SET CONSTRAINTS ALL IMMEDIATE`,
   ),
   notifications: undone(`SELECT count(pg_notify('c', g::text)) FROM ${series(100_000)}`),
+  constraints: undone(
+    `CREATE TABLE c (a int ${list(1000, (i) => `REFERENCES stalls CHECK (a > ${i})`, ' ')})`,
+  ),
+  columns: undone(`CREATE TABLE c (${list(500, (i) => `a${i} serial`)}); DROP TABLE c`),
   partitions: undone(
     `CREATE TABLE p (k int, v text) PARTITION BY LIST (k);
      ${list(300, (i) => `CREATE TABLE p${i} PARTITION OF p FOR VALUES IN (${i})`, '; ')};

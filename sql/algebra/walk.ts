@@ -140,6 +140,13 @@ export function someScalar(scalar: Scalar, test: (scalar: Scalar) => boolean): b
   return false;
 }
 
+/** The number of terms, where a shared operand counts each time it is used. Counting stops once it exceeds `limit`. */
+export function termCount(scalar: Scalar, limit = Infinity): number {
+  let count = 0;
+  someScalar(scalar, () => ++count > limit);
+  return count;
+}
+
 export function hasSubquery(scalar: Scalar): boolean {
   return someScalar(scalar, (s) => s.kind === 'subquery');
 }

@@ -34,6 +34,7 @@ import type { Volatility } from '../functions/function-types.ts';
 import type { Variables } from './variables.ts';
 import { runsQueries } from '../functions/tablefunc/table-functions.ts';
 import { isGivenQuery } from '../functions/search/query-functions.ts';
+import { RepeatedOperands } from './repeated-operands.ts';
 
 /** A query as another part of the statement sees it. */
 export interface BoundQuery {
@@ -138,6 +139,7 @@ export class BindContext {
   readonly notes: QueryNotes | undefined;
   readonly top: TopWith | undefined;
   readonly longLists: BindOptions['longLists'];
+  readonly repeated = new RepeatedOperands();
   readonly variables: Variables | undefined;
   /** Whose bodies this is part of. */
   readonly #inlined: readonly RoutineDescriptor[];

@@ -149,7 +149,7 @@ export class ExpressionBinder implements ExprBinder {
       case 'between':
         return bindBetween(this, expr);
       case 'in list':
-        return bindInList(this, expr);
+        return ctx.repeated.bind(() => bindInList(this, expr), comparisonsIn);
       case 'in subquery':
         this.#refuseSubquery(expr);
         return bindInSubquery(this, expr);
@@ -387,3 +387,9 @@ type SimpleKinds =
   | 'or'
   | 'cast'
   | 'collate';
+
+/** How many comparisons an IN list has become. */
+function comparisonsIn(bound: Scalar): number {
+  if (bound.kind === 'not') return comparisonsIn(bound.operand);
+  return bound.kind === 'and' || bound.kind === 'or' ? bound.operands.length : 1;
+}

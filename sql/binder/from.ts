@@ -329,13 +329,13 @@ function scanOf(
 
 /** The columns that a table's name brings: hidden ones are not among them. */
 function tableColumns(scan: ScanRel): ScopeColumn[] {
-  let columnNumber = 0;
-  return scan.table.columns.flatMap((descriptor, ordinal) => {
-    if (descriptor.isHidden) return [];
-    columnNumber++;
+  const columns: ScopeColumn[] = [];
+  scan.table.columns.forEach(({ name, isHidden }, ordinal) => {
+    if (isHidden) return;
     const column = must(scan.columns[ordinal]);
-    return [{ name: descriptor.name, column, tableId: scan.table.id, columnNumber }];
+    columns.push({ name, column, tableId: scan.table.id, columnNumber: columns.length + 1 });
   });
+  return columns;
 }
 
 function plainColumn(column: RelColumn): ScopeColumn {

@@ -72,7 +72,10 @@ export function bindComparison(
 ): Scalar {
   const { left, right } = operands;
   if (left.kind === 'row' && right.kind === 'row') {
-    return bindRowComparison(binder, symbol, left, right, position);
+    return binder.ctx.repeated.bind(
+      () => bindRowComparison(binder, symbol, left, right, position),
+      () => (symbol === '=' || symbol === '<>' ? 1 : 2),
+    );
   }
   if (left.kind === 'row' && right.kind === 'scalar subquery') {
     const { rel, pairs } = pairsWithQuery(binder, { left, query: right.query, position });
@@ -148,9 +151,14 @@ function bindRowBetween(binder: ExprBinder, expr: Between): Scalar {
 
 export function bindBetween(binder: ExprBinder, expr: Between): Scalar {
   if (expr.operand.kind === 'row') return bindRowBetween(binder, expr);
-  const operand = binder.placed(expr.operand);
-  const low = binder.placed(expr.low);
-  const high = binder.placed(expr.high);
+  const repeated = (part: Expr, copies: number): Placed =>
+    binder.ctx.repeated.bind(
+      () => binder.placed(part),
+      () => (expr.symmetric ? 2 * copies : copies),
+    );
+  const operand = repeated(expr.operand, 2);
+  const low = repeated(expr.low, 1);
+  const high = repeated(expr.high, 1);
   const compare = (symbol: string, right: Placed): Scalar => {
     const left = reused(binder.ctx, operand);
     return bindOperator(binder.ctx, symbol, { left, right }, expr.position);

@@ -72,6 +72,8 @@ const DEFAULT_FRAME: FrameRel = {
 
 export class WindowCollector {
   readonly #written: Written[];
+  /** By their text. */
+  readonly #unnamed = new Map<string, Written>();
   readonly #columns = new Map<string, RelColumn>();
   /** Where each call was written, with its column. */
   readonly #places: { readonly id: ColumnId; readonly position: number }[] = [];
@@ -117,12 +119,11 @@ export class WindowCollector {
       return found ?? missingWindow(ctx, over.name, over.position);
     }
     const key = textOf(over);
-    let written = this.#written.find(({ name, spec }) => {
-      return name === undefined && textOf(spec) === key;
-    });
+    let written = this.#unnamed.get(key);
     if (written === undefined) {
       written = { name: undefined, spec: over, calls: [] };
       this.#written.push(written);
+      this.#unnamed.set(key, written);
     }
     return written;
   }

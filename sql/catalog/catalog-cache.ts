@@ -22,6 +22,8 @@ export class CatalogCache {
   readonly keys: DatabaseKeys;
   readonly #byId = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();
+  /** By name, without the schema. */
+  readonly #namesakes = new Map<string, Set<number>>();
   /** By name, then by search path: the relation that is found. Paths are compared as objects (`Settings`). */
   #meanings = new Map<string, Map<readonly string[], number>>();
   #meaningCount = 0;
@@ -121,6 +123,8 @@ export class CatalogCache {
     const own = seenFrom(this.database, descriptor);
     this.#byId.set(descriptor.id, own);
     this.#ids.set(nameOf(descriptor), descriptor.id);
+    const name = keyNameOf(descriptor);
+    this.#namesakes.set(name, (this.#namesakes.get(name) ?? new Set<number>()).add(descriptor.id));
     this.#generation++;
     if (own.kind !== 'roles') return;
     const { overloadedNames = [] } = own;
@@ -143,7 +147,7 @@ export class CatalogCache {
       this.#epoch++;
       this.#meaningCount -= this.#meanings.get(name)?.size ?? 0;
       this.#meanings.delete(name);
-      for (const other of this.#byId.values()) if (keyNameOf(other) === name) this.forget(other.id);
+      for (const other of this.#namesakes.get(name) ?? []) this.forget(other);
     }
     this.put(descriptor);
   }
@@ -154,12 +158,16 @@ export class CatalogCache {
     this.#byId.delete(id);
     const name = nameOf(known);
     if (this.#ids.get(name) === id) this.#ids.delete(name);
+    const namesakes = this.#namesakes.get(keyNameOf(known));
+    namesakes?.delete(id);
+    if (namesakes?.size === 0) this.#namesakes.delete(keyNameOf(known));
     this.#generation++;
   }
 
   clear(): void {
     this.#byId.clear();
     this.#ids.clear();
+    this.#namesakes.clear();
     this.#forgetMeanings();
     this.#epoch++;
     this.#generation++;

@@ -1,15 +1,22 @@
 /** Names that the server chooses, as Postgres chooses them: `t_a_key`, `t_pkey`, `t_a_b_idx1`. */
 const NAME_LENGTH_MAX = 63;
 
-/** `table_column_label`, shortened to fit, with a number when the name is taken. */
-export function chooseName(
-  parts: { readonly table: string; readonly columns: readonly string[]; readonly label: string },
-  isTaken: (name: string) => boolean,
-): string {
-  for (let pass = 0; ; pass++) {
-    const label = pass === 0 ? parts.label : `${parts.label}${pass}`;
-    const name = fit(parts.table, parts.columns.join('_'), label);
-    if (!isTaken(name)) return name;
+export interface NameParts {
+  readonly table: string;
+  readonly columns: readonly string[];
+  readonly label: string;
+}
+
+/** `table_column_label`, shortened to fit. Every attempt but the first adds its number. */
+export function candidateName({ table, columns, label }: NameParts, attempt: number): string {
+  return fit(table, columns.join('_'), attempt === 0 ? label : `${label}${attempt}`);
+}
+
+/** The first candidate that is not taken. */
+export function chooseName(parts: NameParts, taken: ReadonlySet<string>): string {
+  for (let attempt = 0; ; attempt++) {
+    const name = candidateName(parts, attempt);
+    if (!taken.has(name)) return name;
   }
 }
 

@@ -12,12 +12,7 @@ import { typeOf } from './descriptors.ts';
 export function typesHeldBy(holder: Descriptor | undefined): readonly SqlType[] {
   switch (holder?.kind) {
     case 'table':
-      return [
-        ...holder.columns.flatMap(({ type, defaultTypes = [] }) => [type, ...defaultTypes]),
-        ...holder.checks.flatMap(({ types = [] }) => types),
-        ...holder.indexes.flatMap(typesOfIndex),
-        ...typesOfPartitionKey(holder),
-      ];
+      return typesOfTable(holder);
     case 'view':
       return holder.columns.map(({ type }) => type);
     case 'type':
@@ -25,6 +20,19 @@ export function typesHeldBy(holder: Descriptor | undefined): readonly SqlType[] 
     default:
       return [];
   }
+}
+
+/** Runs for each expression of the table that is bound, so it avoids `flatMap`, which is slow. */
+function typesOfTable(table: TableDescriptor): readonly SqlType[] {
+  const held: SqlType[] = [];
+  for (const { type, defaultTypes } of table.columns) {
+    held.push(type);
+    if (defaultTypes !== undefined) held.push(...defaultTypes);
+  }
+  for (const { types } of table.checks) if (types !== undefined) held.push(...types);
+  for (const index of table.indexes) held.push(...typesOfIndex(index));
+  held.push(...typesOfPartitionKey(table));
+  return held;
 }
 
 /** Those of the catalog that its expressions name. */

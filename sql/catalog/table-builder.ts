@@ -350,17 +350,27 @@ export class TableBuilder {
   }
 
   /** Names of this table's own constraints: they share no name space with other tables. */
+  #constraintNames(): Set<string> {
+    const names = new Set<string>();
+    for (const { name } of this.checks) names.add(name);
+    for (const { name } of this.foreignKeys) names.add(name);
+    for (const { name, isConstraint } of this.indexes) if (isConstraint) names.add(name);
+    return this.hasPrimaryKey ? names.add(this.primary.name) : names;
+  }
+
   hasConstraint(name: string): boolean {
-    return (
-      this.checks.some((check) => check.name === name) ||
-      this.foreignKeys.some((key) => key.name === name) ||
-      this.indexes.some((index) => index.isConstraint && index.name === name) ||
-      (this.hasPrimaryKey && this.primary.name === name)
-    );
+    return this.#constraintNames().has(name);
+  }
+
+  /** Names that a new index cannot have. The catalog may not know them yet. */
+  takenNames(): ReadonlySet<string> {
+    const names = this.#constraintNames().add(this.name);
+    for (const { name } of this.indexes) names.add(name);
+    return names;
   }
 
   chooseConstraintName(columns: readonly string[], label: string): string {
-    return chooseName({ table: this.name, columns, label }, (name) => this.hasConstraint(name));
+    return chooseName({ table: this.name, columns, label }, this.#constraintNames());
   }
 
   finish(): TableDescriptor {

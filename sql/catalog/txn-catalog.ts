@@ -87,6 +87,8 @@ interface Caller {
   readonly temporary?: TemporaryStore;
   /** The rights that limit what an old snapshot shows (rights-now.ts). Missing: nothing does. */
   readonly clientRights?: Rights | undefined;
+  /** Called for each object that is read or written, so that every loop over the catalog yields. */
+  pauseIfDue?(): Promise<void> | undefined;
 }
 
 export class TxnCatalog {
@@ -126,7 +128,8 @@ export class TxnCatalog {
   /** That of another database, to be read within the same transaction. */
   ofDatabase(database: number): TxnCatalog {
     const { signal } = this.#caller;
-    return new TxnCatalog(this.#txn, this.#kv, new CatalogCache(database), { signal });
+    const caller = { signal, pauseIfDue: () => this.#caller.pauseIfDue?.() };
+    return new TxnCatalog(this.#txn, this.#kv, new CatalogCache(database), caller);
   }
 
   /** The same transaction, from now on with the session's temporary objects. */
@@ -327,6 +330,7 @@ export class TxnCatalog {
   /** Within the transaction: the answer, also that there is nothing, joins its read set. */
   *nameInTxn(schema: string, name: string): Steps<NameEntry | undefined> {
     if (schema === TEMPORARY_SCHEMA) return this.temporary?.entry(name);
+    yield* wait(this.#caller.pauseIfDue?.());
     const key = this.keys.name(schema, name);
     if (this.#localNames.has(key)) return this.#localNames.get(key);
     const bytes = yield* wait(this.#txn.get(key, undefined));
@@ -336,6 +340,7 @@ export class TxnCatalog {
   }
 
   *descriptorInTxn(id: number): Steps<Descriptor | undefined> {
+    yield* wait(this.#caller.pauseIfDue?.());
     return yield* this.#describe(id);
   }
 
@@ -407,9 +412,11 @@ export class TxnCatalog {
 
   /** All descriptors at the transaction's snapshot. */
   *all(): Steps<Descriptor[]> {
-    const stored = (yield* this.rows()).map(({ value }) =>
-      seenFrom(this.database, decodeDescriptor(value)),
-    );
+    const stored: Descriptor[] = [];
+    for (const { value } of yield* this.rows()) {
+      yield* wait(this.#caller.pauseIfDue?.());
+      stored.push(seenFrom(this.database, decodeDescriptor(value)));
+    }
     return [...stored, ...(this.temporary?.all() ?? [])];
   }
 
@@ -502,6 +509,7 @@ export class TxnCatalog {
   *write(given: Descriptor): Steps<void> {
     mustKeepApart(given);
     if (isTemporary(given)) return this.temporary?.write(given.id, given);
+    yield* wait(this.#caller.pauseIfDue?.());
     const descriptor = seenFrom(this.database, given);
     const { id } = descriptor;
     const keys = id === ROLES_ID ? FIRST_KEYS : this.keys;
@@ -515,6 +523,7 @@ export class TxnCatalog {
 
   *remove(id: number): Steps<void> {
     if (isTemporaryId(id)) return this.temporary?.write(id, undefined);
+    yield* wait(this.#caller.pauseIfDue?.());
     yield* this.#change();
     this.#dropped = [...this.#dropped, id];
     yield* wait(this.#txn.delete(this.keys.descriptor(id), undefined));
@@ -563,9 +572,11 @@ export class TxnCatalog {
 
   /** The changes are in force: the node knows them at once. */
   onCommitted(): void {
-    for (const id of this.#dropped) this.#cache.forget(id);
+    if (this.#dropped.length === 0 && this.#changes.length === 0) return;
+    const dropped = new Set(this.#dropped);
+    for (const id of dropped) this.#cache.forget(id);
     for (const descriptor of this.#changes) {
-      if (!this.#dropped.includes(descriptor.id)) this.#cache.announce(descriptor);
+      if (!dropped.has(descriptor.id)) this.#cache.announce(descriptor);
     }
   }
 

@@ -48,12 +48,16 @@ export function* statisticsOf(
   const { count, rows } = sample;
   if (count === 0) return undefined;
   const columns: Record<number, ColumnStatistics> = {};
+  let sincePause = 0;
   for (const [ordinal, column] of table.columns.entries()) {
     const read = codec.narrowReaderOf([ordinal]);
     const values = rows.map((row) => read(row)[0] ?? null);
     yield* giveWay(ports, rows.length);
     columns[column.id] = describeColumn(column, values, count);
-    yield* giveWay(ports, rows.length);
+    // Making the reader takes time for each column of the table.
+    sincePause += rows.length + table.columns.length;
+    yield* giveWay(ports, sincePause);
+    sincePause %= PAUSE_ROWS;
   }
   const keys: KeyStatistics[] = [];
   for (const columnIds of keysOf(table)) {

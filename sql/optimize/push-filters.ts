@@ -16,12 +16,16 @@ import {
   mayWait,
   rewriteScalar,
   someScalar,
+  termCount,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/predicates.ts';
 import { unreachable } from '../../src/base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { impliedBy } from './implied.ts';
+
+/** Nested subqueries that each select `a + a` double a condition at each level. It is not pushed beyond this size. */
+const GROWN_TERMS_MAX = 1000;
 
 export function pushFilters(rel: Rel): Rel {
   return push(rel, []);
@@ -71,7 +75,12 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
       const substitute = substitution(rel.groupBy);
       const { yes, no } = split(
         conjuncts,
-        (c) => grouped.size > 0 && !isVolatile(c) && !mayWait(c) && isWithin(columnsIn(c), grouped),
+        (c) =>
+          grouped.size > 0 &&
+          !isVolatile(c) &&
+          !mayWait(c) &&
+          isWithin(columnsIn(c), grouped) &&
+          staysSmall(c, substitute(c)),
       );
       return filtered({ ...rel, input: push(rel.input, yes.map(substitute)) }, no);
     }
@@ -122,10 +131,15 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
   const { yes, no } = split(conjuncts, (c) => {
     if (isVolatile(c) || (rel.isBarrier === true && !isSilent(substitute(c)))) return false;
     const blocked = hasSubquery(c) ? changed : fixed;
-    return ![...columnsIn(c)].some((id) => blocked.has(id));
+    return ![...columnsIn(c)].some((id) => blocked.has(id)) && staysSmall(c, substitute(c));
   });
   const { input, oneTime } = lifted(push(rel.input, yes.map(substitute)));
   return filtered({ ...rel, input }, [...oneTime, ...no]);
+}
+
+function staysSmall(before: Scalar, after: Scalar): boolean {
+  const limit = Math.max(GROWN_TERMS_MAX, termCount(before));
+  return termCount(after, limit) <= limit;
 }
 
 function substitution(items: ProjectRel['items']): (scalar: Scalar) => Scalar {

@@ -2,7 +2,6 @@
  * Expressions outside of queries: defaults, checks, values of EXECUTE and SPLIT AT, conditions of COPY, and what
  * schema statements keep of their expressions.
  */
-import { must } from '../../src/base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import {
   columnsIn,
@@ -67,7 +66,7 @@ import { mustRunStored } from './stored-rules.ts';
 import { resolveBody } from './standard-body.ts';
 
 export class ConstantPlanner {
-  readonly #checks = new WeakMap<TableDescriptor, readonly TableCheck[]>();
+  readonly #checks = new WeakMap<TableDescriptor, Map<string, TableCheck>>();
   readonly #defaults = new Map<string, Computed>();
 
   constant(expr: Expr, type: SqlType, text: string): Computed {
@@ -115,7 +114,7 @@ export class ConstantPlanner {
   }
 
   check(table: TableDescriptor, check: CheckDescriptor, evalContext: EvalContext): Predicate {
-    const found = must(this.checksOf(table).find((other) => other.name === check.name));
+    const found = this.#compiledCheck(table, check);
     const frame = frameOf(evalContext);
     return (row) => found.condition(row, frame) !== false;
   }
@@ -202,17 +201,19 @@ export class ConstantPlanner {
     };
   }
 
-  /** The checks of a table, compiled once. */
+  /** Sorted by name, because PostgreSQL reports the first that is violated. */
   protected checksOf(table: TableDescriptor): readonly TableCheck[] {
-    let known = this.#checks.get(table);
+    const checks = table.checks.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+    return checks.map((check) => this.#compiledCheck(table, check));
+  }
+
+  #compiledCheck(table: TableDescriptor, { name, sql }: CheckDescriptor): TableCheck {
+    let byName = this.#checks.get(table);
+    if (byName === undefined) this.#checks.set(table, (byName = new Map<string, TableCheck>()));
+    let known = byName.get(name);
     if (known === undefined) {
-      // By name, as Postgres reports the first that is violated.
-      const checks = [...table.checks].sort((a, b) => (a.name < b.name ? -1 : 1));
-      known = checks.map(({ name, sql }) => {
-        const bound = bindRow(table, parseExpression(sql), sql, 'check constraints');
-        return { name, condition: compileRow(bound) };
-      });
-      this.#checks.set(table, known);
+      const bound = bindRow(table, parseExpression(sql), sql, 'check constraints');
+      byName.set(name, (known = { name, condition: compileRow(bound) }));
     }
     return known;
   }

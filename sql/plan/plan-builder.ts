@@ -96,6 +96,13 @@ import { buildFamily } from './build-family.ts';
 import { mayOffload } from '../compile/costly-calls.ts';
 import { withCostlyColumns } from './costly-columns.ts';
 
+/**
+ * How often the input of a sort was built in the hope that it comes in order, and did not. It is then built again, with
+ * all sorts inside it, so without a limit the work would double for each level of nesting.
+ */
+const failedOrders = new WeakMap<SortRel, number>();
+const ORDER_ATTEMPTS_MAX = 4;
+
 /** What is wanted of a relation. */
 interface Needs {
   readonly columns: ReadonlySet<ColumnId>;
@@ -515,11 +522,14 @@ export class PlanBuilder {
     const limit = Number.isFinite(needs.limit) ? needs.limit : undefined;
     const order = { keys: rel.keys, limit };
     const isGiven = comesInOrder(rel.input, order);
-    if (isGiven || isOverScan(rel.input) || keepsOrder(rel.input, order)) {
+    const failures = failedOrders.get(rel) ?? 0;
+    const mayBeOrdered = isGiven || isOverScan(rel.input) || keepsOrder(rel.input, order);
+    if (mayBeOrdered && failures < ORDER_ATTEMPTS_MAX) {
       const known = this.found.scans.length;
       const input = this.#build(rel.input, { columns, order, limit: needs.limit });
       if (input.isOrdered) return input;
       this.found.scans.length = known;
+      failedOrders.set(rel, failures + 1);
     }
     // NB: a limit must not reach below a sort.
     const all = this.#build(rel.input, { columns, limit: Infinity });

@@ -33,6 +33,7 @@ import { listArray } from '../types/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import type { Execution, Plan, PlanRequest } from './statement-planner.ts';
+import type { ParsedStatement } from '../parser/ast-statement.ts';
 
 /** Of one call from the table's expression. An instruction counts 1. */
 const WORK_MAX = 200_000;
@@ -188,6 +189,10 @@ export class StoredCalls implements RoutineHost {
     return error instanceof SqlError && !NOT_CAUGHT.test(error.sqlState) ? error : undefined;
   }
 
+  parse(text: string): Steps<readonly ParsedStatement[]> {
+    return wait(parseStatements(text));
+  }
+
   writeBuffered(): void {
     // These functions write no rows.
   }
@@ -201,7 +206,6 @@ export class StoredCalls implements RoutineHost {
   }
 
   readonly waitFor = done;
-  readonly parse = parseStatements;
   readonly bytesOf = datumBytes;
   readonly perform = refuse;
   readonly endTransaction = refuse;

@@ -67,7 +67,8 @@ function* asQuery(activation: Activation, statement: Runnable): Steps<Runnable> 
     if (columns === undefined) throw noRows(statement);
     const text = 'SELECT * FROM pg_catalog.unnest($1)';
     const given = { type: must(arrayOf(typeOfRows(columns))), value: listArray(rows) };
-    return dynamicStatement(activation, { text, parsed: must(host.parse(text)[0]) }, [given]);
+    const [parsed] = yield* host.parse(text);
+    return dynamicStatement(activation, { text, parsed: must(parsed) }, [given]);
   } finally {
     held.reset();
   }

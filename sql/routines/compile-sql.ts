@@ -44,8 +44,9 @@ function compileAll(
       throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, message);
     }
     const values = using.map((each) => each.typed(activation));
+    const { host } = activation;
+    const statements = host.once(() => inStatement(host.parse(text), text));
     try {
-      const statements = activation.host.parse(text);
       return statements.map((parsed) => dynamicStatement(activation, { text, parsed }, values));
     } catch (error) {
       throw error instanceof SqlError ? withStatement(error, text) : error;

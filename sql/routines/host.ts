@@ -76,7 +76,7 @@ export interface RoutineHost {
   plan(statement: StatementText, variables: Variables): Steps<Held<Plan>>;
   holds(held: Held<unknown>): boolean;
   execute(statement: NestedStatement): Steps<NestedRows>;
-  parse(text: string): readonly ParsedStatement[];
+  parse(text: string): Steps<readonly ParsedStatement[]>;
   /** A procedure or DO. `mayCommit`: nothing around it minds. */
   perform(call: RoutineCall, args: readonly Datum[], mayCommit: boolean): Steps<Datum>;
 

@@ -126,6 +126,7 @@ function isMove(action: AlterTableAction): action is Action<'rename table'> {
 /** False when the action has nothing to do. */
 export function* applyAction(alteration: Alteration, action: AlterTableAction): Steps<boolean> {
   const { builder } = alteration;
+  yield* alteration.editor.ports.yieldIfDue();
   refuseForTypedTable(builder, action);
   switch (action.kind) {
     case 'of type':

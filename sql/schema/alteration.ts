@@ -66,6 +66,7 @@ function* finish(alteration: Alteration): Steps<void> {
   bindIndexesAgain(editor, builder);
   const after = builder.finish();
   for (const check of checksOf(editor, after, rewrite)) {
+    yield* editor.ports.yieldIfDue();
     bindAgain(editor, after, check);
     if (check.isNotValidated !== true) alteration.verify.push(() => rows.verifyCheck(after, check));
   }
@@ -81,7 +82,10 @@ function* finish(alteration: Alteration): Steps<void> {
   } else {
     for (const index of alteration.newIndexes) yield* rows.fillIndex(after, index);
   }
-  for (const verify of alteration.verify) yield* verify();
+  for (const verify of alteration.verify) {
+    yield* editor.ports.yieldIfDue();
+    yield* verify();
+  }
 }
 
 /** The checks that look at columns with other values than before, which may be of another type too. */

@@ -137,9 +137,7 @@ export function* copyStatistics(
     const columns = source.columns.filter(({ id }) => ids.includes(id)).map(({ name }) => name);
     const group = {
       oid: yield* editor.newObjectId(builder.schema),
-      name: chooseName({ table: builder.name, columns, label: 'stat' }, (name) =>
-        taken.includes(name),
-      ),
+      name: chooseName({ table: builder.name, columns, label: 'stat' }, new Set(taken)),
       kinds,
       columnIds: columns.map((name) => builder.mustColumn(name).id),
       comment: hasComments ? comment : undefined,

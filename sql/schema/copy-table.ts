@@ -4,7 +4,6 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import { chooseName } from '../catalog/constraint-names.ts';
 import type {
   ColumnDescriptor,
   IndexDescriptor,
@@ -178,15 +177,7 @@ export function* copyIndex(
     columns: isPrimaryKey ? [] : [...names, ...(index.includedIds ?? []).map(nameOf)],
     label: isPrimaryKey ? 'pkey' : isExclusion(index) ? 'excl' : index.isConstraint ? 'key' : 'idx',
   };
-  const name = yield* editor.freeName(builder.schema, (isTaken) =>
-    chooseName(
-      parts,
-      (each) =>
-        builder.hasConstraint(each) ||
-        builder.indexes.some(({ name }) => name === each) ||
-        isTaken(each),
-    ),
-  );
+  const name = yield* editor.freeName(builder.schema, parts, builder.takenNames());
   const copy = {
     ...index,
     name,

@@ -1,7 +1,6 @@
 /** CREATE INDEX and CREATE SCHEMA. */
 import type { Steps } from '../../src/base/steps.ts';
 import type { CreateIndex, CreateSchema } from '../parser/ast-schema.ts';
-import { chooseName } from '../catalog/constraint-names.ts';
 import { noteBuild } from './index-build.ts';
 import { indexConditionOf, indexColumnsOf, namesOfElements } from './index-columns.ts';
 import { mustBeFreeSchema } from './rename-schema.ts';
@@ -35,8 +34,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   const names = namesOfElements(statement.elements);
   const included = statement.include.map((column) => column.name);
   const parts = { table: table.name, columns: [...names, ...included], label: 'idx' };
-  const name =
-    statement.name ?? (yield* editor.freeName(schema, (isTaken) => chooseName(parts, isTaken)));
+  const name = statement.name ?? (yield* editor.freeName(schema, parts));
   const { isUnique } = statement;
   const { rows, buildLater } = editor.ports;
   const isBuilding = buildLater !== undefined && (yield* rows.isLarge(table));

@@ -17,7 +17,7 @@ import type { Expr, QualifiedName } from '../parser/ast.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isIntegerType } from '../types/sql-type.ts';
 import { collationFor } from '../catalog/collations.ts';
-import { chooseName } from '../catalog/constraint-names.ts';
+import type { NameParts } from '../catalog/constraint-names.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
@@ -162,6 +162,7 @@ export function* addColumn(
   builder: TableBuilder,
   { schema, definition, constraints, type: given }: ColumnToAdd,
 ): Steps<ColumnDescriptor> {
+  yield* editor.ports.yieldIfDue();
   const serial = serialType(definition.type);
   const { at } = editor.ports;
   const types = serial === undefined ? yield* editor.typesFor(definition.type) : NO_TYPES;
@@ -302,6 +303,7 @@ export function* addConstraint(
   builder: TableBuilder,
   { schema, constraint, isEmpty }: ConstraintToAdd,
 ): Steps<IndexDescriptor | undefined> {
+  yield* editor.ports.yieldIfDue();
   switch (constraint.kind) {
     case 'unique':
       return yield* addKey(editor, builder, { schema, constraint, isEmpty });
@@ -330,18 +332,11 @@ function* constraintName(
   editor: SchemaEditor,
   builder: TableBuilder,
   given: string | undefined,
-  parts: Parameters<typeof chooseName>[0],
+  parts: NameParts,
 ): Steps<string> {
-  const isOwn = (name: string): boolean =>
-    name === builder.name ||
-    builder.hasConstraint(name) ||
-    builder.indexes.some((index) => index.name === name);
-  if (given === undefined) {
-    return yield* editor.freeName(builder.schema, (isTaken) =>
-      chooseName(parts, (name) => isOwn(name) || isTaken(name)),
-    );
-  }
-  if (isOwn(given)) throw duplicateRelation(given);
+  const taken = builder.takenNames();
+  if (given === undefined) return yield* editor.freeName(builder.schema, parts, taken);
+  if (taken.has(given)) throw duplicateRelation(given);
   yield* editor.mustBeFree(builder.schema, given);
   return given;
 }
@@ -412,6 +407,7 @@ export function* bindCheck(
   builder: TableBuilder,
   expr: Expr,
 ): Steps<Pick<CheckDescriptor, 'sql' | 'types'>> {
+  yield* editor.ports.yieldIfDue();
   const types = yield* typesNamedIn(editor, expr, builder.columns);
   const qualified = yield* withQualifiedStrings(editor, expr);
   const sql = editor.ports.expressions.checkSql(qualified, alsoHolding(builder.finish(), types));

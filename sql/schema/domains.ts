@@ -83,9 +83,10 @@ function* withCheck(
     const message = 'check constraints for domains cannot be marked NO INHERIT';
     throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
   }
-  const isTaken = (name: string): boolean => domain.checks.some((other) => other.name === name);
-  if (given !== undefined && isTaken(given)) throw duplicate(given, `"${domainName}"`);
-  const name = given ?? chooseName({ table: domainName, columns: [], label: 'check' }, isTaken);
+  yield* editor.ports.yieldIfDue();
+  const taken = new Set(domain.checks.map(({ name }) => name));
+  if (given !== undefined && taken.has(given)) throw duplicate(given, `"${domainName}"`);
+  const name = given ?? chooseName({ table: domainName, columns: [], label: 'check' }, taken);
   const types = yield* typesNamedIn(editor, expr, [{ name: 'value', type: domain.base }]);
   const sql = domainCheckSql(yield* withQualifiedStrings(editor, expr), domain.base, types);
   const oid = yield* editor.newObjectId();

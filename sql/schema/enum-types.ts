@@ -22,15 +22,18 @@ export function* defineLabels(
   names: readonly string[],
 ): Steps<readonly EnumLabel[]> {
   const labels: EnumLabel[] = [];
+  const seen = new Set<string>();
   for (const label of names) {
+    yield* editor.ports.yieldIfDue();
     checkLabel(label);
-    if (labels.some((other) => other.name === label)) {
+    if (seen.has(label)) {
       throw new SqlError(
         SQLSTATE.UNIQUE_VIOLATION,
         'duplicate key value violates unique constraint "pg_enum_typid_label_index"',
         { detail: `Key (enumtypid, enumlabel)=(${id}, ${label}) already exists.` },
       );
     }
+    seen.add(label);
     const rank = rankBehind(labels.at(-1)?.rank);
     labels.push({ name: label, rank, oid: yield* editor.newObjectId() });
   }

@@ -21,6 +21,8 @@ import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
 import { mustStay } from '../catalog/temporary/kept-apart.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
 import { SchemaRights } from './schema-rights.ts';
+import type { NameParts } from '../catalog/constraint-names.ts';
+import { candidateName } from '../catalog/constraint-names.ts';
 
 export interface Found {
   readonly kind: NameEntry['kind'] | 'materialized view';
@@ -81,12 +83,10 @@ export class SchemaNames extends SchemaRights {
   }
 
   /** A free name for an index or sequence, built on the names that the transaction sees. */
-  *freeName(schema: string, choose: (isTaken: (name: string) => boolean) => string): Steps<string> {
-    const taken = new Set<string>();
-    for (;;) {
-      const name = choose((candidate) => taken.has(candidate));
-      if (!(yield* this.isNameTaken(schema, name))) return name;
-      taken.add(name);
+  *freeName(schema: string, parts: NameParts, taken?: ReadonlySet<string>): Steps<string> {
+    for (let attempt = 0; ; attempt++) {
+      const name = candidateName(parts, attempt);
+      if (taken?.has(name) !== true && !(yield* this.isNameTaken(schema, name))) return name;
     }
   }
 

@@ -5,7 +5,6 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterSequence, CreateSequence, SequenceOption } from '../parser/ast-schema.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { INT8, displayName, isIntegerType } from '../types/sql-type.ts';
-import { chooseName } from '../catalog/constraint-names.ts';
 import type { ColumnDescriptor, ColumnPlace, SequenceDescriptor } from '../catalog/descriptors.ts';
 import { ownedSequenceIds, owning } from '../catalog/descriptors.ts';
 import { changeOwner, ownedBy } from './roles/owners.ts';
@@ -230,7 +229,7 @@ export function* createOwnedSequence(
   const { schema: wanted = schema, name: given } = named === undefined ? {} : relationOfText(named);
   if (wanted !== schema) throw inOtherSchema();
   if (given !== undefined) yield* editor.mustBeFree(schema, given);
-  const name = given ?? (yield* editor.freeName(schema, (isTaken) => chooseName(parts, isTaken)));
+  const name = given ?? (yield* editor.freeName(schema, parts));
   const ownedBy = { tableId, columnId: column.id };
   return yield* writeSequence(editor, {
     schema,

@@ -25,6 +25,7 @@ import { TableBuilder } from '../catalog/table-builder.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { mustNotNeed } from '../catalog/temporary/kept-apart.ts';
 
+type RelationName = ReturnType<typeof relationOfText>;
 type Text = Extract<Expr, { kind: 'string' }>;
 
 /** A column whose default takes numbers of a sequence. */
@@ -195,19 +196,27 @@ export function renamedDefault(
 ): ColumnDescriptor {
   if (!isUser(column, before)) return column;
   const expr = parseExpression(column.defaultSql ?? '');
-  const texts = textsIn(expr).filter((text) => isName(text, before));
+  const texts = textsIn(expr).filter((text) => isName(relationOfText(text.value), before));
   const names = new Map(texts.map((text) => [text, fullName(after)]));
   return { ...column, defaultSql: printExpression(replaced(expr, names) as Expr) };
 }
 
-function isUser({ defaultSql }: ColumnDescriptor, sequence: SequenceDescriptor): boolean {
+/** A table with many serial columns is searched once for each of its sequences. */
+const namesInDefaults = new WeakMap<ColumnDescriptor, readonly RelationName[]>();
+
+function isUser(column: ColumnDescriptor, sequence: SequenceDescriptor): boolean {
+  const { defaultSql } = column;
   if (defaultSql === undefined || !defaultSql.includes('val(')) return false;
-  return textsIn(parseExpression(defaultSql)).some((text) => isName(text, sequence));
+  let names = namesInDefaults.get(column);
+  if (names === undefined) {
+    names = textsIn(parseExpression(defaultSql)).map(({ value }) => relationOfText(value));
+    namesInDefaults.set(column, names);
+  }
+  return names.some((name) => isName(name, sequence));
 }
 
 /** Defaults of earlier versions may lack the schema. */
-function isName(text: Text, sequence: SequenceDescriptor): boolean {
-  const { schema, name } = relationOfText(text.value);
+function isName({ schema, name }: RelationName, sequence: SequenceDescriptor): boolean {
   return name === sequence.name && (schema ?? sequence.schema) === sequence.schema;
 }
 

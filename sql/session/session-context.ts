@@ -53,7 +53,7 @@ import type { RowSource } from '../exec/operators/scan-operators.ts';
 import { openSystemRows } from './system-rows.ts';
 import type { SystemCatalogs } from './system-rows.ts';
 import type { StatementPlanner } from '../plan/statement-planner.ts';
-import { TimeSlice } from '../exec/time-slice.ts';
+import { SLICE_MS, TimeSlice } from '../exec/time-slice.ts';
 import type { ChangeCounts } from '../statistics/change-counts.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
 import type { StatementCounts } from './counted/statement-counts.ts';
@@ -304,6 +304,10 @@ export class SessionContext {
     if (!this.#abort.signal.aborted) return;
     this.#abort = new AbortController();
     this.block?.txn.listenTo(this.signal);
+  }
+
+  pauseIfDue(): Promise<void> | undefined {
+    return this.slice.spentMs() >= SLICE_MS ? this.pause() : undefined;
   }
 
   newBlock(

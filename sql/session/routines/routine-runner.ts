@@ -51,6 +51,7 @@ import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { HeldInserts } from './held-inserts.ts';
 import type { LanguageOptions } from '../../routines/language-options.ts';
 import { languageOptionsOf } from '../settings/language-settings.ts';
+import { parsedText } from '../run/long-texts.ts';
 
 /** Calls within each other. */
 const DEPTH_MAX = 1000;
@@ -360,8 +361,8 @@ export class RoutineRunner implements RoutineHost {
     return holds(this.#ctx, held);
   }
 
-  parse(text: string): readonly ParsedStatement[] {
-    return this.#ctx.shared.statements.parse(text);
+  parse(text: string): Steps<readonly ParsedStatement[]> {
+    return parsedText(this.#ctx, text);
   }
 
   *execute(statement: NestedStatement): Steps<NestedRows> {

@@ -18,6 +18,7 @@ import { SessionEvalContext } from '../session-eval-context.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Datum } from '../../types/datum.ts';
+import { parsedText } from '../run/long-texts.ts';
 
 /** What is needed of the runner: it describes, and it runs what a name stands for. */
 export interface Runner {
@@ -42,7 +43,7 @@ function* preparedOf(
   statement: Prepare,
 ): Steps<PreparedStatement> {
   const text = job.text.slice(statement.statementStart, statement.statementEnd);
-  const [parsed] = ctx.shared.statements.parse(text);
+  const [parsed] = yield* parsedText(ctx, text);
   const declaredTypes: SqlType[] = [];
   for (const type of statement.parameterTypes) {
     declaredTypes.push(parameterType(type, job.text, yield* typesFor(ctx, type)));

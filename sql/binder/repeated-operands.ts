@@ -1,0 +1,44 @@
+/**
+ * `x BETWEEN a AND b`, `x IN (column1, column2)` and `(x, y) < (a, b)` are bound with several copies of `x`. When they
+ * are nested, the number of copies grows exponentially with the text, so it is limited.
+ */
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+
+const COPIES_MAX = 512;
+/** Up to this depth there is no limit, because two long lists alone may exceed it. */
+const FREE_DEPTH = 3;
+
+export class RepeatedOperands {
+  /** Maxima over the expressions that have been bound within the current one. */
+  #depth = 0;
+  #copies = 1;
+
+  /** `copiesIn`: how often the result contains its operand. */
+  bind<T>(bind: () => T, copiesIn: (bound: T) => number): T {
+    const [depth, copies] = [this.#depth, this.#copies];
+    this.#depth = 0;
+    this.#copies = 1;
+    try {
+      const bound = bind();
+      const own = copiesIn(bound);
+      // The innermost list has a small operand, however long it is.
+      this.#copies *= this.#depth === 0 ? Math.min(own, 2) : own;
+      if (own > 1 && ++this.#depth > FREE_DEPTH && this.#copies > COPIES_MAX) throw tooNested();
+      return bound;
+    } finally {
+      this.#depth = Math.max(this.#depth, depth);
+      this.#copies = Math.max(this.#copies, copies);
+    }
+  }
+}
+
+function tooNested(): SqlError {
+  return new SqlError(
+    SQLSTATE.STATEMENT_TOO_COMPLEX,
+    'BETWEEN, IN or row comparisons are nested too deeply',
+    {
+      hint: 'Compute the inner expression in a subquery in FROM.',
+    },
+  );
+}

@@ -1,0 +1,70 @@
+/** Small texts that ask for much work: wide DDL yields, and expressions do not double at each level without limit. */
+import { expect, it } from 'vitest';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
+
+const COUNT = 40;
+
+function list(item: (i: number) => string, separator = ', '): string {
+  return Array.from({ length: COUNT }, (_, i) => item(i)).join(separator);
+}
+
+/** Each look at the clock ends the time slice, so the turns count the places where a statement can yield. */
+async function turnsOf(setup: string, sql: string): Promise<number> {
+  const env = virtualEnv(new VirtualTime());
+  let nowMs = 0;
+  let turns = 0;
+  const defer = (fn: () => void): void => {
+    turns++;
+    env.scheduler.defer(fn);
+  };
+  const clock = { ...env.clock, monotonicMs: () => (nowMs += 2) };
+  const session = await sessionWith({ ...env, clock, scheduler: { ...env.scheduler, defer } }, {});
+  await linesOf(session, setup);
+  turns = 0;
+  await linesOf(session, sql);
+  return turns;
+}
+
+it.each([
+  ['columns', '', `CREATE TABLE t (${list((i) => `c${i} int`)})`],
+  ['constraints', '', `CREATE TABLE t (a int, ${list((i) => `CHECK (a > ${i})`)})`],
+  ['actions', 'CREATE TABLE t (a int)', `ALTER TABLE t ${list(() => 'ALTER a DROP NOT NULL')}`],
+  ['domain checks', '', `CREATE DOMAIN d int ${list((i) => `CHECK (VALUE > ${i})`, ' ')}`],
+  ['enum labels', '', `CREATE TYPE e AS ENUM (${list((i) => `'l${i}'`)})`],
+  ['sequences', `CREATE TABLE t (${list((i) => `c${i} serial`)})`, 'DROP TABLE t'],
+])('DDL yields between %s', async (_name, setup, sql) => {
+  expect(await turnsOf(setup, sql)).toBeGreaterThan(COUNT);
+});
+
+function newSession(): Promise<Session> {
+  return sessionWith(virtualEnv(new VirtualTime()), {});
+}
+
+function nested(before: string, inner: string, after: string, depth: number): string {
+  return before.repeat(depth) + inner + after.repeat(depth);
+}
+
+it.each([
+  ['BETWEEN', '(', ' BETWEEN false AND true)'],
+  ['IN', '(', ' IN (b, NOT b))'],
+  ['row comparisons', '((', ', 1) < (true, 2))'],
+])('limits the nesting of %s', async (_name, before, after) => {
+  const session = await newSession();
+  const query = (depth: number): string =>
+    `SELECT ${nested(before, 'b', after, depth)} FROM (VALUES (true)) v (b)`;
+  expect(await linesOf(session, query(5))).toEqual(['t']);
+  await expect(linesOf(session, query(12))).rejects.toMatchObject({ sqlState: '54001' });
+});
+
+it('does not push a condition that doubles in each subquery', async () => {
+  const doubled = nested('(SELECT a + a AS a FROM ', '(VALUES (1), (2)) v (a)', ') s', 28);
+  const sql = `SELECT a FROM ${doubled} WHERE a > ${2 ** 28}`;
+  expect(await linesOf(await newSession(), sql)).toEqual([`${2 ** 29}`]);
+});
+
+it('plans nested sorts without doubling the work for each', async () => {
+  const inner = nested('(SELECT 1 + ', '0', ' FROM t ORDER BY b)', 24);
+  const sql = `CREATE TABLE t (a int PRIMARY KEY, b int); INSERT INTO t VALUES (1); SELECT ${inner}`;
+  expect(await linesOf(await newSession(), sql)).toEqual(['24']);
+});
