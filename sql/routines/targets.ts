@@ -105,9 +105,9 @@ function fitted(activation: Activation, target: Target, given: Typed): Typed {
   throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
 }
 
-/** Whether an anonymous row within a record variable is replaced by a row with other fields. */
+/** Whether an anonymous row within a record variable, or an array of them, is replaced by one with other fields. */
 function isReshaping({ type, value }: Typed, wanted: SqlType): boolean {
-  const areRows = type.name === 'record' && wanted.name === 'record';
+  const areRows = type.name === wanted.name && (type.name === 'record' || isAnonymous(type));
   return value !== null && areRows && isAnonymous(wanted) && !isSameShape(type, wanted);
 }
 
@@ -125,8 +125,8 @@ function withFieldType(row: SqlType, [name, ...rest]: readonly string[], type: S
 export function requireSameShape({ type, value }: Typed, wanted: SqlType): void {
   if (value === null || !isAnonymous(wanted) || isSameShape(type, wanted)) return;
   throw notSupported(
-    'cannot replace a row within a record variable by one with other field types',
-    'Assign the whole variable instead.',
+    'cannot assign a value of another type to a row within a record variable',
+    'Cast the fields to the types of the old row, or assign the whole variable.',
   );
 }
 
