@@ -24,6 +24,9 @@ import type { EventHandler } from './triggers/event-queue.ts';
 /** How many later rows are considered when the row that an exclusion violation names is chosen. */
 const BLAMED_ROWS_MAX = 5000;
 
+/** The set of keys that are known to be unique is cleared when their length adds up to this many bytes. */
+const UNIQUE_BYTES_MAX = 64 << 10;
+
 export class KeyRecheck implements EventHandler {
   readonly deferral: Deferral;
   /** PostgreSQL checks a constraint that is not deferrable when the row is written, before any AFTER trigger. */
@@ -33,6 +36,12 @@ export class KeyRecheck implements EventHandler {
   readonly #index: IndexCodec;
   readonly #isExclusion: boolean;
   readonly #schemaEpoch: number;
+  /**
+   * Keys that at most one row had at their last check. Many events may name a key that all but one row have left, and
+   * each search would pass all the deleted entries. A duplicate that another statement adds has an event of its own.
+   */
+  readonly #unique = new Set<Key>();
+  #uniqueBytes = 0;
 
   constructor(context: EventContext, index: IndexCodec) {
     const { constraintOid: oid, timing } = index.index;
@@ -46,6 +55,7 @@ export class KeyRecheck implements EventHandler {
   }
 
   inserted(row: Row): void {
+    this.#forgetUnique();
     if (this.#index.has(row) && !this.#index.mayRepeat(row))
       this.#context.queue.add(this, [...row]);
   }
@@ -72,9 +82,7 @@ export class KeyRecheck implements EventHandler {
       const own = counts.get(key);
       counts.delete(key);
       const row = must(rows[i]);
-      selected.push(
-        own === undefined || (yield* countWithKey(ports.txn, this.#index, row, own + 1)) > own,
-      );
+      selected.push(own === undefined || (yield* this.#hasMoreThan(own, this.#index, row, key)));
       yield* queue.breather.after(1);
     }
     return selected;
@@ -88,7 +96,7 @@ export class KeyRecheck implements EventHandler {
     const index = isCurrent ? this.#index : yield* currentIndex(tables, table, constraint.oid);
     if (index === undefined) return;
     if (!this.#isExclusion) {
-      if ((yield* countWithKey(txn, index, row, 2)) < 2) return;
+      if (!(yield* this.#hasMoreThan(1, index, row, must(index.entry(row, '')).key))) return;
       const detail = keyDetail(index.table, index.index, row, format);
       throw uniqueViolation(index.table, index.index.name, detail);
     }
@@ -100,6 +108,22 @@ export class KeyRecheck implements EventHandler {
     yield* queue.readAhead(this, (event) => rows.push(event) < BLAMED_ROWS_MAX);
     const found = (yield* exclusion.conflict(txn, rows.reverse(), queue.breather)) ?? own;
     throw yield* exclusionViolation(txn, index, found, { format, isNew: false });
+  }
+
+  /** Whether more than `count` rows, which is at least 1, have the key of `row`. */
+  *#hasMoreThan(count: number, index: IndexCodec, row: Row, key: Key): Steps<boolean> {
+    if (this.#unique.has(key)) return false;
+    const found = yield* countWithKey(this.#context.ports.txn, index, row, count + 1);
+    if (found > 1) return found > count;
+    if (this.#uniqueBytes > UNIQUE_BYTES_MAX) this.#forgetUnique();
+    this.#unique.add(key);
+    this.#uniqueBytes += key.length;
+    return false;
+  }
+
+  #forgetUnique(): void {
+    if (this.#uniqueBytes > 0) this.#unique.clear();
+    this.#uniqueBytes = 0;
   }
 }
 

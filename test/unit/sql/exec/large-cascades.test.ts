@@ -86,3 +86,32 @@ it('does not rely on an earlier look-up after a trigger has deleted the parent',
   const insert = addChildren(5200, 'CASE WHEN i IN (1, 5200) THEN 1 ELSE 2 END');
   await expect(sql(insert)).rejects.toMatchObject({ sqlState: '23503' });
 });
+
+it('searches once for a deferred key that many rows have had', async () => {
+  await sql(`CREATE TABLE ranked (id int PRIMARY KEY, place int UNIQUE INITIALLY DEFERRED); BEGIN;
+    INSERT INTO ranked SELECT i, i % 2 FROM generate_series(1, 100) i; UPDATE ranked SET place = id`);
+  const scan = vi.spyOn(LocalTxn.prototype, 'scan');
+  await sql('COMMIT');
+  expect(scan).toHaveBeenCalledTimes(2);
+});
+
+it('stops at the first referrer that forbids a delete', async () => {
+  await sql(`CREATE TABLE kept (parent int REFERENCES parent); CREATE INDEX ON kept (parent);
+    INSERT INTO kept SELECT generate_series(1, 50)`);
+  const scan = vi.spyOn(LocalTxn.prototype, 'scan');
+  await expect(sql('DELETE FROM parent WHERE id <= 50')).rejects.toMatchObject({
+    sqlState: '23503',
+  });
+  expect(scan.mock.calls.length).toBeLessThan(10);
+});
+
+it('keeps no state for each row that a cascade writes again', async () => {
+  const small = await sessionWith(virtualEnv(new VirtualTime()), {
+    scratch,
+    memory: new NodeMemory(1 << 19),
+  });
+  const cascade = `CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1);
+    CREATE TABLE c (p int REFERENCES p ON UPDATE CASCADE); INSERT INTO c SELECT 1 FROM generate_series(1, 600);
+    UPDATE p SET id = 2; SELECT count(*) FROM c WHERE p = 2`;
+  expect(await linesOf(small, cascade)).toEqual(['600']);
+});
