@@ -79,6 +79,8 @@ export class FamilyWriter implements RowWriter {
   readonly #entered = new Set<Member>();
   /** Rows that triggers have made, with the columns that the parent does not have, until they are written. */
   readonly #approved = new Map<Key, Row>();
+  /** Rows that have left their partition and are not in the new one yet, by their old keys. */
+  readonly #erased = new Map<Key, Routed>();
   /** What `conflictOf` was asked about last. */
   #proposed: (Routed & { readonly given: Row }) | undefined;
 
@@ -95,6 +97,7 @@ export class FamilyWriter implements RowWriter {
       insert: (row) => this.#approveInsert(row, 'insert'),
       update: (...asked) => this.#approveUpdate(...asked),
       remove: (key, before) => this.#approveRemoval(key, before),
+      hasErased: (key) => this.#erased.has(key),
     };
   }
 
@@ -113,10 +116,18 @@ export class FamilyWriter implements RowWriter {
     throw notSupported(message);
   }
 
-  *#approveUpdate(key: Key, before: Row, after: Row): Steps<Row | undefined> {
-    const { member, writer, row } = yield* this.#stored(key, before);
+  *#approveUpdate(
+    key: Key,
+    before: Row,
+    after: Row,
+    beforeErase: () => Steps<void>,
+  ): Steps<Row | undefined> {
+    const from = yield* this.#stored(key, before);
+    const { member, writer, row } = from;
     const given = changed(member, row, after);
-    const approved = writer.approver ? yield* writer.approver.update(key, row, given) : given;
+    const approved = writer.approver
+      ? yield* writer.approver.update(key, row, given, beforeErase)
+      : given;
     if (approved === undefined) return undefined;
     if (writer.approver && member.ordinals.includes(-1)) this.#approved.set(key, approved);
     const own = hasOwnGenerated(this.table, member) ? writer.completed(approved) : approved;
@@ -124,10 +135,19 @@ export class FamilyWriter implements RowWriter {
     if (this.#stays(member, made) || this.#proposed !== undefined) return made;
     // A row that moves is deleted and inserted, too. If only the second is refused, it is gone.
     if (!(yield* this.#approveRemoval(key, before))) return undefined;
+    if (leafFor(this.#tree, made)?.table.triggers === undefined)
+      return yield* this.#approveInsert(made, 'update');
+    // The BEFORE INSERT triggers of the new partition must not find the row in the old one.
+    yield* beforeErase();
+    yield* wait(writer.erase(key, row));
+    this.#erased.set(key, from);
     const moved = yield* this.#approveInsert(made, 'update');
     if (moved !== undefined) return moved;
-    const value = yield* wait(this.#ports.txn.get(key, writer.codec.fence));
-    if (value !== undefined) yield* wait(writer.remove(key, writer.rowOf({ key, value })));
+    this.#erased.delete(key);
+    this.#approved.delete(key);
+    writer.reportRemoved(row);
+    yield* wait(writer.afterWrite());
+    this.#ports.count(member.table.id, 1);
     return undefined;
   }
 
@@ -244,9 +264,9 @@ export class FamilyWriter implements RowWriter {
   }
 
   *update(key: Key, before: Row, after: Row): Steps<void> {
-    const from = yield* this.#stored(key, before);
+    const from = this.#erased.get(key) ?? (yield* this.#stored(key, before));
     const { member, writer, row } = from;
-    const isStaying = this.#stays(member, after);
+    const isStaying = !this.#erased.has(key) && this.#stays(member, after);
     const own = this.#approved.get(key) ?? row;
     this.#approved.delete(key);
     if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, own, after)));
@@ -262,7 +282,9 @@ export class FamilyWriter implements RowWriter {
       });
     }
     const { writer, row } = yield* this.#routed(after, 'update');
-    yield* wait(from.writer.remove(key, from.row, { table: writer.table, row }));
+    if (!this.#erased.delete(key)) yield* wait(from.writer.erase(key, from.row));
+    from.writer.reportRemoved(from.row, { table: writer.table, row });
+    yield* wait(from.writer.afterWrite());
     yield* evaluating(() => writer.checkRow(row, 'update'));
     yield* writer.insert([row], false, true);
     this.#ports.count(writer.table.id, 1);

@@ -52,8 +52,11 @@ export interface MovedRow {
 /** Asked before a row is made complete and written. It gives the row that is to be; undefined or false: none is. */
 export interface RowApprover {
   insert(row: Row): Steps<Row | undefined>;
-  update(key: Key, before: Row, after: Row): Steps<Row | undefined>;
+  /** It may delete a row that moves to another partition. It calls `beforeErase` first, which may throw. */
+  update(key: Key, before: Row, after: Row, beforeErase: () => Steps<void>): Steps<Row | undefined>;
   remove(key: Key, before: Row): Steps<boolean>;
+  /** Whether `update` has deleted the row, which the writer has yet to insert into its new partition. */
+  hasErased?(key: Key): boolean;
 }
 
 /** The keys of an updated row. */
@@ -351,10 +354,20 @@ export class TableWriter {
   }
 
   /** Removes a row; `key` is its key. The caller has locked it. */
-  remove(key: Key, before: Row, moved?: MovedRow): MaybePromise<void> {
+  remove(key: Key, before: Row): MaybePromise<void> {
+    this.reportRemoved(before);
+    return this.#thenAfterWrite(this.erase(key, before));
+  }
+
+  /** The part of `remove` that queues events. */
+  reportRemoved(before: Row, moved?: MovedRow): void {
+    this.#ports.watcher?.removed(before, moved);
+  }
+
+  /** The part of `remove` that deletes the row and its index entries. */
+  erase(key: Key, before: Row): MaybePromise<void> {
     const { txn } = this.#ports;
     const { fence, indexes } = this.codec;
-    this.#ports.watcher?.removed(before, moved);
     this.#ports.written?.add(key);
     let done = txn.delete(key, fence);
     const pieces = indexes.length === 0 ? '' : this.codec.piecesOfKey(key);
@@ -362,7 +375,7 @@ export class TableWriter {
       const entries = index.entries(before, pieces);
       done = thenMaybe(done, () => eachMaybe(entries, ({ key }) => txn.delete(key, fence)));
     }
-    return this.#thenAfterWrite(done);
+    return done;
   }
 
   /** As `insert` of one row. */

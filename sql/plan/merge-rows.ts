@@ -161,6 +161,8 @@ class Merger {
     yield* mustPass(ofTarget, before, frame);
     if (step.kind === 'update') {
       const given = yield* evaluating(() => assigned(before, step.set, row, frame));
+      // An approver may delete a row that moves, and an earlier insert must still collide with it.
+      if (step.isMoving && this.#writer.approver !== undefined) yield* this.flush();
       const after = yield* this.#changer.updated({ key, row: before }, given);
       if (after === undefined) return false;
       yield* mustPass(ofNew, after, frame);

@@ -44,7 +44,9 @@ export class RowChanger {
     if (this.#mayBeOvertaken) yield* this.#mustBeAsRead(read, 'updated');
     if (approver === undefined) return this.#writer.completed(given);
     const count = this.#host.writeCount;
-    const approved = yield* approver.update(read.key, read.row, given);
+    const approved = yield* approver.update(read.key, read.row, given, () =>
+      this.confirm(read, 'deleted'),
+    );
     if (approved === undefined) return undefined;
     if (this.#host.writeCount !== count) yield* this.#mustBeAsRead(read, 'updated');
     return this.#writer.completed(approved);
@@ -72,6 +74,7 @@ export class RowChanger {
   *#mustBeAsRead({ key, row, slots }: RowAsRead, verb: Verb): Steps<void> {
     const { table, fence } = this.#writer.codecAt(key);
     if (!this.#host.hasWritten(table.id, this.#since)) return;
+    if (this.#writer.approver?.hasErased?.(key) === true) return;
     const value = yield* wait(this.#txn.get(key, fence));
     if (value !== undefined) {
       const now = this.#writer.rowOf({ key, value });
