@@ -26,8 +26,7 @@ import type { NewFence } from '../../../src/kv/kv-client.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { forgetCopies, inheritCopies } from '../table-copies.ts';
 
-/** Others have a turn after so many descriptors, or rows. */
-const DESCRIPTORS_AT_ONCE = 32;
+/** Rows that are copied between two yields. */
 const ROWS_AT_ONCE = 1000;
 /** Values of these types are ids that a copy does not have. */
 const NAMES_OF_OBJECTS = new Set(
@@ -52,7 +51,7 @@ export function* copyContents(
   template: number,
   database: number,
 ): Steps<Renumbering> {
-  const { txn, lock, pause } = editor.ports;
+  const { txn, lock } = editor.ports;
   const [from, to] = [new DatabaseKeys(template), new DatabaseKeys(database)];
   const all = yield* storedIn(editor, from);
   const ids = new Map<number, number>();
@@ -61,8 +60,8 @@ export function* copyContents(
   }
   const copy = { editor, ids, from, to };
   yield* wait(txn.put(databaseKey(database), Buffer.from('made'), undefined));
-  for (const [i, { descriptor, value }] of all.entries()) {
-    if ((i + 1) % DESCRIPTORS_AT_ONCE === 0) yield* wait(pause());
+  for (const { descriptor, value } of all) {
+    yield* editor.ports.yieldIfDue();
     const tableId = renumbered(ids, descriptor.id);
     yield* wait(txn.put(to.descriptor(tableId), renumberedDescriptor(ids, value), undefined));
     if (isFixedOid(tableId)) continue;
@@ -77,10 +76,10 @@ export function* copyContents(
 }
 
 export function* dropContents(editor: SchemaEditor, database: number): Steps<void> {
-  const { txn, lock, pause } = editor.ports;
+  const { txn, lock } = editor.ports;
   const keys = new DatabaseKeys(database);
-  for (const [i, { descriptor }] of (yield* storedIn(editor, keys)).entries()) {
-    if ((i + 1) % DESCRIPTORS_AT_ONCE === 0) yield* wait(pause());
+  for (const { descriptor } of yield* storedIn(editor, keys)) {
+    yield* editor.ports.yieldIfDue();
     if (isFixedOid(descriptor.id)) continue;
     yield* wait(txn.bumpFence(unusedFence(descriptor.id, 0), lock));
     yield* wait(txn.delete(homeKey(descriptor.id), undefined));
@@ -90,7 +89,10 @@ export function* dropContents(editor: SchemaEditor, database: number): Steps<voi
   }
   for (const part of Object.keys(PARTS) as CatalogPart[]) {
     const rows = yield* rowsIn(txn, keys.span(part));
-    for (const { key } of rows) yield* wait(txn.delete(key, undefined));
+    for (const { key } of rows) {
+      yield* editor.ports.yieldIfDue();
+      yield* wait(txn.delete(key, undefined));
+    }
   }
   const key = databaseKey(database);
   if (database < FIRST_OBJECT_ID) yield* wait(txn.put(key, Buffer.from('dropped'), undefined));
@@ -108,7 +110,11 @@ function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescrip
 /** But the roles, which are of all databases. */
 function* storedIn({ ports }: SchemaEditor, keys: DatabaseKeys): Steps<readonly Stored[]> {
   const rows = yield* rowsIn(ports.txn, keys.span('descriptors'));
-  const all = rows.map(({ value }) => ({ value, descriptor: decodeDescriptor(value) }));
+  const all: Stored[] = [];
+  for (const { value } of rows) {
+    yield* ports.yieldIfDue();
+    all.push({ value, descriptor: decodeDescriptor(value) });
+  }
   return all.filter(({ descriptor }) => descriptor.kind !== 'roles');
 }
 
@@ -160,20 +166,24 @@ function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
   const { txn } = editor.ports;
   for (const part of ['schemas', 'extensions', 'sequences'] as const) {
     for (const { key, value } of yield* rowsIn(txn, from.span(part))) {
+      yield* editor.ports.yieldIfDue();
       const copy = part === 'sequences' ? yield* editor.ports.copyOfNumbers(value) : value;
       yield* wait(txn.put(to.key(part, from.restOf(key)), copy, undefined));
     }
   }
   for (const { key, value } of yield* rowsIn(txn, from.span('names'))) {
+    yield* editor.ports.yieldIfDue();
     const { kind, id } = decodeName(value);
     const entry = encodeName({ kind, id: renumbered(ids, id) });
     yield* wait(txn.put(to.key('names', from.restOf(key)), entry, undefined));
   }
   for (const { key } of yield* rowsIn(txn, from.span('uses'))) {
+    yield* editor.ports.yieldIfDue();
     const [used = 0, reader = 0] = from.idsOf(key).map((id) => renumbered(ids, id));
     yield* wait(txn.put(to.use(used, reader), Buffer.from(String(reader), 'latin1'), undefined));
   }
   for (const { key, value } of yield* rowsIn(txn, from.span('comments'))) {
+    yield* editor.ports.yieldIfDue();
     const [catalog = 0, before = 0] = from.idsOf(key);
     if (SHARED_CLASSES.has(catalog)) continue;
     const object = renumbered(ids, before);
