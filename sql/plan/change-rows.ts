@@ -375,6 +375,9 @@ export function* updateRows(
     yield* writer.update(row.at(-1) as Key, row.slice(0, width), row.slice(width, -1));
     yield* breather.after(1);
   }
+  // Cascades and triggers follow, and need the memory.
+  rows.close();
+  held.close();
   return { count, rows: returned.rows };
 }
 
@@ -420,6 +423,7 @@ export function* deleteRows(
     if (returned.takesTurns) yield* returned.handOver();
     yield* breather.after(1);
   }
+  rows.close();
   return { count, rows: returned.rows };
 }
 

@@ -115,3 +115,18 @@ it('keeps no state for each row that a cascade writes again', async () => {
     UPDATE p SET id = 2; SELECT count(*) FROM c WHERE p = 2`;
   expect(await linesOf(small, cascade)).toEqual(['600']);
 });
+
+it('leaves the memory of the deleted rows to the search for their referrers', async () => {
+  const small = await sessionWith(virtualEnv(new VirtualTime()), {
+    scratch,
+    memory: new NodeMemory(3 << 20),
+  });
+  await linesOf(
+    small,
+    `CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (p int REFERENCES p ON DELETE CASCADE);
+    INSERT INTO p SELECT generate_series(1, 3000)`,
+  );
+  const scan = vi.spyOn(LocalTxn.prototype, 'scan');
+  await linesOf(small, 'DELETE FROM p');
+  expect(scan.mock.calls.length).toBeLessThan(4);
+});
