@@ -124,6 +124,11 @@ function withFieldType(row: SqlType, [name, ...rest]: readonly string[], type: S
 /** The rows in an array within a record variable all have the same fields. */
 export function requireSameShape({ type, value }: Typed, wanted: SqlType): void {
   if (value === null || !isAnonymous(wanted) || isSameShape(type, wanted)) return;
+  const [given, fields] = [type.fields ?? [], wanted.fields];
+  // The type of a NULL field does not matter.
+  const fits = (field: RecordField, i: number): boolean =>
+    (value as ArrayValue).elements[i] === null || isSameShape(field.type, must(fields?.[i]).type);
+  if (given.length > 0 && given.length === fields?.length && given.every(fits)) return;
   throw notSupported(
     'cannot assign a value of another type to a row within a record variable',
     'Cast the fields to the types of the old row, or assign the whole variable.',
