@@ -150,15 +150,17 @@ function bindRowBetween(binder: ExprBinder, expr: Between): Scalar {
 }
 
 export function bindBetween(binder: ExprBinder, expr: Between): Scalar {
-  if (expr.operand.kind === 'row') return bindRowBetween(binder, expr);
-  const repeated = (part: Expr, copies: number): Placed =>
-    binder.ctx.repeated.bind(
-      () => binder.placed(part),
-      () => (expr.symmetric ? 2 * copies : copies),
-    );
-  const operand = repeated(expr.operand, 2);
-  const low = repeated(expr.low, 1);
-  const high = repeated(expr.high, 1);
+  const bind = expr.operand.kind === 'row' ? bindRowBetween : bindValueBetween;
+  return binder.ctx.repeated.bind(
+    () => bind(binder, expr),
+    () => (expr.symmetric ? 4 : 2),
+  );
+}
+
+function bindValueBetween(binder: ExprBinder, expr: Between): Scalar {
+  const operand = binder.placed(expr.operand);
+  const low = binder.placed(expr.low);
+  const high = binder.placed(expr.high);
   const compare = (symbol: string, right: Placed): Scalar => {
     const left = reused(binder.ctx, operand);
     return bindOperator(binder.ctx, symbol, { left, right }, expr.position);

@@ -2,10 +2,16 @@
  * `x BETWEEN a AND b`, `x IN (column1, column2)` and `(x, y) < (a, b)` are bound with several copies of `x`. When they
  * are nested, the number of copies grows exponentially with the text, so it is limited.
  */
+import type { Scalar } from '../algebra/scalar.ts';
+import { someInRel, someScalar } from '../algebra/walk.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 
+/** An expression is refused if it exceeds both. The copies are an upper bound that is cheap to keep. */
 const COPIES_MAX = 512;
+const TERMS_MAX = 100_000;
+/** Planning a subquery takes about as long as planning this many terms. */
+const SUBQUERY_TERMS = 20;
 /** Up to this depth there is no limit, because two long lists alone may exceed it. */
 const FREE_DEPTH = 3;
 
@@ -15,7 +21,7 @@ export class RepeatedOperands {
   #copies = 1;
 
   /** `copiesIn`: how often the result contains its operand. */
-  bind<T>(bind: () => T, copiesIn: (bound: T) => number): T {
+  bind(bind: () => Scalar, copiesIn: (bound: Scalar) => number): Scalar {
     const [depth, copies] = [this.#depth, this.#copies];
     this.#depth = 0;
     this.#copies = 1;
@@ -24,13 +30,25 @@ export class RepeatedOperands {
       const own = copiesIn(bound);
       // The innermost list has a small operand, however long it is.
       this.#copies *= this.#depth === 0 ? Math.min(own, 2) : own;
-      if (own > 1 && ++this.#depth > FREE_DEPTH && this.#copies > COPIES_MAX) throw tooNested();
+      const isDeep = own > 1 && ++this.#depth > FREE_DEPTH;
+      if (isDeep && this.#copies > COPIES_MAX && isTooLarge(bound)) throw tooNested();
       return bound;
     } finally {
       this.#depth = Math.max(this.#depth, depth);
       this.#copies = Math.max(this.#copies, copies);
     }
   }
+}
+
+/** Counts each copy of an operand, including the terms of its subqueries. */
+function isTooLarge(scalar: Scalar): boolean {
+  let terms = 0;
+  const count = (whole: Scalar): boolean =>
+    someScalar(
+      whole,
+      ({ kind }) => (terms += kind === 'subquery' ? SUBQUERY_TERMS : 1) > TERMS_MAX,
+    );
+  return someInRel({ kind: 'values', columns: [], rows: [[scalar]] }, count);
 }
 
 function tooNested(): SqlError {

@@ -25,7 +25,7 @@ import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { impliedBy } from './implied.ts';
 
 /** Nested subqueries that each select `a + a` double a condition at each level. It is not pushed beyond this size. */
-const GROWN_TERMS_MAX = 1000;
+const GROWN_TERMS_MAX = 10_000;
 
 export function pushFilters(rel: Rel): Rel {
   return push(rel, []);
@@ -80,7 +80,7 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
           !isVolatile(c) &&
           !mayWait(c) &&
           isWithin(columnsIn(c), grouped) &&
-          staysSmall(c, substitute(c)),
+          staysSmall(c, substitute(c), rel.groupBy),
       );
       return filtered({ ...rel, input: push(rel.input, yes.map(substitute)) }, no);
     }
@@ -131,14 +131,18 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
   const { yes, no } = split(conjuncts, (c) => {
     if (isVolatile(c) || (rel.isBarrier === true && !isSilent(substitute(c)))) return false;
     const blocked = hasSubquery(c) ? changed : fixed;
-    return ![...columnsIn(c)].some((id) => blocked.has(id)) && staysSmall(c, substitute(c));
+    return (
+      ![...columnsIn(c)].some((id) => blocked.has(id)) && staysSmall(c, substitute(c), rel.items)
+    );
   });
   const { input, oneTime } = lifted(push(rel.input, yes.map(substitute)));
   return filtered({ ...rel, input }, [...oneTime, ...no]);
 }
 
-function staysSmall(before: Scalar, after: Scalar): boolean {
-  const limit = Math.max(GROWN_TERMS_MAX, termCount(before));
+/** A condition of any size may take in each of the items once, because that growth is linear in the text. */
+function staysSmall(before: Scalar, after: Scalar, items: ProjectRel['items']): boolean {
+  if (termCount(after, GROWN_TERMS_MAX) <= GROWN_TERMS_MAX) return true;
+  const limit = items.reduce((sum, { expr }) => sum + termCount(expr), termCount(before));
   return termCount(after, limit) <= limit;
 }
 

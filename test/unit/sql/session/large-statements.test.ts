@@ -5,8 +5,8 @@ import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/
 
 const COUNT = 40;
 
-function list(item: (i: number) => string, separator = ', '): string {
-  return Array.from({ length: COUNT }, (_, i) => item(i)).join(separator);
+function list(item: (i: number) => string, separator = ', ', length = COUNT): string {
+  return Array.from({ length }, (_, i) => item(i)).join(separator);
 }
 
 /** Each look at the clock ends the time slice, so the turns count the places where a statement can yield. */
@@ -53,8 +53,32 @@ it.each([
   const session = await newSession();
   const query = (depth: number): string =>
     `SELECT ${nested(before, 'b', after, depth)} FROM (VALUES (true)) v (b)`;
-  expect(await linesOf(session, query(5))).toEqual(['t']);
-  await expect(linesOf(session, query(12))).rejects.toMatchObject({ sqlState: '54001' });
+  expect(await linesOf(session, query(10))).toEqual(['t']);
+  await expect(linesOf(session, query(20))).rejects.toMatchObject({ sqlState: '54001' });
+});
+
+it.each([
+  ['subqueries', '((SELECT ', ') BETWEEN false AND true)'],
+  ['BETWEEN of rows', '((', ', 1) BETWEEN (false, 0) AND (true, 2))'],
+])('counts the copies of %s', async (_name, before, after) => {
+  const sql = `SELECT ${nested(before, 'true', after, 20)}`;
+  await expect(linesOf(await newSession(), sql)).rejects.toMatchObject({ sqlState: '54001' });
+});
+
+it('accepts a few nested BETWEENs as the operand of IN over many columns', async () => {
+  const operand = nested('CASE WHEN ', 'a', ' BETWEEN 1 AND 2 THEN 1 ELSE 0 END', 3);
+  const sql = `SELECT ${operand} IN (${list((i) => `a + ${i}`, ', ', 80)}) FROM (VALUES (1)) v (a)`;
+  expect(await linesOf(await newSession(), sql)).toEqual(['t']);
+});
+
+it.each([
+  ['column', `CASE ${list((i) => `WHEN a = ${i} THEN ${i}`, ' ', 300)} END`, 'k = 1'],
+  ['condition', 'a + 0', list((i) => `k = ${i + 1}`, ' OR ', 400)],
+  ['list', 'a + 0', `k IN (${list(() => '1', ', ', 11_000)}, abs(1))`],
+])('filters before it computes the select list, with a large %s', async (_name, key, condition) => {
+  const rows = `SELECT ${key} AS k, 1 / a AS y FROM (VALUES (0), (1)) v (a)`;
+  const sql = `SELECT y FROM (${rows}) s WHERE ${condition}`;
+  expect(await linesOf(await newSession(), sql)).toEqual(['1']);
 });
 
 it('does not push a condition that doubles in each subquery', async () => {
