@@ -48,7 +48,10 @@ export function* findLongLists(tokens: readonly SqlToken[]): Work<LongList[]> {
   const visit = (at: number): void => {
     const type = tokens[at]?.tokenType;
     if (type === T.LeftParen || type === T.LeftBracket) {
-      const isList = tokens[at - 1]?.tokenType === (type === T.LeftParen ? K.in : K.array);
+      // The inner lists of `ARRAY[[1], [2]]` are no expressions, and a syntax error takes time to find its position.
+      const isList =
+        tokens[at - 1]?.tokenType === (type === T.LeftParen ? K.in : K.array) &&
+        tokens[at + 1]?.tokenType !== T.LeftBracket;
       around.push(level);
       level = { start: isList ? at + 1 : -1, isOfRows: false, commas: 0 };
     } else if (type === T.RightParen || type === T.RightBracket) level = around.pop() ?? level;

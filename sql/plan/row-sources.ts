@@ -20,7 +20,7 @@ import { mayOffload, rowsFunctionOf } from '../compile/costly-calls.ts';
 /** The row at an index; undefined behind the last. */
 type CompiledRows = (index: number) => readonly Compiled[] | undefined;
 
-/** The rows of a long list are compiled when they are read, where execution can yield. */
+/** The rows of a long list are compiled when they are first read, where execution can yield. */
 export function compileRows({ rows, samples }: ValuesRel, env: RowEnv): CompiledRows {
   if (samples === undefined) {
     const compiled = rows.map((row) => env.compileAllOffloading(row));
@@ -29,7 +29,8 @@ export function compileRows({ rows, samples }: ValuesRel, env: RowEnv): Compiled
   for (const row of rows) noteKept(row);
   const compile = (scalar: Scalar): Compiled =>
     scalar.kind === 'constant' ? () => scalar.value : env.compile(scalar);
-  return (index) => rows[index]?.map(compile);
+  const kept: (readonly Compiled[] | undefined)[] = [];
+  return (index) => (kept[index] ??= rows[index]?.map(compile));
 }
 
 export function valueRows(rows: CompiledRows, frame: Frame): Iterable<Row> {

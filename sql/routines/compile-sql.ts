@@ -38,14 +38,17 @@ function compileAll(
   const written = compiler.expression(source.text);
   const using = source.using.map((each) => compiler.expression(each));
   return (activation) => {
-    const text = written.text(activation);
-    if (text === null) {
+    const given = written.text(activation);
+    if (given === null) {
       const message = 'query string argument of EXECUTE is null';
       throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, message);
     }
     const values = using.map((each) => each.typed(activation));
     const { host } = activation;
-    const statements = host.once(() => inStatement(host.parse(text), text));
+    // The expression is evaluated again if parsing yields, and may then give another text.
+    const { text, statements } = host.once(function* () {
+      return { text: given, statements: yield* inStatement(host.parse(given), given) };
+    });
     try {
       return statements.map((parsed) => dynamicStatement(activation, { text, parsed }, values));
     } catch (error) {

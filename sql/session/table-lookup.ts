@@ -254,7 +254,8 @@ export class StatementNames implements CatalogNames, RightsPort {
     const { block, shared } = this.#ctx;
     const known = block?.catalog.ownRoles ?? shared.catalogCache.byId(ROLES_ID);
     if (known?.kind !== 'roles') throw new CatalogMiss(undefined, ROLES_ID, this.#asOf);
-    this.#roles = known;
+    // Binding can yield. If the roles change meanwhile, the plan has to depend on the oldest version that it used.
+    this.#roles ??= known;
     return rightsOf(known, role);
   }
 

@@ -1,7 +1,18 @@
 /** Long lists and scripts are parsed, bound and planned in parts, and give the same results as short ones. */
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { RowEnv } from '../../../../sql/compile/row-env.ts';
+import { findLongLists } from '../../../../sql/parser/long-lists.ts';
+import { scan } from '../../../../sql/parser/scanner.ts';
+import { atOnce } from '../../../../src/base/work.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
+import { StatementNames } from '../../../../sql/session/table-lookup.ts';
+import {
+  VirtualTime,
+  linesOf,
+  makeHarness,
+  sessionWith,
+  virtualEnv,
+} from '../../../support/sql-harness.ts';
 
 function list(item: (i: number) => string, count = 600, separator = ', '): string {
   return Array.from({ length: count }, (_, i) => item(i)).join(separator);
@@ -48,6 +59,26 @@ describe('results', () => {
   ])('%s', async (_name, sql, sqlState) => {
     await expect(linesOf(session, sql)).rejects.toMatchObject({ sqlState });
   });
+
+  it('compiles rows once, however often a subquery reads them', async () => {
+    const rows = list((i) => `(${i} + 1)`);
+    const inner = `SELECT max(column1 + id) FROM (VALUES ${rows}) v`;
+    const compile = vi.spyOn(RowEnv.prototype, 'compile');
+    expect(await linesOf(session, `SELECT sum((${inner})) FROM t WHERE id < 4`)).toEqual(['2406']);
+    const { length } = compile.mock.calls;
+    compile.mockRestore();
+    expect(length).toBeLessThan(1200);
+  });
+
+  it('EXECUTE runs the text that it parsed, although parsing yields', async () => {
+    // Evaluating the expression again gives another length, and PREPARE cuts its query out of the text.
+    const text = `repeat(' ', (random() * 1000)::int) || 'PREPARE e AS SELECT 1' || repeat(';', 17000)`;
+    expect(await linesOf(session, `DO $$ BEGIN EXECUTE ${text}; END $$; EXECUTE e`)).toEqual(['1']);
+  });
+});
+
+it('does not parse the inner lists of an array ahead, which would build a syntax error for each array', () => {
+  expect(atOnce(findLongLists(scan(`ARRAY[${list((i) => `[${i}]`)}]`)))).toEqual([]);
 });
 
 /** How often a statement yields before it fails, if each look at the clock ends the time slice. */
@@ -73,4 +104,28 @@ it.each([
   ['binding a list', `SELECT missing FROM (VALUES ${list((i) => `(${i})`, 2000)}) v`],
 ])('%s yields', async (_name, sql) => {
   expect(await yieldsBeforeError(sql)).toBeGreaterThan(30);
+});
+
+it('does not keep a plan if a role was revoked while it was bound', async () => {
+  const harness = makeHarness();
+  const [admin, user] = [await harness.open(), await harness.open()];
+  await linesOf(
+    admin,
+    'CREATE TABLE t (a int); CREATE ROLE g; CREATE ROLE r IN ROLE g; GRANT INSERT ON t TO g',
+  );
+  await linesOf(user, 'SET ROLE r; INSERT INTO t VALUES (abs(1))');
+  let nowMs = 0;
+  vi.spyOn(harness.time, 'nowMs', 'get').mockImplementation(() => (nowMs += 2));
+  let revoked: Promise<unknown> | undefined;
+  // The binder reads the rights when it begins, and again for the call in the last row.
+  const spy = vi.spyOn(StatementNames.prototype, 'relation');
+  spy.mockImplementationOnce(function (this: StatementNames, schema, name) {
+    spy.mockRestore();
+    revoked = Promise.resolve().then(() => linesOf(admin, 'REVOKE g FROM r'));
+    return this.relation(schema, name);
+  });
+  const sql = `INSERT INTO t VALUES ${list(() => '(1)')}, (abs(1))`;
+  await Promise.allSettled([linesOf(user, sql)]);
+  await revoked;
+  await expect(linesOf(user, sql)).rejects.toMatchObject({ sqlState: '42501' });
 });
