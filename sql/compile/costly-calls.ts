@@ -40,6 +40,7 @@ function namesOf(text: string): ReadonlySet<string> {
 const WORD_BYTES_MAX = 32 << 10;
 const DIGIT_BYTES_MAX = 32 << 10;
 const DEFAULT_BYTES_MAX = 256 << 10;
+const HASH_BYTES_MAX = 2 << 20;
 
 /** These take a text apart into words. The operators are those of pg_trgm. */
 const WORD_CALLS =
@@ -51,9 +52,11 @@ const PATTERN_CALLS = /^(!?~\*?$|regexp_|ts_rank|ts_rewrite|ts_headline|(strict_
 const JSONB_SEARCHES = /^(@>|<@|@\?|@@|jsonb_path_.*|jsonb_contain(s|ed))$/;
 const NUMERIC_CALLS = namesOf('sqrt ln log log10 exp power pow ^ factorial');
 /** Slow for each byte, although they need little memory. */
-const BYTE_CALLS =
-  namesOf(`md5 sha224 sha256 sha384 sha512 digest hmac hashtext ~~ !~~ ~~* !~~* replace reverse translate
-  encode decode convert_to convert_from`);
+const BYTE_CALLS = namesOf(
+  'hashtext ~~ !~~ ~~* !~~* replace reverse translate encode decode convert_to convert_from',
+);
+/** Native code computes these about as fast as a value is sent to another process. */
+const HASH_CALLS = namesOf('md5 sha224 sha256 sha384 sha512 digest hmac');
 /** Most other calls on arrays and rows are faster than sending the elements to another process. */
 const LIST_CALLS = namesOf('@> <@ && array_to_string array_to_json to_json to_jsonb row_to_json');
 /** These yield by themselves. */
@@ -96,6 +99,7 @@ function inlineBytesMaxOf({ kind, name, types }: Callee, scalar: Scalar): number
     WORD_CALLS.has(name) && (hasText || kind === 'function') ? WORD_BYTES_MAX : DEFAULT_BYTES_MAX;
   if (isPatternCall(name, types)) return bytesMax;
   if (!operands.some(mayHaveLargeValue) || isPlainLike(name, operands[1])) return undefined;
+  if (HASH_CALLS.has(name)) return HASH_BYTES_MAX;
   if (kind === 'cast') {
     return types.some((type) => STRUCTURED_TYPES.has(type.name)) ? bytesMax : undefined;
   }
@@ -138,7 +142,9 @@ export function costlyCallOf(scalar: Scalar): CostlyCall | undefined {
   const inlineBytesMax = callee && inlineBytesMaxOf(callee, scalar);
   if (callee === undefined || inlineBytesMax === undefined) return undefined;
   const { kind, name, types } = callee;
-  if (types.some((type) => type.oid !== REGCONFIG.oid && namesObjects(type))) return undefined;
+  // A worker does not get the names of objects. Text search needs only the OID of its configuration.
+  const isSearch = WORD_CALLS.has(name) && types[0]?.oid === REGCONFIG.oid;
+  if (types.slice(isSearch ? 1 : 0).some(namesObjects)) return undefined;
   const memoryFactor = kind === 'cast' ? CAST_FACTOR : factorOf(name, types);
   return { target: { kind, name, types: types.map(withoutDomain), memoryFactor }, inlineBytesMax };
 }
@@ -163,7 +169,7 @@ export function mayOffload(scalars: readonly Scalar[]): boolean {
   return scalars.some(hasCostlyCall) && areRepeatable(scalars);
 }
 
-function areRepeatable(scalars: readonly Scalar[]): boolean {
+export function areRepeatable(scalars: readonly Scalar[]): boolean {
   return !scalars.some((each) => someScalar(each, hasUnrecordedEffect));
 }
 

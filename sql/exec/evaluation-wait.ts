@@ -9,7 +9,7 @@ import { notSupported } from '../errors/sql-error.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { CallTarget } from '../functions/eval-context.ts';
 import type { CallOutcome } from '../functions/offloaded-call.ts';
-import type { Row } from '../types/datum.ts';
+import type { Datum, Row } from '../types/datum.ts';
 
 export class EvaluationWait extends Error {
   override readonly name = 'EvaluationWait';
@@ -165,6 +165,15 @@ export function* evaluatingWhile(
       record.rewind();
     }
   }
+}
+
+/** Within an evaluation: the result of `compute` in its first run. `compute` must not record anything itself. */
+export function firstResult<T extends Datum>(action: string, compute: () => T): T {
+  const known = running?.replay(action) as T | undefined;
+  if (known !== undefined) return known;
+  const result = compute();
+  running?.add(action, result);
+  return result;
 }
 
 /** Within an evaluation: what the steps give. They run once, however often it does. */

@@ -3,7 +3,7 @@
  * and lastval answer. A statement takes as many numbers as it has rows before it, where it knows them, or else twice as
  * many each time; what is left over when it ends is given back.
  */
-import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
+import { EvaluationWait, evaluationRecord, firstResult } from '../exec/evaluation-wait.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
@@ -115,7 +115,8 @@ export class SequenceState implements SequenceHooks {
   currval(name: string): bigint {
     const { descriptor } = this.#pool(name, 'Ur').sequence;
     const value = this.#current.get(descriptor.id);
-    if (value !== undefined) return value;
+    // When the evaluation runs again, a `nextval` further on in it has already changed the value.
+    if (value !== undefined) return firstResult('currval', () => value);
     throw new SqlError(
       SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
       `currval of sequence "${descriptor.name}" is not yet defined in this session`,
@@ -129,7 +130,7 @@ export class SequenceState implements SequenceHooks {
       const sequence = this.#there.get(id);
       if (sequence === undefined) throw new EvaluationWait(() => this.#findLast(id));
       this.#mustNames().mustHave(sequence, 'Ur');
-      return value;
+      return firstResult('lastval', () => value);
     }
     throw new SqlError(
       SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,

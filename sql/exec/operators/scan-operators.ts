@@ -291,7 +291,7 @@ export class ScanOperator implements Operator {
     const { columns, read, withKey } = this.#spec;
     const { conditions, predicate } = this.#input;
     const isTested = predicate === undefined || (columns !== undefined && conditions !== undefined);
-    const show = isTested ? visit : onlyWhere(predicate, visit);
+    const show = isTested ? visit : this.#onlyWhere(predicate, visit);
     if (columns === undefined) {
       const row = new Array<Datum>(read.width).fill(null);
       return this.#showInParts(part, (from, to) => {
@@ -318,12 +318,14 @@ export class ScanOperator implements Operator {
       }
     });
   }
-}
 
-function onlyWhere(predicate: Predicate, visit: Visit): Visit {
-  return (row) => {
-    if (predicate(row)) visit(row);
-  };
+  /** The predicate may have to wait in the middle of a selection, and the rows before must not be shown again. */
+  #onlyWhere(predicate: Predicate, visit: Visit): Visit {
+    return (row) => {
+      if (predicate(row)) visit(row);
+      this.#shown++;
+    };
+  }
 }
 
 export function decodeRow({ read, withKey }: ScanSpec, kvRow: KvRow): Datum[] {

@@ -41,19 +41,20 @@ function outcomeOf(session: Session, sql: string): Promise<unknown> {
 }
 
 it.each<[sql: string, call: string]>([
-  [`SELECT md5(${LONG})`, 'md5 value'],
-  [`SELECT id, nextval('s'), md5(v) FROM t`, 'md5 value'],
-  [`SELECT md5(v) FROM t WHERE id = 2`, 'md5 value'],
+  [`SELECT md5(reverse(${LONG}))`, 'reverse value'],
+  [`SELECT id, nextval('s'), md5(reverse(v)) FROM t`, 'reverse value'],
+  [`SELECT md5(reverse(v)) FROM t WHERE id = 2`, 'reverse value'],
   [`SELECT id FROM t WHERE v ~ '^[ac]'`, '~ value'],
   [`SELECT id FROM t WHERE ${LONG} ~ 'x$'`, '~ value'],
-  [`SELECT id FROM t ORDER BY md5(v)`, 'md5 value'],
-  [`SELECT count(*), max(md5(v)) FILTER (WHERE id > 1) FROM t`, 'md5 value'],
+  [`SELECT id FROM t ORDER BY md5(reverse(v))`, 'reverse value'],
+  [`SELECT count(*), max(md5(reverse(v))) FILTER (WHERE id > 1) FROM t`, 'reverse value'],
   [`SELECT a.id FROM t a JOIN (VALUES ('^a')) b (p) ON a.v ~ b.p OR b.p IS NULL`, '~ value'],
   [`UPDATE t SET v = reverse(v) WHERE id = 2; SELECT left(v, 3) FROM t`, 'reverse value'],
-  [`UPDATE t SET id = id RETURNING md5(v)`, 'md5 value'],
-  [`DO $$ BEGIN RAISE '%', md5(${LONG}); END $$`, 'md5 value'],
+  [`UPDATE t SET id = id RETURNING md5(reverse(v))`, 'reverse value'],
+  [`DO $$ BEGIN RAISE '%', md5(reverse(${LONG})); END $$`, 'reverse value'],
   [`SELECT (repeat(' ', 270000) || '{2024-01-01}')::timestamptz[]`, 'explicit value'],
   [`SELECT ('[1,' || repeat(' ', 270000))::jsonb`, 'explicit error'],
+  [`SELECT md5(repeat('x', 2200000))`, 'md5 value'],
   [`SELECT length(factorial(10000)::text)`, 'factorial value'],
   [
     `SELECT count(*) FROM jsonb_path_query('{"a":1}', '$${'.keyvalue()'.repeat(8)}')`,
@@ -63,6 +64,23 @@ it.each<[sql: string, call: string]>([
   calls.length = 0;
   expect(await outcomeOf(offloading, sql)).toEqual(await outcomeOf(inline, sql));
   expect(calls).toEqual([call]);
+});
+
+it('hashes a value of 270 KB inline', async () => {
+  calls.length = 0;
+  await linesOf(offloading, `SELECT md5(v), sha256(v::bytea) FROM t`);
+  expect(calls).toEqual([]);
+});
+
+const COSTLY = `length(reverse(${LONG}))`;
+const INCREMENT = `set_config('app.n', (current_setting('app.n')::int + 1)::text, false)`;
+
+it.each([
+  `SELECT nextval('s'); SELECT currval('s'), lastval(), nextval('s'), ${COSTLY}`,
+  `SET app.n = 0; DO $$ BEGIN RAISE '% %', ${INCREMENT}, ${COSTLY}; END $$`,
+  `SELECT md5(json_build_array(${LONG}, 'english'::regconfig)::text)`,
+])('gives the same result after a wait: %s', async (sql) => {
+  expect(await outcomeOf(offloading, sql)).toEqual(await outcomeOf(inline, sql));
 });
 
 it('computes small calls inline', async () => {
