@@ -32,7 +32,7 @@ import { datumBytes } from '../types/datum-size.ts';
 import { guardedBinary, guardedCall, guardedCast, guardedUnary } from './large-values.ts';
 import { operandsOf } from '../algebra/walk.ts';
 import type { OffloaderOf } from './costly-calls.ts';
-import { costlyCallOf, offloading } from './costly-calls.ts';
+import { bounded, costlyCallOf, offloading } from './costly-calls.ts';
 import type { BinaryImpl, ScalarImpl, UnaryImpl } from '../functions/function-types.ts';
 
 /** What a plan keeps for each part of an expression: the bound node, its closure and its text for EXPLAIN. */
@@ -212,27 +212,29 @@ export function compileColumn(column: ColumnScalar, env: CompileEnv): Compiled {
   return (_row, frame) => frame.outer[outer] ?? null;
 }
 
-/** Undefined: the call is always computed inline. */
-function offloadingImpl(
+/** Undefined if the call is not costly. */
+function costlyImpl(
   scalar: Scalar,
   inline: ScalarImpl,
-  { offloaderOf }: CompileEnv,
+  { offloaderOf }: Pick<CompileEnv, 'offloaderOf'>,
 ): ScalarImpl | undefined {
-  if (offloaderOf === undefined) return undefined;
   const costly = costlyCallOf(scalar);
-  return costly && offloading(costly, inline, offloaderOf);
+  if (costly === undefined) return undefined;
+  return offloaderOf === undefined
+    ? bounded(costly, inline)
+    : offloading(costly, inline, offloaderOf);
 }
 
 function castImpl(scalar: CastScalar, env: CompileEnv): UnaryImpl {
   const inline = guardedCast(scalar.cast.apply, scalar.operand.type, scalar.type);
-  const impl = offloadingImpl(scalar, (args, ctx) => inline(args[0] ?? null, ctx), env);
+  const impl = costlyImpl(scalar, (args, ctx) => inline(args[0] ?? null, ctx), env);
   return impl === undefined ? inline : (value, ctx) => impl([value], ctx);
 }
 
 function binaryImpl(scalar: BinaryScalar, env: CompileEnv): BinaryImpl {
   const inline = guardedBinary(scalar.operator);
   const ofArgs: ScalarImpl = (args, ctx) => inline(args[0] ?? null, args[1] ?? null, ctx);
-  const impl = offloadingImpl(scalar, ofArgs, env);
+  const impl = costlyImpl(scalar, ofArgs, env);
   return impl === undefined ? inline : (left, right, ctx) => impl([left, right], ctx);
 }
 
@@ -270,7 +272,7 @@ function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
   const args = scalar.args.map((arg) => compilePart(arg, env));
   const { isStrict } = scalar.fn;
   const inline = guardedCall(scalar.fn);
-  const impl = offloadingImpl(scalar, inline, env) ?? inline;
+  const impl = costlyImpl(scalar, inline, env) ?? inline;
   const body = scalar.body && compilePart(scalar.body, env);
   return (row, frame) => {
     const values: Datum[] = new Array<Datum>(args.length);
@@ -430,6 +432,10 @@ function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled 
   const left = compilePart(scalar.left, env);
   const right = compilePart(scalar.right, env);
   const deciding = quantifier === 'any';
+  // An evaluation records one offloaded result for each call, and this call is made for each element.
+  const costly = costlyImpl(scalar, ([a = null, b = null], ctx) => operator.impl(a, b, ctx), {});
+  const impl: BinaryImpl =
+    costly === undefined ? operator.impl : (a, b, ctx) => costly([a, b], ctx);
   const isEquality = operator.symbol === (deciding ? '=' : '<>') && isPlainComparison(operator);
   const keyOf = groupKeyFor(operator.rightType);
   // Most arrays are the same for all rows of an execution. One that is not is gone through faster than it gets keys.
@@ -458,7 +464,7 @@ function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled 
     let result: Datum = !deciding;
     for (const element of elements) {
       const isNull = element === null && operator.isStrict;
-      const holds = isNull ? null : operator.impl(value, element, frame.ctx);
+      const holds = isNull ? null : impl(value, element, frame.ctx);
       if (holds === deciding) return deciding;
       if (holds === null) result = null;
     }

@@ -7,6 +7,8 @@ import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
 import { withinBudget, lastSpentSteps } from '../../src/base/work-budget.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { mayWait, operandsOf, someScalar } from '../algebra/walk.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { CallTarget, EvalContext, Offloader } from '../functions/eval-context.ts';
 import type { ResolvedSetFunction, ScalarImpl } from '../functions/function-types.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
@@ -121,7 +123,8 @@ function calleeOf(scalar: Scalar): Callee | undefined {
       if (impl !== builtInImpl || !isPure || asksForNames === true) return undefined;
       return { kind: 'function', name, types: argTypes };
     }
-    case 'binary': {
+    case 'binary':
+    case 'quantified': {
       const { symbol, leftType, rightType, impl, builtInImpl } = scalar.operator;
       if (impl !== builtInImpl) return undefined;
       return { kind: 'operator', name: symbol, types: [leftType, rightType] };
@@ -180,11 +183,33 @@ export type OffloaderOf = (ctx: EvalContext) => Offloader | undefined;
 
 export const sessionOffloader: OffloaderOf = (ctx) => ctx.offloader;
 
+/** About one second, and enough for any work that is linear in the size of the arguments. */
+const INLINE_STEPS_MAX = 10_000_000;
+const INLINE_STEPS_PER_BYTE = 2;
+
+/** A costly call that cannot be offloaded cannot be canceled either, so its work is limited. */
+export function bounded({ target }: CostlyCall, inline: ScalarImpl): ScalarImpl {
+  return (args, ctx) => {
+    const steps = INLINE_STEPS_MAX + sumOfBytes(args) * INLINE_STEPS_PER_BYTE;
+    const result = withinBudget(inline, args, ctx, steps);
+    if (result !== undefined) return result;
+    throw new SqlError(
+      SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
+      `${target.kind} ${target.name} takes too long to be evaluated here`,
+      {
+        hint: 'Simplify its arguments, or evaluate it in the select list of a query without volatile functions.',
+      },
+    );
+  };
+}
+
 export function offloading(
-  { target, inlineBytesMax }: CostlyCall,
+  costly: CostlyCall,
   inline: ScalarImpl,
   offloaderOf: OffloaderOf,
 ): ScalarImpl {
+  const { target, inlineBytesMax } = costly;
+  const fallback = bounded(costly, inline);
   return (args, ctx) => {
     const offloader = offloaderOf(ctx);
     if (offloader === undefined || args[0] instanceof NamedOid) return inline(args, ctx);
@@ -199,7 +224,7 @@ export function offloading(
       if (lastSpentSteps() >= NOTABLE_STEPS) noteLargeCall();
     }
     if (result === undefined) result = offloader.call(target, args, ctx);
-    return result === undefined ? inline(args, ctx) : result;
+    return result === undefined ? fallback(args, ctx) : result;
   };
 }
 
@@ -212,16 +237,16 @@ export function rowsFunctionOf(
   scalars: readonly Scalar[],
 ): (args: readonly Datum[], ctx: EvalContext) => Iterable<Datum> {
   const { name, argTypes: types, routine } = fn;
-  if (routine !== undefined || !JSONB_SEARCHES.test(name) || !areRepeatable(scalars)) {
+  if (routine !== undefined || !JSONB_SEARCHES.test(name)) {
     return (args, ctx) => guardedRows(fn, args, ctx);
   }
-  const all = offloading(
-    {
-      target: { kind: 'set function', name, types, memoryFactor: factorOf(name, types) },
-      inlineBytesMax: Infinity,
-    },
-    (args, ctx) => listArray([...guardedRows(fn, args, ctx)]),
-    sessionOffloader,
-  );
+  const costly: CostlyCall = {
+    target: { kind: 'set function', name, types, memoryFactor: factorOf(name, types) },
+    inlineBytesMax: Infinity,
+  };
+  const inline: ScalarImpl = (args, ctx) => listArray([...guardedRows(fn, args, ctx)]);
+  const all = areRepeatable(scalars)
+    ? offloading(costly, inline, sessionOffloader)
+    : bounded(costly, inline);
   return (args, ctx) => (all(args, ctx) as ArrayValue).elements;
 }

@@ -22,8 +22,9 @@ export function withinBudget<A, B, Result>(
   compute: (a: A, b: B) => Result,
   a: A,
   b: B,
+  budgetSteps = BUDGET_STEPS,
 ): Result | undefined {
-  stepsLeft = BUDGET_STEPS;
+  stepsLeft = budgetSteps;
   try {
     const result = compute(a, b);
     return stepsLeft < 0 ? undefined : result;
@@ -31,7 +32,7 @@ export function withinBudget<A, B, Result>(
     if (stepsLeft < 0) return undefined;
     throw error;
   } finally {
-    spentSteps = BUDGET_STEPS - stepsLeft;
+    spentSteps = budgetSteps - stepsLeft;
     stepsLeft = Infinity;
   }
 }

@@ -1,10 +1,12 @@
 /** Costly calls go to the `CallRunner` port, and give the same results as inline calls. No process is started here. */
 import v8 from 'node:v8';
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type { CallOutcome, OffloadedCall } from '../../../../sql/functions/offloaded-call.ts';
 import { evaluateOffloaded } from '../../../../sql/functions/offloaded-call.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
+import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
+import { LocalTxn } from '../../../support/local-kv-txn.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
 
 const copyOf = <T>(value: T): T => v8.deserialize(v8.serialize(value)) as T;
@@ -81,6 +83,36 @@ it.each([
   `SELECT md5(json_build_array(${LONG}, 'english'::regconfig)::text)`,
 ])('gives the same result after a wait: %s', async (sql) => {
   expect(await outcomeOf(offloading, sql)).toEqual(await outcomeOf(inline, sql));
+});
+
+const HEX = `(SELECT string_agg(md5(g::text), '') FROM generate_series(1, 5000) g)`;
+const SLOW = `'[0-7].{200}x'`;
+
+it.each([
+  `SELECT ${HEX} ~ ANY (ARRAY[${SLOW}])`,
+  `CREATE TEMP TABLE c (v text CHECK (v !~ ${SLOW})); INSERT INTO c SELECT ${HEX}`,
+])('limits the work of a call that cannot be offloaded: %s', async (sql) => {
+  expect(await outcomeOf(offloading, sql)).toMatchObject({ sqlState: '54000' });
+});
+
+it('returns each packed row once if its filter waits in the middle of a page', async () => {
+  const scan = Reflect.get(LocalTxn.prototype, 'scan');
+  const spy = vi.spyOn(LocalTxn.prototype, 'scan');
+  spy.mockImplementation(function (this: LocalTxn, ...args) {
+    const cursor = scan.apply(this, args);
+    const batches = [[]];
+    return {
+      next: () => batches.pop(),
+      nextPacked: async () => {
+        const rows = await cursor.next();
+        return rows && [allOf(packRows(rows))];
+      },
+      close: () => cursor.close(),
+    };
+  });
+  onTestFinished(() => spy.mockRestore());
+  const sql = `BEGIN; SELECT id FROM t WHERE reverse(v) <> clock_timestamp()::text; COMMIT`;
+  expect(await linesOf(offloading, sql)).toEqual(['1', '2', '3']);
 });
 
 it('computes small calls inline', async () => {
