@@ -86,12 +86,13 @@ const LATEST_ROWS_MAX = 5000;
 export function buildScan(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
-  needs: ScanNeeds,
+  needsAbove: ScanNeeds,
   { makeEnv, watched }: ScanBuilder,
 ): ScanNode {
+  const all = [...conjunctsOf(scan.guard), ...conjuncts];
+  const needs = withKeyIfTested(scan, all, needsAbove);
   const { lock } = needs;
   const path = chooseAccess(scan, conjuncts, needs.order, needs.columns);
-  const all = [...conjunctsOf(scan.guard), ...conjuncts];
   const limit = needs.order === undefined || path.isOrdered ? needs.limit : Infinity;
   const inverted = path.isPoint ? undefined : chooseInverted(scan, all);
   const isSettled = inverted !== undefined || (path.isIndexOnly && isBounded(path));
@@ -190,6 +191,16 @@ export function buildScan(
       return new InvertedScan({ ...inputs, sorted: sorter?.(frame) });
     },
   };
+}
+
+/** A condition on `tableoid` reads the row's key, which a scan returns only on request. */
+function withKeyIfTested(
+  { keyColumn: { id } }: ScanRel,
+  conditions: readonly Scalar[],
+  needs: ScanNeeds,
+): ScanNeeds {
+  if (!conditions.some((condition) => columnsIn(condition).has(id))) return needs;
+  return { ...needs, columns: new Set([...needs.columns, id]) };
 }
 
 /** Of the whole table, those with these primary keys. */
