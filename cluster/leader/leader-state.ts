@@ -14,7 +14,6 @@ import { assert, must } from '../../src/base/assert.ts';
 import type { AttemptId, TxnId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { AgeMarks } from './age-marks.ts';
 import { LockTable } from './lock-table.ts';
 import { LeaderWatch } from '../placement/leader-watch.ts';
 import type { Command } from '../replica/command.ts';
@@ -64,25 +63,15 @@ export class LeaderState {
   /** Monotonic time of the last snapshot read: the ceiling is kept ahead only while there are any. */
   lastSnapshotReadMs = Number.NEGATIVE_INFINITY;
   readonly watch = new LeaderWatch();
-  /** What is older than retention, as far as this leader knows. */
-  readonly ages: AgeMarks;
-  /** The same of what nobody reads. */
-  readonly history: AgeMarks;
 
   /** In log order; `#head` is the first not yet applied, and nothing below it is held on to. */
   #proposals: (Proposal | undefined)[] = [];
   #head = 0;
   #changed: (() => void)[] = [];
 
-  constructor(
-    term: number,
-    rangeId: number,
-    { retentionMs, historyMs }: { readonly retentionMs: number; readonly historyMs: number },
-  ) {
+  constructor(term: number, rangeId: number) {
     this.term = term;
     this.locks = new LockTable(term, rangeId);
-    this.ages = new AgeMarks(retentionMs);
-    this.history = new AgeMarks(historyMs);
   }
 
   /** What has waited here may go on: no hand-over, split or merge has been proposed since. */

@@ -40,6 +40,7 @@ import { LeaderState, whenReleased } from '../leader/leader-state.ts';
 import { takeCensus, takeLocks } from '../leader/lock-handing.ts';
 import type { Holder } from '../leader/pending-writes.ts';
 import { deletesOf, holderKeys } from '../leader/pending-writes.ts';
+import type { VersionAges } from './age-marks.ts';
 import { isMerging } from './merge-marks.ts';
 import type { RangeState } from './range-state.ts';
 
@@ -66,6 +67,7 @@ export interface ReplicaHost {
   readonly mvcc: Mvcc;
   readonly settings: ReplicaSettings;
   readonly suspendWatch: SuspendWatch;
+  readonly ages: VersionAges;
   /** Finds out the outcome of an undecided transaction and applies it to the span, in the background (TXN-10). */
   recover(attemptId: AttemptId, anchor: Key, span: Span): void;
   /** Are these transactions of a gateway still there? It ends the locks of those that are not. */
@@ -89,10 +91,6 @@ export interface ReplicaSettings {
    * A lease lasts this long from the sending of the round that a quorum acknowledged; 0: no leases (`reads = quorum`).
    */
   readonly leaseMs: number;
-  /** How old a version that has been replaced may become before it can be collected, whoever may still read it. */
-  readonly retentionMs: number;
-  /** How long it stays though nobody reads it, so that the past can be asked for (AS OF SYSTEM TIME). */
-  readonly historyMs: number;
 }
 
 /** A record that someone waits for is looked into after this long; one that nobody waits for, later. */
@@ -175,7 +173,7 @@ export class Replica {
   /** The Raft node became leader of a term. Its no-op has been appended with `floor()`. */
   onLeader(term: number): void {
     this.onFollower();
-    const leader = new LeaderState(term, this.rangeId, this.host.settings);
+    const leader = new LeaderState(term, this.rangeId);
     this.#leaderState = leader;
     for (const record of this.state.prepared.values()) {
       leader.pending.add(this.holderOf(record));
@@ -410,7 +408,7 @@ export class Replica {
   /** In steps, so that it costs few entries; a range in which nothing happens any more is left alone. */
   #raiseThreshold(leader: LeaderState): void {
     const { threshold, maxTs } = this.state;
-    const target = this.#thresholdAllowed(leader);
+    const target = this.#thresholdAllowed();
     const isPatient = target < maxTs && this.raft.isQuiet();
     const isDue = target >= addMs(threshold, isPatient ? QUIET_STEP_MS : THRESHOLD_STEP_MS);
     if (isDue && maxTs > threshold) this.#proposeThreshold(leader, target);
@@ -429,21 +427,16 @@ export class Replica {
     const leader = this.#leaderState;
     if (leader?.isServing !== true || leader.isHandingOver) return false;
     const { threshold } = this.state;
-    const target = this.#thresholdAllowed(leader);
+    const target = this.#thresholdAllowed();
     const isDue = target > threshold && target >= ts && (ts === TS_ZERO || threshold < ts);
     return isDue && !leader.hasProposed('collect') && this.#proposeThreshold(leader, target);
   }
 
-  #thresholdAllowed(leader: LeaderState): Timestamp {
-    const { hlc, env } = this.host;
-    const now = env.clock.monotonicMs();
-    const clock = hlc.read();
-    leader.ages.note(now, clock);
-    leader.history.note(now, clock);
-    const byAge = leader.ages.aged(now);
+  #thresholdAllowed(): Timestamp {
+    const byAge = this.host.ages.retention.aged;
     const floor = this.host.snapshotFloor();
     if (floor === undefined) return byAge;
-    const byHistory = leader.history.aged(now);
+    const byHistory = this.host.ages.history.aged;
     const unread = addMs(floor, -UNREAD_MARGIN_MS);
     const keepsHistory = !this.host.isDiskNearlyFull(this.state.descriptor);
     return maxTimestamp(byAge, keepsHistory ? minTimestamp(unread, byHistory) : unread);

@@ -566,6 +566,7 @@ export class Store {
     this.#ticks++;
     const now = this.#ports.env.clock.monotonicMs();
     this.#host.suspendWatch.sample();
+    this.#host.ages.note(now, this.#host.hlc.read());
     this.quiet.tick();
     const covered = this.#ports.ceiling.ensure(this.#host.hlc.read());
     if (isPromise(covered)) covered.catch((error: unknown) => this.#ports.onFatal(error));

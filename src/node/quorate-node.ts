@@ -36,6 +36,7 @@ import { waitsForLocks } from '../../cluster/gateway/routing/range-sender.ts';
 import type { RangeRequest } from '../../cluster/protocol/requests.ts';
 import type { GroupLog } from '../../cluster/store/raft-group.ts';
 import { SnapshotTransfer } from '../../cluster/store/snapshot-transfer.ts';
+import { VersionAges } from '../../cluster/replica/age-marks.ts';
 import { Store } from '../../cluster/store/store.ts';
 import type { ClusterKvClient } from '../../cluster/gateway/cluster-kv-client.ts';
 import { OpenSnapshots } from '../../cluster/gateway/reads/open-snapshots.ts';
@@ -418,11 +419,8 @@ export class QuorateNode {
         hlc: this.hlc,
         clock: this.clock,
         mvcc: this.#mvcc,
-        settings: {
-          leaseMs: leaseMsOf(settings),
-          retentionMs: settings.retentionMs,
-          historyMs: settings.historyMs,
-        },
+        settings: { leaseMs: leaseMsOf(settings) },
+        ages: new VersionAges(settings.retentionMs, settings.historyMs),
         suspendWatch: new SuspendWatch(env.clock, SUSPEND_TOLERANCE_MS),
         takeCensus: (gateway, range, txnIds) => {
           if (this.#isUp(gateway)) this.#gateway.census.ask(gateway, range, txnIds);

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
 import { GARBAGE_SPAN } from '../../sql/catalog/catalog-keys.ts';
 import { must } from '../../src/base/assert.ts';
+import { nodeId } from '../../src/base/ids.ts';
 import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/node/config.ts';
 import type { Client } from './setting.ts';
@@ -72,6 +73,24 @@ describe('the space of removed rows', () => {
       expect(files.filter((name) => /^(log|spare)-/.test(name))).toHaveLength(1);
     }
   });
+
+  it.each(['DELETE FROM t', 'DROP TABLE t'])(
+    'comes back in time although the ranges get new leaders: %s',
+    async (removal) => {
+      const historyMs = 100_000;
+      const [at, client] = await start({ historyMs });
+      await load(at, client);
+      await at.all(client, [removal]);
+      await at.world.run(historyMs - 5000);
+      const { kv, store } = must(at.cluster.at(1).node);
+      for (const { rangeId, replica } of store.groups()) {
+        const next = nodeId((must(replica.raft.leader()) % 3) + 1);
+        await at.world.settle(kv.transferLeader(rangeId, next, new AbortController().signal));
+      }
+      await at.world.run(60_000);
+      await expectReclaimed(at);
+    },
+  );
 
   it('comes back at once with VACUUM', async () => {
     const [at, client] = await start({ historyMs: 1000 });

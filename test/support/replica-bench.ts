@@ -10,6 +10,7 @@ import type { RangeReply, RangeRequest, Unrouted } from '../../cluster/protocol/
 import type { Command } from '../../cluster/replica/command.ts';
 import { decodeCommand } from '../../cluster/replica/command.ts';
 import { RangeState } from '../../cluster/replica/range-state.ts';
+import { VersionAges } from '../../cluster/replica/age-marks.ts';
 import { Replica } from '../../cluster/replica/replica.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { nodeId, rangeId } from '../../src/base/ids.ts';
@@ -99,7 +100,8 @@ export class ReplicaBench {
         hlc: this.hlc,
         clock,
         mvcc,
-        settings: { leaseMs: 900, retentionMs: 3_600_000, historyMs: 0 },
+        settings: { leaseMs: 900 },
+        ages: new VersionAges(3_600_000, 0),
         suspendWatch: this.suspendWatch,
         snapshotFloor: () => this.snapshotFloor,
         isDiskNearlyFull: () => false,
@@ -165,6 +167,12 @@ export class ReplicaBench {
     const due = this.#timers.filter((timer) => timer.at <= this.nowMs);
     this.#timers = this.#timers.filter((timer) => timer.at > this.nowMs);
     for (const timer of due) timer.fn();
+  }
+
+  /** Does what the store's tick does for this replica. */
+  tick(): void {
+    this.replica.host.ages.note(this.nowMs, this.hlc.read());
+    this.replica.tick();
   }
 
   addTimer(delayMs: number, fn: () => void): Timed {

@@ -332,7 +332,7 @@ describe('replica', () => {
 
   it('raises its threshold to shortly below what open transactions read, or by age', async () => {
     const thresholds = async (): Promise<number> => {
-      bench.replica.tick();
+      bench.tick();
       await bench.commit();
       return bench.replica.state.threshold;
     };
@@ -359,15 +359,15 @@ describe('replica', () => {
   it('takes nothing for old because the clock of the cluster has jumped', async () => {
     bench.advance(10_000);
     await write(a, 'one');
-    bench.replica.tick();
+    bench.tick();
     bench.advance(10_000);
     bench.hlc.forward(addMs(bench.hlc.read(), 365 * 86_400_000));
     await write(a, 'two');
-    bench.replica.tick();
+    bench.tick();
     await bench.commit();
     expect(bench.replica.state.threshold).toBe(TS_ZERO);
     bench.advance(3_600_000);
-    bench.replica.tick();
+    bench.tick();
     await bench.commit();
     expect(bench.replica.state.threshold).toBeGreaterThan(TS_ZERO);
   });

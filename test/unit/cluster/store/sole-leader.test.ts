@@ -19,7 +19,7 @@ function range(start: string, end: string, leader?: LeaderState, hasLease = true
 }
 
 const all = (...ranges: Range[]): ReadonlyMap<number, Range> => new Map(ranges.entries());
-const leader = (): LeaderState => new LeaderState(1, 1, { retentionMs: 1000, historyMs: 0 });
+const leader = (): LeaderState => new LeaderState(1, 1);
 
 describe('a node leads everything', () => {
   it('that there is, in whatever order it knows of it', () => {
