@@ -7,6 +7,7 @@ import type { ViewCheck } from '../algebra/change.ts';
 import type { Rel } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
+import { columnsIn } from '../algebra/walk.ts';
 import type {
   RelationDescriptor,
   TableDescriptor,
@@ -144,7 +145,8 @@ function viewTarget(
       ? viewTarget(own, relation, inner)
       : tableTarget(own, own.table(from.name), inner);
   const given = namedColumns(own, from, relation, base.columns);
-  const tables = [{ alias: inner.alias, schema: undefined, columns: given }];
+  const { hidden = [] } = must(base.tables[0]);
+  const tables = [{ alias: inner.alias, schema: undefined, columns: given, hidden }];
   const scope = new Scope({ tables, columns: given });
   const conditions = [...base.conditions];
   const checks = [...base.checks];
@@ -155,6 +157,16 @@ function viewTarget(
     rel = { kind: 'filter', input: rel, condition };
     conditions.push({ view: view.name, condition });
     if (isCascaded || view.checkOption !== undefined) checks.push({ view: view.name, condition });
+  }
+  // In an inheritance tree `tableoid` comes from the stored key, which the check of a new row cannot read.
+  if (
+    kind === 'update' &&
+    checks.some(({ condition }) => columnsIn(condition).has(base.scan.keyColumn.id))
+  ) {
+    throw notSupported(
+      `cannot update view "${view.name}" because its check option uses tableoid of a table with children`,
+      'Update the table instead.',
+    );
   }
   const columns = columnsOf(own, view, select, scope);
   access.columns = columns;

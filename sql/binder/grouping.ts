@@ -61,7 +61,7 @@ export function groupRows(
   // Equal keys do not imply equal values in an inheritance tree, and the values may have no equality operator.
   // Such a column takes its value from the first row of the group.
   const carried = new Map<ColumnId, ColumnScalar>();
-  for (const { column, isUnique } of dependentColumns(input, new Set(inAll))) {
+  for (const { column, isUnique } of dependentColumns(input, scope, new Set(inAll))) {
     const key = scalarKey(column);
     if (groups.has(key)) continue;
     if (isUnique && keysOfSets.length === 1) {
@@ -164,13 +164,20 @@ function groupingValues(
 /** The other columns of a table whose primary key is among the groups: it decides them (Postgres chapter 7.2.3). */
 function* dependentColumns(
   rel: Rel,
+  scope: Scope,
   isGrouped: ReadonlySet<ColumnId>,
 ): Iterable<{ readonly column: ColumnScalar; readonly isUnique: boolean }> {
-  if (rel.kind === 'filter') yield* dependentColumns(rel.input, isGrouped);
+  // FROM adds projections for JOIN USING and `tableoid`. The projection of a subquery or view hides its tables' keys.
+  const isWithinFrom =
+    rel.kind === 'project' &&
+    rel.items.some(({ column }) => baseTableOf(scope, column.id) !== undefined);
+  if (rel.kind === 'filter' || rel.kind === 'project set' || isWithinFrom) {
+    yield* dependentColumns(rel.input, scope, isGrouped);
+  }
   if (rel.kind === 'join') {
-    yield* dependentColumns(rel.left, isGrouped);
+    yield* dependentColumns(rel.left, scope, isGrouped);
     if (rel.joinKind !== 'semi' && rel.joinKind !== 'anti') {
-      yield* dependentColumns(rel.right, isGrouped);
+      yield* dependentColumns(rel.right, scope, isGrouped);
     }
   }
   if (rel.kind !== 'scan' || !rel.table.hasPrimaryKey) return;
@@ -183,6 +190,16 @@ function* dependentColumns(
     if (!isGrouped.has(column.id))
       yield { column: columnScalar(column), isUnique: rel.tree === undefined };
   }
+  for (const { column } of baseTableOf(scope, must(keyIds[0]))?.hidden ?? []) {
+    yield { column: columnScalar(column), isUnique: false };
+  }
+}
+
+/** The table that has this column, if FROM names that table directly. */
+function baseTableOf({ tables }: Scope, id: ColumnId): ScopeTable | undefined {
+  return tables.find(({ relation, columns }) => {
+    return relation?.kind === 'table' && columns.some(({ column }) => column.id === id);
+  });
 }
 
 function ungrouped(
@@ -222,7 +239,9 @@ function positionIn(query: Rel, id: ColumnId): number | undefined {
 
 function shownColumn(tables: readonly ScopeTable[], id: ColumnId): string | undefined {
   for (const table of tables) {
-    const found = table.columns.find((column) => column.column.id === id);
+    const found = [...table.columns, ...(table.hidden ?? [])].find(
+      (column) => column.column.id === id,
+    );
     if (found !== undefined) return `${table.alias}.${found.name}`;
   }
   return undefined;

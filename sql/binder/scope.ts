@@ -158,7 +158,7 @@ export class Scope {
     const isOwn =
       this.aggregates?.positionOf(columns) !== undefined ||
       this.columns.some(isUsed) ||
-      this.tables.some((table) => table.columns.some(isUsed));
+      this.tables.some((table) => table.columns.some(isUsed) || table.hidden?.some(isUsed));
     return isOwn ? this : this.parent?.ownerOf(columns);
   }
 

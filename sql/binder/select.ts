@@ -264,7 +264,9 @@ class SelectBinder {
     if (place !== undefined) return this.#item(items, place, 'GROUP BY');
     if (expr.kind !== 'column ref' || expr.parts.length !== 1) return undefined;
     const [name = ''] = expr.parts;
-    const isInput = this.#scope.columns.some((column) => column.name === name);
+    const { columns, tables } = this.#scope;
+    const isNamed = (column: ScopeColumn): boolean => column.name === name;
+    const isInput = columns.some(isNamed) || tables.some(({ hidden }) => hidden?.some(isNamed));
     return isInput ? undefined : this.#named(items, name, 'GROUP BY', expr.position);
   }
 
