@@ -85,7 +85,8 @@ it('has the compiled program, and neither tests nor sources', () => {
 });
 
 it('loads every module with the packages it depends on', () => {
-  const modules = files.filter((file) => /(?<!bin\/quorate|console\/page\/.*)\.js$/.test(file));
+  const programs = /bin\/(?:quorate|call-worker)\.js$|console\/page\//;
+  const modules = files.filter((file) => file.endsWith('.js') && !programs.test(file));
   const script = `for (const file of ${JSON.stringify(modules)}) await import('quorate/' + file);`;
   expect(() => runModule(script)).not.toThrow();
 });
