@@ -38,6 +38,7 @@ import {
   constant,
   finishUnknown,
 } from './coerce.ts';
+import { checkedAs } from './domain-values.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { bindSortItem, requireComparable } from './expr-binder.ts';
 import type { AggregateCollector } from './scope.ts';
@@ -180,12 +181,14 @@ function bindFunction(
   }
   ctx.calls(fn);
   const bound = args.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type));
-  return {
+  const call: Scalar = {
     kind: 'call',
     type: fn.resultType,
     fn: collatedFunction(ctx, fn, bound),
     args: namedIfPrinted(bound, fn.resultType),
   };
+  // It reads fields from text, which has not passed the checks of their domains.
+  return name === 'populate_record' ? checkedAs(ctx, call, call.type) : call;
 }
 
 export function refuseAggregateSyntax(binder: ExprBinder, call: FunctionCall): void {

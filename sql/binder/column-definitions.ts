@@ -106,10 +106,16 @@ export function rowType(
 
 /** The rows are such as an argument, if it says what these are. */
 export function withOwnRows(ctx: BindContext, fn: ResolvedSetFunction): ResolvedSetFunction {
+  if (fn.rowsAs === undefined) return fn;
+  return { ...fn, rows: checked(ctx, fn.resultType, ownRowsOf(fn)) };
+}
+
+/** The rows of the function's result type, before their domains are checked. */
+export function ownRowsOf(fn: ResolvedSetFunction): Rows {
   const { rowsAs, resultType } = fn;
   // `rowsAs` reports the error for a type that is not a row.
-  if (rowsAs === undefined || resultType.fields?.length === 0) return fn;
-  return { ...fn, rows: checked(ctx, resultType, rowsAs(resultType)) };
+  if (rowsAs !== undefined && resultType.fields?.length !== 0) return rowsAs(resultType);
+  return (args, ctx) => fn.rows(args, ctx);
 }
 
 type Rows = ResolvedSetFunction['rows'];

@@ -273,6 +273,8 @@ export class ExpressionBinder implements ExprBinder {
         throw this.ctx.refused('operators of other schemas are not supported', first.position);
       }
       if (first !== expr && this.ctx.catalog.overloadsSystem?.(first.operator) === true) break;
+      // The result of `#=` needs a domain check, which a step of a chain cannot have.
+      if (first.operator === '#=') break;
       chain.push(first);
     }
     if (chain.length < CHAIN_MIN) return bindComparison(this, expr.operator, expr, expr.position);

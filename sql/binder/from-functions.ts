@@ -5,7 +5,7 @@ import { outputColumns } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { ResolvedSetFunction } from '../functions/function-types.ts';
+import { onlyRow } from './set-calls.ts';
 import { isSetFunctionName, resolveSetFunction } from '../functions/scalar-functions.ts';
 import type { FunctionCall, FunctionTable, RowsFrom, TableFunction } from '../parser/ast.ts';
 import { INT8, fieldsOf } from '../types/sql-type.ts';
@@ -95,19 +95,6 @@ function plainValue(binder: ExpressionBinder, { call, columnDefinitions }: Table
     ...value,
     type: definedType(ctx, value.type, columnDefinitions, call.kind === 'function call'),
   };
-}
-
-/** A value in the place of a function that gives rows. */
-function onlyRow(ctx: BindContext, name: string, value: Scalar): SetCallRel {
-  const fn: ResolvedSetFunction = {
-    name,
-    argTypes: [value.type],
-    argCasts: [undefined],
-    resultType: value.type,
-    volatility: 'immutable',
-    rows: ([only = null]) => [only],
-  };
-  return { column: ctx.newColumn(name, value.type), fn, args: [value] };
 }
 
 /** Rows that a function gives come apart into their fields. */

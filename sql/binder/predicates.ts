@@ -37,6 +37,7 @@ import { fieldPairs, mustCompareRows, rowComparison } from './row-comparisons.ts
 import { fieldAt, isRowNull, rowFields, rowOf } from './rows.ts';
 import { isAnonymous } from '../types/mixed-records.ts';
 import type { Work } from '../../src/base/work.ts';
+import { checkedAs } from './domain-values.ts';
 import { boundAhead, isLiteral } from './long-lists.ts';
 
 export function and(operands: readonly Scalar[]): Scalar {
@@ -83,7 +84,9 @@ export function bindComparison(
     return { ...comparison, right: rowOfQuery(binder.ctx, rel, comparison.right) };
   }
   const placed = { left: binder.placed(left), right: binder.placed(right) };
-  return bindOperator(binder.ctx, symbol, placed, position);
+  const bound = bindOperator(binder.ctx, symbol, placed, position);
+  // hstore's `#=` reads fields from text, which has not passed the checks of their domains.
+  return symbol === '#=' ? checkedAs(binder.ctx, bound, placed.left.scalar.type) : bound;
 }
 
 function bindRowComparison(

@@ -105,8 +105,8 @@ export function bindRow(binder: ExprBinder, expr: RowConstructor, wanted?: SqlTy
 export function bindFields(
   binder: ExprBinder,
   { operand }: FieldAccess,
+  row: Scalar = binder.bind(operand),
 ): readonly { readonly name: string; readonly value: Scalar }[] {
-  const row = binder.bind(operand);
   if (!hasKnownFields(row)) throw noRow(binder.ctx, row, '*', startOf(operand));
   return fieldsOf(row.type).map(({ name }, i) => ({ name, value: fieldAt(row, i) }));
 }

@@ -26,6 +26,7 @@ import { outputName } from './output-name.ts';
 import { bindFields, fieldAt } from './rows.ts';
 import type { ScopeColumn } from './scope.ts';
 import { AggregateCollector, Scope } from './scope.ts';
+import { isPopulateRecord } from '../functions/json/json-records.ts';
 import { SetCallCollector } from './set-calls.ts';
 import { startOf } from './start-of.ts';
 import { WINDOW_DEFINITION, WindowCollector } from './windows.ts';
@@ -200,9 +201,11 @@ class SelectBinder {
       if (item.kind === 'select star') return this.#star(item);
       const { expr } = item;
       if (expr.kind === 'field' && expr.name === undefined) {
-        return bindFields(binder, expr).map(({ name, value }) => {
-          return { name, expr: value, position, source: undefined };
-        });
+        return bindFields(binder, expr, this.#expandedRow(binder, expr.operand)).map(
+          ({ name, value }) => {
+            return { name, expr: value, position, source: undefined };
+          },
+        );
       }
       const name = item.alias ?? outputName(expr);
       const placed = binder.placed(expr);
@@ -210,6 +213,15 @@ class SelectBinder {
       const source = expr.kind === 'column ref' ? this.#scope.find(this.#ctx, expr) : undefined;
       return [{ name, expr: value, position: placed.position, source }];
     });
+  }
+
+  /** `(json_populate_record(...)).*` converts its document once, not once for each column. */
+  #expandedRow(binder: ExpressionBinder, operand: Expr): Scalar {
+    const row = binder.bind(operand);
+    // DISTINCT and GROUP BY match the items with other expressions, so these need the call itself.
+    const isPlain = this.#select.distinct === undefined && this.#select.groupBy === undefined;
+    const isShared = isPlain && operand.kind === 'function call' && isPopulateRecord(operand.name);
+    return isShared ? this.#setCalls.shared(this.#ctx, operand.name, row) : row;
   }
 
   #star(star: SelectStar): Item[] {

@@ -9,12 +9,16 @@ import { outputIds } from '../algebra/rel.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isActing, isVolatile, someScalar } from '../algebra/walk.ts';
+import { isPopulateRecord } from '../functions/json/json-records.ts';
 import { resolveSetFunction } from '../functions/scalar-functions.ts';
+import type { ScalarImpl } from '../functions/function-types.ts';
 import type { FunctionCall } from '../parser/ast.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
+import { callOf } from './call-of.ts';
 import { coerceArgument } from './coerce.ts';
-import { withOwnRows } from './column-definitions.ts';
+import { ownRowsOf, withOwnRows } from './column-definitions.ts';
+import { checkedAs } from './domain-values.ts';
 import { argumentsInOrder } from './named-arguments.ts';
 import type { ExprBinder } from './expr-binder.ts';
 
@@ -24,6 +28,8 @@ const HINT = 'You might be able to move the set-returning function into a LATERA
 export class SetCallCollector {
   #calls: readonly SetCallRel[] = [];
   readonly #byKey = new Map<string, SetCallRel>();
+  /** The columns that `shared` has made. */
+  readonly #shared = new Set<ColumnId>();
   /** Where each call was written, those that were seen before included. */
   readonly positions: number[] = [];
 
@@ -46,6 +52,26 @@ export class SetCallCollector {
     return columnScalar(call.column);
   }
 
+  /** A column for a scalar expression that several items read, so that it is not evaluated for each of them. */
+  shared(ctx: BindContext, name: string, expr: Scalar): Scalar {
+    const call = onlyRow(ctx, name, expr);
+    this.#shared.add(call.column.id);
+    this.#calls = [...this.#calls, call];
+    return columnScalar(call.column);
+  }
+
+  #returnsSet({ column, fn }: SetCallRel): boolean {
+    return fn.isBeside !== true && !this.#shared.has(column.id);
+  }
+
+  /** Next to a set-returning function, a shared expression has its value in each of that function's rows. */
+  #withSharedRepeated(calls: readonly SetCallRel[]): readonly SetCallRel[] {
+    if (!calls.some((call) => this.#returnsSet(call))) return calls;
+    return calls.map((call) =>
+      this.#shared.has(call.column.id) ? { ...call, fn: { ...call.fn, isBeside: true } } : call,
+    );
+  }
+
   /** True if the expression gives several rows. */
   isIn(scalar: Scalar): boolean {
     if (this.#calls.length === 0) return false;
@@ -62,7 +88,8 @@ export class SetCallCollector {
     items: readonly Item[],
   ): readonly Item[] {
     const exprs = items.map(({ expr }) => expr);
-    if (this.#calls.length === 0 || this.#needed(exprs, outputIds(rel)).length === 0) return items;
+    if (this.#calls.length === 0) return items;
+    if (!this.#needed(exprs, outputIds(rel)).some((call) => this.#returnsSet(call))) return items;
     return items.map((item) => {
       const isBeside = isActing(item.expr) && !this.isIn(item.expr);
       return isBeside ? { ...item, expr: this.#beside(ctx, item.expr) } : item;
@@ -104,7 +131,11 @@ export class SetCallCollector {
       const isLast = open.every(hasArguments);
       const isReady = (call: SetCallRel): boolean =>
         call.fn.isBeside === true ? isLast : hasArguments(call);
-      result = { kind: 'project set', input: result, calls: open.filter(isReady) };
+      result = {
+        kind: 'project set',
+        input: result,
+        calls: this.#withSharedRepeated(open.filter(isReady)),
+      };
       open = open.filter((call) => !isReady(call));
     }
     return result;
@@ -131,10 +162,36 @@ export function bindSetCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const { name, position } = call;
   const args = argumentsInOrder(ctx, call).map((arg) => binder.placed(arg));
   const types = args.map(({ scalar }) => scalar.type);
-  const fn = withOwnRows(ctx, must(ctx.at(position, () => resolveSetFunction(name, types))));
+  const fn = must(ctx.at(position, () => resolveSetFunction(name, types)));
   ctx.calls(fn);
   const bound = args.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type));
-  return addSetCall(binder, call, fn, bound);
+  if (isPopulateRecord(name)) return populatedRow(ctx, fn, bound);
+  return addSetCall(binder, call, withOwnRows(ctx, fn), bound);
+}
+
+function populatedRow(ctx: BindContext, fn: SetCallRel['fn'], args: readonly Scalar[]): Scalar {
+  const { name, resultType, volatility } = fn;
+  const rows = ownRowsOf(fn);
+  const impl: ScalarImpl = (values, context) => {
+    const [row = null] = rows(values, context);
+    return row;
+  };
+  const call = callOf(name, resultType, args, impl, false);
+  const stable = call.kind === 'call' ? { ...call, fn: { ...call.fn, volatility } } : call;
+  return checkedAs(ctx, stable, resultType);
+}
+
+/** A value in the place of a function that gives rows. */
+export function onlyRow(ctx: BindContext, name: string, value: Scalar): SetCallRel {
+  const fn: SetCallRel['fn'] = {
+    name,
+    argTypes: [value.type],
+    argCasts: [undefined],
+    resultType: value.type,
+    volatility: 'immutable',
+    rows: (values) => values,
+  };
+  return { column: ctx.newColumn(name, value.type), fn, args: [value] };
 }
 
 export function addSetCall(

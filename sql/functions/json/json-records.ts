@@ -142,7 +142,7 @@ function recordsOf(type: SqlType): readonly SetEntry[] {
   const oneRow = (row: SqlType) => {
     const toRow = rowReader(row);
     return (value: Datum, ctx: ReadContext, base: ArrayValue | null): readonly Datum[] => {
-      if (value === null) return [base ?? listArray(fieldsOf(row).map(() => null))];
+      if (value === null) return [base];
       return [toRow(mustBeObject(read(value)), ctx, base)];
     };
   };
@@ -203,6 +203,11 @@ function recordsOf(type: SqlType): readonly SetEntry[] {
 function noRow(name: string): SqlError {
   const message = `first argument of ${name} must be a row type`;
   return new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+}
+
+/** These are scalar functions. They are listed as set functions because FROM can give them a column definition list. */
+export function isPopulateRecord(name: string): boolean {
+  return name === 'json_populate_record' || name === 'jsonb_populate_record';
 }
 
 export const JSON_RECORDS: readonly SetEntry[] = [...recordsOf(JSON_TYPE), ...recordsOf(JSONB)];
