@@ -134,6 +134,10 @@ export class StoredCalls implements RoutineHost {
     return done(steps());
   }
 
+  firstResult(compute: () => Datum): Datum {
+    return compute();
+  }
+
   bind<T>(text: string, variables: Variables, use: (ctx: BindContext) => T): Steps<Held<T>> {
     const parameters = new ParameterTypes(variables.types);
     const names = { catalog: this.#catalog, parameters, variables, evalContext: FOLD_CONTEXT };

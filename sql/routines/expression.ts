@@ -10,12 +10,10 @@ import { ExpressionBinder } from '../binder/expression-binder.ts';
 import { onlyExpression } from '../binder/inlining.ts';
 import { Scope } from '../binder/scope.ts';
 import { areRepeatable } from '../compile/costly-calls.ts';
-import type { Compiled } from '../compile/frame.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import { compileOffloading, frameOf } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { firstResult } from '../exec/evaluation-wait.ts';
 import type { Expr } from '../parser/ast.ts';
 import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import { SELECT } from '../parser/plpgsql/body-reader.ts';
@@ -35,11 +33,16 @@ export interface Closure {
 }
 
 export function closureOf(scalar: Scalar): Closure {
-  const compiled = compileOnce(scalar);
+  const compiled = compileOffloading(scalar);
   // NB: a list keeps its keys with the parameters, which are not to change then.
-  const evaluate: Closure['evaluate'] = someScalar(scalar, ({ kind }) => kind === 'in')
+  const compute: Closure['evaluate'] = someScalar(scalar, ({ kind }) => kind === 'in')
     ? ({ host, values }) => compiled(NO_ROW, frameOf(host.evalContext, values.slice()))
     : (activation) => compiled(NO_ROW, activation.frame);
+  // A statement such as RAISE evaluates all of its expressions again when one of them has waited.
+  const evaluate: Closure['evaluate'] =
+    areRepeatable([scalar]) || mayWait(scalar)
+      ? compute
+      : (activation) => activation.host.firstResult(() => compute(activation));
   const { type } = scalar;
   if (type.element === undefined && type.fields === undefined && !mayWait(scalar))
     return { type, evaluate };
@@ -56,13 +59,6 @@ export function closureOf(scalar: Scalar): Closure {
       return evaluate(activation);
     },
   };
-}
-
-/** A statement such as RAISE evaluates all of its expressions again when one of them has waited. */
-function compileOnce(scalar: Scalar): Compiled {
-  const compiled = compileOffloading(scalar);
-  if (areRepeatable([scalar]) || mayWait(scalar)) return compiled;
-  return (row, frame) => firstResult('expression', () => compiled(row, frame));
 }
 
 /** Gives null where it takes a query: for aggregates and sets, and to say what is wrong with it. */

@@ -69,6 +69,8 @@ export interface RoutineHost {
   repeat(step: () => boolean): Steps<void>;
   /** What the steps give. They run once, however often the instruction does. */
   once<T>(steps: () => Steps<T>): T;
+  /** Computes a volatile expression that cannot wait. A repeated instruction gets the first result again. */
+  firstResult(compute: () => Datum): Datum;
   /** For steps that keep what they find themselves. */
   waitFor(steps: Steps<unknown>): void;
 

@@ -16,7 +16,7 @@ import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { evaluatingWhile, once, waitFor } from '../../exec/evaluation-wait.ts';
+import { evaluatingWhile, firstResult, once, waitFor } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget, datumBytes } from '../../exec/memory-budget.ts';
 import { Breather } from '../../exec/operator.ts';
 import type { ParsedStatement } from '../../parser/ast-statement.ts';
@@ -344,6 +344,10 @@ export class RoutineRunner implements RoutineHost {
 
   once<T>(steps: () => Steps<T>): T {
     return once('statement', steps);
+  }
+
+  firstResult(compute: () => Datum): Datum {
+    return firstResult('expression', compute);
   }
 
   readonly waitFor = waitFor;
