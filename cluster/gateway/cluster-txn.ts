@@ -59,6 +59,7 @@ import { LockClient } from './locks/lock-client.ts';
 import type { CommitInput } from './participants.ts';
 import { ReadSet } from './read-set.ts';
 import { usesOf } from './table-uses.ts';
+import type { Change } from './revalidation.ts';
 import { revalidate } from './revalidation.ts';
 import { FollowerReads } from './reads/follower-reads.ts';
 import { DistributedScan, hasSeveralLeaders } from './reads/distributed-scan.ts';
@@ -126,6 +127,10 @@ export class ClusterTxn implements SessionTxn {
     if (options.asOf !== undefined) this.#snapshot.choose(options.asOf);
     this.txnId = services.ids.next() as string as TxnId;
     services.env.counters.txnsBegun++;
+  }
+
+  beginStatement(statement: object): void {
+    this.#reads.statement = statement;
   }
 
   tableUses(): ReturnType<typeof usesOf> {
@@ -437,20 +442,20 @@ export class ClusterTxn implements SessionTxn {
     const from = this.#snapshot.ts ?? (0 as Timestamp);
     if (reply.newestTs <= from) return undefined;
     reached('lock: the snapshot was advanced to a newer row version');
-    if (!reply.isRevalidated && !isBroken('TXN-13')) throw this.#movedError();
+    if (!reply.isRevalidated && !isBroken('TXN-13')) throw this.#movedError(reply.changedKey);
     const others =
       !this.#hasSentReads || this.#reads.spans().some((span) => !spanCovers(descriptor, span));
     if (!others || isBroken('TXN-13')) {
       this.#snapshot.move(reply.hlc);
       return undefined;
     }
-    return this.#revalidate(this.#reads.spans(), from, reply.hlc).then((isUnchanged) => {
-      if (!isUnchanged) throw this.#movedError();
+    return this.#revalidate(this.#reads.spans(), from, reply.hlc).then((change) => {
+      if (change !== undefined) throw this.#movedError(change.key);
       this.#snapshot.move(reply.hlc);
     });
   }
 
-  #movedError(): KvError {
+  #movedError(changedKey: Key | undefined): KvError {
     if (this.#reads.count > this.#markedReads) {
       return new KvError(
         'snapshot_moved',
@@ -458,10 +463,10 @@ export class ClusterTxn implements SessionTxn {
       );
     }
     this.#outcome = 'lost';
-    return new KvError('conflict', 'another transaction changed data that this transaction read');
+    return this.#reads.conflictAt(changedKey);
   }
 
-  #revalidate(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<boolean> {
+  #revalidate(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<Change | undefined> {
     return revalidate(this.#services, spans, {
       from,
       to,
@@ -633,9 +638,10 @@ export class ClusterTxn implements SessionTxn {
     const from = await this.#readTs();
     const to = await meterRound(meterOf(this.#cancellation), this.#services.clock.tryGather());
     this.#checkActive();
-    if (!(await this.#revalidate(this.#reads.spans(), from, to))) {
+    const change = await this.#revalidate(this.#reads.spans(), from, to);
+    if (change !== undefined) {
       this.#outcome = 'lost';
-      throw new KvError('conflict', 'another transaction changed data that this transaction read');
+      throw this.#reads.conflictAt(change.key);
     }
     this.#snapshot.move(to);
   }

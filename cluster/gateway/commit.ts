@@ -189,6 +189,7 @@ async function decide(
   }
   if (refused !== undefined || regroups >= REGROUPS_MAX) {
     recovery.resolveInBackground(attemptId, anchor, spans, TS_ZERO);
+    if (refused?.changedKey !== undefined) throw input.reads.conflictAt(refused.changedKey);
     throw (
       refused?.cause ??
       new KvError(

@@ -3,21 +3,22 @@
  * detects phantoms. Spans are kept in the order of reading, so that a restarted statement can drop its own reads.
  * Existence checks (TXN-18) are stored among them as empty spans.
  *
- * Beyond `SPANS_MAX` spans, neighbors are merged into covering spans. This can cause false conflicts, but never hides a
- * real one.
+ * Beyond `SPANS_MAX` spans, neighbors within one index are merged into covering spans. This can cause false conflicts in
+ * that index, but never hides a real one. Catalog keys are never merged, so a read set covers no table, index or sequence
+ * that the transaction has not read.
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import {
   hasPrefix,
   isExistenceCheck,
   keyAfter,
-  pointSpan,
   existenceCheckOf,
   readWithin,
   spanContains,
   spanCovers,
 } from '../../src/base/span.ts';
 import { indexPrefixOf } from '../../src/kv/keyspace.ts';
+import { ReadConflict } from '../../src/kv/kv-errors.ts';
 
 /**
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not
@@ -32,8 +33,17 @@ const EXISTENCE_CHECKS_MAX = 50_000;
 /** Up to this many spans, duplicate point reads are found by a linear search. Beyond that, a set is used. */
 const FEW_SPANS = 16;
 
+/** A span or an existence check, with the statement that read it first (`SessionTxn.beginStatement`). */
+interface Read extends Span {
+  readonly statement: object | undefined;
+}
+
 export class ReadSet {
-  #spans: Span[] = [];
+  /** The statement that further reads are attributed to. */
+  statement: object | undefined;
+  #spans: Read[] = [];
+  /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
+  #mergeAbove = SPANS_MAX;
   /** The keys of point reads. Created once there are more than `FEW_SPANS` spans. */
   #points: Set<Key> | undefined;
   readonly #existenceChecks = new Set<Key>();
@@ -65,7 +75,7 @@ export class ReadSet {
       }
     } else if (this.#points.has(key)) return;
     else this.#points.add(key);
-    this.#push({ start: key, end: keyAfter(key) });
+    this.#push(key, keyAfter(key));
   }
 
   /**
@@ -87,7 +97,7 @@ export class ReadSet {
       } else if (key > cover.high) cover.high = key;
       else if (key < cover.low) cover.low = key;
     }
-    for (const { low, high } of covers) this.#push({ start: low, end: keyAfter(high) });
+    for (const { low, high } of covers) this.#push(low, keyAfter(high));
   }
 
   /**
@@ -99,7 +109,8 @@ export class ReadSet {
       if (rows[i] === undefined) this.addPoint(key);
       else if (!this.#existenceChecks.has(key)) {
         this.#existenceChecks.add(key);
-        this.#push(existenceCheckOf(key));
+        const { start, end } = existenceCheckOf(key);
+        this.#push(start, end);
       }
     }
     return rows;
@@ -109,11 +120,12 @@ export class ReadSet {
     if (span.start >= span.end) return;
     const last = this.#spans.at(-1);
     // A scan's next batch starts where the previous one ended, so extend that span.
-    if (last?.end === span.start && !isExistenceCheck(last) && last.end !== keyAfter(last.start)) {
-      this.#spans[this.#spans.length - 1] = { start: last.start, end: span.end };
+    const { statement } = this;
+    if (last?.end === span.start && last.statement === statement && isRange(last)) {
+      this.#spans[this.#spans.length - 1] = { start: last.start, end: span.end, statement };
       return;
     }
-    this.#push(span);
+    this.#push(span.start, span.end);
   }
 
   /**
@@ -138,6 +150,15 @@ export class ReadSet {
     return this.#spans.some((span) => spanContains(span, key));
   }
 
+  /** Returns the error for a conflict at `key`, which names the first statement that read it. */
+  conflictAt(key: Key | undefined): ReadConflict {
+    if (key === undefined) return new ReadConflict();
+    const read =
+      this.#spans.find((span) => spanContains(span, key)) ??
+      this.#spans.find(({ start }) => start === key);
+    return new ReadConflict(key, read?.statement);
+  }
+
   spans(): readonly Span[] {
     return this.#spans;
   }
@@ -151,37 +172,74 @@ export class ReadSet {
     return found;
   }
 
-  #push(span: Span): void {
-    this.#spans.push(span);
+  #push(start: Key, end: Key): void {
+    this.#spans.push({ start, end, statement: this.statement });
     this.#count++;
     if (this.#spans.length > FEW_SPANS && this.#points === undefined) {
-      const points = this.#spans.filter(({ start, end }) => end === keyAfter(start));
-      this.#points = new Set(points.map(({ start }) => start));
+      const points = this.#spans.filter((span) => span.end === keyAfter(span.start));
+      this.#points = new Set(points.map((span) => span.start));
     }
-    const presences = this.#existenceChecks.size;
-    if (this.#spans.length - presences > SPANS_MAX || presences > EXISTENCE_CHECKS_MAX)
+    const checks = this.#existenceChecks.size;
+    if (this.#spans.length - checks > this.#mergeAbove || checks > EXISTENCE_CHECKS_MAX)
       this.#merge();
   }
 
-  /** Roughly halves the number of spans: sorts them, and joins overlapping spans and pairs of neighbors. */
   #merge(): void {
-    const keepsPresences = this.#existenceChecks.size <= EXISTENCE_CHECKS_MAX;
-    const presences = keepsPresences ? this.#spans.filter(isExistenceCheck) : [];
-    const spans = keepsPresences
+    const keepsChecks = this.#existenceChecks.size <= EXISTENCE_CHECKS_MAX;
+    const checks = keepsChecks ? this.#spans.filter(isExistenceCheck) : [];
+    const spans = keepsChecks
       ? this.#spans.filter((span) => !isExistenceCheck(span))
-      : this.#spans.map((span) => (isExistenceCheck(span) ? pointSpan(span.start) : span));
-    const sorted = spans.sort((a, b) => (a.start < b.start ? -1 : 1));
-    const merged: Span[] = [];
-    sorted.forEach((span, i) => {
-      const last = merged.at(-1);
-      if (last !== undefined && (span.start <= last.end || i % 2 === 1)) {
-        const end = span.end > last.end ? span.end : last.end;
-        merged[merged.length - 1] = { start: last.start, end };
-      } else merged.push(span);
-    });
-    this.#spans = [...merged, ...presences];
+      : this.#spans.map((span) =>
+          isExistenceCheck(span) ? { ...span, end: keyAfter(span.start) } : span,
+        );
+    const merged = coarsened(spans, SPANS_MAX / 2);
+    this.#spans = [...merged, ...checks];
+    this.#mergeAbove = Math.max(SPANS_MAX, 2 * merged.length);
     this.#points?.clear();
-    if (!keepsPresences) this.#existenceChecks.clear();
+    if (!keepsChecks) this.#existenceChecks.clear();
     this.#mergedAt = this.#count;
   }
+}
+
+/** Returns whether a read is a scanned span, and neither a point read nor an existence check. */
+function isRange(read: Span): boolean {
+  return !isExistenceCheck(read) && read.end !== keyAfter(read.start);
+}
+
+/**
+ * Reduces the reads to about `target` spans. Overlapping spans are joined first, which loses no precision. Then the
+ * index with the most spans has its neighbors joined in pairs, until the target is reached or no index has two spans.
+ */
+function coarsened(reads: Read[], target: number): Read[] {
+  const exact: Read[] = [];
+  const byIndex = new Map<Key, Read[]>();
+  for (const read of reads.sort((a, b) => (a.start < b.start ? -1 : 1))) {
+    // A read of a whole table starts before its first index, and has no index prefix.
+    const index = indexPrefixOf(read.start) || undefined;
+    const list = index === undefined ? exact : (byIndex.get(index) ?? []);
+    if (index !== undefined) byIndex.set(index, list);
+    const last = list.at(-1);
+    if (last !== undefined && read.start <= last.end) list[list.length - 1] = joined(last, read);
+    else list.push(read);
+  }
+  const indexes = [...byIndex.values()];
+  // The spans that cannot be merged do not count, or many catalog reads would make every index as coarse as possible.
+  let count = indexes.reduce((sum, list) => sum + list.length, 0);
+  while (count > target) {
+    const most = indexes.reduce((length, list) => Math.max(length, list.length), 0);
+    if (most < 2) break;
+    for (const [i, list] of indexes.entries()) {
+      if (2 * list.length <= most || count <= target) continue;
+      const pairs = list.flatMap((read, at) => (at % 2 === 1 ? [] : joined(read, list[at + 1])));
+      count -= list.length - pairs.length;
+      indexes[i] = pairs;
+    }
+  }
+  return [...exact, ...indexes.flat()];
+}
+
+/** Returns a span that covers both reads. `second` must not start before `first`. */
+function joined(first: Read, second: Read | undefined): Read {
+  if (second === undefined || second.end <= first.end) return first;
+  return { start: first.start, end: second.end, statement: first.statement };
 }

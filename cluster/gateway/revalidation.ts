@@ -2,7 +2,7 @@
  * Checks, one range at a time, that a transaction's reads are still valid at a later timestamp, so that its snapshot
  * can advance (TXN-13).
  */
-import type { Span } from '../../src/base/span.ts';
+import type { Key, Span } from '../../src/base/span.ts';
 import { readOutside, readWithin } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
@@ -19,12 +19,17 @@ export interface Revalidation {
   readonly check: (reply: RangeReply) => void;
 }
 
-/** Returns whether nothing in the spans has changed between the timestamps `from` and `to`. */
+/** A change that has invalidated a read. `key` lies in that read, and is undefined if the leader did not report one. */
+export interface Change {
+  readonly key: Key | undefined;
+}
+
+/** Returns undefined if nothing in the spans has changed between the timestamps `from` and `to`. */
 export async function revalidate(
   { router, env }: Pick<TxnServices, 'router' | 'env'>,
   spans: readonly Span[],
   { from, to, options, check }: Revalidation,
-): Promise<boolean> {
+): Promise<Change | undefined> {
   let left = [...spans];
   for (let moves = 0; left.length > 0;) {
     const first = left[0];
@@ -35,7 +40,7 @@ export async function revalidate(
     const reply = await router.send(descriptor, request, options);
     check(reply);
     if (reply.kind === 'revalidated') {
-      if (!reply.isUnchanged) return false;
+      if (!reply.isUnchanged) return { key: reply.changedKey };
       left = left.flatMap((span) => readOutside(span, descriptor));
     } else if (++moves > MOVES_MAX)
       throw new KvError(
@@ -44,5 +49,5 @@ export async function revalidate(
       );
     else await env.scheduler.sleep(MOVED_PAUSE_MS);
   }
-  return true;
+  return undefined;
 }

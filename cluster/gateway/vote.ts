@@ -17,7 +17,12 @@ import type { TxnServices } from './txn-services.ts';
 export type Vote =
   | { readonly kind: 'prepared'; readonly ts: Timestamp; readonly isPublished: boolean }
   | { readonly kind: 'committed'; readonly ts: Timestamp }
-  | { readonly kind: 'refused'; readonly why: string; readonly cause?: SchemaMismatch }
+  | {
+      readonly kind: 'refused';
+      readonly why: string;
+      readonly cause?: SchemaMismatch | undefined;
+      readonly changedKey?: Key | undefined;
+    }
   | { readonly kind: 'moved' }
   /** The leader could not run the request's row programs. Nothing has happened. */
   | { readonly kind: 'elsewhere' }
@@ -51,7 +56,9 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
       return { kind: 'refused', why: 'the transaction was aborted by recovery' };
     case 'refused':
       if (reply.reason === 'elsewhere') return { kind: 'elsewhere' };
-      if (reply.reason !== 'moved') return { kind: 'refused', why: REASONS[reply.reason] };
+      if (reply.reason !== 'moved') {
+        return { kind: 'refused', why: REASONS[reply.reason], changedKey: reply.changedKey };
+      }
       services.router.learn(reply.descriptors);
       return { kind: 'moved' };
     case 'moved':

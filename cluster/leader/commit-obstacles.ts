@@ -12,7 +12,7 @@ import type { CommitJob, CommitWait, Footprint } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
 import { waitInQueue } from './eval-lock.ts';
 import type { PendingCommit } from './pending-writes.ts';
-import { refused } from './replies.ts';
+import { readConflict, refused } from './replies.ts';
 
 /**
  * How long a commit waits for a schema change if its transaction may hold locks, and so could be part of a deadlock.
@@ -39,7 +39,7 @@ export function findObstacle(
   for (const span of reads) {
     const holder = pending.invalidatorOf(span, TS_MAX, attemptId);
     if (holder !== undefined) {
-      return isBroken('TXN-14') ? waitForHolder(job, holder) : refused('conflict');
+      return isBroken('TXN-14') ? waitForHolder(job, holder) : readConflict(span.start);
     }
   }
   for (const { key, value } of writes) {

@@ -37,9 +37,14 @@ import { isWait, waitUntil } from './commit-job.ts';
 import { findObstacle } from './commit-obstacles.ts';
 import { isObstacle, leaveQueue, runPrograms, waitForTurn } from './commit-programs.ts';
 import { isGrantValid } from './eval-lock.ts';
-import { areStillUnchanged, areUnchanged, memtablesHaveAllSince } from './eval-read.ts';
+import {
+  areStillUnchanged,
+  areUnchanged,
+  changedKeyOf,
+  memtablesHaveAllSince,
+} from './eval-read.ts';
 import type { LeaderState } from './leader-state.ts';
-import { WAIT_MAX_MS, moved, refused } from './replies.ts';
+import { WAIT_MAX_MS, moved, readConflict, refused } from './replies.ts';
 
 /**
  * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
@@ -132,11 +137,11 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const holds = isDiskChecked ? revalidateInMemory(job) : validateReads(job);
   if (isPromise(holds)) {
     return waitUntil(
-      holds.then((isSame) => (isSame ? undefined : refused('conflict'))),
+      holds.then((isSame) => (isSame ? undefined : invalidReads(job))),
       mvcc.freezeCount(),
     );
   }
-  if (!holds) return refused('conflict');
+  if (!holds) return invalidReads(job);
   const writes = mergeWrites(footprint.writes, changes);
   if (job.guarded !== undefined) {
     // If the programs now write keys that were not guarded during the gather, give up. Gathering again might never
@@ -268,6 +273,10 @@ function mergeWrites(some: readonly Write[], others: readonly Write[]): readonly
 }
 
 /* ---------- read validation ---------- */
+
+function invalidReads({ replica, commit, snapshot = TS_ZERO }: CommitJob): RangeReply {
+  return readConflict(changedKeyOf(replica, commit.reads, snapshot));
+}
 
 function validateReads({ replica, commit, snapshot }: CommitJob): MaybePromise<boolean> {
   return snapshot === undefined || isBroken('TXN-7') || areUnchanged(replica, commit, snapshot);

@@ -42,6 +42,7 @@ import { tableSpan } from '../../src/kv/keyspace.ts';
 import {
   areStillUnchanged,
   areUnchanged,
+  changedKeyOf,
   memtablesHaveAllSince,
   raiseCeiling,
 } from './eval-read.ts';
@@ -448,6 +449,9 @@ function locked(job: LockJob, found: Found): RangeReply {
     isRevalidated,
     isGather,
     hasWaited: job.hasWaited,
+    changedKey: isRevalidated
+      ? undefined
+      : changedKeyOf(replica, request.revalidate, request.readTs),
   };
 }
 

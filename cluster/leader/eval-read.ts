@@ -142,7 +142,10 @@ export function revalidate(
   const same = areUnchanged(replica, { reads: request.spans, fences }, fromTs);
   const reply = thenMaybe(same, (isSame) => {
     const holds = isSame && rowsExistAt(replica.host.mvcc, request.spans, toTs);
-    return thenMaybe(holds, (isUnchanged): RangeReply => ({ kind: 'revalidated', isUnchanged }));
+    return thenMaybe(holds, (isValid): RangeReply => {
+      const changedKey = isValid ? undefined : changedKeyOf(replica, request.spans, fromTs);
+      return { kind: 'revalidated', isUnchanged: isValid, changedKey };
+    });
   });
   return ifStillReadable(replica, fromTs, reply);
 }
@@ -246,6 +249,18 @@ export function areStillUnchanged(
 ): boolean {
   const isSame = cache.rowsIn(reads).every((span) => isUnchangedInMemory(mvcc, span, fromTs));
   return isSame && cache.areReadsValid(fences, fromTs);
+}
+
+/**
+ * Returns a key inside the first read that a write since `fromTs` has invalidated, to explain a failed validation. Only
+ * the memtables are searched, so an old change gives undefined.
+ */
+export function changedKeyOf(
+  { host: { mvcc } }: Replica,
+  reads: readonly Span[],
+  fromTs: Timestamp,
+): Key | undefined {
+  return reads.find((span) => !isUnchangedInMemory(mvcc, span, fromTs))?.start;
 }
 
 /** Rechecks one span after its validation on disk. Any write applied since then is in a memtable. */

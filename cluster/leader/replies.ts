@@ -1,6 +1,7 @@
 /** Replies and helpers that all request evaluators share. */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { reached } from '../../src/base/probe.ts';
+import type { Key } from '../../src/base/span.ts';
 import type { RangeReply, RefusedReply } from '../protocol/requests.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -23,6 +24,11 @@ export function refused(
   descriptors: RefusedReply['descriptors'] = [],
 ): RefusedReply {
   return { kind: 'refused', reason, descriptors };
+}
+
+/** Refuses a commit because one of its reads is no longer valid. `changedKey` lies in that read. */
+export function readConflict(changedKey: Key | undefined): RefusedReply {
+  return { kind: 'refused', reason: 'conflict', descriptors: [], changedKey };
 }
 
 /**

@@ -70,6 +70,7 @@ export function writeReply(out: ByteWriter, reply: RangeReply): void {
     case 'revalidated':
       out.u8(REVALIDATED);
       out.u8(reply.isUnchanged ? 1 : 0);
+      writeChangedKey(out, reply);
       return;
     default:
       out.u8(OTHER);
@@ -102,7 +103,11 @@ export function readReply(reader: ByteReader): RangeReply {
     case PACKED:
       return readPacked(reader);
     case REVALIDATED:
-      return { kind: 'revalidated', isUnchanged: reader.u8() === 1 };
+      return {
+        kind: 'revalidated',
+        isUnchanged: reader.u8() === 1,
+        changedKey: readChangedKey(reader),
+      };
     default:
       throw new ByteDecodeError(`unknown reply tag ${tag}`);
   }
@@ -144,6 +149,7 @@ function writeLocked(out: ByteWriter, reply: LockedReply): void {
       (reply.isGather ? GATHER : 0) |
       (reply.hasWaited ? WAITED : 0),
   );
+  writeChangedKey(out, reply);
 }
 
 function readLocked(reader: ByteReader): LockedReply {
@@ -165,7 +171,17 @@ function readLocked(reader: ByteReader): LockedReply {
     isRevalidated,
     isGather: (flags & GATHER) !== 0,
     hasWaited: (flags & WAITED) !== 0,
+    changedKey: readChangedKey(reader),
   };
+}
+
+/** This optional field comes last, so that older releases ignore it. */
+function writeChangedKey(out: ByteWriter, { changedKey }: Pick<LockedReply, 'changedKey'>): void {
+  if (changedKey !== undefined) out.key(changedKey);
+}
+
+function readChangedKey(reader: ByteReader): Key | undefined {
+  return reader.remaining > 0 ? reader.key() : undefined;
 }
 
 /** Writes all keys as one string. The reader then decodes once and slices that string, instead of decoding each key. */

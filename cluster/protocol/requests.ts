@@ -401,6 +401,8 @@ export interface LockedReply {
   readonly isGather: boolean;
   /** True if the request waited in a lock queue or for a pending write. */
   readonly hasWaited: boolean;
+  /** A key inside a read that is no longer valid, if the leader found one. Older releases do not send this field. */
+  readonly changedKey?: Key | undefined;
 }
 export interface LockRefusedReply {
   readonly kind: 'lockRefused';
@@ -409,6 +411,8 @@ export interface LockRefusedReply {
 export interface RevalidatedReply {
   readonly kind: 'revalidated';
   readonly isUnchanged: boolean;
+  /** A key inside a read that is no longer valid, if the leader found one. Older releases do not send this field. */
+  readonly changedKey?: Key | undefined;
 }
 export interface PreparedReply {
   readonly kind: 'prepared';
@@ -438,6 +442,8 @@ export interface RefusedReply {
   readonly kind: 'refused';
   readonly reason: 'conflict' | 'lockLost' | 'moved' | 'unknown' | 'stagedLost' | 'elsewhere';
   readonly descriptors: readonly RangeDescriptor[];
+  /** A key inside a read that is no longer valid, if the leader found one. Older releases do not send this field. */
+  readonly changedKey?: Key | undefined;
 }
 /**
  * The request was proposed, but leadership was lost before it was applied, so it may or may not take effect. The sender

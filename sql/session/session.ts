@@ -58,6 +58,7 @@ import type { Job, RunMode } from './statements/statement-runner.ts';
 import { unitAt } from './run/statement-retry.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
 import { parsedText } from './run/long-texts.ts';
+import { BlockStatement } from './conflicts/block-statement.ts';
 import { Yielder } from '../exec/operator.ts';
 import { recordJob, msSince } from './stats/record-statement.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
@@ -333,6 +334,7 @@ export class QuorateSession implements Session {
   ): MaybePromise<void> {
     this.#begin();
     this.#ctx.shared.env.counters.sqlStatements++;
+    this.#ctx.block?.txn.beginStatement(new BlockStatement(this.#ctx.query));
     if (portal !== undefined) portal.isRunning = true;
     const finish = (isDone: boolean): MaybePromise<void> => {
       if (portal !== undefined) {
@@ -433,6 +435,7 @@ export class QuorateSession implements Session {
     const { kind } = job.parsed.statement;
     ctx.shared.env.counters.sqlStatements++;
     if (ctx.block?.isFailed === true && !ALLOWED_IN_FAILED.has(kind)) throw inFailedTransaction();
+    ctx.block?.txn.beginStatement(new BlockStatement(job.text, job.parsed.start, job.parsed.end));
     const timer = this.#startTimer();
     const startMs = ctx.shared.statementCounts.isOn ? msSince(ctx, 0) : undefined;
     try {

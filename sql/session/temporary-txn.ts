@@ -207,6 +207,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.readCount;
   }
 
+  beginStatement(statement: object): void {
+    this.#txn.beginStatement(statement);
+  }
+
   tableUses(): readonly TableUse[] {
     return this.#txn.tableUses();
   }

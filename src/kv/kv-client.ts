@@ -318,6 +318,8 @@ export interface SessionTxn extends KvTxn {
   readonly hasWrites: boolean;
   /** Undefined until the transaction's first read. */
   readonly snapshotTs: Timestamp | undefined;
+  /** Attributes the following reads to `statement`, which a `ReadConflict` on one of them reports back. */
+  beginStatement(statement: object): void;
   tableUses(): readonly TableUse[];
   /** Returns a stable view for reading, which does not see the writes that the transaction makes after this call. */
   view(): KvReads;

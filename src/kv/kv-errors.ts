@@ -4,6 +4,7 @@
  */
 import { QuorateError } from '../base/errors.ts';
 import type { ErrorFlags } from '../base/errors.ts';
+import type { Key } from '../base/span.ts';
 
 export type KvErrorCode =
   /** A serialization conflict, such as failed read validation or a lost lock. Retry the transaction (40001). */
@@ -39,6 +40,21 @@ export class KvError extends QuorateError<KvErrorCode> {
 
   constructor(code: KvErrorCode, message: string, flags?: Partial<ErrorFlags>, cause?: unknown) {
     super(code, message, { ...DEFAULT_FLAGS[code], ...flags }, cause);
+  }
+}
+
+/** A serialization conflict: another transaction changed data that this one read. */
+export class ReadConflict extends KvError {
+  override readonly name = 'ReadConflict';
+  /** A key inside the invalidated read. Undefined if the leader did not report one, as older releases do not. */
+  readonly key: Key | undefined;
+  /** The value that was passed to `SessionTxn.beginStatement` for the statement that made the read, if it is known. */
+  readonly statement: object | undefined;
+
+  constructor(key?: Key, statement?: object) {
+    super('conflict', 'another transaction changed data that this transaction read');
+    this.key = key;
+    this.statement = statement;
   }
 }
 

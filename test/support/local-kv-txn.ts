@@ -37,7 +37,7 @@ import type {
 import type { LockGroup } from '../../src/kv/kv-advisory-lock.ts';
 import type { TableUse } from '../../src/kv/lock-queue.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import { KvError, ReadConflict } from '../../src/kv/kv-errors.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
 
 type Undo = () => void;
@@ -84,6 +84,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
   readonly #planned = new Map<number, number>();
   readonly #undo: Undo[] = [];
   #reads: Span[] = [];
+  /** Each statement with the length of `#reads` when it began. */
+  readonly #statements: { readonly from: number; readonly statement: object }[] = [];
   #tables = new Set<number>();
   /** Functions that release each lock, in order of acquisition. */
   readonly #unlocks: Undo[] = [];
@@ -109,6 +111,18 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   get txnId(): string {
     return String(this.order);
+  }
+
+  beginStatement(statement: object): void {
+    this.#statements.push({ from: this.#reads.length, statement });
+  }
+
+  #conflictOn(read: Span): ReadConflict {
+    const at = this.#reads.indexOf(read);
+    return new ReadConflict(
+      read.start,
+      this.#statements.findLast(({ from }) => from <= at)?.statement,
+    );
   }
 
   tableUses(): readonly TableUse[] {
@@ -383,12 +397,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     const from = this.#snapshot();
     try {
       for (const span of this.#reads) {
-        if (this.#hasChanged(span, from, TS_MAX)) {
-          throw new KvError(
-            'conflict',
-            'another transaction changed data that this transaction read',
-          );
-        }
+        if (this.#hasChanged(span, from, TS_MAX)) throw this.#conflictOn(span);
       }
       for (const tableId of this.#tables) {
         const planned = this.#fences.has(tableId) ? undefined : this.#planned.get(tableId);
@@ -570,7 +579,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       const span = this.#reads[i];
       if (span === undefined || !this.#hasChanged(span, from, to)) continue;
       if (i >= this.#lastMark) throw new KvError('snapshot_moved', 'the statement has to restart');
-      throw new KvError('conflict', 'another transaction changed data that this transaction read');
+      throw this.#conflictOn(span);
     }
     for (const tableId of this.#tables) {
       if (this.#fences.has(tableId) || tableId === fresh) continue;

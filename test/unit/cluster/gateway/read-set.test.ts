@@ -3,8 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { ReadSet } from '../../../../cluster/gateway/read-set.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { keyAfter, spanContains } from '../../../../src/base/span.ts';
+import { CATALOG_SPAN, indexPrefix } from '../../../../src/kv/keyspace.ts';
 
-const keyOf = (n: number): Key => String(n).padStart(6, '0') as Key;
+const keyOf = (n: number, table = 1): Key =>
+  (indexPrefix(table, 1) + String(n).padStart(6, '0')) as Key;
+const covers = (reads: ReadSet, key: Key): boolean =>
+  reads.spans().some((span) => spanContains(span, key));
 
 describe('the read set', () => {
   it('keeps a few thousand point reads separate, without covering the keys between them', () => {
@@ -23,6 +27,40 @@ describe('the read set', () => {
     for (let n = 0; n < 12_000; n += 97) {
       expect(spans.some((span) => spanContains(span, keyOf(n)))).toBe(true);
     }
+  });
+
+  it.each([5001, 5002, 20_001])(
+    'covers nothing outside the indexes that %i reads touched',
+    (count) => {
+      const reads = new ReadSet();
+      const catalogKey = (n: number): Key => `${CATALOG_SPAN.start}q${n}` as Key;
+      for (const n of [1, 3, 5]) reads.addPoint(catalogKey(n));
+      for (let n = 0; n < count; n++) reads.addPoint(keyOf(2 * n, 1 + 2 * (n % 3)));
+      expect(reads.spans().length).toBeLessThanOrEqual(5000);
+      for (const key of [catalogKey(2), catalogKey(4), keyOf(0, 2), keyOf(0, 4)])
+        expect(covers(reads, key)).toBe(false);
+      for (const key of [catalogKey(1), catalogKey(5), keyOf(0, 1), keyOf(4, 5)])
+        expect(covers(reads, key)).toBe(true);
+    },
+  );
+
+  it('coarsens the index with the most spans, and keeps a small one exact', () => {
+    const reads = new ReadSet();
+    for (let n = 0; n < 100; n += 2) reads.addPoint(keyOf(n, 2));
+    for (let n = 0; n < 40_000; n += 2) reads.addPoint(keyOf(n, 1));
+    for (let n = 0; n < 100; n++) expect(covers(reads, keyOf(n, 2))).toBe(n % 2 === 0);
+  });
+
+  it('names the statement that first read a key', () => {
+    const reads = new ReadSet();
+    const [first, second] = [{}, {}];
+    reads.statement = first;
+    reads.addSpan({ start: keyOf(1), end: keyOf(5) });
+    reads.statement = second;
+    reads.addSpan({ start: keyOf(5), end: keyOf(9) });
+    reads.addPoint(keyOf(2));
+    expect(reads.conflictAt(keyOf(2)).statement).toBe(first);
+    expect(reads.conflictAt(keyOf(5)).statement).toBe(second);
   });
 
   it('deduplicates points at any size, and rolls back to a mark', () => {
@@ -47,7 +85,7 @@ describe('the read set', () => {
     const reads = new ReadSet();
     reads.addSpan({ start: keyOf(1), end: keyOf(5) });
     reads.addSpan({ start: keyOf(5), end: keyOf(9) });
-    expect(reads.spans()).toEqual([{ start: keyOf(1), end: keyOf(9) }]);
+    expect(reads.spans()).toMatchObject([{ start: keyOf(1), end: keyOf(9) }]);
     reads.addPoint(keyOf(9));
     reads.addPoint(keyOf(1));
     expect(reads.spans().at(-1)).toMatchObject({ end: keyAfter(keyOf(1)) });
