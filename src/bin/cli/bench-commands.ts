@@ -145,6 +145,24 @@ const QUEUE_FLAGS = {
 
 export type QueueFlags = FlagValues<typeof QUEUE_FLAGS>;
 
+const NO_RETRY_FLAGS = {
+  only: { value: 'name,...', description: 'Patterns to run.', shownDefault: 'all patterns' },
+  clients: {
+    value: 'n,...',
+    description: 'Client counts of the warm phases. The cold phase uses the first.',
+    shownDefault: '8,32, or 15 for comment',
+  },
+  operations: integer('Number of operations in each warm phase.', 2000),
+  seconds: integer('Time after which a phase stops early.', 30, 1, 3600),
+  pause: integer('Milliseconds that a client waits after each statement.', 1, 0, 1000),
+  url: RUN_FLAGS.url,
+  'no-postgres': { description: 'Do not measure PostgreSQL.' },
+  ...portFlags(65_000),
+  'postgres-port': PEERS_FLAGS['postgres-port'],
+} as const satisfies Flags;
+
+export type NoRetryFlags = FlagValues<typeof NO_RETRY_FLAGS>;
+
 const EMBEDDED_FLAGS = {
   repeat: integer('Number of repetitions.', 5, 1, 100),
   tables: integer('Number of tables in the database that is forked.', 100, 1, 10_000),
@@ -255,6 +273,17 @@ export const BENCH: CommandDefinition = {
       flags: QUEUE_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/queue/queue-command.ts')).runQueueCommand(flags),
+    }),
+    command({
+      name: 'no-retry',
+      summary: 'Count the failures of transactions that are never retried',
+      details:
+        'Runs typical application transactions on a new cluster and on PostgreSQL. The exit code is 1 if an ' +
+        'invariant is violated on Quorate. A missed target is not an error.',
+      examples: ['bench no-retry --only stock,cart --clients 8 --no-postgres'],
+      flags: NO_RETRY_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/no-retry/no-retry-command.ts')).runNoRetryCommand(flags),
     }),
     command({
       name: 'console',

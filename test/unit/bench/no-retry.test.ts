@@ -1,0 +1,68 @@
+/** Runs each pattern of `quorate bench no-retry` for a few operations, and checks the report's verdicts. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Sql, Value } from '../../../bench/no-retry/pattern.ts';
+import { PatternRun } from '../../../bench/no-retry/pattern.ts';
+import { PATTERNS } from '../../../bench/no-retry/patterns.ts';
+import type { Phase } from '../../../bench/no-retry/report.ts';
+import { formatPattern } from '../../../bench/no-retry/report.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { Cluster } from '../../../src/testing/index.ts';
+import { createCluster } from '../../../src/testing/index.ts';
+
+describe('the patterns', () => {
+  let cluster: Cluster;
+  const clients: Sql[] = [];
+
+  beforeAll(async () => {
+    cluster = await createCluster({ time: 'virtual' });
+    for (const node of cluster.nodes) {
+      const session = await cluster.node(node).connect();
+      clients.push(async (text, ...values) => {
+        const { rows } = await session.query<Record<string, Value>>(text, values);
+        return rows.map((row) => Object.values(row));
+      });
+    }
+  });
+  afterAll(() => cluster.close());
+
+  it.each(PATTERNS)('$name keeps its invariant', async (pattern) => {
+    const run = new PatternRun(pattern, must(clients[0]));
+    await run.load();
+    const { succeeded, failed, errors } = await run.run(clients, 7);
+    expect(succeeded + failed).toBe(7);
+    expect(succeeded).toBeGreaterThan(0);
+    expect(Object.keys(errors).filter((state) => !state.startsWith('40'))).toEqual([]);
+    expect(await run.isInvariantTrue()).toBe(true);
+  });
+
+  it('notices a lost update', async () => {
+    const sql = must(clients[0]);
+    const run = new PatternRun(must(PATTERNS.find(({ name }) => name === 'stock')), sql);
+    await run.load();
+    await sql('INSERT INTO shipments (article_id) VALUES (1)');
+    expect(await run.isInvariantTrue()).toBe(false);
+  });
+});
+
+it('the report compares failures and rates with the targets', () => {
+  const phase = (isCold: boolean, failed: number, seconds: number): Phase => ({
+    isCold,
+    clients: 8,
+    seconds,
+    succeeded: 1000 - failed,
+    failed,
+    errors: { 40001: failed },
+    isInvariantTrue: true,
+  });
+  const report = formatPattern({
+    pattern: must(PATTERNS.find(({ name }) => name === 'checkout')),
+    quorate: [phase(true, 5, 4), phase(false, 5, 1)],
+    postgres: new Map([['read committed', [phase(true, 0, 1), phase(false, 0, 1)]]]),
+  });
+  expect(report.match(/\w+ [<>]= \S+ \w+/g)).toEqual([
+    'failed <= 1%: met',
+    'ratio >= 0.5: MISSED',
+    'failed <= 0.1%: MISSED',
+    'ratio >= 0.5: met',
+  ]);
+});
