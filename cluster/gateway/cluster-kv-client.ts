@@ -47,6 +47,7 @@ import { newRangeId, clearAutoSplitMarker } from './range-ids.ts';
 import { runAllAtLeader, runAtLeader } from './run-at-leader.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
+import type { FilterDecoder, RowMatcher } from '../../src/kv/read-filter.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -69,6 +70,7 @@ export class ClusterKvClient implements KvClient {
   readonly #advisoryLockMonitor: AdvisoryLockMonitor;
   readonly #whole: () => WholeCluster;
   #runner: ProgramRunner | undefined;
+  #filterDecoder: FilterDecoder | undefined;
   #lastUniqueMs = 0;
   #uniqueCounter = 0;
 
@@ -112,6 +114,14 @@ export class ClusterKvClient implements KvClient {
 
   onScanProgram(runner: ScanRunner): void {
     this.#services.leaderScans.runWith(this, runner);
+  }
+
+  onReadFilter(decoder: FilterDecoder): void {
+    this.#filterDecoder = decoder;
+  }
+
+  decodeFilter(bytes: Uint8Array): RowMatcher | undefined {
+    return this.#filterDecoder?.(bytes);
   }
 
   /** Runs a row program that another gateway has sent to this node as the leader of its row. */

@@ -42,6 +42,7 @@ import type {
   TableFence,
 } from '../../src/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import type { ReadFilter } from '../../src/kv/read-filter.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply, RangeReply } from '../protocol/requests.ts';
 import type { SendOptions } from './routing/range-router.ts';
@@ -155,21 +156,26 @@ export class ClusterTxn implements SessionTxn {
 
   /* ---------- reads ---------- */
 
-  get(k: Key, table: TableFence | undefined): MaybePromise<Uint8Array | undefined> {
+  get(
+    k: Key,
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<Uint8Array | undefined> {
     if (this.#deferred.needsFlush(table))
-      return thenMaybe(this.#flush(table), () => this.get(k, table));
+      return thenMaybe(this.#flush(table), () => this.get(k, table, filter));
     const own = this.#writes.isEmpty ? undefined : this.#writes.get(k);
     if (own !== undefined) return own ?? undefined;
-    return thenMaybe(this.#fetch([k], table), ([value]) => value);
+    return thenMaybe(this.#fetch([k], table, filter), ([value]) => value);
   }
 
   getMany(
     keys: readonly Key[],
     table: TableFence | undefined,
+    filter?: ReadFilter,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     if (this.#deferred.needsFlush(table))
-      return thenMaybe(this.#flush(table), () => this.getMany(keys, table));
-    return this.#writes.overlay(keys, (missing) => this.#fetch(missing, table));
+      return thenMaybe(this.#flush(table), () => this.getMany(keys, table, filter));
+    return this.#writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
   }
 
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
@@ -194,10 +200,10 @@ export class ClusterTxn implements SessionTxn {
   get atLeaders(): LeaderReads {
     return {
       maySpread: (span) => !this.hasWrites && hasSeveralLeaders(this.#services, span),
-      scan: (spans, table, program) =>
+      scan: (spans, table, program, filter) =>
         thenMaybe(this.#readTs(), (ts) => {
           this.#reads.addTable(table.tableId);
-          for (const span of spans) this.#reads.addSpan(span);
+          for (const span of spans) this.#reads.addSpan(span, filter);
           return new DistributedScan(
             this.#services,
             spans,
@@ -210,7 +216,8 @@ export class ClusterTxn implements SessionTxn {
 
   view(): KvReads {
     const ports: ViewedTxn = {
-      fetch: (keys, table) => thenMaybe(this.#flush(table), () => this.#fetch(keys, table)),
+      fetch: (keys, table, filter) =>
+        thenMaybe(this.#flush(table), () => this.#fetch(keys, table, filter)),
       scan: (...asked) => this.#scan(...asked),
     };
     return new TxnView(ports, this.#writes);
@@ -231,7 +238,7 @@ export class ClusterTxn implements SessionTxn {
         cancellation: () => this.#cancellation,
         readTs: (byRead) => thenMaybe(this.#flush(table), () => this.#readTs(byRead)),
         fences: () => this.#fences.fencesToCheck(table),
-        onRead: (part) => this.#reads.addSpan(part),
+        onRead: (part) => this.#reads.addSpan(part, options.filter),
         check: (reply) => this.#check(reply),
       },
       span,
@@ -242,9 +249,10 @@ export class ClusterTxn implements SessionTxn {
   #fetch(
     keys: readonly Key[],
     table: TableFence | undefined,
+    filter: ReadFilter | undefined,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     if (table !== undefined) this.#reads.addTable(table.tableId);
-    this.#reads.addPoints(keys);
+    this.#reads.addPoints(keys, filter);
     return this.#valuesOf(keys, table);
   }
 
@@ -603,6 +611,7 @@ export class ClusterTxn implements SessionTxn {
 
   rollbackTo(mark: KvMark): void {
     this.#dropWrites(mark);
+    this.#reads.dropFiltersSince(mark.readCount);
     this.#grants.releaseSince(mark.lockCount, this.#services.router, this.txnId);
   }
 

@@ -8,7 +8,7 @@
  * TXN-11: a participant's refusal is final, because a prepare is resent only if the previous one was certainly not
  * handled. If a vote is unknown, recovery determines the outcome before the client gets a reply. If recovery fails too,
  * the client gets 40003. A range that has split refuses the prepare. The attempt is then aborted durably, and retried
- * under a new id.
+ * under a new id. The same happens if the only obstacle is an older prepare record that has read a written key.
  */
 import { assert, must } from '../../src/base/assert.ts';
 import { bulkSizes } from '../../src/base/bulk-sizes.ts';
@@ -36,6 +36,8 @@ import type { Meter } from '../../src/kv/meter.ts';
 import { meterRound } from './metering.ts';
 
 const REGROUPS_MAX = 10;
+/** How many attempts a commit makes while older prepare records have read what it writes. */
+const BLOCKED_ATTEMPTS_MAX = 40;
 /**
  * `STAGING_PART_MS` is the time allowed for staging one part. At that rate, `PARTS_WITHIN_HORIZON` parts take half of the 60 s
  * outcome horizon. An attempt with more parts gets an id dated in the future (TXN-12).
@@ -80,18 +82,26 @@ export function commitDeferred(
   return only === undefined ? undefined : commitOnePhase(services, input, only);
 }
 
+/** The earlier attempts that a prepared reader has blocked. */
+interface Blocked {
+  readonly first: AttemptId;
+  readonly count: number;
+}
+
 async function commitSlow(
   services: TxnServices,
   input: CommitInput,
   regroups: number,
+  blocked?: Blocked,
 ): Promise<Timestamp> {
   if (regroups > 0) reached('commit: regrouped after a split');
   const found = participantsOf(services.router, input);
   const participants = areDistinct(found) ? found : await findParticipants(services, input);
   const partCount = Math.floor(input.writes.sizeBytes / bulkSizes.partBytes);
-  const attemptId = services.ids.next(
-    Math.max(0, partCount - PARTS_WITHIN_HORIZON) * STAGING_PART_MS,
-  );
+  const attemptId =
+    blocked !== undefined
+      ? services.ids.sameAgeAs(blocked.first)
+      : services.ids.next(Math.max(0, partCount - PARTS_WITHIN_HORIZON) * STAGING_PART_MS);
   const writers = participants.filter((each) => each.writes.length > 0 || isStaged(input, each));
   const anchor = firstKeyWritten(input, writers[0] ?? must(participants[0]));
   const spans = participants.map(({ descriptor: { start, end } }) => ({ start, end }));
@@ -114,7 +124,7 @@ async function commitSlow(
           return await requestVote(services, participant.descriptor, request, input.meter);
         }),
       );
-  return decide(services, input, { attemptId, anchor, spans, votes, regroups });
+  return decide(services, input, { attemptId, anchor, spans, votes, regroups, blocked });
 }
 
 function areDistinct(participants: readonly Participant[]): boolean {
@@ -155,12 +165,13 @@ interface Voted {
   readonly spans: readonly Span[];
   readonly votes: readonly Vote[];
   readonly regroups: number;
+  readonly blocked?: Blocked | undefined;
 }
 
 async function decide(
   services: TxnServices,
   input: CommitInput,
-  { attemptId, anchor, spans, votes, regroups }: Voted,
+  { attemptId, anchor, spans, votes, regroups, blocked }: Voted,
 ): Promise<Timestamp> {
   const { recovery } = services;
   const single = votes.length === 1 ? votes[0] : undefined;
@@ -176,7 +187,8 @@ async function decide(
     return ts;
   }
   // One final "no" decides the outcome even if other votes are unknown, because a commit needs every vote.
-  const refused = votes.find((vote) => vote.kind === 'refused');
+  const refusals = votes.filter((vote) => vote.kind === 'refused');
+  const refused = refusals.find((vote) => vote.isBlocked !== true) ?? refusals[0];
   const moved = votes.some((vote) => vote.kind === 'moved');
   const unavailable = votes.some((vote) => vote.kind === 'unavailable');
   if (refused === undefined && !moved && !unavailable) {
@@ -186,6 +198,14 @@ async function decide(
   }
   if (votes.length === 1 && moved && regroups < REGROUPS_MAX) {
     return commitSlow(services, input, regroups + 1);
+  }
+  const count = (blocked?.count ?? 0) + 1;
+  const isAnswered = !unavailable && votes.every((vote) => vote.kind !== 'unknown');
+  const mayRepeat = isAnswered && count < BLOCKED_ATTEMPTS_MAX && !input.writes.isLarge;
+  if (refused?.isBlocked === true && mayRepeat) {
+    await recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
+    await services.env.scheduler.sleep(count - 1);
+    return commitSlow(services, input, regroups, { first: blocked?.first ?? attemptId, count });
   }
   if (refused !== undefined || regroups >= REGROUPS_MAX) {
     recovery.resolveInBackground(attemptId, anchor, spans, TS_ZERO);

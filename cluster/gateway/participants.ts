@@ -4,16 +4,11 @@
  */
 import type { TxnId } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import {
-  KEY_MAX,
-  KEY_MIN,
-  intersectSpans,
-  spanContains,
-  spansOverlap,
-} from '../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { NewFence, TableFence } from '../../src/kv/kv-client.ts';
 import { tableSpan } from '../../src/kv/keyspace.ts';
+import { filteredWithin } from '../../src/kv/read-filter.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import { excludes } from '../../src/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
@@ -122,7 +117,7 @@ export function participantsOf(router: RangeRouter, input: CommitInput): Partici
       return;
     }
     for (const descriptor of router.covering(span)) {
-      const part = intersectSpans(descriptor, span);
+      const part = filteredWithin(span, descriptor);
       if (part !== undefined) at(descriptor).reads.push(part);
     }
   }

@@ -6,6 +6,8 @@
  * Beyond `SPANS_MAX` spans, neighbors within one index are merged into covering spans. This can cause false conflicts in
  * that index, but never hides a real one. Catalog keys are never merged, so a read set covers no table, index or sequence
  * that the transaction has not read.
+ *
+ * A read may have a filter (TXN-20). Removing a filter is always safe, and a merge removes them all.
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import {
@@ -13,12 +15,13 @@ import {
   isExistenceCheck,
   keyAfter,
   existenceCheckOf,
-  readWithin,
   spanContains,
   spanCovers,
 } from '../../src/base/span.ts';
 import { indexPrefixOf } from '../../src/kv/keyspace.ts';
 import { ReadConflict } from '../../src/kv/kv-errors.ts';
+import type { FilteredRead, ReadFilter } from '../../src/kv/read-filter.ts';
+import { filteredWithin } from '../../src/kv/read-filter.ts';
 
 /**
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not
@@ -36,6 +39,7 @@ const FEW_SPANS = 16;
 /** A span or an existence check, with the statement that read it first (`SessionTxn.beginStatement`). */
 interface Read extends Span {
   readonly statement: object | undefined;
+  filter: ReadFilter | undefined;
 }
 
 export class ReadSet {
@@ -44,8 +48,8 @@ export class ReadSet {
   #spans: Read[] = [];
   /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
   #mergeAbove = SPANS_MAX;
-  /** The keys of point reads. Created once there are more than `FEW_SPANS` spans. */
-  #points: Set<Key> | undefined;
+  /** A point read for each key that has one. Created once there are more than `FEW_SPANS` spans. */
+  #points: Map<Key, Read> | undefined;
   readonly #existenceChecks = new Set<Key>();
   /**
    * `#count` counts the recorded reads, and `#mergedAt` is its value at the last merge. Dropping back to a mark from
@@ -68,23 +72,34 @@ export class ReadSet {
     if (!this.#tables.includes(tableId)) this.#tables.push(tableId);
   }
 
-  addPoint(key: Key): void {
+  /**
+   * Adds a point read. A small read set keeps each filter with which a key was read. A larger one has the key only
+   * once, without a filter if the filters differ.
+   */
+  addPoint(key: Key, filter?: ReadFilter): void {
+    const known = this.#points?.get(key);
+    if (known !== undefined) {
+      if (known.filter !== filter) known.filter = undefined;
+      return;
+    }
     if (this.#points === undefined) {
-      for (const { start, end } of this.#spans) {
-        if (start === key && end.length === key.length + 1) return;
+      for (const read of this.#spans) {
+        if (read.start !== key || read.end.length !== key.length + 1) continue;
+        if (read.filter === undefined || read.filter === filter) return;
       }
-    } else if (this.#points.has(key)) return;
-    else this.#points.add(key);
-    this.#push(key, keyAfter(key));
+    }
+    const read = { start: key, end: keyAfter(key), statement: this.statement, filter };
+    this.#points?.set(key, read);
+    this.#add(read);
   }
 
   /**
    * Adds point reads. If the read set is so large that they would be merged anyway, adds one covering span per index
    * instead.
    */
-  addPoints(keys: readonly Key[]): void {
+  addPoints(keys: readonly Key[], filter?: ReadFilter): void {
     if (this.#count < 2 * SPANS_MAX || this.#mergedAt === 0 || keys.length <= FEW_SPANS) {
-      for (const key of keys) this.addPoint(key);
+      for (const key of keys) this.addPoint(key, filter);
       return;
     }
     const covers: { readonly prefix: Key; low: Key; high: Key }[] = [];
@@ -116,16 +131,23 @@ export class ReadSet {
     return rows;
   }
 
-  addSpan(span: Span): void {
+  addSpan(span: Span, filter?: ReadFilter): void {
     if (span.start >= span.end) return;
     const last = this.#spans.at(-1);
     // A scan's next batch starts where the previous one ended, so extend that span.
     const { statement } = this;
-    if (last?.end === span.start && last.statement === statement && isRange(last)) {
-      this.#spans[this.#spans.length - 1] = { start: last.start, end: span.end, statement };
+    const isNext = last?.end === span.start && last.statement === statement;
+    if (isNext && last.filter === filter && isRange(last)) {
+      this.#spans[this.#spans.length - 1] = { start: last.start, end: span.end, statement, filter };
       return;
     }
-    this.#push(span.start, span.end);
+    this.#add({ start: span.start, end: span.end, statement, filter });
+  }
+
+  /** Makes the reads after the mark `count` depend on their whole spans. */
+  dropFiltersSince(count: number): void {
+    const from = Math.max(0, this.#spans.length - (this.#count - count));
+    for (const read of this.#spans.slice(from)) read.filter = undefined;
   }
 
   /**
@@ -153,31 +175,37 @@ export class ReadSet {
   /** Returns the error for a conflict at `key`, which names the first statement that read it. */
   conflictAt(key: Key | undefined): ReadConflict {
     if (key === undefined) return new ReadConflict();
+    // A read with a filter may be unaffected by the change, so one without a filter is the more likely cause.
     const read =
+      this.#spans.find((span) => span.filter === undefined && spanContains(span, key)) ??
       this.#spans.find((span) => spanContains(span, key)) ??
       this.#spans.find(({ start }) => start === key);
     return new ReadConflict(key, read?.statement);
   }
 
-  spans(): readonly Span[] {
+  spans(): readonly FilteredRead[] {
     return this.#spans;
   }
 
-  within(span: Span): Span[] {
-    const found: Span[] = [];
+  within(span: Span): FilteredRead[] {
+    const found: FilteredRead[] = [];
     for (const each of this.#spans) {
-      const part = readWithin(each, span);
+      const part = filteredWithin(each, span);
       if (part !== undefined) found.push(part);
     }
     return found;
   }
 
   #push(start: Key, end: Key): void {
-    this.#spans.push({ start, end, statement: this.statement });
+    this.#add({ start, end, statement: this.statement, filter: undefined });
+  }
+
+  #add(read: Read): void {
+    this.#spans.push(read);
     this.#count++;
     if (this.#spans.length > FEW_SPANS && this.#points === undefined) {
       const points = this.#spans.filter((span) => span.end === keyAfter(span.start));
-      this.#points = new Set(points.map((span) => span.start));
+      this.#points = new Map(points.map((span) => [span.start, span]));
     }
     const checks = this.#existenceChecks.size;
     if (this.#spans.length - checks > this.#mergeAbove || checks > EXISTENCE_CHECKS_MAX)
@@ -185,6 +213,7 @@ export class ReadSet {
   }
 
   #merge(): void {
+    for (const read of this.#spans) read.filter = undefined;
     const keepsChecks = this.#existenceChecks.size <= EXISTENCE_CHECKS_MAX;
     const checks = keepsChecks ? this.#spans.filter(isExistenceCheck) : [];
     const spans = keepsChecks
@@ -241,5 +270,5 @@ function coarsened(reads: Read[], target: number): Read[] {
 /** Returns a span that covers both reads. `second` must not start before `first`. */
 function joined(first: Read, second: Read | undefined): Read {
   if (second === undefined || second.end <= first.end) return first;
-  return { start: first.start, end: second.end, statement: first.statement };
+  return { start: first.start, end: second.end, statement: first.statement, filter: undefined };
 }

@@ -2,7 +2,7 @@
 import type { AttemptId, NodeId, RangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { addMs } from '../../src/base/timestamp.ts';
-import { makeAttemptId } from '../../src/base/ids.ts';
+import { attemptTime, makeAttemptId } from '../../src/base/ids.ts';
 import type { Env } from '../../src/env/env.ts';
 import type { NodeInfo } from '../../src/kv/kv-client.ts';
 import type { Hlc } from '../clock/hlc.ts';
@@ -76,6 +76,12 @@ export class IdSource {
   next(aheadMs = 0): AttemptId {
     this.#counter = (this.#counter + 1) % 0x100000000;
     return makeAttemptId(addMs(this.#hlc.read(), aheadMs), this.#self, this.#counter);
+  }
+
+  /** Returns a new id with the time of `earlier`, so that a repeated attempt keeps its priority (TXN-14). */
+  sameAgeAs(earlier: AttemptId): AttemptId {
+    this.#counter = (this.#counter + 1) % 0x100000000;
+    return makeAttemptId(attemptTime(earlier), this.#self, this.#counter);
   }
 }
 

@@ -22,6 +22,7 @@ export type Vote =
       readonly why: string;
       readonly cause?: SchemaMismatch | undefined;
       readonly changedKey?: Key | undefined;
+      readonly isBlocked?: boolean | undefined;
     }
   | { readonly kind: 'moved' }
   /** The leader could not run the request's row programs. Nothing has happened. */
@@ -57,7 +58,8 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
     case 'refused':
       if (reply.reason === 'elsewhere') return { kind: 'elsewhere' };
       if (reply.reason !== 'moved') {
-        return { kind: 'refused', why: REASONS[reply.reason], changedKey: reply.changedKey };
+        const { reason, changedKey, isBlocked } = reply;
+        return { kind: 'refused', why: REASONS[reason], changedKey, isBlocked };
       }
       services.router.learn(reply.descriptors);
       return { kind: 'moved' };

@@ -37,6 +37,7 @@ export function proposeCommit(
     keys: holderKeys(writes, lockedKeys),
     deletes: deletesOf(writes),
     writes: onePhase && stagedParts === 0 ? writes : undefined,
+    preparedWrites: onePhase ? undefined : writes,
     spans: stagedSpans,
     reads: onePhase ? [] : reads,
     sinceMs: env.clock.monotonicMs(),

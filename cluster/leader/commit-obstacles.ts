@@ -43,15 +43,14 @@ export function findObstacle(
     }
   }
   for (const { key, value } of writes) {
-    const holder =
-      pending.writerOfKey(key, TS_MAX, attemptId) ??
-      pending.readerOfKey(key, attemptId, value === null);
-    if (holder !== undefined) return waitOrRefuse(job, holder);
+    const writer = pending.writerOfKey(key, TS_MAX, attemptId);
+    const holder = writer ?? pending.readerOfKey(key, attemptId, value === null);
+    if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);
   }
   for (const key of commit.lockedKeys) {
-    const holder =
-      pending.writerOfKey(key, TS_MAX, attemptId) ?? pending.readerOfKey(key, attemptId);
-    if (holder !== undefined) return waitOrRefuse(job, holder);
+    const writer = pending.writerOfKey(key, TS_MAX, attemptId);
+    const holder = writer ?? pending.readerOfKey(key, attemptId);
+    if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);
   }
   for (const span of stagedSpans) {
     const holder =
@@ -85,10 +84,15 @@ async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | u
  * rule: a prepare waits for another prepare only if that one is younger. A one-phase commit may always wait and be
  * waited for, because it blocks no keys until it is proposed and waits for no transaction afterwards.
  */
-function waitOrRefuse(job: CommitJob, holder: PendingCommit): RefusedReply | CommitWait {
+function waitOrRefuse(
+  job: CommitJob,
+  holder: PendingCommit,
+  isReader = false,
+): RefusedReply | CommitWait {
   const { onePhase, attemptId } = job.commit;
   const mayWait = onePhase || !holder.isPrepare || holder.attemptId > attemptId;
-  return mayWait || isBroken('TXN-14') ? waitForHolder(job, holder) : refused('conflict');
+  if (mayWait || isBroken('TXN-14')) return waitForHolder(job, holder);
+  return isReader ? { ...refused('conflict'), isBlocked: true } : refused('conflict');
 }
 
 function waitForHolder({ replica }: CommitJob, holder: PendingCommit): CommitWait {

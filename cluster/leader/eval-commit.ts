@@ -10,7 +10,8 @@
  * 3. Run the row programs, which must behave as predicted (TXN-17, commit-programs.ts).
  * 4. Check for conflicts. No other transaction has a pending write to a key that the commit reads or writes, and no
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
- *    under an existence check still exist, and have no pending deletion (TXN-18).
+ *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
+ *    excludes do not count (TXN-20, filtered-reads.ts).
  * 5. Check that a gather began after the last latest read of the written keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
  *
@@ -23,10 +24,11 @@ import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
-import type { Key } from '../../src/base/span.ts';
-import { spanCovers } from '../../src/base/span.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import { pointSpan, spanCovers } from '../../src/base/span.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
+import { hasFilters } from '../protocol/filter-codec.ts';
 import type { PrepareRequest, RangeReply, Write } from '../protocol/requests.ts';
 import { isPublishedByAppends, oncePublished } from '../replica/publication.ts';
 import { horizonAt } from '../replica/range-state.ts';
@@ -43,6 +45,7 @@ import {
   changedKeyOf,
   memtablesHaveAllSince,
 } from './eval-read.ts';
+import { unsettledReads } from './filtered-reads.ts';
 import type { LeaderState } from './leader-state.ts';
 import { WAIT_MAX_MS, moved, readConflict, refused } from './replies.ts';
 
@@ -130,18 +133,19 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const changes = runPrograms(job);
   if (changes === undefined) return ELSEWHERE;
   if (isObstacle(changes)) return waitUntil(waitForTurn(job, changes));
-  const obstacle = findObstacle(job, footprint);
+  const { reads, checked, kept } = applyFilters(job, footprint);
+  const obstacle = findObstacle(job, checked);
   if (obstacle !== undefined) return obstacle;
   const { mvcc } = job.replica.host;
   const isDiskChecked = diskFreezes !== undefined && memtablesHaveAllSince(mvcc, diskFreezes);
-  const holds = isDiskChecked ? revalidateInMemory(job) : validateReads(job);
+  const holds = isDiskChecked ? revalidateInMemory(job) : validateReads(job, reads);
   if (isPromise(holds)) {
     return waitUntil(
-      holds.then((isSame) => (isSame ? undefined : invalidReads(job))),
+      holds.then((isSame) => (isSame ? undefined : invalidReads(job, reads))),
       mvcc.freezeCount(),
     );
   }
-  if (!holds) return invalidReads(job);
+  if (!holds) return invalidReads(job, reads);
   const writes = mergeWrites(footprint.writes, changes);
   if (job.guarded !== undefined) {
     // If the programs now write keys that were not guarded during the gather, give up. Gathering again might never
@@ -150,7 +154,7 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   } else if (!job.isGathered || !job.leader.guard.tryCover(job.replica.host.clock)) {
     return waitUntil(gatherGuarded(job, footprint, writes));
   }
-  const reply = proposeCommit(job, footprint, writes);
+  const reply = proposeCommit(job, kept, writes);
   leaveQueue(job);
   return reply;
 }
@@ -274,12 +278,48 @@ function mergeWrites(some: readonly Write[], others: readonly Write[]): readonly
 
 /* ---------- read validation ---------- */
 
-function invalidReads({ replica, commit, snapshot = TS_ZERO }: CommitJob): RangeReply {
-  return readConflict(changedKeyOf(replica, commit.reads, snapshot));
+interface Filtered {
+  /** The reads that are left to validate. */
+  readonly reads: readonly Span[];
+  /** The footprint with only those reads and the schema fences. */
+  readonly checked: Footprint;
+  /** The footprint that a prepare record protects: the whole spans, and every row that a filter has judged. */
+  readonly kept: Footprint;
 }
 
-function validateReads({ replica, commit, snapshot }: CommitJob): MaybePromise<boolean> {
-  return snapshot === undefined || isBroken('TXN-7') || areUnchanged(replica, commit, snapshot);
+function applyFilters(
+  { replica, leader, commit, snapshot }: CommitJob,
+  footprint: Footprint,
+): Filtered {
+  if (snapshot === undefined || !hasFilters(commit.reads)) {
+    return { reads: commit.reads, checked: footprint, kept: footprint };
+  }
+  const rows = new Set<Key>();
+  const asked = { reads: commit.reads, fromTs: snapshot };
+  const reads = unsettledReads(replica, leader.pending, asked, rows);
+  const { writes, stagedSpans } = footprint;
+  // The record gets plain spans, so that it does not keep the filters in memory.
+  const spans = commit.onePhase ? [] : footprint.reads.map(({ start, end }) => ({ start, end }));
+  return {
+    reads,
+    checked: { writes, stagedSpans, reads: [...reads, ...replica.fences.spansOf(commit.fences)] },
+    kept: { writes, stagedSpans, reads: [...spans, ...Array.from(rows, pointSpan)] },
+  };
+}
+
+function invalidReads(
+  { replica, snapshot = TS_ZERO }: CommitJob,
+  reads: readonly Span[],
+): RangeReply {
+  return readConflict(changedKeyOf(replica, reads, snapshot));
+}
+
+function validateReads(
+  { replica, commit, snapshot }: CommitJob,
+  reads: readonly Span[],
+): MaybePromise<boolean> {
+  if (snapshot === undefined || isBroken('TXN-7')) return true;
+  return areUnchanged(replica, { reads, fences: commit.fences }, snapshot);
 }
 
 /**

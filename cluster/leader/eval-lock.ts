@@ -23,7 +23,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import { txnNode } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
+import type { Key, Span } from '../../src/base/span.ts';
 import { spanCovers } from '../../src/base/span.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -46,6 +46,7 @@ import {
   memtablesHaveAllSince,
   raiseCeiling,
 } from './eval-read.ts';
+import { unsettledReads } from './filtered-reads.ts';
 import { moved, notLeader, whenApplied } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { PendingCommit } from './pending-writes.ts';
@@ -312,7 +313,12 @@ export function waitInQueue(
 /** Waits for pending writes to the locked keys, and then reads their newest values. Starts over after every wait. */
 function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const { replica, leader, request } = job;
-  const holder = findBlockingCommit(job);
+  let unsettled: readonly Span[] | undefined;
+  const reads = (): readonly Span[] => {
+    const asked = { reads: request.revalidate, fromTs: request.readTs };
+    return (unsettled ??= unsettledReads(replica, leader.pending, asked));
+  };
+  const holder = findBlockingCommit(job, reads);
   if (holder !== undefined) {
     const isLong = request.wait === 'nowait' && holder.isPrepare;
     if (isLong) return retryWhenDecided(job, holder) ?? refuseNowait(job);
@@ -363,11 +369,12 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
       if (changing !== undefined) return replica.waitForHolder(changing).then(() => readAgain(job));
     }
     const freezes = mvcc.freezeCount();
-    const same = validateReads(job, fences);
+    const same = validateReads(job, reads(), fences);
     if (isPromise(same)) {
       return same.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
     }
-    return locked(job, { rows, newestTs, hlc: now, isRevalidated: same });
+    const changedKey = same ? undefined : changedKeyOf(replica, reads(), request.readTs);
+    return locked(job, { rows, newestTs, hlc: now, isRevalidated: same, changedKey });
   }
   return locked(job, { rows, newestTs, hlc: now, isRevalidated: true });
 }
@@ -377,7 +384,8 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
  * flight, and has been waited for, or in a memtable.
  */
 function validateReads(
-  { replica, request: { revalidate: reads, readTs }, disk }: LockJob,
+  { replica, request: { readTs }, disk }: LockJob,
+  reads: readonly Span[],
   fences: readonly number[],
 ): MaybePromise<boolean> {
   if (readTs < replica.state.threshold) return false;
@@ -398,7 +406,7 @@ function readAgain(job: LockJob): MaybePromise<RangeReply> {
  * Returns a transaction that the locking read must wait for: one with an undecided or unpublished write to a key that
  * is being read or revalidated.
  */
-function findBlockingCommit(job: LockJob): PendingCommit | undefined {
+function findBlockingCommit(job: LockJob, reads: () => readonly Span[]): PendingCommit | undefined {
   const { pending } = job.leader;
   if (pending.size === 0) return undefined;
   for (const key of job.keys) {
@@ -420,7 +428,7 @@ function findBlockingCommit(job: LockJob): PendingCommit | undefined {
     const holder = pending.readerOfKey(job.replica.fences.keyOf(tableId));
     if (holder !== undefined) return holder;
   }
-  for (const span of job.request.revalidate) {
+  for (const span of reads()) {
     const holder = pending.invalidatorOf(span, TS_MAX);
     if (holder !== undefined) return holder;
   }
@@ -432,6 +440,7 @@ interface Found {
   readonly newestTs: Timestamp;
   readonly hlc: Timestamp;
   readonly isRevalidated: boolean;
+  readonly changedKey?: Key | undefined;
 }
 
 function locked(job: LockJob, found: Found): RangeReply {
@@ -449,9 +458,7 @@ function locked(job: LockJob, found: Found): RangeReply {
     isRevalidated,
     isGather,
     hasWaited: job.hasWaited,
-    changedKey: isRevalidated
-      ? undefined
-      : changedKeyOf(replica, request.revalidate, request.readTs),
+    changedKey: found.changedKey,
   };
 }
 

@@ -31,6 +31,7 @@ import type {
   ScanRequest,
 } from '../protocol/requests.ts';
 import { isRead } from '../protocol/requests.ts';
+import { unsettledReads } from './filtered-reads.ts';
 import { moved } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { PendingCommit } from './pending-writes.ts';
@@ -131,7 +132,8 @@ export function revalidate(
   }
   // Check the schema fences too. After a schema change such as TRUNCATE, the table's rows may be under different keys.
   const fences = replica.fences.tablesOf(request.spans);
-  const spans = [...request.spans, ...replica.fences.spansOf(fences)];
+  const reads = unsettledReads(replica, leader.pending, { reads: request.spans, fromTs });
+  const spans = [...reads, ...replica.fences.spansOf(fences)];
   const again = (): MaybePromise<RangeReply> => replica.handle(request, cancellation);
   const blocked = admitRead(replica, leader, toTs, [], {
     pending: (upTo) => firstSpanWriter(leader, spans, upTo),
@@ -139,11 +141,11 @@ export function revalidate(
   });
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
-  const same = areUnchanged(replica, { reads: request.spans, fences }, fromTs);
+  const same = areUnchanged(replica, { reads, fences }, fromTs);
   const reply = thenMaybe(same, (isSame) => {
     const holds = isSame && rowsExistAt(replica.host.mvcc, request.spans, toTs);
     return thenMaybe(holds, (isValid): RangeReply => {
-      const changedKey = isValid ? undefined : changedKeyOf(replica, request.spans, fromTs);
+      const changedKey = isValid ? undefined : changedKeyOf(replica, reads, fromTs);
       return { kind: 'revalidated', isUnchanged: isValid, changedKey };
     });
   });
@@ -252,15 +254,17 @@ export function areStillUnchanged(
 }
 
 /**
- * Returns a key inside the first read that a write since `fromTs` has invalidated, to explain a failed validation. Only
- * the memtables are searched, so an old change gives undefined.
+ * Returns a changed key of the first read that a write since `fromTs` has invalidated, to explain a failed validation.
+ * Only the memtables are searched, so an old change gives undefined.
  */
 export function changedKeyOf(
   { host: { mvcc } }: Replica,
   reads: readonly Span[],
   fromTs: Timestamp,
 ): Key | undefined {
-  return reads.find((span) => !isUnchangedInMemory(mvcc, span, fromTs))?.start;
+  const read = reads.find((span) => !isUnchangedInMemory(mvcc, span, fromTs));
+  if (read === undefined || isExistenceCheck(read)) return read?.start;
+  return mvcc.firstNewerInMemory(read, fromTs);
 }
 
 /** Rechecks one span after its validation on disk. Any write applied since then is in a memtable. */

@@ -31,6 +31,8 @@ export interface PendingCommit {
    * a prepare record, and for a commit with staged parts.
    */
   writes: readonly Write[] | undefined;
+  /** The unstaged writes of a prepare record, in ascending key order. */
+  readonly preparedWrites?: readonly Write[] | undefined;
   /** The spans that the transaction's staged parts cover. */
   readonly spans: readonly Span[];
   /** The read set of a prepare record, which blocks writers to prevent write skew. Empty for a one-phase commit. */
@@ -181,6 +183,40 @@ export class PendingWrites {
       last = writeOf(holder.writes, key) ?? last;
     }
     return last;
+  }
+
+  /**
+   * Returns the keys in the span that pending commits write or have locked. Returns undefined if there are more than
+   * `limit`, or if staged parts overlap the span.
+   */
+  keysIn(span: Span, limit: number): Key[] | undefined {
+    if (this.#spanWriter(span, TS_MAX) !== undefined) return undefined;
+    if (isPoint(span)) return this.#byKey.has(span.start) ? [span.start] : [];
+    const found = new Set<Key>();
+    for (const { keys } of this.#all.values()) {
+      const from = lowerBound(keys, span.start);
+      const to = lowerBound(keys, span.end);
+      if (found.size + to - from > limit) return undefined;
+      for (const key of keys.slice(from, to)) found.add(key);
+    }
+    return [...found];
+  }
+
+  /**
+   * Returns the unapplied values that pending commits write to the key, with undefined for a deletion. Returns
+   * undefined if they are not all known, because a commit has staged parts.
+   */
+  valuesOf(key: Key): (Uint8Array | undefined)[] | undefined {
+    if (this.#spanWriter({ start: key, end: keyAfter(key) }, TS_MAX) !== undefined)
+      return undefined;
+    const values: (Uint8Array | undefined)[] = [];
+    for (const holder of this.#byKey.get(key) ?? NO_HOLDERS) {
+      const writes = holder.writes ?? holder.preparedWrites;
+      if (writes === undefined) return undefined;
+      const write = writeOf(writes, key);
+      if (write !== undefined) values.push(write.value ?? undefined);
+    }
+    return values;
   }
 
   /**

@@ -32,6 +32,7 @@ import {
   writeSpans,
   writeWrites,
 } from './codec-parts.ts';
+import { hasFilters, readFilters, writeFilters } from './filter-codec.ts';
 import type {
   DeferredProgram,
   GetRequest,
@@ -124,6 +125,7 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
       writeSpans(out, request.spans);
       out.f64(request.fromTs);
       out.f64(request.toTs);
+      if (hasFilters(request.spans)) writeFilters(out, request.spans);
       return;
     case 'resolve':
       out.u8(RESOLVE);
@@ -172,7 +174,7 @@ export function readRequest(reader: ByteReader): RangeRequest {
         kind: 'revalidate',
         rangeId,
         generation,
-        spans,
+        spans: reader.remaining === 0 ? spans : readFilters(reader, spans),
         fromTs,
         toTs,
       };
@@ -251,12 +253,14 @@ function writeLock(out: ByteWriter, request: LockRequest): void {
   writeFences(out, request.fences);
   writeNumbers(out, request.fenceLocks);
   writeKeys(out, request.alsoRead);
-  // This field comes last, so that older releases ignore it.
-  if (request.inSpans === true) out.u8(1);
+  // These fields come last, so that older releases ignore them.
+  const isFiltered = hasFilters(request.revalidate);
+  if (request.inSpans === true || isFiltered) out.u8(request.inSpans === true ? 1 : 0);
+  if (isFiltered) writeFilters(out, request.revalidate);
 }
 
 function readLock(reader: ByteReader, rangeId: number, generation: number): LockRequest {
-  return {
+  const request: LockRequest = {
     kind: 'lock',
     rangeId,
     generation,
@@ -274,6 +278,8 @@ function readLock(reader: ByteReader, rangeId: number, generation: number): Lock
     alsoRead: readKeys(reader),
     inSpans: reader.remaining === 0 ? undefined : reader.u8() === 1,
   };
+  if (reader.remaining === 0) return request;
+  return { ...request, revalidate: readFilters(reader, request.revalidate) };
 }
 
 const ONE_PHASE = 1;
@@ -283,15 +289,19 @@ const HAS_PARTICIPANTS = 8;
 const HAS_DEFERRED = 16;
 /** Additional lock grants follow at the end of the request. Older releases read and check only the first grant. */
 const HAS_MORE_GRANTS = 32;
+/** The filters of the reads follow the additional grants. */
+const HAS_FILTERS = 64;
 
 function writePrepare(out: ByteWriter, request: PrepareRequest): void {
   const { grants, participants } = request;
   const [grant] = grants;
+  const isFiltered = hasFilters(request.reads);
   out.u8(
     (request.onePhase ? ONE_PHASE : 0) |
       (request.isFirstSend ? FIRST_SEND : 0) |
       (grant === undefined ? 0 : HAS_GRANT) |
       (grants.length > 1 ? HAS_MORE_GRANTS : 0) |
+      (isFiltered ? HAS_FILTERS : 0) |
       (participants === undefined ? 0 : HAS_PARTICIPANTS) |
       (request.deferred.length === 0 ? 0 : HAS_DEFERRED),
   );
@@ -310,9 +320,11 @@ function writePrepare(out: ByteWriter, request: PrepareRequest): void {
   out.key(request.anchor);
   if (participants !== undefined) writeSpans(out, participants);
   writeSpan(out, request.span);
-  if (grants.length <= 1) return;
-  out.varint(grants.length - 1);
-  for (const more of grants.slice(1)) writeGrant(out, more);
+  if (grants.length > 1) {
+    out.varint(grants.length - 1);
+    for (const more of grants.slice(1)) writeGrant(out, more);
+  }
+  if (isFiltered) writeFilters(out, request.reads);
 }
 
 function readPrepare(reader: ByteReader, rangeId: number, generation: number): PrepareRequest {
@@ -339,8 +351,10 @@ function readPrepare(reader: ByteReader, rangeId: number, generation: number): P
     participants: (flags & HAS_PARTICIPANTS) === 0 ? undefined : readSpans(reader),
     span: readSpan(reader),
   };
-  if ((flags & HAS_MORE_GRANTS) === 0) return request;
-  return { ...request, grants: [...request.grants, ...readList(reader, readGrant)] };
+  if ((flags & (HAS_MORE_GRANTS | HAS_FILTERS)) === 0) return request;
+  const more = (flags & HAS_MORE_GRANTS) === 0 ? [] : readList(reader, readGrant);
+  const reads = (flags & HAS_FILTERS) === 0 ? request.reads : readFilters(reader, request.reads);
+  return { ...request, grants: [...request.grants, ...more], reads };
 }
 
 function writeDeferred(out: ByteWriter, deferred: readonly DeferredProgram[]): void {

@@ -11,6 +11,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { KvRow, LockWait, NewFence, RowProgram, TableFence } from '../../src/kv/kv-client.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
+import type { FilteredRead } from '../../src/kv/read-filter.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 
 interface Routed {
@@ -82,7 +83,7 @@ export interface LockRequest extends Routed {
    * snapshot (TXN-1).
    */
   readonly isOpening: boolean;
-  readonly revalidate: readonly Span[];
+  readonly revalidate: readonly FilteredRead[];
   readonly fences: readonly TableFence[];
   /** Ids of tables whose schema fences are also locked, for DDL. The fences are returned after the keys. */
   readonly fenceLocks: readonly number[];
@@ -98,7 +99,7 @@ export interface LockRequest extends Routed {
  */
 export interface RevalidateRequest extends Routed {
   readonly kind: 'revalidate';
-  readonly spans: readonly Span[];
+  readonly spans: readonly FilteredRead[];
   readonly fromTs: Timestamp;
   readonly toTs: Timestamp;
 }
@@ -141,7 +142,7 @@ export interface PrepareRequest extends Routed {
   readonly onePhase: boolean;
   readonly readTs: Timestamp;
   /** The read set in this range: everything read or locked, including keys that had no row. */
-  readonly reads: readonly Span[];
+  readonly reads: readonly FilteredRead[];
   /** Ids of tables whose schema fence in this range is part of the read set. */
   readonly fences: readonly number[];
   /** The schema versions that the writes were planned with. For blind writes, no earlier request has checked them. */
@@ -444,6 +445,11 @@ export interface RefusedReply {
   readonly descriptors: readonly RangeDescriptor[];
   /** A key inside a read that is no longer valid, if the leader found one. Older releases do not send this field. */
   readonly changedKey?: Key | undefined;
+  /**
+   * True if an older prepare record has read a key that the commit writes (TXN-14). A later attempt may succeed. Older
+   * releases do not send this field.
+   */
+  readonly isBlocked?: boolean;
 }
 /**
  * The request was proposed, but leadership was lost before it was applied, so it may or may not take effect. The sender

@@ -43,6 +43,7 @@ import { deletesOf, holderKeys } from '../leader/pending-writes.ts';
 import type { VersionAges } from './age-marks.ts';
 import { isMerging } from './merge-marks.ts';
 import type { RangeState } from './range-state.ts';
+import type { FilterDecoder } from '../../src/kv/read-filter.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {
@@ -96,6 +97,7 @@ export interface ReplicaHost {
   isDiskNearlyFull(range: RangeDescriptor): boolean;
   /** Runs a row program that another node has sent. Returns false if it cannot run on this node. */
   readonly runProgram: ProgramRunner;
+  readonly decodeFilter: FilterDecoder;
 }
 
 export interface ReplicaSettings {
@@ -402,6 +404,7 @@ export class Replica {
       keys: holderKeys(record.writes, record.lockedKeys),
       deletes: deletesOf(record.writes),
       writes: undefined,
+      preparedWrites: record.writes,
       spans: this.state.staged.get(record.attemptId)?.spans ?? [],
       reads: record.reads,
       sinceMs: this.host.env.clock.monotonicMs(),

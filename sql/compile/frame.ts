@@ -10,6 +10,7 @@ import type { ChangeReader } from '../exec/operators/change-operator.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { Execution } from '../plan/statement-planner.ts';
+import type { Cutoff } from '../plan/filters/cutoff.ts';
 
 export interface Frame {
   readonly execution: Execution;
@@ -20,6 +21,8 @@ export interface Frame {
   readonly memo: Map<object, unknown>;
   /** For a data-modifying CTE, the statement that reads its rows. */
   readonly reader?: ChangeReader;
+  /** Set for the nodes below a sort with a limit. */
+  readonly cutoff?: Cutoff;
 }
 
 /** A compiled expression. The row must have the slot layout of the plan node that it was compiled for. */

@@ -53,6 +53,9 @@ import { chooseInverted } from '../optimize/inverted-path.ts';
 import { buildInverted, sorterFor } from './build-inverted.ts';
 import { keysPerRequest } from '../exec/operators/key-chunks.ts';
 import { mayOffload } from '../compile/costly-calls.ts';
+import type { CutoffRequest } from './filters/cutoff.ts';
+import type { ScanFilters } from './filters/scan-filter.ts';
+import { NO_FILTERS, planScanFilters } from './filters/scan-filter.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -61,6 +64,7 @@ export interface ScanNeeds {
   readonly limit: number;
   /** The lock to take. If the scan is a point read of the primary index, rows are locked before they are read. */
   readonly lock: LockTarget | undefined;
+  readonly cutoff?: CutoffRequest | undefined;
 }
 
 /** A scan node, with the properties that the rest of the planner needs. */
@@ -135,6 +139,7 @@ export function buildScan(
           env,
           access: compiled.access,
           conditions: rest,
+          filters: compiled.filters,
           readRows: isLarge(scan) ? path.rows : 0,
         })
       : undefined;
@@ -223,6 +228,7 @@ interface CompiledScan {
    * time.
    */
   readonly conditions: ScanConditions | undefined;
+  readonly filters: ScanFilters;
   readonly length: ScanLength;
   readonly time: ScanTime;
   readonly limit: number;
@@ -262,7 +268,21 @@ function compileScan(
   const isLong = isLarge(scan) && !isBounded(path) && needs.limit === Infinity;
   const offloads = mayOffload([...guard.no, ...early]);
   const predicate = guardedPredicate(guard.no, early, env, offloads);
+  const limit = rest.length === 0 ? needs.limit : Infinity;
+  const isStored = !isSystemRelation(scan.table) && scan.asOf === undefined;
+  // A scan that stops at its limit reads nothing beyond the cutoff.
+  const cutoff = isStored && limit === Infinity ? needs.cutoff : undefined;
+  if (cutoff !== undefined) cutoff.sort.isUsed = true;
+  const filtered = {
+    table: scan.table,
+    ordinals,
+    env,
+    guard: [...guard.no, ...guard.yes],
+    conditions: own,
+    cutoff,
+  };
   return {
+    filters: isStored ? planScanFilters(filtered) : NO_FILTERS,
     access: compileAccess(scan.table, path, env),
     predicate,
     inlinePredicate: offloads ? guardedPredicate(guard.no, early, env, false) : predicate,
@@ -276,7 +296,7 @@ function compileScan(
     conditions: rest.some(isVolatile) ? undefined : scanConditions([...guard.no, ...early], env),
     length: { rows: isLong ? path.rows : 0 },
     time: { asOf: scan.asOf, isInPolicy: scan.isInPolicy },
-    limit: rest.length === 0 ? needs.limit : Infinity,
+    limit,
     lock: needs.lock,
   };
 }
@@ -318,6 +338,7 @@ function openScan(
       source,
       limit,
       length,
+      filter: scan.filters.ofRows(frame),
       conditions: conditions && (() => conditions(frame, sieve)),
     };
     operator =
@@ -372,7 +393,7 @@ function sourceOf(
 const LOOKUP_KEYS_MAX = 256;
 
 function* lookUpPoints(
-  { access, spec, time, predicate }: CompiledScan,
+  { access, spec, time, predicate, filters }: CompiledScan,
   frames: readonly Frame[],
 ): Steps<readonly (() => readonly Row[])[]> {
   const keys: (readonly Key[])[] = [];
@@ -388,7 +409,8 @@ function* lookUpPoints(
   }
   const [first] = frames;
   if (first === undefined) return [];
-  const fetched = yield* fetchPoints(spec, sourceOf({ spec, time }, first), keys);
+  const source = sourceOf({ spec, time }, first);
+  const fetched = yield* fetchPoints(spec, source, keys, filters.ofColumns());
   return fetched.map((rows, i) => {
     const frame = frames[i] ?? first;
     return () => decodePoints(spec, rows, predicate && predicateIn(predicate, frame));

@@ -95,6 +95,8 @@ import type { InheritanceBuilder } from './build-inheritance.ts';
 import { buildInheritanceScan } from './build-inheritance.ts';
 import { mayOffload } from '../compile/costly-calls.ts';
 import { withCostlyColumns } from './costly-columns.ts';
+import type { CutoffRequest } from './filters/cutoff.ts';
+import { cutoffBelow, requestCutoff, withCutoff } from './filters/cutoff.ts';
 
 /**
  * Counts, for each sort, how often its input was planned in the hope of getting ordered rows and turned out unordered.
@@ -112,6 +114,9 @@ interface Needs {
   readonly limit: number;
   /** Computes the row limit at run time, for example for `LIMIT $1`. */
   readonly limitOf?: ((frame: Frame) => number) | undefined;
+  /** True if `limitOf` never waits, always gives the same result, and the parent reads no more rows than that. */
+  readonly isLimitExact?: boolean | undefined;
+  readonly cutoff?: CutoffRequest | undefined;
 }
 
 interface PlanSummary {
@@ -298,7 +303,8 @@ export class PlanBuilder {
       this.found.scans.push(node);
       return node;
     };
-    const wanted = { columns, limit, order, lock };
+    const isPure = ![...guard, ...conjuncts].some(isVolatile);
+    const wanted = { columns, limit, order, lock, cutoff: isPure ? needs.cutoff : undefined };
     const node =
       rel.tree === undefined
         ? scanOne(rel, conjuncts, wanted)
@@ -329,7 +335,7 @@ export class PlanBuilder {
     const tied = withSubqueryKey(rel, this.#newId);
     if (tied !== undefined) return this.#build(tied, needs);
     const columns = columnsIn(rel.condition, new Set(needs.columns));
-    const all = { limit: Infinity, limitOf: undefined };
+    const all = { limit: Infinity, limitOf: undefined, cutoff: undefined };
     const input = this.#build(rel.input, { ...needs, columns, ...all });
     const compiled = this.env(input.columns).compileOffloading(rel.condition);
     const how = { mayWait: mayWait(rel.condition), withSideEffects: hasSideEffects(rel.condition) };
@@ -361,8 +367,9 @@ export class PlanBuilder {
     const columns = new Set<ColumnId>();
     for (const { expr } of items) columnsIn(expr, columns);
     const order = orderBelow(rel, needs.order);
-    const { limit, limitOf } = needs;
-    const input = this.#build(rel.input, { columns, order, limit, limitOf });
+    const { limit, limitOf, isLimitExact } = needs;
+    const cutoff = cutoffBelow(items, needs.cutoff);
+    const input = this.#build(rel.input, { columns, order, limit, limitOf, isLimitExact, cutoff });
     const ids = items.map((item) => item.column.id);
     const env = this.env(input.columns);
     const facts = {
@@ -537,6 +544,15 @@ export class PlanBuilder {
   // -- order and limits -------------------------------------------------------------------------------------------
 
   #sort(rel: SortRel, needs: Needs): PlanNode {
+    const ofRun = needs.isLimitExact === true ? needs.limitOf : undefined;
+    const limitOf = Number.isFinite(needs.limit) ? () => needs.limit : ofRun;
+    const cutoff = limitOf && requestCutoff(rel.keys);
+    const node = this.#sorted(rel, needs, cutoff);
+    if (limitOf === undefined || cutoff?.sort.isUsed !== true) return node;
+    return withCutoff(node, cutoff, this.env(node.columns), limitOf);
+  }
+
+  #sorted(rel: SortRel, needs: Needs, cutoff: CutoffRequest | undefined): PlanNode {
     const columns = new Set(needs.columns);
     for (const key of rel.keys) columnsIn(key.expr, columns);
     const limit = Number.isFinite(needs.limit) ? needs.limit : undefined;
@@ -546,13 +562,13 @@ export class PlanBuilder {
     const mayBeOrdered = isGiven || isOverScan(rel.input) || keepsOrder(rel.input, order);
     if (mayBeOrdered && failures < ORDER_ATTEMPTS_MAX) {
       const known = this.found.scans.length;
-      const input = this.#build(rel.input, { columns, order, limit: needs.limit });
+      const input = this.#build(rel.input, { columns, order, limit: needs.limit, cutoff });
       if (input.isOrdered) return input;
       this.found.scans.length = known;
       failedOrders.set(rel, failures + 1);
     }
     // A limit must not be pushed below a sort.
-    const all = this.#build(rel.input, { columns, limit: Infinity });
+    const all = this.#build(rel.input, { columns, limit: Infinity, cutoff });
     const made: ProjectItem[] = [];
     const localKeys = rel.keys.map((key) => {
       if (!mayOffload([key.expr])) return key;
@@ -607,6 +623,9 @@ export class PlanBuilder {
       order: needs.order,
       limit: isKnown ? limit + offset : Infinity,
       limitOf: rel.ties === undefined ? limitOf : undefined,
+      isLimitExact: ![rel.limit, rel.offset].some(
+        (each) => each && (isVolatile(each) || mayWait(each)),
+      ),
     });
     const ties = rel.ties && compileSortKeys(rel.ties, this.env(input.columns));
     const shown = [
@@ -636,10 +655,17 @@ export class PlanBuilder {
   #lock(rel: LockRel, needs: Needs): PlanNode {
     const columns = new Set(needs.columns);
     addLockColumns(rel, columns);
-    const locked = this.#lockedPoints(rel, { ...needs, columns });
+    const locked = this.#lockedPoints(rel, { ...needs, columns, cutoff: undefined });
     if (locked !== undefined) return locked;
     const limit = isSkipping(rel) ? Infinity : needs.limit;
-    const input = this.#build(rel.input, { ...needs, columns, limit });
+    const isLimitExact = needs.isLimitExact === true && !isSkipping(rel);
+    const input = this.#build(rel.input, {
+      ...needs,
+      columns,
+      limit,
+      isLimitExact,
+      cutoff: undefined,
+    });
     const { limitOf = () => needs.limit } = needs;
     return buildLock(rel, input, this.env(input.columns), limitOf);
   }

@@ -22,6 +22,7 @@ import { assigned } from './change-rows.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW, lockOptionsOf, txnOf } from '../compile/frame.ts';
 import { evaluatedOrOffloaded } from '../exec/evaluation-wait.ts';
+import type { ScanFilters } from './filters/scan-filter.ts';
 
 /** Produces the single row, or undefined if there is none. Read and evaluation errors are passed on to the caller. */
 export type PointSource = (frame: Frame) => MaybePromise<Datum[] | undefined>;
@@ -34,11 +35,12 @@ export interface PointScan {
   readonly access: CompiledAccess;
   readonly predicate: Compiled | undefined;
   readonly spec: ScanSpec;
+  readonly filters: ScanFilters;
   /** If set, the row is locked before it is read. */
   readonly lock: LockTarget | undefined;
 }
 
-export function pointScan({ access, predicate, spec, lock }: PointScan): PointSource {
+export function pointScan({ access, predicate, spec, filters, lock }: PointScan): PointSource {
   const { fence, table } = spec.codec;
   const rowOf = (
     key: Key,
@@ -56,7 +58,10 @@ export function pointScan({ access, predicate, spec, lock }: PointScan): PointSo
       const key = keyOf(access, frame);
       if (key === undefined) return undefined;
       const { txn, kv, signal } = frame.execution;
-      const value = txn === undefined ? kv.latestGet(key, fence, signal) : txn.get(key, fence);
+      const value =
+        txn === undefined
+          ? kv.latestGet(key, fence, signal)
+          : txn.get(key, fence, filters.ofColumns());
       return thenMaybe(value, (found) => rowOf(key, found, frame));
     };
   }

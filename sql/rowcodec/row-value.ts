@@ -121,6 +121,25 @@ export function compileRowDecoder(
   };
 }
 
+/**
+ * Returns a function that extracts the stored bytes of the columns `ids`, which must be ascending. It needs no types.
+ * If two rows give the same result for a column, they have the same value in it.
+ */
+export function compileRawDecoder(ids: readonly number[]): (value: Uint8Array) => Datum[] {
+  const read: PayloadReader = (bytes, start, kind, end) =>
+    `${kind}${bytes.latin1Slice(start, end)}`;
+  // An absent column may stand for a value other than NULL, so it gets a result of its own.
+  const steps = ids.map((id, slot) => ({ id, slot, missing: false, read }));
+  assertAscendingIds(steps);
+  return (value) => {
+    const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+    if (bytes[0] !== FORMAT) throw new ByteDecodeError('unknown row format');
+    const out: Datum[] = [];
+    decodeEntries(bytes, { start: 1, end: bytes.length }, steps, out);
+    return out;
+  };
+}
+
 interface DecodeStep {
   readonly id: number;
   readonly slot: number;

@@ -50,6 +50,7 @@ import { StatementStats } from './stats/statement-stats.ts';
 import { SqlInspector } from './sql-inspector.ts';
 import { CacheMemory } from './run/cache-memory.ts';
 import type { CallRunner } from '../functions/offloaded-call.ts';
+import { filterDecoder } from '../plan/filters/filter-codec.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -120,6 +121,7 @@ export class SqlSessionFactory implements SessionFactory {
     const peers = new PeerPrograms(this.#shared);
     kv.onProgram((program, txn) => peers.run(program, txn));
     kv.onScanProgram(scanRunner(this.#shared));
+    kv.onReadFilter(filterDecoder());
   }
 
   /** Creates the service that keeps table statistics current. The caller must start it. */

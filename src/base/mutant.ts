@@ -45,6 +45,9 @@ export const RULES = [
   'TXN-17',
   'TXN-18',
   'TXN-19',
+  'TXN-20 old row',
+  'TXN-20 in flight',
+  'TXN-20 used column',
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -22,6 +22,7 @@ import type {
   LockGroup,
 } from './kv-advisory-lock.ts';
 import type { LockStrength } from './lock-strength.ts';
+import type { FilterDecoder, ReadFilter } from './read-filter.ts';
 import type { ScanPieces } from './scan-programs.ts';
 import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
@@ -59,6 +60,8 @@ export interface ScanOptions {
   readonly reverse?: boolean;
   /** Maximum number of rows that the caller needs. No batch is larger than this. */
   readonly limit?: number;
+  /** The rows and columns that the caller depends on (TXN-20). The scan still returns every row. */
+  readonly filter?: ReadFilter | undefined;
 }
 
 /**
@@ -185,22 +188,32 @@ export interface LeaderReads {
    * Runs `program` over the spans at the snapshot, ignoring the transaction's own writes. The spans must be in key
    * order, and are added to the read set in full.
    */
-  scan(spans: readonly Span[], table: TableFence, program: Uint8Array): MaybePromise<ScanPieces>;
+  scan(
+    spans: readonly Span[],
+    table: TableFence,
+    program: Uint8Array,
+    filter?: ReadFilter,
+  ): MaybePromise<ScanPieces>;
 }
 
 export interface KvTxn {
   /**
    * Reads a key at the snapshot, overlaid with the transaction's own writes. The key is added to the read set whether
-   * or not it has a value.
+   * or not it has a value. `filter` has the same meaning as in `ScanOptions`.
    *
    * The first call that needs a snapshot takes it. The snapshot includes every commit published before the transaction
    * began.
    */
-  get(k: Key, table: TableFence | undefined): MaybePromise<Uint8Array | undefined>;
+  get(
+    k: Key,
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<Uint8Array | undefined>;
   /** Reads several keys like `get`, batched into few requests. The values are in the order of `keys`. */
   getMany(
     keys: readonly Key[],
     table: TableFence | undefined,
+    filter?: ReadFilter,
   ): MaybePromise<readonly (Uint8Array | undefined)[]>;
   /**
    * Checks which keys have a row at the snapshot, overlaid with the transaction's own writes. For a row that exists,
@@ -274,8 +287,9 @@ export interface KvTxn {
   /** Marks the start of a statement or savepoint. */
   mark(): KvMark;
   /**
-   * Discards the writes made and releases the locks taken since `mark`. The read set and the snapshot are kept. It may
-   * be called after any failed call.
+   * Discards the writes made and releases the locks taken since `mark`. The read set and the snapshot are kept. The
+   * reads since `mark` lose their filters, because an error may have come from a row that a filter excludes. It may be
+   * called after any failed call.
    */
   rollbackTo(mark: KvMark): void;
   /**
@@ -460,6 +474,8 @@ export interface KvClient {
   /** Registers the function that runs row programs sent by other nodes. */
   onProgram(runner: ProgramRunner): void;
   onScanProgram(runner: ScanRunner): void;
+  /** Registers the function that decodes read filters. Until then, reads are validated by their whole spans. */
+  onReadFilter(decoder: FilterDecoder): void;
 
   /**
    * Registers a listener for cache invalidation. It is called with the new version (0 if dropped) when another node

@@ -450,6 +450,7 @@ export class QuorateNode {
         snapshotFloor: () => this.#floor.lowest(),
         isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
+        decodeFilter: (bytes) => this.kv.decodeFilter(bytes),
         recover: (attemptId, anchor, span) =>
           void this.#gateway.recovery.recoverAt(attemptId, anchor, span),
       },

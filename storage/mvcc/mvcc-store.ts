@@ -270,6 +270,12 @@ export class MvccStore implements Mvcc {
     return this.#active.hasNewer(span, afterTs) || this.#frozen?.hasNewer(span, afterTs) === true;
   }
 
+  firstNewerInMemory(span: Span, afterTs: Timestamp): Key | undefined {
+    const active = this.#active.firstNewer(span, afterTs);
+    const frozen = this.#frozen?.firstNewer(span, afterTs);
+    return active === undefined || (frozen !== undefined && frozen < active) ? frozen : active;
+  }
+
   freezeCount(): number {
     return this.#freezeCount;
   }

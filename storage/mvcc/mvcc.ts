@@ -62,6 +62,8 @@ export interface Mvcc {
    * asynchronous `hasNewer`.
    */
   newerInMemory(span: Span, afterTs: Timestamp): boolean;
+  /** Returns the first key of the span that has a version above `afterTs` in the memtables. */
+  firstNewerInMemory(span: Span, afterTs: Timestamp): Key | undefined;
   /**
    * Returns how many times a memtable has been frozen. A version stays in memory until the second freeze after it was
    * applied.

@@ -39,6 +39,7 @@ import type { TableUse } from '../../src/kv/lock-queue.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import { KvError, ReadConflict } from '../../src/kv/kv-errors.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
+import type { FilteredRead, ReadFilter } from '../../src/kv/read-filter.ts';
 
 type Undo = () => void;
 
@@ -58,7 +59,8 @@ export interface LocalStore {
     reverse: boolean,
     visitor: (key: Key, value: Uint8Array) => boolean,
   ): boolean;
-  hasChanged(span: Span, from: Timestamp, to: Timestamp): boolean;
+  /** Returns a key of the read that has changed in (from, to], in a way that its filter does not exclude (TXN-20). */
+  changedKey(read: FilteredRead, from: Timestamp, to: Timestamp): Key | undefined;
   fenceAt(tableId: number, ts: Timestamp): number;
   hasFenceChanged(tableId: number, from: Timestamp, to: Timestamp): boolean;
   /** Returns true if a schema change in (from, to] has invalidated earlier reads of the table. */
@@ -83,7 +85,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   /** The schema version with which writes were planned, by table id. */
   readonly #planned = new Map<number, number>();
   readonly #undo: Undo[] = [];
-  #reads: Span[] = [];
+  #reads: FilteredRead[] = [];
   /** Each statement with the length of `#reads` when it began. */
   readonly #statements: { readonly from: number; readonly statement: object }[] = [];
   #tables = new Set<number>();
@@ -117,10 +119,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#statements.push({ from: this.#reads.length, statement });
   }
 
-  #conflictOn(read: Span): ReadConflict {
+  #conflictOn(read: Span, to: Timestamp): ReadConflict {
     const at = this.#reads.indexOf(read);
     return new ReadConflict(
-      read.start,
+      this.#kv.changedKey(read, this.#snapshot(), to) ?? read.start,
       this.#statements.findLast(({ from }) => from <= at)?.statement,
     );
   }
@@ -150,15 +152,20 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return false;
   }
 
-  get(k: Key, table: TableFence | undefined): MaybePromise<Uint8Array | undefined> {
-    return this.#kv.answer(() => this.#get(k, table));
+  get(
+    k: Key,
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<Uint8Array | undefined> {
+    return this.#kv.answer(() => this.#get(k, table, filter));
   }
 
   getMany(
     keys: readonly Key[],
     table: TableFence | undefined,
+    filter?: ReadFilter,
   ): MaybePromise<(Uint8Array | undefined)[]> {
-    return this.#kv.answer(() => keys.map((k) => this.#get(k, table)));
+    return this.#kv.answer(() => keys.map((k) => this.#get(k, table, filter)));
   }
 
   /** Returns a view that shares this transaction's snapshot and read set, but sees only the writes made so far. */
@@ -190,6 +197,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   scan(span: Span, table: TableFence | undefined, options: ScanOptions = {}): KvCursor {
     const reverse = options.reverse === true;
+    const { filter } = options;
     let from = reverse ? span.end : span.start;
     let left = options.limit ?? Infinity;
     let isDone = false;
@@ -202,9 +210,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
       left -= rows.length;
       const last = rows.at(-1);
       isDone = rows.length < this.#kv.batchRows && left > 0;
-      if (last === undefined || isDone) this.#reads.push(rest);
-      else if (reverse) this.#reads.push({ start: last.key, end: rest.end });
-      else this.#reads.push({ start: rest.start, end: keyAfter(last.key) });
+      if (last === undefined || isDone) this.#reads.push({ ...rest, filter });
+      else if (reverse) this.#reads.push({ start: last.key, end: rest.end, filter });
+      else this.#reads.push({ start: rest.start, end: keyAfter(last.key), filter });
       if (last !== undefined) from = reverse ? last.key : keyAfter(last.key);
       return rows.length === 0 ? undefined : rows;
     };
@@ -332,6 +340,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   rollbackTo(mark: KvMark): void {
     this.#dropWrites(mark);
+    for (const { start, end } of this.#reads.splice(mark.readCount))
+      this.#reads.push({ start, end });
     while (this.#unlocks.length > mark.lockCount) this.#unlocks.pop()?.();
   }
 
@@ -397,7 +407,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     const from = this.#snapshot();
     try {
       for (const span of this.#reads) {
-        if (this.#hasChanged(span, from, TS_MAX)) throw this.#conflictOn(span);
+        if (this.#hasChanged(span, from, TS_MAX)) throw this.#conflictOn(span, TS_MAX);
       }
       for (const tableId of this.#tables) {
         const planned = this.#fences.has(tableId) ? undefined : this.#planned.get(tableId);
@@ -429,7 +439,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   #hasChanged(read: Span, from: Timestamp, to: Timestamp): boolean {
-    if (!isExistenceCheck(read)) return this.#kv.hasChanged(read, from, to);
+    if (!isExistenceCheck(read)) return this.#kv.changedKey(read, from, to) !== undefined;
     return (this.#kv.read(read.start, to)?.value ?? null) === null;
   }
 
@@ -440,10 +450,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#readTs;
   }
 
-  #get(k: Key, table: TableFence | undefined): Uint8Array | undefined {
+  #get(k: Key, table: TableFence | undefined, filter?: ReadFilter): Uint8Array | undefined {
     const ts = this.#snapshot();
     this.#touch(table, ts);
-    this.#reads.push(pointSpan(k));
+    this.#reads.push({ ...pointSpan(k), filter });
     return this.#newest(k, ts);
   }
 
@@ -579,7 +589,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       const span = this.#reads[i];
       if (span === undefined || !this.#hasChanged(span, from, to)) continue;
       if (i >= this.#lastMark) throw new KvError('snapshot_moved', 'the statement has to restart');
-      throw this.#conflictOn(span);
+      throw this.#conflictOn(span, to);
     }
     for (const tableId of this.#tables) {
       if (this.#fences.has(tableId) || tableId === fresh) continue;

@@ -45,6 +45,8 @@ import type { LockOwner } from './local-kv-locks.ts';
 import { LocalTxn } from './local-kv-txn.ts';
 import type { LocalStore } from './local-kv-txn.ts';
 import { localCluster } from './local-cluster.ts';
+import type { FilterDecoder, FilteredRead, VersionsOf } from '../../src/kv/read-filter.ts';
+import { isUnaffected } from '../../src/kv/read-filter.ts';
 
 export interface Version {
   readonly ts: Timestamp;
@@ -95,6 +97,7 @@ export class LocalKv implements KvClient, LocalStore {
   readonly holds = new Set<LocalAdvisoryLock>();
   readonly #options: LocalKvOptions;
   /** The versions of each key, oldest first. No list is empty. */
+  #decodeFilter: FilterDecoder | undefined;
   readonly #versions = new BTree<string, Version[]>();
   /** The schema versions of each table, oldest first. */
   readonly #fences = new Map<number, (NewFence & { readonly ts: Timestamp })[]>();
@@ -228,6 +231,10 @@ export class LocalKv implements KvClient, LocalStore {
     // There are no other nodes that could change the schema.
   }
 
+  onReadFilter(decoder: FilterDecoder): void {
+    this.#decodeFilter = decoder;
+  }
+
   onScanProgram(): void {
     // There are no other nodes that could send a scan.
   }
@@ -328,12 +335,22 @@ export class LocalKv implements KvClient, LocalStore {
   }
 
   /** Returns true if any key in the span has a version in (from, to]. */
-  hasChanged(span: Span, from: Timestamp, to: Timestamp): boolean {
-    for (const [key, versions] of this.#versions.entries(span.start)) {
-      if (key >= span.end) break;
-      if (versions.some((version) => version.ts > from && version.ts <= to)) return true;
+  changedKey(read: FilteredRead, from: Timestamp, to: Timestamp): Key | undefined {
+    const newer = (key: string): Version[] =>
+      (this.#versions.get(key) ?? []).filter(({ ts }) => ts > from && ts <= to);
+    const versionsOf: VersionsOf = (key) =>
+      [this.read(key, from), ...newer(key)].map((version) => version?.value ?? undefined);
+    // Only a commit, which validates up to `TS_MAX`, may judge an index entry by its row.
+    const indexedRows = to === TS_MAX ? new Set<Key>() : undefined;
+    for (const [key] of this.#versions.entries(read.start)) {
+      if (key >= read.end) break;
+      if (newer(key).length === 0) continue;
+      const bytes = read.filter?.encode();
+      const matcher = bytes && this.#decodeFilter?.(bytes);
+      if (!matcher || !isUnaffected(matcher, key as Key, versionsOf, indexedRows))
+        return key as Key;
     }
-    return false;
+    return undefined;
   }
 
   fenceAt(tableId: number, ts: Timestamp): number {

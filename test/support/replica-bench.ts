@@ -107,6 +107,7 @@ export class ReplicaBench {
         snapshotFloor: () => this.snapshotFloor,
         isDiskNearlyFull: () => false,
         runProgram: () => false,
+        decodeFilter: () => undefined,
         recover: (attemptId) => this.recovered.push(attemptId),
         neighbours: () => [],
         wake: () => undefined,

@@ -7,13 +7,18 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { KvCursor, KvReads, ScanOptions, TableFence } from '../../../src/kv/kv-client.ts';
+import type { ReadFilter } from '../../../src/kv/read-filter.ts';
 import type { WriteBuffer } from '../write-buffer.ts';
 
 export type Found = readonly (Uint8Array | undefined)[];
 
 export interface ViewedTxn {
   /** Reads committed values at the snapshot, ignoring the transaction's own writes. */
-  fetch(keys: readonly Key[], table: TableFence | undefined): MaybePromise<Found>;
+  fetch(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<Found>;
   scan(
     span: Span,
     table: TableFence | undefined,
@@ -33,12 +38,20 @@ export class TxnView implements KvReads {
     this.#writes = writes;
   }
 
-  get(k: Key, table: TableFence | undefined): MaybePromise<Uint8Array | undefined> {
-    return thenMaybe(this.getMany([k], table), ([value]) => value);
+  get(
+    k: Key,
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<Uint8Array | undefined> {
+    return thenMaybe(this.getMany([k], table, filter), ([value]) => value);
   }
 
-  getMany(keys: readonly Key[], table: TableFence | undefined): MaybePromise<Found> {
-    return this.#frozenWrites().overlay(keys, (missing) => this.#txn.fetch(missing, table));
+  getMany(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<Found> {
+    return this.#frozenWrites().overlay(keys, (missing) => this.#txn.fetch(missing, table, filter));
   }
 
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor {

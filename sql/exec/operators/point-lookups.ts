@@ -7,6 +7,7 @@ import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { KvRow } from '../../../src/kv/kv-client.ts';
+import type { ReadFilter } from '../../../src/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Predicate } from '../operator.ts';
@@ -23,9 +24,10 @@ export function* fetchPoints(
   spec: ScanSpec,
   source: RowSource,
   keys: readonly (readonly Key[])[],
+  filter: ReadFilter | undefined,
 ): Steps<readonly (readonly KvRow[])[]> {
   const { codec, isPrimary, isReverse } = spec;
-  const entries = yield* fetchDistinct(keys.flat(), source, spec);
+  const entries = yield* fetchDistinct(keys.flat(), source, spec, filter);
   const ordered = isReverse ? keys.map((each) => each.toReversed()) : keys;
   const found = ordered.map((each) => each.flatMap((key) => entries.get(key) ?? []));
   if (isPrimary) {
@@ -35,7 +37,7 @@ export function* fetchPoints(
   const primary = found.map((each) =>
     each.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry))),
   );
-  const rows = yield* fetchDistinct(primary.flat(), source, spec);
+  const rows = yield* fetchDistinct(primary.flat(), source, spec, filter);
   noteFetchedRows(codec, rows.values());
   return primary.map((each) =>
     each.map((key) => {
@@ -50,17 +52,18 @@ function* fetchDistinct(
   keys: readonly Key[],
   source: RowSource,
   { codec }: ScanSpec,
+  filter: ReadFilter | undefined,
 ): Steps<ReadonlyMap<Key, KvRow>> {
   const found = new Map<Key, KvRow>();
   const distinct = [...new Set(keys)];
   const [only] = distinct;
   if (only === undefined) return found;
   if (distinct.length === 1) {
-    const value = yield* wait(source.get(only, codec.fence));
+    const value = yield* wait(source.get(only, codec.fence, filter));
     if (value !== undefined) found.set(only, { key: only, value });
     return found;
   }
-  const values = yield* wait(source.getMany(distinct, codec.fence));
+  const values = yield* wait(source.getMany(distinct, codec.fence, filter));
   for (const [i, key] of distinct.entries()) {
     const value = values[i];
     if (value !== undefined) found.set(key, { key, value });

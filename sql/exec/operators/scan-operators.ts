@@ -15,6 +15,7 @@ import type {
   LockOptions,
 } from '../../../src/kv/kv-client.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
+import type { ReadFilter } from '../../../src/kv/read-filter.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -74,6 +75,8 @@ export interface ScanInput {
   /** Vectorized form of `predicate` for packed rows: filters that are applied to a selection in order. */
   readonly conditions?: (() => readonly Narrow[]) | undefined;
   readonly length?: ScanLength;
+  /** Tells commit validation which of the rows and columns that are read matter. */
+  readonly filter?: ReadFilter | undefined;
   /** The most rows that the consumer needs, or Infinity. */
   readonly limit: number;
 }
@@ -207,22 +210,22 @@ export class ScanOperator implements Operator {
   }
 
   *#points(keys: readonly Key[]): Steps<readonly KvRow[]> {
-    const { source } = this.#input;
+    const { source, filter } = this.#input;
     const { fence } = this.#spec.codec;
     const [only] = keys;
     if (only !== undefined && keys.length === 1) {
-      const value = yield* wait(source.get(only, fence));
+      const value = yield* wait(source.get(only, fence, filter));
       return value === undefined ? [] : [{ key: only, value }];
     }
     if (keys.length === 0) return [];
-    const rows = presentRows(keys, yield* wait(source.getMany(keys, fence)));
+    const rows = presentRows(keys, yield* wait(source.getMany(keys, fence, filter)));
     if (this.#spec.isPrimary) noteFetchedRows(this.#spec.codec, rows);
     return rows;
   }
 
   *#nextOfSpans(spans: readonly Span[]): Steps<readonly KvRow[] | undefined> {
     const { isReverse, codec } = this.#spec;
-    const { source, limit, predicate, length } = this.#input;
+    const { source, limit, predicate, length, filter } = this.#input;
     const isBounded = predicate === undefined && limit < Infinity;
     const mayPack = this.#spec.isPrimary && !isReverse && !isBounded;
     for (;;) {
@@ -234,7 +237,9 @@ export class ScanOperator implements Operator {
           return undefined;
         }
         this.#nextSpan++;
-        const options = isBounded ? { reverse: isReverse, limit } : { reverse: isReverse };
+        const options = isBounded
+          ? { reverse: isReverse, limit, filter }
+          : { reverse: isReverse, filter };
         this.#cursor = source.scan(span, codec.fence, options);
         this.#spanRows = 0;
         this.#isLong = mayPack && (length?.rows ?? 0) >= PACKED_ROWS_MIN;
@@ -255,7 +260,7 @@ export class ScanOperator implements Operator {
     const { codec } = this.#spec;
     if (entries.length === 0) return entries;
     const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
-    const values = yield* wait(this.#input.source.getMany(keys, codec.fence));
+    const values = yield* wait(this.#input.source.getMany(keys, codec.fence, this.#input.filter));
     const rows = presentRows(keys, values);
     if (rows.length < keys.length) throw internalError('an index entry has no row');
     noteFetchedRows(codec, rows);

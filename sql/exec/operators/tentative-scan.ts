@@ -61,7 +61,7 @@ export class TentativeScan implements Operator {
 
   /** Reads the index entries in the range. Returns undefined if there are more than `ENTRIES_MAX`. */
   *#entries(): Steps<readonly KvRow[] | undefined> {
-    const { predicate, limit: rowsWanted } = this.#input;
+    const { predicate, limit: rowsWanted, filter } = this.#input;
     const yielder = new Yielder(this.#ports);
     const asked = yield* evaluating(this.#input.access);
     const access = asked.kind === 'pending' ? yield* asked.finish(yielder) : asked;
@@ -71,7 +71,7 @@ export class TentativeScan implements Operator {
       const limit = Math.min(wanted, ENTRIES_MAX + 1) - entries.length;
       if (limit <= 0) break;
       if (yielder.isDue()) yield* yielder.yieldNow();
-      const cursor = this.#input.source.scan(span, this.#spec.codec.fence, { limit });
+      const cursor = this.#input.source.scan(span, this.#spec.codec.fence, { limit, filter });
       try {
         for (let rows = yield* wait(cursor.next()); rows !== undefined;) {
           entries.push(...rows);

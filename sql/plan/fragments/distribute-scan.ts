@@ -14,6 +14,7 @@ import type { Operator } from '../../exec/operator.ts';
 import { GatherOperator } from '../../exec/operators/gather-operator.ts';
 import { codecOf } from '../../exec/table-codec.ts';
 import type { CompiledAccess } from '../compile-access.ts';
+import type { ScanFilters } from '../filters/scan-filter.ts';
 import { encodeProgram } from './fragment-codec.ts';
 import type { ScanProgram } from './fragment-codec.ts';
 import type { Reduction } from './fragment.ts';
@@ -46,6 +47,7 @@ interface DistributableScan {
   readonly ordinals: readonly number[];
   readonly access: CompiledAccess;
   readonly conditions: readonly Scalar[];
+  readonly filters: ScanFilters;
   /** Estimated number of rows read, or 0 if unknown. */
   readonly readRows: number;
 }
@@ -69,7 +71,8 @@ export function planDistributedScan(scan: DistributableScan): OpenDistributedSca
       title: TITLES[pushed.reduction.kind],
       pieces: () => {
         const access = scan.access(frame);
-        return atLeaders.scan(access.kind === 'spans' ? access.spans : [], fence, bytes);
+        const spans = access.kind === 'spans' ? access.spans : [];
+        return atLeaders.scan(spans, fence, bytes, scan.filters.ofRows(frame));
       },
       open: (span: Span) => openFragment(program.fragment, { table, source: txn, span }, own),
     };

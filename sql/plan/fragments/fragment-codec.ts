@@ -4,7 +4,7 @@
  *   format, table id and version, the fragment as JSON, its parameters as a row (datum-codec.ts)
  *
  * The JSON refers to types, operators, functions, casts and aggregates by name, and the receiver looks them up. A
- * fragment is not encoded if one of them cannot be found again by its name. Increment `FORMAT` on any change to the
+ * fragment is not encoded if one of them cannot be found again by its name. Increment `FRAGMENT_FORMAT` on any change to the
  * encoding of a fragment or its result, including the fields of expressions and aggregate states.
  * test/unit/sql/plan/fragments.test.ts lists those fields.
  */
@@ -29,7 +29,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { typeOfOid, withoutDomain } from '../../types/sql-type.ts';
 import type { Fragment } from './fragment.ts';
 
-const FORMAT = 1;
+export const FRAGMENT_FORMAT = 1;
 /** The size is limited because the program is sent with every scan step. */
 const PROGRAM_BYTES_MAX = 64 << 10;
 
@@ -46,7 +46,7 @@ export function encodeProgram({
   parameters,
 }: ScanProgram): Uint8Array | undefined {
   const out = new ByteWriter();
-  out.u8(FORMAT);
+  out.u8(FRAGMENT_FORMAT);
   out.varint(table.tableId);
   out.varint(table.version);
   try {
@@ -62,7 +62,7 @@ export function encodeProgram({
 /** Throws `SqlError` if the program uses a format or an object that this release does not know. */
 export function decodeProgram(bytes: Uint8Array): ScanProgram {
   const reader = new ByteReader(bytes);
-  if (reader.u8() !== FORMAT) throw unknown();
+  if (reader.u8() !== FRAGMENT_FORMAT) throw unknown();
   const table = { tableId: reader.varint(), version: reader.varint() };
   const fragment = JSON.parse(reader.text(), jsonReviver) as Fragment;
   return { table, fragment, parameters: readRow(reader) };
@@ -71,7 +71,7 @@ export function decodeProgram(bytes: Uint8Array): ScanProgram {
 type TypeName = readonly [oid: number, modifier: number];
 type Named = readonly [name: string, ...types: TypeName[]];
 
-function jsonReplacer(field: string, value: unknown): unknown {
+export function jsonReplacer(field: string, value: unknown): unknown {
   if (value === undefined) return undefined;
   switch (field) {
     case 'type':
@@ -102,7 +102,7 @@ function jsonReplacer(field: string, value: unknown): unknown {
   }
 }
 
-function jsonReviver(field: string, value: unknown): unknown {
+export function jsonReviver(field: string, value: unknown): unknown {
   if (field === 'type') return typeOf(value as TypeName);
   if (!['operator', 'fn', 'cast', 'aggregate'].includes(field)) return value;
   const [name, ...typeNames] = value as Named;

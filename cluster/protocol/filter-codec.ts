@@ -1,0 +1,50 @@
+/**
+ * Encodes the filters of a request's reads (TXN-20). They follow the fields that older releases know, so an older
+ * leader ignores them and validates the whole spans.
+ *
+ * Each read has a filter number, or 0 for no filter. A filter's bytes follow the first use of its number.
+ */
+import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
+import { ByteDecodeError } from '../../src/base/bytes.ts';
+import type { Span } from '../../src/base/span.ts';
+import type { FilteredRead } from '../../src/kv/read-filter.ts';
+
+/** Once a request has this many bytes of filters, further filters are left out. */
+const FILTER_BYTES_MAX = 256 << 10;
+
+export function hasFilters(reads: readonly FilteredRead[]): boolean {
+  for (const { filter } of reads) if (filter !== undefined) return true;
+  return false;
+}
+
+export function writeFilters(out: ByteWriter, reads: readonly FilteredRead[]): void {
+  const numbers = new Map<FilteredRead['filter'], number>();
+  let room = FILTER_BYTES_MAX;
+  for (const { filter } of reads) {
+    const known = numbers.get(filter);
+    const bytes = known === undefined && room > 0 ? filter?.encode() : undefined;
+    if (bytes === undefined) {
+      out.varint(known ?? 0);
+      continue;
+    }
+    numbers.set(filter, numbers.size + 1);
+    out.varint(numbers.size);
+    out.bytes(bytes);
+    room -= bytes.length;
+  }
+}
+
+/** Returns the spans with their filters. */
+export function readFilters(reader: ByteReader, spans: readonly Span[]): FilteredRead[] {
+  const filters: FilteredRead['filter'][] = [undefined];
+  return spans.map((span) => {
+    const number = reader.varint();
+    if (number === 0) return span;
+    if (number > filters.length) throw new ByteDecodeError('filter number out of range');
+    if (number === filters.length) {
+      const bytes = reader.bytes();
+      filters.push({ encode: () => bytes });
+    }
+    return { start: span.start, end: span.end, filter: filters[number] };
+  });
+}

@@ -1,0 +1,149 @@
+/**
+ * The serialized form of a read filter (TXN-20), and its evaluation at a leader. A filter describes the stored columns
+ * that it tests, so the leader needs no catalog. The layout is:
+ *
+ *   format, fragment format, the `FilterShape` as JSON, the parameters as a row, the cutoff as a row
+ *
+ * Expressions are encoded as in plan fragments. Increment `FORMAT` on any change to the layout or to `FilterShape`.
+ */
+import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
+import { isBroken } from '../../../src/base/mutant.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { ROW_END } from '../../../src/kv/keyspace.ts';
+import type { FilterDecoder, RowMatcher } from '../../../src/kv/read-filter.ts';
+import type { SortKeyRel } from '../../algebra/rel.ts';
+import type { Scalar } from '../../algebra/scalar.ts';
+import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
+import { RowEnv } from '../../compile/row-env.ts';
+import { frameOf } from '../../compile/row-expressions.ts';
+import { internalError } from '../../errors/sql-error.ts';
+import { compareKeys } from '../../exec/key-order.ts';
+import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
+import { IndexCodec } from '../../exec/table-codec.ts';
+import type { KeyColumn } from '../../rowcodec/row-key.ts';
+import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
+import { compileRawDecoder, compileRowDecoder } from '../../rowcodec/row-value.ts';
+import { sortOrderFor } from '../../types/compare.ts';
+import { datumBytes } from '../../types/datum-size.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { FRAGMENT_FORMAT, jsonReplacer, jsonReviver } from '../fragments/fragment-codec.ts';
+import { compileSortKeys } from '../sort-keys.ts';
+
+const FORMAT = 1;
+const READ_FILTER_BYTES_MAX = 16 << 10;
+const CACHED_SHAPES_MAX = 256;
+/**
+ * The work that one filter may do in one validation. Testing a row costs the filter's size times the size of the
+ * tested values, both in bytes.
+ */
+const WORK_MAX = 1 << 28;
+
+/** The part of a filter that is the same for every execution of a scan. Column ids in expressions are slots. */
+export interface FilterShape {
+  /** Key prefix of the table's primary index. */
+  readonly prefix: string;
+  /** Ids of the columns that the statement uses, in ascending order. */
+  readonly used: readonly number[];
+  /** The leading primary key columns, up to the last one that is tested. A slot of -1 skips a column. */
+  readonly keyColumns: readonly (KeyColumn & { readonly slot: number })[];
+  /** The tested columns that are stored in the row's value. `missingAt` is the parameter with `ValueColumn.missing`. */
+  readonly valueColumns: readonly {
+    readonly id: number;
+    readonly type: SqlType;
+    readonly slot: number;
+    readonly missingAt: number | undefined;
+  }[];
+  readonly conditions: readonly Scalar[];
+  /** The sort keys that the cutoff refers to. */
+  readonly order: readonly SortKeyRel[];
+}
+
+/** Serializes a shape or a part of one. Throws `SqlError` if another node could not decode it. */
+export function shapeText(shape: unknown): string {
+  return JSON.stringify(shape, jsonReplacer);
+}
+
+/** `cutoff` has a value for each sort key of the shape, or is empty. Returns undefined if the filter is too large. */
+export function encodeFilter(shape: string, parameters: Row, cutoff: Row): Buffer | undefined {
+  const size = [...parameters, ...cutoff].reduce<number>((sum, each) => sum + datumBytes(each), 0);
+  // Sizes in memory exceed encoded sizes. This check only avoids encoding a huge value.
+  if (size > 16 * READ_FILTER_BYTES_MAX) return undefined;
+  const out = new ByteWriter();
+  out.u8(FORMAT);
+  out.u8(FRAGMENT_FORMAT);
+  out.text(shape);
+  writeRow(out, parameters);
+  writeRow(out, cutoff);
+  return out.length > READ_FILTER_BYTES_MAX ? undefined : out.copy();
+}
+
+type Instantiate = (parameters: Row, cutoff: Row, filterBytes: number) => RowMatcher;
+
+/** Returns a decoder with its own cache of compiled shapes. */
+export function filterDecoder(): FilterDecoder {
+  const compiled = new Map<string, Instantiate>();
+  return (bytes) => {
+    const reader = new ByteReader(bytes);
+    if (reader.u8() !== FORMAT || reader.u8() !== FRAGMENT_FORMAT) return undefined;
+    const text = reader.text();
+    let instantiate = compiled.get(text);
+    if (instantiate === undefined) {
+      instantiate = compileShape(JSON.parse(text, jsonReviver) as FilterShape);
+      if (compiled.size >= CACHED_SHAPES_MAX) compiled.clear();
+      compiled.set(text, instantiate);
+    }
+    return instantiate(readRow(reader), readRow(reader), bytes.length);
+  };
+}
+
+function compileShape(shape: FilterShape): Instantiate {
+  const { prefix, keyColumns, valueColumns, order } = shape;
+  const keySlots = keyColumns.map(({ slot }) => slot);
+  const valueSlots = valueColumns.map(({ slot }) => slot);
+  const width = Math.max(-1, ...keySlots, ...valueSlots) + 1;
+  const blank = new Array<Datum>(width).fill(null);
+  const env = new RowEnv([...blank.keys()], undefined, () => {
+    throw internalError('a read filter cannot contain a subquery');
+  });
+  const conditions = shape.conditions.map((condition) => env.compile(condition));
+  const sortKeys = compileSortKeys(order, env);
+  const decodeKey = compileKeyDecoder(keyColumns, keySlots);
+  const usedOf = compileRawDecoder(shape.used);
+  return (parameters, cutoff, filterBytes) => {
+    const frame = frameOf(FOLD_CONTEXT, parameters);
+    const stored = valueColumns.map(({ id, type, missingAt }) => {
+      return {
+        id,
+        type,
+        missing: missingAt === undefined ? null : (parameters[missingAt] ?? null),
+      };
+    });
+    const decodeValue = compileRowDecoder(stored, valueSlots);
+    const keys = cutoff.length === 0 ? [] : sortKeys.map((key) => key(frame));
+    const last = order.map(({ expr }, i) => sortOrderFor(expr.type).keyOf(cutoff[i] ?? null));
+    let workLeft = WORK_MAX;
+    return {
+      rowKeyOf: (key, value) => {
+        if (key.startsWith(prefix)) return key;
+        return (prefix + IndexCodec.primaryPieces({ key, value }) + ROW_END) as Key;
+      },
+      matches: (key, value) => {
+        const row = blank.slice();
+        decodeKey(key, prefix.length, row);
+        decodeValue(value, row);
+        for (const datum of row) workLeft -= filterBytes * datumBytes(datum);
+        if (workLeft < 0) return true;
+        if (!conditions.every((condition) => condition(row, frame) === true)) return false;
+        // A row that ties with the last one could have been returned in its place.
+        const values = keys.map(({ evaluate }) => evaluate(row));
+        return compareKeys(keys, values, last) <= 0;
+      },
+      hasSameColumns: (before, after) => {
+        const [some, others] = [usedOf(before), usedOf(after)];
+        if (isBroken('TXN-20 used column')) some.pop();
+        return some.every((entry, i) => entry === others[i]);
+      },
+    };
+  };
+}

@@ -1,0 +1,272 @@
+/**
+ * Builds the read filter of a table scan (TXN-20): the columns that the scan decodes, and those of its conditions that
+ * a leader can evaluate cheaply from the stored row. Leaving out a condition is safe, because the filter then matches
+ * more rows. Parts that do not depend on the row are evaluated when the scan opens, and become parameters.
+ *
+ * The shape is built on the first execution in a transaction. A filter is encoded only when it is sent or needed.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { ReadFilter } from '../../../src/kv/read-filter.ts';
+import { attempt } from '../../../src/kv/read-filter.ts';
+import type { SortKeyRel } from '../../algebra/rel.ts';
+import type { Scalar } from '../../algebra/scalar.ts';
+import {
+  columnsIn,
+  isImmutable,
+  isVolatile,
+  looksUpObjectNames,
+  mayWait,
+  rewriteScalar,
+  someScalar,
+  termCount,
+} from '../../algebra/walk.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { mayOffload } from '../../compile/costly-calls.ts';
+import type { Compiled, Frame } from '../../compile/frame.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import { codecOf, keyColumnsOf } from '../../exec/table-codec.ts';
+import { isPlainComparison, resolveBinary } from '../../functions/operators.ts';
+import { keyKeepsValue } from '../../rowcodec/row-key.ts';
+import type { Row } from '../../types/datum.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { TEXT } from '../../types/sql-type.ts';
+import type { Cutoff, CutoffRequest } from './cutoff.ts';
+import type { FilterShape } from './filter-codec.ts';
+import { encodeFilter, shapeText } from './filter-codec.ts';
+
+/** Limit on the expression nodes of a filter. Conditions beyond it are left out. */
+const TERMS_MAX = 500;
+
+/** The operators and functions that a leader evaluates. Their time and results are small if their arguments are. */
+const CHEAP_OPERATORS: ReadonlySet<string> = new Set(
+  '= <> < <= > >= + - * / % & | || -> ->> #> #>> ? ~~ !~~ ~~* !~~*'.split(' '),
+);
+const CHEAP_FUNCTIONS: ReadonlySet<string> = new Set(
+  `abs btrim cardinality char_length date_trunc left length lower ltrim mod right rtrim starts_with substr
+  upper`.split(/\s+/),
+);
+
+export interface FilteredScan {
+  readonly table: TableDescriptor;
+  /** The ordinal of the table column in each slot of `env`. These are all the columns that the statement uses. */
+  readonly ordinals: readonly number[];
+  readonly env: RowEnv;
+  /** The row security conditions and the other conditions, except those that the scanned keys imply. */
+  readonly guard: readonly Scalar[];
+  readonly conditions: readonly Scalar[];
+  readonly cutoff: CutoffRequest | undefined;
+}
+
+export interface ScanFilters {
+  /** Returns the filter for one execution of the scan, or undefined if every write to its keys matters. */
+  readonly ofRows: (frame: Frame) => ReadFilter | undefined;
+  /** Returns a filter without conditions, which all executions share. */
+  readonly ofColumns: () => ReadFilter | undefined;
+}
+
+export const NO_FILTERS: ScanFilters = { ofRows: () => undefined, ofColumns: () => undefined };
+
+export function planScanFilters(scan: FilteredScan): ScanFilters {
+  let columnFilter: ReadFilter | undefined;
+  const usesAll = scan.ordinals.length === scan.table.columns.length;
+  const ofColumns = (): ReadFilter | undefined => {
+    if (usesAll) return undefined;
+    return (columnFilter ??= new ScanFilter(new ShapeBuilder(scan, false).finish(), NO_ROW));
+  };
+  let withStable: Template | undefined;
+  let withoutStable: Template | undefined;
+  const ofRows = (frame: Frame): ReadFilter | undefined => {
+    const { txn, reads } = frame.execution;
+    if (txn === undefined) return undefined;
+    // A scan through a view of the transaction can outlast a change of settings, and so of stable functions.
+    const template =
+      reads === undefined
+        ? (withStable ??= templateOf(scan, true))
+        : (withoutStable ??= templateOf(scan, false));
+    if (template.isEmpty) return ofColumns();
+    // A parameter may fail although no row would have needed its value.
+    const parameters = attempt(() => template.parameters.map((each) => each(NO_ROW, frame)));
+    if (parameters === undefined) return ofColumns();
+    const isOwn = frame.cutoff?.sort === scan.cutoff?.sort;
+    return new ScanFilter(template, parameters, isOwn ? frame.cutoff : undefined);
+  };
+  return { ofRows, ofColumns };
+}
+
+interface Template {
+  readonly shape: string;
+  readonly parameters: readonly Compiled[];
+  readonly sortKeyCount: number;
+  /** True if there are neither conditions nor sort keys. */
+  readonly isEmpty: boolean;
+}
+
+class ScanFilter implements ReadFilter {
+  readonly #template: Template;
+  readonly #parameters: Row;
+  readonly #cutoff: Cutoff | undefined;
+  #identity: string | undefined;
+  #encoded: { readonly last: Row | undefined; readonly bytes: Buffer | undefined } | undefined;
+
+  constructor(template: Template, parameters: Row, cutoff?: Cutoff) {
+    this.#template = template;
+    this.#parameters = parameters;
+    this.#cutoff = cutoff;
+  }
+
+  get identity(): string {
+    const { shape } = this.#template;
+    this.#identity ??= encodeFilter(shape, this.#parameters, NO_ROW)?.toString('latin1') ?? shape;
+    return this.#identity;
+  }
+
+  encode(): Uint8Array | undefined {
+    const last = this.#cutoff?.last;
+    if (this.#encoded === undefined || this.#encoded.last !== last) {
+      const { shape, sortKeyCount } = this.#template;
+      const cutoff = last?.slice(0, sortKeyCount) ?? NO_ROW;
+      this.#encoded = { last, bytes: encodeFilter(shape, this.#parameters, cutoff) };
+    }
+    return this.#encoded.bytes;
+  }
+}
+
+function templateOf(scan: FilteredScan, allowsStable: boolean): Template {
+  const builder = new ShapeBuilder(scan, allowsStable);
+  // A volatile condition may have an effect for rows that the other conditions reject.
+  if ([...scan.guard, ...scan.conditions].some(isVolatile)) return builder.finish();
+  // Without all of the row security conditions, a conflict would reveal whether a hidden row satisfies the others.
+  if (!scan.guard.every((condition) => builder.addCondition(condition))) return builder.finish();
+  for (const condition of scan.conditions) builder.addCondition(condition);
+  // A row that sorts after the cutoff by the leading keys also does so by all keys.
+  for (const key of scan.cutoff?.keys ?? []) if (!builder.addSortKey(key)) break;
+  return builder.finish();
+}
+
+class ShapeBuilder {
+  readonly #scan: FilteredScan;
+  readonly #allowsStable: boolean;
+  readonly #conditions: Scalar[] = [];
+  readonly #order: SortKeyRel[] = [];
+  readonly #parameters: Compiled[] = [];
+  #slots = new Set<number>();
+  #termsLeft = TERMS_MAX;
+
+  constructor(scan: FilteredScan, allowsStable: boolean) {
+    this.#scan = scan;
+    this.#allowsStable = allowsStable;
+  }
+
+  addCondition(condition: Scalar): boolean {
+    const portable = this.#portable(condition);
+    if (portable !== undefined) this.#conditions.push(portable);
+    return portable !== undefined;
+  }
+
+  addSortKey({ expr, isDescending, isNullsFirst }: SortKeyRel): boolean {
+    const portable = this.#portable(expr);
+    if (portable !== undefined) this.#order.push({ expr: portable, isDescending, isNullsFirst });
+    return portable !== undefined;
+  }
+
+  finish(): Template {
+    const { table, ordinals } = this.#scan;
+    const shape: FilterShape = {
+      prefix: codecOf(table).prefix,
+      used: ordinals.map((ordinal) => must(table.columns[ordinal]).id).sort((a, b) => a - b),
+      ...this.#storedColumns(this.#slots, this.#parameters),
+      conditions: this.#conditions,
+      order: this.#order,
+    };
+    return {
+      shape: shapeText(shape),
+      parameters: this.#parameters,
+      sortKeyCount: this.#order.length,
+      isEmpty: this.#conditions.length + this.#order.length === 0,
+    };
+  }
+
+  /** Translates an expression for the leader. Returns undefined if the leader cannot or should not evaluate it. */
+  #portable(scalar: Scalar): Scalar | undefined {
+    if (mayWait(scalar) || isVolatile(scalar) || someScalar(scalar, looksUpObjectNames)) {
+      return undefined;
+    }
+    const parts: Scalar[] = [];
+    const translated = this.#translated(scalar, parts);
+    const terms = termCount(translated, this.#termsLeft);
+    if (terms > this.#termsLeft || someScalar(translated, isCostly)) return undefined;
+    if (mayOffload(parts) || !(this.#allowsStable || parts.every(isImmutable))) return undefined;
+    const slots = columnsIn(translated, new Set(this.#slots));
+    // The slot after the table's columns holds the row's key.
+    if ([...slots].some((slot) => slot >= this.#scan.ordinals.length)) return undefined;
+    const text = attempt(() => shapeText([translated, this.#storedColumns(slots, [])]));
+    if (text === undefined) return undefined;
+    this.#termsLeft -= terms;
+    this.#slots = slots;
+    for (const part of parts) this.#parameters.push(this.#scan.env.compile(part));
+    return translated;
+  }
+
+  /** Replaces columns by their slots, and the parts that do not depend on the row by parameters. */
+  #translated(scalar: Scalar, parts: Scalar[]): Scalar {
+    const { env } = this.#scan;
+    const isOfRow = (part: Scalar): boolean =>
+      part.kind === 'tested' || (part.kind === 'column' && env.slotOf(part.id) !== undefined);
+    return rewriteScalar(scalar, (part) => {
+      const type = storedType(part.type);
+      if (!someScalar(part, isOfRow)) {
+        return { kind: 'parameter', type, index: this.#parameters.length + parts.push(part) - 1 };
+      }
+      if (part.kind === 'in' && part.isLong === true) {
+        return this.#translated({ ...part, isLong: false }, parts);
+      }
+      if (part.kind === 'binary' && part.operator.leftType.name === 'enum') {
+        const { impl, builtInImpl } = part.operator;
+        if (!isPlainComparison(part.operator) || impl !== builtInImpl) return undefined;
+        const operator = resolveBinary(part.operator.symbol, TEXT, TEXT);
+        return this.#translated({ ...part, operator }, parts);
+      }
+      if (part.kind !== 'column') return undefined;
+      return { kind: 'column', type, id: must(env.slotOf(part.id)), name: '', position: -1 };
+    });
+  }
+
+  /** Describes where the columns in `slots` are stored. Their values in older rows are added to `parameters`. */
+  #storedColumns(
+    slots: ReadonlySet<number>,
+    parameters: Compiled[],
+  ): Pick<FilterShape, 'keyColumns' | 'valueColumns'> {
+    const { table, ordinals } = this.#scan;
+    const { primaryOrdinals } = codecOf(table);
+    const keySlots = primaryOrdinals.map(() => -1);
+    const valueColumns = [...slots].flatMap((slot) => {
+      const ordinal = must(ordinals[slot]);
+      const { id, type, missing } = must(table.columns[ordinal]);
+      const place = primaryOrdinals.indexOf(ordinal);
+      if (place >= 0 && keyKeepsValue(type)) {
+        keySlots[place] = slot;
+        return [];
+      }
+      const missingAt = missing === null ? undefined : parameters.push(() => missing) - 1;
+      return [{ id, type: storedType(type), slot, missingAt }];
+    });
+    const keyColumns = keyColumnsOf(table, table.primary)
+      .slice(0, keySlots.findLastIndex((slot) => slot >= 0) + 1)
+      .map((column, i) => ({ ...column, type: storedType(column.type), slot: must(keySlots[i]) }));
+    return { keyColumns, valueColumns };
+  }
+}
+
+/** An enum value is stored as a rank, which compares like text and needs no catalog. */
+function storedType(type: SqlType): SqlType {
+  return type.name === 'enum' ? TEXT : type;
+}
+
+function isCostly(part: Scalar): boolean {
+  if (part.kind === 'call') return part.body !== undefined || !CHEAP_FUNCTIONS.has(part.fn.name);
+  if (part.kind === 'chain') {
+    return part.steps.some(({ operator }) => !CHEAP_OPERATORS.has(operator.symbol));
+  }
+  return 'operator' in part && !CHEAP_OPERATORS.has(part.operator.symbol);
+}
