@@ -39,9 +39,10 @@ import type {
   RowProgram,
   ScanOptions,
   SessionTxn,
+  SetAside,
   TableFence,
 } from '../../src/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/kv/kv-errors.ts';
 import type { ReadFilter } from '../../src/kv/read-filter.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply, RangeReply } from '../protocol/requests.ts';
@@ -89,16 +90,16 @@ export class ClusterTxn implements SessionTxn {
   readonly #services: TxnServices;
   readonly #options: BeginOptions;
   #cancellation: Cancellation;
-  readonly #writes: WriteBuffer;
-  readonly #reads = new ReadSet();
-  readonly #deferred: DeferredPrograms;
+  #writes: WriteBuffer;
+  #reads = new ReadSet();
+  #deferred: DeferredPrograms;
   readonly #followerReads: FollowerReads;
   readonly #grants: Grants;
   /** Created on the first lock request, because many transactions lock nothing. */
   #lockClient: LockClient | undefined;
   /** Whether the last lock request included the read set for validation. */
   #hasSentReads = false;
-  readonly #fences = new TxnFences();
+  #fences = new TxnFences();
   /** The value of `#reads.count` at the last mark. Later reads belong to the current statement. */
   #markedReads = 0;
   readonly #snapshot: TxnSnapshot;
@@ -109,6 +110,8 @@ export class ClusterTxn implements SessionTxn {
    */
   #firstPut: Key | undefined;
   #firstPutSeq = 0;
+  /** Resolves when the prepare records of a refused commit attempt are gone. They would block the next attempt. */
+  #aborting: Promise<void> | undefined;
   #outcome: TxnEnd = 'abandoned';
   #isEnded = false;
 
@@ -655,9 +658,36 @@ export class ClusterTxn implements SessionTxn {
     this.#snapshot.move(to);
   }
 
+  async beginReplay(): Promise<SetAside> {
+    if (this.#options.asOf !== undefined) {
+      throw new KvError('conflict', 'a historical read cannot advance to a newer snapshot');
+    }
+    const from = await this.#readTs();
+    await this.#aborting;
+    const to = await meterRound(meterOf(this.#cancellation), this.#services.clock.tryGather());
+    this.#checkActive();
+    const old = [this.#writes, this.#reads, this.#deferred, this.#fences] as const;
+    const counts = [this.#markedReads, this.#firstPut, this.#firstPutSeq] as const;
+    this.#writes = new WriteBuffer(this.#services.writeRoom);
+    this.#reads = new ReadSet();
+    this.#deferred = new DeferredPrograms(this.#services);
+    this.#fences = new TxnFences();
+    [this.#markedReads, this.#firstPut, this.#firstPutSeq] = [0, undefined, 0];
+    this.#snapshot.move(to);
+    return {
+      keep: () => old[0].close(),
+      undo: () => {
+        this.#writes.close();
+        [this.#writes, this.#reads, this.#deferred, this.#fences] = old;
+        [this.#markedReads, this.#firstPut, this.#firstPutSeq] = counts;
+        this.#snapshot.move(from);
+      },
+    };
+  }
+
   /* ---------- commit and rollback ---------- */
 
-  commit(): MaybePromise<Timestamp> {
+  commit(mayReplay = false): MaybePromise<Timestamp> {
     this.#checkActive();
     if (!this.hasWrites) return this.#commitReadOnly();
     const ts = this.#readTs();
@@ -678,7 +708,7 @@ export class ClusterTxn implements SessionTxn {
       },
       (error: unknown) => {
         if (error instanceof KvError && error.code === 'conflict') this.#outcome = 'lost';
-        this.#end(true);
+        if (!mayReplay || !isStaleSnapshot(error)) this.#end(true);
         throw error;
       },
     );
@@ -727,6 +757,9 @@ export class ClusterTxn implements SessionTxn {
       planned: this.#fences.planned(),
       meter: meterOf(this.#cancellation),
       onReleased: (rangeId) => this.#grants.noteReleased(rangeId),
+      onAborting: (aborting) => {
+        this.#aborting = aborting;
+      },
     };
   }
 

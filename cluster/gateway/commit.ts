@@ -208,8 +208,9 @@ async function decide(
     return commitSlow(services, input, regroups, { first: blocked?.first ?? attemptId, count });
   }
   if (refused !== undefined || regroups >= REGROUPS_MAX) {
-    recovery.resolveInBackground(attemptId, anchor, spans, TS_ZERO);
-    if (refused?.changedKey !== undefined) throw input.reads.conflictAt(refused.changedKey);
+    const aborting = recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
+    if (votes.length > 1) input.onAborting(aborting);
+    if (refused?.isReadConflict === true) throw input.reads.conflictAt(refused.changedKey);
     throw (
       refused?.cause ??
       new KvError(

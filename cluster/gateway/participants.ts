@@ -37,6 +37,8 @@ export interface CommitInput {
    * request.
    */
   readonly onReleased: (rangeId: number) => void;
+  /** Called when a two-phase attempt was refused. The promise resolves when its prepare records are gone. */
+  readonly onAborting: (aborting: Promise<void>) => void;
   /** The schema versions with which the writes were planned, except for the tables in `fenceWrites`. */
   readonly planned: readonly TableFence[];
 }

@@ -21,6 +21,7 @@ export type Vote =
       readonly kind: 'refused';
       readonly why: string;
       readonly cause?: SchemaMismatch | undefined;
+      readonly isReadConflict?: boolean;
       readonly changedKey?: Key | undefined;
       readonly isBlocked?: boolean | undefined;
     }
@@ -59,7 +60,8 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
       if (reply.reason === 'elsewhere') return { kind: 'elsewhere' };
       if (reply.reason !== 'moved') {
         const { reason, changedKey, isBlocked } = reply;
-        return { kind: 'refused', why: REASONS[reason], changedKey, isBlocked };
+        const isReadConflict = reason === 'conflict';
+        return { kind: 'refused', why: REASONS[reason], isReadConflict, changedKey, isBlocked };
       }
       services.router.learn(reply.descriptors);
       return { kind: 'moved' };

@@ -287,6 +287,8 @@ export interface EvalContext extends ReadContext {
   /** For WHERE CURRENT OF: returns the primary key values of the table row on which the cursor is positioned. */
   currentRow(cursor: string, table: NamedTable): readonly Datum[];
   readonly notifications: NotificationHooks;
+  /** Called before an effect that a rollback does not undo (replayable-functions.ts). Absent without a session. */
+  forbidReplay?(reason: string): void;
   /** Implements `pg_sleep`. The wait ends early if the statement is canceled. */
   sleep(seconds: number): void;
 }

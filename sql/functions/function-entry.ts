@@ -5,6 +5,7 @@
 import type { SqlType } from '../types/sql-type.ts';
 import type { ScalarImpl, Volatility } from './function-types.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
+import { isReplayableFunction } from './replayable-functions.ts';
 
 export interface FunctionEntry {
   readonly name: string;
@@ -44,14 +45,23 @@ export function typedEntry(
   implFor: (argTypes: readonly SqlType[]) => ScalarImpl,
   options: EntryOptions = {},
 ): FunctionEntry {
+  const isReplayable = options.volatility !== 'volatile' || isReplayableFunction(name);
   return {
     name,
     argTypes,
     resultType,
     isStrict: options.isStrict ?? true,
     volatility: options.volatility ?? 'immutable',
-    implFor,
+    implFor: isReplayable ? implFor : (types) => forbiddingReplay(name, implFor(types)),
     asksForNames: options.asksForNames,
     ...(options.variadicType === undefined ? {} : { variadicType: options.variadicType }),
+  };
+}
+
+function forbiddingReplay(name: string, impl: ScalarImpl): ScalarImpl {
+  const reason = `it called ${name}()`;
+  return (args, ctx) => {
+    ctx.forbidReplay?.(reason);
+    return impl(args, ctx);
   };
 }

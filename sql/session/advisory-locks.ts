@@ -156,6 +156,12 @@ export class AdvisoryLocks implements AdvisoryHooks {
     for (const { name, strength } of ended) this.#drop(name, strength, 'transaction');
   }
 
+  /** Releases the first `count` transaction-level acquisitions, after a replay has made its own. */
+  releaseFirst(count: number): void {
+    const ended = this.#transactionLocks.splice(0, count);
+    for (const { name, strength } of ended) this.#drop(name, strength, 'transaction');
+  }
+
   releaseSessionLocks(): void {
     for (const [name, { counts }] of [...this.#held]) {
       counts.session.share = 0;

@@ -34,6 +34,11 @@ export class MessageTime {
     return this.#statementMs;
   }
 
+  /** A replay sets the time that each statement had when it first ran. */
+  set statementMs(ms: number) {
+    this.#statementMs = ms;
+  }
+
   /**
    * Arrival time of the first message since `answered`, in Unix milliseconds. A transaction that begins now uses it for
    * `now()`.

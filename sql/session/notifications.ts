@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvTxn, SetAside } from '../../src/kv/kv-client.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { EvaluationWait } from '../exec/evaluation-wait.ts';
@@ -117,11 +117,15 @@ export class Notifications implements Listener, NotificationHooks {
   #takeActions(count: number): readonly Action[] {
     const taken = this.#actions.splice(count);
     for (const action of taken) {
-      this.#actionBytes -= bytesOf(action);
-      this.#ctx.keptMemory.giveBack(bytesOf(action));
+      this.#free(action);
       if (action.kind === 'notify') this.#pendingKeys.delete(deduplicationKey(action.notification));
     }
     return taken;
+  }
+
+  #free(action: Action): void {
+    this.#actionBytes -= bytesOf(action);
+    this.#ctx.keptMemory.giveBack(bytesOf(action));
   }
 
   // -- the transaction ----------------------------------------------------------------------------------------
@@ -135,6 +139,23 @@ export class Notifications implements Listener, NotificationHooks {
     if (this.#actions.length <= count) return;
     this.#takeActions(count);
     if (count === 0) this.#leaveIfIdle();
+  }
+
+  /** Sets aside the pending actions for a replay of the transaction. */
+  beginReplay(): SetAside {
+    const actions = this.#actions.splice(0);
+    const keys = [...this.#pendingKeys];
+    this.#pendingKeys.clear();
+    return {
+      keep: () => {
+        for (const action of actions) this.#free(action);
+      },
+      undo: () => {
+        this.#takeActions(0);
+        for (const action of actions) this.#actions.push(action);
+        for (const key of keys) this.#pendingKeys.add(key);
+      },
+    };
   }
 
   /** Registers the session as a listener if needed, and appends the transaction's notifications to the queue. */

@@ -7,10 +7,13 @@ import { EvaluationWait, evaluationRecord, firstResult } from '../exec/evaluatio
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
+import { isBroken } from '../../src/base/mutant.ts';
+import type { SetAside } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { SequenceHooks } from '../functions/eval-context.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { StatementRecorder } from './conflicts/statement-recorder.ts';
 import type { KnownSequence, SequenceAllocator, TakenNumbers } from './sequence-allocator.ts';
 import { SequenceChanged } from './sequence-allocator.ts';
 
@@ -31,6 +34,12 @@ export interface SequenceNames {
   serialSequence(table: string, column: string): Steps<string | null>;
 }
 
+/** The results of `currval` and `lastval` at some point. */
+export interface SequenceMark {
+  readonly current: Map<number, bigint>;
+  readonly lastId: number | undefined;
+}
+
 interface Pool {
   sequence: KnownSequence;
   taken: TakenNumbers | undefined;
@@ -47,7 +56,10 @@ const LOOKUPS_MAX = 100;
 export class SequenceState implements SequenceHooks {
   readonly #allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator;
   /** The value of `currval` by sequence id: the last value that this session received or set. */
-  readonly #current = new Map<number, bigint>();
+  #current = new Map<number, bigint>();
+  /** True if a mark refers to `#current`, which must then be copied before it is changed. */
+  #isMarked = false;
+  readonly #recorder: StatementRecorder;
   /** Id of the sequence that `nextval` was last called for. */
   #lastId: number | undefined;
   #names: SequenceNames | undefined;
@@ -58,8 +70,33 @@ export class SequenceState implements SequenceHooks {
   /** Sequences that this statement has confirmed to exist, by id. */
   readonly #existing = new Map<number, SequenceDescriptor>();
 
-  constructor(allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator) {
+  constructor(
+    allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator,
+    recorder: StatementRecorder,
+  ) {
     this.#allocatorOf = allocatorOf;
+    this.#recorder = recorder;
+  }
+
+  mark(): SequenceMark {
+    this.#isMarked = true;
+    return { current: this.#current, lastId: this.#lastId };
+  }
+
+  /** Restores `currval` and `lastval` to `start`, for a replay of the transaction. */
+  beginReplay(start: SequenceMark): SetAside {
+    const restore = ({ current, lastId }: SequenceMark): void => {
+      [this.#current, this.#lastId, this.#isMarked] = [current, lastId, true];
+    };
+    const before = this.mark();
+    restore(start);
+    return { keep: () => undefined, undo: () => restore(before) };
+  }
+
+  #currentToChange(): Map<number, bigint> {
+    if (this.#isMarked) this.#current = new Map(this.#current);
+    this.#isMarked = false;
+    return this.#current;
   }
 
   /** Starts a statement, discarding the previous statement's name lookups. */
@@ -94,7 +131,7 @@ export class SequenceState implements SequenceHooks {
   }
 
   discard(): void {
-    this.#current.clear();
+    this.#currentToChange().clear();
     this.#lastId = undefined;
   }
 
@@ -107,12 +144,18 @@ export class SequenceState implements SequenceHooks {
     // An expression that is evaluated again after a wait gets the same value. `currval` is not updated, because a
     // routine called in between may have taken a later value.
     if (known !== undefined) return known;
+    const next = (): bigint => this.#next(name, pool);
+    const value = isBroken('TXN-21 nextval') ? next() : this.#recorder.draw(action, next);
+    record?.add(action, value);
+    this.#currentToChange().set(id, value);
+    this.#lastId = id;
+    return value;
+  }
+
+  #next(name: string, pool: Pool): bigint {
     const value = pool.taken?.values[pool.next];
     if (value === undefined) throw new EvaluationWait((rows) => this.#take(name, pool, rows));
     pool.next++;
-    record?.add(action, value);
-    this.#current.set(id, value);
-    this.#lastId = id;
     return value;
   }
 
@@ -153,7 +196,7 @@ export class SequenceState implements SequenceHooks {
         throw new EvaluationWait(() => this.#set(name, pool, { value, isCalled, action }));
       }
       record?.add(action, value);
-      if (isCalled) this.#current.set(id, value);
+      if (isCalled) this.#currentToChange().set(id, value);
     }
     return value;
   }
@@ -197,7 +240,7 @@ export class SequenceState implements SequenceHooks {
 
   *#findLast(id: number): Steps<void> {
     const found = yield* this.#requireNames().sequenceById(id);
-    if (found === undefined) this.#current.delete(id);
+    if (found === undefined) this.#currentToChange().delete(id);
     else this.#existing.set(id, found);
   }
 

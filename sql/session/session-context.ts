@@ -21,6 +21,8 @@ import type { NodeMemory } from '../exec/node-memory.ts';
 import type { RelatedTables } from '../exec/referential-work.ts';
 import type { SeededRandom } from '../functions/seeded-random.ts';
 import { AdvisoryLocks } from './advisory-locks.ts';
+import type { Replayer } from './conflicts/replay.ts';
+import { StatementRecorder } from './conflicts/statement-recorder.ts';
 import { ContentionRecord } from './run/contention-record.ts';
 import type { NotificationQueue } from './notification-queue.ts';
 import { Notifications } from './notifications.ts';
@@ -52,7 +54,7 @@ import type { StatementCache } from './run/statement-cache.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
 import { openSystemRows } from './system-rows.ts';
 import type { SystemCatalogs } from './system-rows.ts';
-import type { StatementPlanner } from '../plan/statement-planner.ts';
+import type { Execution, StatementPlanner } from '../plan/statement-planner.ts';
 import { SLICE_MS, TimeSlice } from '../exec/time-slice.ts';
 import type { ChangeCounts } from '../statistics/change-counts.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
@@ -194,6 +196,15 @@ export class SessionContext {
   readonly triggers = new TriggerRunner(this);
   /** Runs routines. It is set by the session, which owns the `StatementRunner` that it needs. */
   runner: RoutineRunner | undefined;
+  readonly recorder = new StatementRecorder(this);
+  /** Replays a transaction block after a conflict. It is set by the session, like `runner`. */
+  replayer: Replayer | undefined;
+  /** The calls that a plan makes outside its transaction. A replay gets the same hidden row ids again. */
+  readonly kvOfPlans: Execution['kv'] = {
+    latestGet: (key, table, signal) => this.shared.kv.latestGet(key, table, signal),
+    latestScan: (...request) => this.shared.kv.latestScan(...request),
+    uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),
+  };
   /** The result sink of the current message. */
   sink: ResultSink | undefined;
   /** Prevents an automatic retry of the running transaction. The session sets this callback for each message. */
@@ -247,7 +258,7 @@ export class SessionContext {
       this.kept = temporaryPlans(shared.catalogCache, this.temporary, shared.cacheMemory);
       this.settings.useTemporary();
     });
-    this.sequences = new SequenceState((sequence) => this.allocatorOf(sequence));
+    this.sequences = new SequenceState((sequence) => this.allocatorOf(sequence), this.recorder);
     this.related = relatedTables(this);
     this.advisory = new AdvisoryLocks(this);
     this.notifications = new Notifications(this);

@@ -139,11 +139,16 @@ export class SessionEvalContext implements EvalContext {
   }
 
   clockMicros(): bigint {
-    return microsOf(this.#env.clock.wallMs());
+    return microsOf(this.#ctx.recorder.draw('clock', () => this.#env.clock.wallMs()));
   }
 
   random(): number {
-    return (this.#ctx.random ?? this.#env.random).next();
+    const { recorder, random = this.#env.random } = this.#ctx;
+    return recorder.draw('random', () => random.next());
+  }
+
+  forbidReplay(reason: string): void {
+    this.#ctx.recorder.forbidReplay(reason);
   }
 
   seedRandom(seed: number): void {
@@ -151,7 +156,10 @@ export class SessionEvalContext implements EvalContext {
   }
 
   randomBytes(count: number): Uint8Array {
-    return this.#env.random.bytes(count);
+    const { recorder } = this.#ctx;
+    const bytes = recorder.draw(`${count} bytes`, () => this.#env.random.bytes(count), count);
+    // The caller may modify the result, so it must not get the recorded bytes themselves.
+    return recorder.drawCount === 0 ? bytes : Buffer.from(bytes);
   }
 
   sameRandomBytes(count: number): Uint8Array {
@@ -363,9 +371,11 @@ export class SessionEvalContext implements EvalContext {
   }
 
   *#sleep(seconds: number): Steps<void> {
-    const { signal } = this.#ctx;
+    const { signal, recorder } = this.#ctx;
     signal.throwIfAborted();
     const delayMs = Math.min(Math.max(seconds * 1000, 0), SLEEP_MAX_MS);
+    this.#hasSlept = recorder.isReplaying;
+    if (this.#hasSlept) return;
     yield* wait(
       new Promise<void>((resolve, reject) => {
         const onAbort = (): void => {

@@ -7,6 +7,7 @@
  * can be answered immediately completes without a promise.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { KvError } from '../../src/kv/kv-errors.ts';
 import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
 import { fromKv } from '../errors/from-kv.ts';
 import {
@@ -19,7 +20,6 @@ import {
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { run, wait } from '../../src/base/steps.ts';
-import type { Statement } from '../parser/ast-statement.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { PointCall } from './run/point-runner.ts';
@@ -59,26 +59,13 @@ import { unitAt } from './run/statement-retry.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
 import { parsedText } from './run/long-texts.ts';
 import { BlockStatement } from './conflicts/block-statement.ts';
+import type { StatementSource } from './conflicts/block-log.ts';
+import { sourceOf } from './conflicts/block-log.ts';
+import { Replayer } from './conflicts/replay.ts';
+import { KEEPS_FRESH } from './conflicts/replayable-statements.ts';
 import { Yielder } from '../exec/operator.ts';
 import { recordJob, msSince } from './stats/record-statement.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
-
-/**
- * Statements after which a transaction block can still be retried transparently, because they read nothing but
- * settings.
- */
-const KEEPS_FRESH = new Set<Statement['kind']>([
-  'begin',
-  'set',
-  'set transaction',
-  'reset',
-  'show',
-  'savepoint',
-  'release savepoint',
-  // With AND CHAIN, these leave a new, unused transaction block.
-  'commit',
-  'rollback',
-]);
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -87,6 +74,7 @@ export class QuorateSession implements Session {
   readonly #runner: StatementRunner;
   readonly #points: PointRunner;
   readonly #pipelined: PipelinedPoints;
+  readonly #replayer: Replayer;
   #isRunning = false;
   #isClosed = false;
   #idleTimer: SessionTimer | undefined;
@@ -95,6 +83,10 @@ export class QuorateSession implements Session {
     this.#ctx = ctx;
     this.#runner = new StatementRunner(ctx);
     ctx.runner = new RoutineRunner(ctx, this.#runner);
+    ctx.replayer = this.#replayer = new Replayer(ctx, {
+      run: (job, mode) => this.#runWith(ctx.sequences, job, mode),
+      describe: (prepared) => this.#runner.describe(prepared),
+    });
     this.#points = new PointRunner(ctx);
     this.#pipelined = new PipelinedPoints(ctx);
     this.#armIdleTimer();
@@ -314,6 +306,8 @@ export class QuorateSession implements Session {
 
   #end(): void {
     this.#isRunning = false;
+    this.#replayer.unit = undefined;
+    this.#replayer.isFirstOfMessage = false;
     this.#ctx.renewSignal();
     this.#armIdleTimer();
   }
@@ -334,9 +328,19 @@ export class QuorateSession implements Session {
   ): MaybePromise<void> {
     this.#begin();
     this.#ctx.shared.env.counters.sqlStatements++;
-    this.#ctx.block?.txn.beginStatement(new BlockStatement(this.#ctx.query));
+    const { block, query, recorder } = this.#ctx;
+    let source: StatementSource | undefined;
+    if (block !== undefined) {
+      source = sourceOf(new BlockStatement(query), query, undefined, portal, 0);
+      block.txn.beginStatement(source.statement);
+      sink = recorder.begin('query', sink);
+    }
     if (portal !== undefined) portal.isRunning = true;
     const finish = (isDone: boolean): MaybePromise<void> => {
+      if (source !== undefined && isDone) {
+        recorder.setColumns(call.plan.columns);
+        recorder.finish(source);
+      } else recorder.stop();
       if (portal !== undefined) {
         portal.isRunning = false;
         portal.isDone = isDone;
@@ -347,8 +351,10 @@ export class QuorateSession implements Session {
       this.#end();
       return undefined;
     };
-    const fail = (error: unknown): never => {
+    const fail = (error: unknown): MaybePromise<void> => {
       if (portal !== undefined) portal.isRunning = false;
+      if (this.#replayer.accepts(error, portal)) return this.#enter(this.#replayed(error, general));
+      if (source !== undefined) recorder.fail(source, error);
       const failure = this.#failureOf(error);
       this.#end();
       throw failure;
@@ -360,6 +366,11 @@ export class QuorateSession implements Session {
       return fail(error);
     }
     return done instanceof Promise ? done.then(finish, fail) : finish(done);
+  }
+
+  *#replayed(conflict: KvError, statement: () => Steps<void>): Steps<void> {
+    yield* this.#replayer.replay(conflict);
+    yield* statement();
   }
 
   *#simple(text: string, sink: ResultSink): Steps<void> {
@@ -409,6 +420,8 @@ export class QuorateSession implements Session {
         sink.beginResults();
         unit = unitAt(ctx, i);
       }
+      this.#replayer.unit = unit;
+      this.#replayer.isFirstOfMessage = i === 0;
       try {
         if (yielder?.isDue() === true) yield* yielder.yieldNow();
         yield* this.#runOne(job, {
@@ -435,17 +448,22 @@ export class QuorateSession implements Session {
     const { kind } = job.parsed.statement;
     ctx.shared.env.counters.sqlStatements++;
     if (ctx.block?.isFailed === true && !ALLOWED_IN_FAILED.has(kind)) throw inFailedTransaction();
-    ctx.block?.txn.beginStatement(new BlockStatement(job.text, job.parsed.start, job.parsed.end));
     const timer = this.#startTimer();
     const startMs = ctx.shared.statementCounts.isOn ? msSince(ctx, 0) : undefined;
     try {
-      const tag = yield* this.#runWith(ctx.sequences, job, mode);
+      const isAutocommit = mode.isAlone && ctx.block === undefined;
+      const tag = yield* isAutocommit
+        ? this.#runWith(ctx.sequences, job, mode)
+        : this.#runRecorded(job, mode);
       const block = ctx.block;
       if (block !== undefined) {
         if (block.isFresh && !KEEPS_FRESH.has(kind)) block.isFresh = false;
         // The command tag of a message's last statement implies that it has committed, so commit before sending the
         // tag.
-        if (mode.isLast && !block.isExplicit && tag !== undefined) yield* commitBlock(ctx);
+        if (mode.isLast && !block.isExplicit && tag !== undefined) {
+          this.#replayer.isFirstOfMessage = false;
+          yield* commitBlock(ctx);
+        }
       }
       if (startMs !== undefined) {
         recordJob(ctx, job, { tag, maxRows: mode.maxRows, ms: msSince(ctx, startMs) });
@@ -453,6 +471,35 @@ export class QuorateSession implements Session {
       if (tag !== undefined) mode.sink.complete(tag);
     } finally {
       timer?.cancel();
+    }
+  }
+
+  /** Runs a statement of a transaction block. After a conflict, it replays the block and runs the statement again. */
+  *#runRecorded(job: Job, mode: RunMode): Steps<string | undefined> {
+    const ctx = this.#ctx;
+    const { text, parsed, portal } = job;
+    const statement = new BlockStatement(text, parsed.start, parsed.end);
+    const source = sourceOf(statement, text, parsed.start, portal, mode.maxRows);
+    const { maxRows, isLast, isAlone, pin } = mode;
+    for (;;) {
+      ctx.block?.txn.beginStatement(statement);
+      const sink = ctx.recorder.begin(parsed.statement.kind, mode.sink);
+      if (portal?.rows !== undefined || portal?.isDone === true) {
+        ctx.recorder.forbidReplay('it executed a portal more than once');
+      }
+      try {
+        const recorded = { sink, maxRows, isLast, isAlone, pin };
+        const tag = yield* this.#runWith(ctx.sequences, job, recorded);
+        ctx.recorder.finish(source, tag);
+        return tag;
+      } catch (error) {
+        if (!this.#replayer.accepts(error, portal)) {
+          ctx.recorder.fail(source, error);
+          throw error;
+        }
+        portal?.restart();
+        yield* this.#replayer.replay(error);
+      }
     }
   }
 

@@ -27,6 +27,7 @@ import type {
   RowProgram,
   ScanOptions,
   SessionTxn,
+  SetAside,
   TableFence,
 } from '../../src/kv/kv-client.ts';
 import type { TableUse } from '../../src/kv/lock-queue.ts';
@@ -175,8 +176,21 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.restart(mark);
   }
 
-  commit(): MaybePromise<Timestamp> {
-    return thenMaybe(this.#txn.commit(), (timestamp) => {
+  async beginReplay(): Promise<SetAside> {
+    const inCluster = await this.#txn.beginReplay();
+    if (this.#hasEnded) return inCluster;
+    const own = this.#store.setAside();
+    return {
+      keep: () => inCluster.keep(),
+      undo: () => {
+        inCluster.undo();
+        this.#store.rollbackTo(own);
+      },
+    };
+  }
+
+  commit(mayReplay?: boolean): MaybePromise<Timestamp> {
+    return thenMaybe(this.#txn.commit(mayReplay), (timestamp) => {
       if (!this.#hasEnded) this.#store.commit();
       this.#hasEnded = true;
       return timestamp;

@@ -9,13 +9,14 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvMark, SessionTxn } from '../../src/kv/kv-client.ts';
+import type { KvMark, SessionTxn, SetAside } from '../../src/kv/kv-client.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { DeferredMark, DeferredPorts } from '../exec/deferred-constraints.ts';
 import { DeferredConstraints } from '../exec/deferred-constraints.ts';
 import type { CatalogMark, TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { AdvisoryLocks } from './advisory-locks.ts';
+import type { BlockLog } from './conflicts/block-log.ts';
 import type { Notifications } from './notifications.ts';
 import type { SessionPortals } from './session-portals.ts';
 import type { ReportedTransaction } from './session-context.ts';
@@ -48,6 +49,20 @@ interface BlockMark {
   readonly tableLocks: readonly TableLock[];
 }
 
+/** The state of a transaction block before its first query, to which a replay returns. */
+export interface BlockStart {
+  readonly settings: SettingsMark;
+  readonly isExplicit: boolean;
+  readonly isReadOnly: boolean;
+  readonly savepoints: readonly SavepointRecord[];
+}
+
+/** Returns the start of the implicit block that the next statement may begin. */
+export function startOutsideBlock(settings: Settings): BlockStart {
+  const isReadOnly = settings.config.isDefaultReadOnly;
+  return { settings: settings.mark(), isExplicit: false, isReadOnly, savepoints: [] };
+}
+
 export interface TableLock {
   readonly tableId: number;
   /** PostgreSQL's name for the lock mode, such as `ShareLock`. */
@@ -76,7 +91,7 @@ export class TransactionBlock {
   txn: SessionTxn;
   readonly catalog: TxnCatalog;
   /** Changed rows per table, including changes that were rolled back to a savepoint. */
-  readonly changes = new ChangeCounts();
+  changes = new ChangeCounts();
   /** Locks taken with LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** The value of `pg_current_xact_id()`. It is assigned on first use. */
@@ -90,6 +105,8 @@ export class TransactionBlock {
    * `SessionContext.presentBlock`.
    */
   present: TransactionBlock | undefined;
+  /** The statements that a replay would run. Undefined before the first query, or if the block is not recorded. */
+  log: BlockLog | undefined;
   /** The cluster transaction inside `txn`, without the session's temporary objects. */
   readonly #clusterTxn: SessionTxn;
   #deferred: DeferredConstraints | undefined;
@@ -272,10 +289,63 @@ export class TransactionBlock {
     from.#savepoints = from.#savepoints.map((savepoint) => ({ ...savepoint, bytes: 0 }));
   }
 
+  /** Returns the state of a block that is still fresh. */
+  start(settings: Settings): BlockStart {
+    const { isExplicit, isReadOnly } = this;
+    return { settings: settings.mark(), isExplicit, isReadOnly, savepoints: [...this.#savepoints] };
+  }
+
+  /**
+   * Returns the block to its start for a replay, after `txn.beginReplay`. The block keeps its advisory locks and row
+   * locks. The replay's savepoints come after them, so a replayed ROLLBACK TO cannot release them.
+   */
+  beginReplay(start: BlockStart, settings: Settings): SetAside {
+    const { isExplicit, isReadOnly, isFresh, changes, tableLocks, catalog } = this;
+    const { isAtSnapshot } = catalog;
+    const [savepoints, deferred, oldSettings] = [this.#savepoints, this.#deferred, settings.mark()];
+    const advisoryCount = this.#advisory.count;
+    const notifications = this.#notifications.beginReplay();
+    const mark = this.txn.mark();
+    this.#savepoints = start.savepoints.map((each) => ({ ...each, mark, advisoryCount, bytes: 0 }));
+    this.#deferred = this.routinesInForce = undefined;
+    [this.isExplicit, this.isReadOnly, this.isFresh] = [start.isExplicit, start.isReadOnly, true];
+    [this.changes, this.tableLocks] = [new ChangeCounts(), NO_LOCKS];
+    catalog.useNewest();
+    settings.rollbackTo(start.settings);
+    return {
+      keep: () => {
+        this.isFresh = isFresh;
+        notifications.keep();
+        deferred?.close();
+        this.#advisory.releaseFirst(advisoryCount);
+        // A later ROLLBACK TO must release the row locks that the old run took after the savepoint.
+        this.#savepoints = this.#savepoints.map((each, i) => ({
+          ...each,
+          mark: { ...each.mark, lockCount: (savepoints[i] ?? each).mark.lockCount },
+          advisoryCount: each.advisoryCount - advisoryCount,
+        }));
+        for (const { bytes } of savepoints) this.#memory.giveBack(bytes);
+      },
+      undo: () => {
+        notifications.undo();
+        this.#deferred?.close();
+        this.#advisory.releaseSince(advisoryCount);
+        this.#dropSavepoints(0);
+        [this.#savepoints, this.#deferred] = [savepoints, deferred];
+        [this.isExplicit, this.isReadOnly, this.isFresh] = [isExplicit, isReadOnly, isFresh];
+        [this.changes, this.tableLocks] = [changes, tableLocks];
+        if (isAtSnapshot) catalog.useSnapshot();
+        else catalog.useNewest();
+        settings.rollbackTo(oldSettings);
+      },
+    };
+  }
+
   /** Releases the block's memory after it has committed or rolled back. */
   releaseMemory(): void {
     if (this.#savepoints.length > 0) this.#dropSavepoints(0);
     this.#deferred?.close();
+    this.log?.close();
     this.endPresent();
   }
 

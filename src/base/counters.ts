@@ -42,6 +42,8 @@ export class Counters implements AllDescribed<Counters> {
   txnsReadOnly = 0;
   latestReads = 0;
   txnRetries = 0;
+  txnReplays = 0;
+  txnsReplayed = 0;
   statementRestarts = 0;
   deadlocks = 0;
   changesDeferred = 0;

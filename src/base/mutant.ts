@@ -48,6 +48,8 @@ export const RULES = [
   'TXN-20 old row',
   'TXN-20 in flight',
   'TXN-20 used column',
+  'TXN-21',
+  'TXN-21 nextval',
 ] as const;
 export type Rule = (typeof RULES)[number];
 

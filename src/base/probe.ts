@@ -20,6 +20,8 @@ export const PROBES = [
   'commit: the descriptor of a participant had to be fetched',
   'commit: the outcome was not known',
   'commit: regrouped after a split',
+  'replay: every response was identical',
+  'replay: a response differed',
   'damage: a damaged leader transferred leadership',
   'damage: detected by a checkpoint',
   'damage: detected by a request',

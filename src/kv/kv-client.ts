@@ -325,6 +325,14 @@ export interface KvTxn {
   listenTo(signal: AbortSignal): void;
 }
 
+/** State that has been set aside for the replay of a transaction. Exactly one of the methods must be called. */
+export interface SetAside {
+  /** Keeps what the replay has done, and frees the old state. */
+  keep(): void;
+  /** Drops what the replay has done, and restores the old state. */
+  undo(): void;
+}
+
 /** A transaction that belongs to a client session, which may fetch one query's rows across several statements. */
 export interface SessionTxn extends KvTxn {
   /** Identifies the transaction in lock queues (see `LockParty`). */
@@ -334,6 +342,16 @@ export interface SessionTxn extends KvTxn {
   readonly snapshotTs: Timestamp | undefined;
   /** Attributes the following reads to `statement`, which a `ReadConflict` on one of them reports back. */
   beginStatement(statement: object): void;
+  /**
+   * Commits like `KvTxn.commit`. If `mayReplay` is true, the transaction stays open and keeps its locks after an error
+   * for which `isStaleSnapshot` is true. The caller must then call `beginReplay` or `rollback`.
+   */
+  commit(mayReplay?: boolean): MaybePromise<Timestamp>;
+  /**
+   * Sets aside all reads and writes, and advances the snapshot to the present (TXN-21). The transaction keeps its locks,
+   * so an earlier mark's `lockCount` stays valid. Its other fields are valid again only after `undo`.
+   */
+  beginReplay(): Promise<SetAside>;
   tableUses(): readonly TableUse[];
   /** Returns a stable view for reading, which does not see the writes that the transaction makes after this call. */
   view(): KvReads;

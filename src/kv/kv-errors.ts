@@ -72,6 +72,15 @@ export class SchemaMismatch extends KvError {
   }
 }
 
+/**
+ * Returns whether the error only says that the transaction's snapshot or schema is out of date. The same work may then
+ * succeed at a newer snapshot, under the locks that the transaction still holds (`SessionTxn.beginReplay`).
+ */
+export function isStaleSnapshot(error: unknown): error is KvError {
+  if (error instanceof ReadConflict || error instanceof SchemaMismatch) return true;
+  return error instanceof KvError && error.code === 'snapshot_moved';
+}
+
 const DEFAULT_FLAGS: Readonly<Record<KvErrorCode, Partial<ErrorFlags>>> = {
   conflict: { retry: 'transaction' },
   snapshot_moved: { retry: 'statement' },

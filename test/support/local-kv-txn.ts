@@ -32,12 +32,13 @@ import type {
   NewFence,
   ScanOptions,
   SessionTxn,
+  SetAside,
   TableFence,
 } from '../../src/kv/kv-client.ts';
 import type { LockGroup } from '../../src/kv/kv-advisory-lock.ts';
 import type { TableUse } from '../../src/kv/lock-queue.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { KvError, ReadConflict } from '../../src/kv/kv-errors.ts';
+import { KvError, ReadConflict, isStaleSnapshot } from '../../src/kv/kv-errors.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
 import type { FilteredRead, ReadFilter } from '../../src/kv/read-filter.ts';
 
@@ -80,14 +81,14 @@ export class LocalTxn implements SessionTxn, LockOwner {
   readonly #kv: LocalStore;
   readonly #options: BeginOptions;
   #signal: AbortSignal;
-  readonly #buffer = new BTree<string, Uint8Array | null>();
-  readonly #fences = new Map<number, NewFence>();
+  #buffer = new BTree<string, Uint8Array | null>();
+  #fences = new Map<number, NewFence>();
   /** The schema version with which writes were planned, by table id. */
-  readonly #planned = new Map<number, number>();
-  readonly #undo: Undo[] = [];
+  #planned = new Map<number, number>();
+  #undo: Undo[] = [];
   #reads: FilteredRead[] = [];
   /** Each statement with the length of `#reads` when it began. */
-  readonly #statements: { readonly from: number; readonly statement: object }[] = [];
+  #statements: { readonly from: number; readonly statement: object }[] = [];
   #tables = new Set<number>();
   /** Functions that release each lock, in order of acquisition. */
   readonly #unlocks: Undo[] = [];
@@ -381,7 +382,25 @@ export class LocalTxn implements SessionTxn, LockOwner {
     }
   }
 
-  commit(): MaybePromise<Timestamp> {
+  beginReplay(): Promise<SetAside> {
+    const writes = [this.#buffer, this.#fences, this.#planned, this.#undo, this.#bytes] as const;
+    const reads = [this.#reads, this.#statements, this.#tables, this.#lastMark] as const;
+    const from = this.#snapshot();
+    [this.#buffer, this.#fences, this.#planned] = [new BTree(), new Map(), new Map()];
+    [this.#undo, this.#reads, this.#statements, this.#tables] = [[], [], [], new Set()];
+    this.#bytes = this.#lastMark = 0;
+    this.#readTs = this.#kv.now();
+    return Promise.resolve({
+      keep: () => undefined,
+      undo: () => {
+        [this.#buffer, this.#fences, this.#planned, this.#undo, this.#bytes] = writes;
+        [this.#reads, this.#statements, this.#tables, this.#lastMark] = reads;
+        this.#readTs = from;
+      },
+    });
+  }
+
+  commit(mayReplay = false): MaybePromise<Timestamp> {
     this.#checkLive();
     if (!this.hasWrites) {
       this.rollback();
@@ -389,8 +408,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
     }
     const waiting = this.#waitForFences();
     return waiting === undefined
-      ? this.#kv.answer(() => this.#commitNow())
-      : waiting.then(() => this.#commitNow());
+      ? this.#kv.answer(() => this.#commitNow(mayReplay))
+      : waiting.then(() => this.#commitNow(mayReplay));
   }
 
   rollback(): void {
@@ -403,8 +422,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#signal = signal;
   }
 
-  #commitNow(): Timestamp {
+  #commitNow(mayReplay: boolean): Timestamp {
     const from = this.#snapshot();
+    let staysOpen = false;
     try {
       for (const span of this.#reads) {
         if (this.#hasChanged(span, from, TS_MAX)) throw this.#conflictOn(span, TS_MAX);
@@ -413,12 +433,15 @@ export class LocalTxn implements SessionTxn, LockOwner {
         const planned = this.#fences.has(tableId) ? undefined : this.#planned.get(tableId);
         const isOld = planned !== undefined && planned !== this.#kv.fenceAt(tableId, TS_MAX);
         if (isOld || this.#kv.hasInvalidatedReads(tableId, from, TS_MAX)) {
-          throw new KvError('conflict', `the schema of table ${tableId} has changed`);
+          throw new ReadConflict();
         }
       }
       return this.#kv.install(this.#buffer.entries(), this.#fences.values());
+    } catch (error) {
+      staysOpen = mayReplay && isStaleSnapshot(error);
+      throw error;
     } finally {
-      this.rollback();
+      if (!staysOpen) this.rollback();
     }
   }
 
@@ -594,7 +617,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     for (const tableId of this.#tables) {
       if (this.#fences.has(tableId) || tableId === fresh) continue;
       if (!this.#kv.hasInvalidatedReads(tableId, from, to)) continue;
-      throw new KvError('conflict', `the schema of table ${tableId} has changed`);
+      throw new ReadConflict();
     }
     this.#readTs = to;
   }

@@ -180,6 +180,16 @@ export class TemporaryStore {
   }
 
   /**
+   * Returns to the start of the transaction for a replay, and returns a mark that restores the present state. The
+   * memory stays reserved, because that mark keeps the rows alive.
+   */
+  setAside(): TemporaryMark {
+    const mark = this.mark();
+    this.rollbackTo({ ...this.#committed, bytes: mark.bytes });
+    return mark;
+  }
+
+  /**
    * Commits the current state. Frees the rows of tables with an ON COMMIT action, and the data of dropped indexes and
    * sequences.
    */

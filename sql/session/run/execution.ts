@@ -33,7 +33,7 @@ export function executionOf(
     slice: ctx.slice,
     parameters,
     evalContext,
-    kv: ctx.shared.kv,
+    kv: ctx.kvOfPlans,
     txn,
     openSystemRows: ctx.openSystemRows,
     present: ctx.block?.asOf === undefined ? undefined : presentOf(ctx),

@@ -42,6 +42,7 @@ export function* restarting<T>(
 ): Steps<T> {
   let block: TransactionBlock | undefined;
   let start = BLOCK_START;
+  const { drawCount } = ctx.recorder;
   for (let restarts = 0; ; restarts++) {
     // An attempt that started as a latest read may have opened a transaction block since the last iteration.
     if (ctx.block !== undefined && ctx.block !== block) {
@@ -56,6 +57,7 @@ export function* restarting<T>(
         if (isOfBlock) forgetUnobservedReads(block, start.mark, error);
         throw error;
       }
+      ctx.recorder.undoDraws(drawCount);
       const meter = meterOf(cancellationOf(ctx.signal));
       if (meter !== undefined) meter.retries++;
       const schema = restarts === 0 ? 'newest' : isWriting() ? 'moved' : 'snapshot';

@@ -82,6 +82,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('idle_session_timeout'),
   milliseconds('tcp_user_timeout'),
   milliseconds('client_connection_check_interval'),
+  bool('transaction_replay', 'on'),
   bytes('txn_max_bytes', '4GB'),
   bytes('work_mem', '64MB', 64),
   integer('max_parallel_workers_per_gather', '2', 0, 1024),

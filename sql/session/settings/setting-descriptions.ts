@@ -58,6 +58,8 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   transaction_isolation:
     'Isolation level that the transaction requested. Every level runs as strictly serializable.',
   transaction_read_only: 'Whether the current transaction is read-only.',
+  transaction_replay:
+    'Whether a transaction block with a serialization conflict runs again in the server, and continues if its results are identical.',
   txn_max_bytes:
     'Maximum size of the writes of one transaction. A larger transaction fails with 54000. The default scales with --memory.',
   work_mem:

@@ -63,6 +63,7 @@ export interface SessionConfig {
   readonly sessionUser: CurrentUser;
   readonly minMessageLevel: string;
   readonly isDefaultReadOnly: boolean;
+  readonly isReplayOn: boolean;
   /** If false, a query that policies would filter fails instead. */
   readonly isRowSecurityOn: boolean;
   /**
@@ -440,6 +441,7 @@ export class Settings {
       namedPath,
       minMessageLevel: this.show('client_min_messages'),
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
+      isReplayOn: this.show('transaction_replay') === 'on',
       isRowSecurityOn,
       isReplica: this.show('session_replication_role') === 'replica',
     };

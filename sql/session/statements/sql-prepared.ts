@@ -23,6 +23,9 @@ import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Datum } from '../../types/datum.ts';
 import { parsedText } from '../run/long-texts.ts';
 
+/** Estimated size of a statement's syntax tree and plan, per character of its text. */
+const BYTES_PER_CHARACTER = 64;
+
 /** The part of `StatementRunner` that is needed to describe and run a prepared statement. */
 export interface Runner {
   describe(prepared: PreparedStatement): Steps<PreparedDescription>;
@@ -94,7 +97,10 @@ export function* executedJob(
   runner: Pick<Runner, 'describe'>,
   { statement, job }: { readonly job: Job; readonly statement: Execute },
 ): Steps<Job | undefined> {
-  const prepared = requirePrepared(ctx, statement.name);
+  const { name } = statement;
+  // A replay runs the same statement, even if the name has been deallocated or reused since.
+  const bytes = BYTES_PER_CHARACTER * (ctx.prepared.get(name)?.text.length ?? 0);
+  const prepared = ctx.recorder.draw(`prepared ${name}`, () => requirePrepared(ctx, name), bytes);
   const { parameterTypes } = yield* runner.describe(prepared);
   if (statement.args.length !== parameterTypes.length) {
     throw new SqlError(

@@ -11,6 +11,7 @@ import type { ParsedStatement, Statement } from '../../parser/ast-statement.ts';
 import { noParameter } from '../../parser/parse.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { TableOfQuery } from '../../schema/table-of-query.ts';
+import { REPLAYABLE } from '../conflicts/replayable-statements.ts';
 import { runCopy } from './copy-statements.ts';
 import { createTableAs } from './create-table-as.ts';
 import { closeCursors, declareCursor, fetchFrom, fetchedColumns } from './cursor-statements.ts';
@@ -74,7 +75,7 @@ export interface RunMode {
   /** True if the statement is both the first and the last. Outside a transaction block, it runs in autocommit mode. */
   readonly isAlone: boolean;
   /** Prevents an automatic retry, after an action that cannot be repeated. */
-  pin(): void;
+  readonly pin: () => void;
 }
 
 export class StatementRunner {
@@ -94,6 +95,9 @@ export class StatementRunner {
       statement.kind !== 'prepare'
     ) {
       throw noParameter(job.text, job.parsed);
+    }
+    if (!REPLAYABLE.has(statement.kind)) {
+      this.#ctx.recorder.forbidReplay(`it ran ${statement.kind.toUpperCase()}`);
     }
     switch (statement.kind) {
       case 'query':

@@ -60,6 +60,7 @@ export function* lockTables(ctx: SessionContext, statement: LockTable): Steps<st
       throw new SqlError(
         SQLSTATE.LOCK_NOT_AVAILABLE,
         `could not obtain lock on relation "${table.name}"`,
+        { cause: error },
       );
     }
   }

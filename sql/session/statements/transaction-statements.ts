@@ -3,6 +3,7 @@
  * Misuse that PostgreSQL only warns about is a warning here too.
  */
 import { must } from '../../../src/base/assert.ts';
+import type { KvMark } from '../../../src/kv/kv-client.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
@@ -185,12 +186,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
   const { block } = ctx;
   if (block === undefined) return;
   try {
-    if (block.hasUnchecked) yield* checkDeferred(ctx, block, true);
-    if (ctx.portals.size > 0) yield* ctx.portals.finishHeld();
-    if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
-    // Queue the notifications last, because that takes a lock that blocks every other NOTIFY until this commit ends.
-    if (ctx.notifications.count > 0) yield* ctx.notifications.beforeCommit(block.txn);
-    yield* wait(block.txn.commit());
+    while (!(yield* tryCommit(ctx, block)));
   } catch (error) {
     yield* rollBackAndWait(ctx);
     throw error;
@@ -198,6 +194,37 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
   endCommitted(ctx, block);
   if (ctx.notifications.count > 0) yield* ctx.notifications.afterCommit();
   yield* wait(ctx.advisory.whenReleased());
+}
+
+/** Commits the block, or returns false if it had a conflict and has been replayed instead (TXN-21). */
+function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean> {
+  const { log } = block;
+  let beforeNotify: KvMark | undefined;
+  try {
+    if (block.hasUnchecked) {
+      // Deferred triggers can send notices and have effects, like a statement.
+      if (log !== undefined && ctx.sink !== undefined) ctx.recorder.record(log, ctx.sink);
+      yield* checkDeferred(ctx, block, true);
+    }
+    if (ctx.portals.size > 0) yield* ctx.portals.finishHeld();
+    if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
+    // Queue the notifications last, because that takes a lock that blocks every other NOTIFY until this commit ends.
+    if (ctx.notifications.count > 0) {
+      beforeNotify = block.txn.mark();
+      yield* ctx.notifications.beforeCommit(block.txn);
+    }
+    yield* wait(block.txn.commit(log !== undefined));
+    if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;
+    return true;
+  } catch (error) {
+    const { replayer } = ctx;
+    if (replayer === undefined || !replayer.accepts(error, 'all')) throw error;
+    if (beforeNotify !== undefined) block.txn.rollbackTo(beforeNotify);
+    yield* replayer.replay(error);
+    return false;
+  } finally {
+    ctx.recorder.stop();
+  }
 }
 
 /** Cleans up the session's state after its transaction has committed. */

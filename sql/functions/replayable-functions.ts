@@ -1,0 +1,24 @@
+/**
+ * The volatile built-in functions that may run again when a transaction block is replayed (TXN-21). Each has no effect,
+ * or only effects that a rollback undoes. A call of any other volatile function, such as `setval` or
+ * `pg_advisory_lock`, makes its block not replayable. A function that is not volatile must have no lasting effect.
+ */
+const REPLAYABLE: ReadonlySet<string> = new Set(
+  [
+    // The replay reuses the values that these functions drew.
+    'nextval random clock_timestamp timeofday gen_random_uuid gen_random_bytes gen_salt',
+    'uuid_generate_v1 uuid_generate_v1mc uuid_generate_v4 pgp_sym_encrypt pgp_sym_encrypt_bytea',
+    // These only read.
+    'currval lastval pg_sequence_last_value current_query pg_blocking_pids pg_notification_queue_usage',
+    'txid_current_if_assigned pg_current_xact_id_if_assigned pg_jit_available pg_current_logfile ts_rewrite',
+    // A rollback undoes these.
+    'set_config set_limit pg_notify pg_advisory_xact_lock pg_advisory_xact_lock_shared',
+    'pg_try_advisory_xact_lock pg_try_advisory_xact_lock_shared',
+    // The replay does not sleep.
+    'pg_sleep pg_sleep_for pg_sleep_until',
+  ].flatMap((names) => names.split(' ')),
+);
+
+export function isReplayableFunction(name: string): boolean {
+  return REPLAYABLE.has(name);
+}

@@ -1,0 +1,122 @@
+/**
+ * The statements that a transaction block has run, with their responses, for a replay (TXN-21). The log begins with
+ * the first statement that may read data, and is charged to the session's memory. A block that exceeds a limit, or does
+ * something that cannot be repeated, drops its log and keeps only the reason.
+ */
+import type { Datum } from '../../types/datum.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import type { Portal } from '../run/portal.ts';
+import type { SequenceMark } from '../sequence-state.ts';
+import type { SessionMemory } from '../session-memory.ts';
+import type { BlockStart } from '../transaction-block.ts';
+import type { BlockStatement } from './block-statement.ts';
+import type { Draw } from './drawn-values.ts';
+import type { Response } from './response.ts';
+
+const STATEMENTS_MAX = 1000;
+/** Limit on the texts, parameters, responses and drawn values together. It also bounds the work of hashing. */
+const LOG_BYTES_MAX = 4 << 20;
+
+export const TOO_LARGE = 'its statements and results are too large';
+
+/**
+ * A statement as the client sent it. It has no syntax tree or plan, which are large and may be out of date by the time
+ * of a replay.
+ */
+export interface StatementSource {
+  readonly statement: BlockStatement;
+  /** The text of the client's message, and the statement's offset in it. Without an offset, it is the only statement. */
+  readonly text: string;
+  readonly start: number | undefined;
+  /** The types from the Parse message. Undefined in the simple query protocol. */
+  readonly declaredTypes: readonly (SqlType | undefined)[] | undefined;
+  /** The types with which `parameters` were decoded. */
+  readonly parameterTypes: readonly SqlType[] | undefined;
+  readonly parameters: readonly Datum[];
+  readonly maxRows: number;
+}
+
+const NO_PARAMETERS: readonly Datum[] = [];
+
+/** `portal` is undefined in the simple query protocol. */
+export function sourceOf(
+  statement: BlockStatement,
+  text: string,
+  start: number | undefined,
+  portal: Portal | undefined,
+  maxRows: number,
+): StatementSource {
+  return {
+    statement,
+    text,
+    start,
+    declaredTypes: portal?.prepared.declaredTypes,
+    parameterTypes: portal?.prepared.description?.parameterTypes,
+    parameters: portal?.parameters ?? NO_PARAMETERS,
+    maxRows,
+  };
+}
+
+export interface LoggedStatement {
+  readonly source: StatementSource;
+  /** The value of `statement_timestamp()`, in Unix milliseconds. */
+  readonly statementMs: number;
+  readonly response: Response;
+  /** The values that the statement drew in the run whose writes the transaction now has. */
+  draws: readonly Draw[] | undefined;
+}
+
+export class BlockLog {
+  readonly start: BlockStart;
+  readonly sequences: SequenceMark;
+  readonly statements: LoggedStatement[] = [];
+  /** Why the block cannot be replayed, as a phrase such as `it called setval()`. */
+  refusal: string | undefined;
+  /** The number of replays so far, and the time that they took. */
+  replays = 0;
+  replayMs = 0;
+  readonly #memory: SessionMemory;
+  #bytes = 0;
+  #keptBytes = 0;
+
+  constructor(memory: SessionMemory, start: BlockStart, sequences: SequenceMark) {
+    this.#memory = memory;
+    this.start = start;
+    this.sequences = sequences;
+  }
+
+  get bytesLeft(): number {
+    return LOG_BYTES_MAX - this.#bytes;
+  }
+
+  /** `bytes` is the size of the statement without its response. */
+  add(logged: LoggedStatement, bytes: number): void {
+    const { response } = logged;
+    if (this.statements.length >= STATEMENTS_MAX) {
+      this.refuse(`it has more than ${STATEMENTS_MAX} statements`);
+    } else this.charge(bytes + response.bytes, bytes + response.keptBytes);
+    if (this.refusal === undefined) this.statements.push(logged);
+  }
+
+  /** Counts `bytes` against the log's limit, and `keptBytes` of them against the session's memory. */
+  charge(bytes: number, keptBytes: number): void {
+    if (this.refusal !== undefined) return;
+    if (bytes > this.bytesLeft) this.refuse(TOO_LARGE);
+    else if (!this.#memory.take(keptBytes)) this.refuse('the node is low on memory');
+    else {
+      this.#bytes += bytes;
+      this.#keptBytes += keptBytes;
+    }
+  }
+
+  refuse(reason: string): void {
+    this.refusal ??= reason;
+    this.statements.length = 0;
+    this.#memory.giveBack(this.#keptBytes);
+    this.#keptBytes = 0;
+  }
+
+  close(): void {
+    this.refuse('it has ended');
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * The values that one statement drew from sources that do not repeat themselves: sequences, the clock, random numbers
+ * and hidden row ids. A replay draws the same values again, in order and separately for each source, and new ones when
+ * they run out. This only makes a replay more likely to match. Its safety rests on comparing the responses.
+ *
+ * Invariant: a run of the statement gets each value at most once, apart from attempts that a restart has undone.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { EvaluationWait } from '../../exec/evaluation-wait.ts';
+
+export interface Draw {
+  readonly source: string;
+  readonly value: unknown;
+}
+
+/**
+ * Records that a draw had to wait. The expression was then evaluated again, and drew its other values again, such as
+ * the UUID next to a serial column. The replay waits at the same point, so that it discards the same values.
+ */
+const WAITED = Symbol('waited');
+
+const noWork = (): Steps<void> => wait(undefined);
+
+export class DrawnValues {
+  readonly list: Draw[] = [];
+  /** The values of the earlier run that have not been drawn yet, by source. The next one is last. */
+  readonly #unused: Map<string, Draw[]> | undefined;
+
+  /** `earlier` is the `list` of the run that is being replayed. */
+  constructor(earlier?: readonly Draw[]) {
+    if (earlier === undefined) return;
+    this.#unused = new Map();
+    this.#offer(earlier);
+  }
+
+  draw<T>(source: string, fresh: () => T): T {
+    const known = this.#unused?.get(source)?.pop();
+    if (known !== undefined) {
+      this.list.push(known);
+      if (known.value === WAITED) throw new EvaluationWait(noWork);
+      return known.value as T;
+    }
+    try {
+      const value = fresh();
+      this.list.push({ source, value });
+      return value;
+    } catch (error) {
+      if (error instanceof EvaluationWait) this.list.push({ source, value: WAITED });
+      throw error;
+    }
+  }
+
+  /** Forgets the draws after the first `count`, because the statement that made them restarts. */
+  undoSince(count: number): void {
+    this.#offer(this.list.splice(count));
+  }
+
+  #offer(draws: readonly Draw[]): void {
+    const unused = this.#unused;
+    if (unused === undefined) return;
+    for (const draw of draws.toReversed()) {
+      const values = unused.get(draw.source);
+      if (values === undefined) unused.set(draw.source, [draw]);
+      else values.push(draw);
+    }
+  }
+}

@@ -1,0 +1,240 @@
+/**
+ * Replays a transaction block that has a serialization conflict after the client has seen some of its results.
+ *
+ * TXN-21: the block's reads and writes are set aside, and its logged statements run again at a newer snapshot, in the
+ * same transaction and under the same locks. The new run replaces the old one only if every response is identical to
+ * the one that the client received. It is then validated at COMMIT like any other. Otherwise the old run is restored,
+ * and the client gets the original conflict.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { reached } from '../../../src/base/probe.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../src/kv/kv-errors.ts';
+import { fromKv } from '../../errors/from-kv.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { Yielder } from '../../exec/operator.ts';
+import type { ParsedStatement } from '../../parser/ast-statement.ts';
+import { parsedText } from '../run/long-texts.ts';
+import { Portal } from '../run/portal.ts';
+import type { Describer, PreparedStatement } from '../run/prepared-statement.ts';
+import type { RetryUnit } from '../run/statement-retry.ts';
+import type { ResultSink } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+import type { Job, RunMode } from '../statements/statement-runner.ts';
+import type { TransactionBlock } from '../transaction-block.ts';
+import type { BlockLog, LoggedStatement, StatementSource } from './block-log.ts';
+import type { ReplayFailure } from './replay-failure.ts';
+import { ReplayStopped, noteReplayFailure } from './replay-failure.ts';
+import { hasSameContents } from './response.ts';
+import { INTERRUPTED } from './statement-recorder.ts';
+
+/** Limits on all replays of one block together. The time is checked between statements. */
+const REPLAYS_MAX = 10;
+const REPLAY_MS = 5000;
+
+const TOO_OFTEN: ReplayFailure = { kind: 'refused', reason: 'its replays kept conflicting' };
+const TOO_SLOW: ReplayFailure = { kind: 'refused', reason: 'its replay took too long' };
+
+export interface ReplayRunner extends Describer {
+  run(job: Job, mode: RunMode): Steps<string | undefined>;
+}
+
+type ParsedTexts = Map<string, readonly ParsedStatement[]>;
+
+export class Replayer {
+  /** The automatic retry that covers the running statement. A retry needs no comparison, so it is preferred. */
+  unit: RetryUnit | undefined;
+  /** True while the running statement is the only one of its message with results, so that they can be discarded. */
+  isFirstOfMessage = false;
+  readonly #ctx: SessionContext;
+  readonly #runner: ReplayRunner;
+
+  constructor(ctx: SessionContext, runner: ReplayRunner) {
+    this.#ctx = ctx;
+    this.#runner = runner;
+  }
+
+  /**
+   * Decides whether to answer the failure of a statement or a commit with `replay`. If so, it ends the statement's
+   * recording and discards its partial results. `ending` is the portal that will not be resumed: the statement's own, or all of them at a commit.
+   */
+  accepts(error: unknown, ending: Portal | 'all' | undefined): error is KvError {
+    const { block, recorder, settings, sink, signal } = this.#ctx;
+    if (block === undefined || !isStaleSnapshot(error) || signal.aborted) return false;
+    if (sink !== undefined && this.unit?.canRetry(fromKv(error), sink) === true) return false;
+    const { log } = block;
+    const isOff = !settings.config.isReplayOn;
+    if (log === undefined && !isOff) return false;
+    const reason =
+      log === undefined || isOff ? 'transaction_replay is off' : this.#refusalOf(log, ending);
+    if (reason !== undefined) {
+      noteReplayFailure(error, { kind: 'refused', reason });
+      return false;
+    }
+    if (recorder.stop()?.response.isEmpty === false) sink?.discardResults();
+    return true;
+  }
+
+  #refusalOf(log: BlockLog, ending: Portal | 'all' | undefined): string | undefined {
+    const { portals, recorder, sink } = this.#ctx;
+    if (log.refusal !== undefined) return log.refusal;
+    const { response } = recorder;
+    if (response?.isEmpty === false) {
+      const isUnsent = this.isFirstOfMessage && sink?.hasSentResults() === false;
+      if (!isUnsent || response.hasParameter) return INTERRUPTED;
+    }
+    // A suspended portal would go on reading the old run's snapshot and writes.
+    for (const portal of ending === 'all' ? [] : portals.all()) {
+      const isSuspended = portal.rows !== undefined && !portal.isDone && portal.isOfTransaction;
+      if (isSuspended && portal !== ending) return 'it has a suspended portal';
+    }
+    return undefined;
+  }
+
+  /** Replays the block after `accepts` has returned true. Throws `conflict` unless a replay matches. */
+  *replay(conflict: KvError): Steps<void> {
+    const { shared, signal } = this.#ctx;
+    const { clock, counters } = shared.env;
+    const block = must(this.#ctx.block);
+    const log = must(block.log);
+    let failure: ReplayFailure | undefined = TOO_OFTEN;
+    for (let cause = conflict; log.replays < REPLAYS_MAX;) {
+      if (cause instanceof SchemaMismatch) shared.catalogCache.forget(cause.tableId);
+      log.replays++;
+      counters.txnReplays++;
+      const startMs = clock.monotonicMs();
+      try {
+        yield* this.#attempt(block, log, startMs + REPLAY_MS - log.replayMs);
+        reached('replay: every response was identical');
+        return;
+      } catch (error) {
+        if (signal.aborted) throw error;
+        failure = failureOf(error);
+        if (!isStaleSnapshot(error)) break;
+        cause = error;
+      } finally {
+        log.replayMs += clock.monotonicMs() - startMs;
+      }
+    }
+    noteReplayFailure(conflict, failure);
+    throw conflict;
+  }
+
+  /** Runs the logged statements once. If it throws, the session is in the same state as before. */
+  *#attempt(block: TransactionBlock, log: BlockLog, deadlineMs: number): Steps<void> {
+    const ctx = this.#ctx;
+    const { sink, query, sequences, settings, time } = ctx;
+    const { statementMs } = time;
+    const drawn: LoggedStatement['draws'][] = [];
+    const ofTxn = yield* wait(block.txn.beginReplay());
+    // The client must not be told about the settings that are rolled back and then set again.
+    ctx.sink = undefined;
+    const parts = [
+      ofTxn,
+      block.beginReplay(log.start, settings),
+      sequences.beginReplay(log.sequences),
+    ];
+    let isMatch = false;
+    try {
+      const yielder = new Yielder(ctx);
+      const texts: ParsedTexts = new Map();
+      for (const logged of [...log.statements]) {
+        if (ctx.shared.env.clock.monotonicMs() > deadlineMs) throw new ReplayStopped(TOO_SLOW);
+        if (yielder.isDue()) yield* yielder.yieldNow();
+        ctx.signal.throwIfAborted();
+        drawn.push(yield* this.#replayStatement(block, log, logged, texts));
+      }
+      ctx.signal.throwIfAborted();
+      log.statements.forEach((logged, i) => (logged.draws = drawn[i]));
+      isMatch = true;
+    } finally {
+      // If the session was closed in the meantime, there is nothing to restore.
+      for (const part of parts) {
+        if (isMatch || ctx.block !== block) part.keep();
+        else part.undo();
+      }
+      ctx.sink = sink;
+      ctx.query = query;
+      time.statementMs = statementMs;
+    }
+  }
+
+  /** Runs one statement again and compares its response. Returns the values that it drew. */
+  *#replayStatement(
+    block: TransactionBlock,
+    log: BlockLog,
+    logged: LoggedStatement,
+    texts: ParsedTexts,
+  ): Steps<LoggedStatement['draws']> {
+    const ctx = this.#ctx;
+    const { source } = logged;
+    const statements = texts.get(source.text) ?? (yield* parsedText(ctx, source.text));
+    texts.clear();
+    texts.set(source.text, statements);
+    const parsed = must(statements.find(({ start }) => start === (source.start ?? start)));
+    ctx.query = source.text;
+    ctx.time.statementMs = logged.statementMs;
+    block.txn.beginStatement(source.statement);
+    const sink = ctx.recorder.beginReplay(log, logged);
+    const response = must(ctx.recorder.response);
+    let draws: LoggedStatement['draws'];
+    try {
+      response.tag = yield* this.#run(source, parsed, sink);
+      block.isFresh = false;
+    } catch (error) {
+      if (!(error instanceof SqlError) || ctx.signal.aborted) throw error;
+      // If the statement failed before too, the next logged statement rolls back to a savepoint.
+      response.addError(error);
+    } finally {
+      draws = ctx.recorder.endReplay(log, logged);
+    }
+    if (log.refusal !== undefined)
+      throw new ReplayStopped({ kind: 'refused', reason: log.refusal });
+    if (response.isIdenticalTo(logged.response)) return draws;
+    reached('replay: a response differed');
+    throw differed(source);
+  }
+
+  *#run(
+    source: StatementSource,
+    parsed: ParsedStatement,
+    sink: ResultSink,
+  ): Steps<string | undefined> {
+    const { text, declaredTypes, parameters, maxRows } = source;
+    const mode = { sink, maxRows, isLast: false, isAlone: false, pin: this.#ctx.pin };
+    if (declaredTypes === undefined) {
+      return yield* this.#runner.run({ text, parsed, parameters }, mode);
+    }
+    const prepared: PreparedStatement = { text, parsed, declaredTypes, description: undefined };
+    const portal = new Portal('', prepared, parameters);
+    try {
+      yield* this.#checkParameterTypes(source, prepared);
+      const tag = yield* this.#runner.run({ text, parsed, parameters, prepared, portal }, mode);
+      // The statement may have found a newer schema while it ran.
+      yield* this.#checkParameterTypes(source, prepared);
+      return tag;
+    } finally {
+      portal.close();
+    }
+  }
+
+  /** The parameters were decoded for the types that the statement had then, which a schema change can alter. */
+  *#checkParameterTypes(source: StatementSource, prepared: PreparedStatement): Steps<void> {
+    if (source.parameters.length === 0) return;
+    const { parameterTypes } = yield* this.#runner.describe({ ...prepared });
+    if (!hasSameContents(parameterTypes, source.parameterTypes)) throw differed(source);
+  }
+}
+
+function differed({ statement }: StatementSource): ReplayStopped {
+  return new ReplayStopped({ kind: 'differed', statement });
+}
+
+/** Describes the error that ended a replay. An unexpected error is thrown again. */
+function failureOf(error: unknown): ReplayFailure {
+  if (error instanceof ReplayStopped) return error.failure;
+  if (isStaleSnapshot(error)) return TOO_OFTEN;
+  if (!(error instanceof KvError)) throw error;
+  return { kind: 'refused', reason: `its replay failed (${error.message})` };
+}

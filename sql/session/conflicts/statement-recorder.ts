@@ -1,0 +1,284 @@
+/**
+ * Records the running statement of a transaction block: its response, and the values that it draws. The first run of a
+ * statement is added to the block's log. A run during a replay sends nothing to the client, and is compared with the
+ * log (replay.ts). Statements in autocommit mode are not recorded.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import type { Work } from '../../../src/base/work.ts';
+import { KvError } from '../../../src/kv/kv-errors.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Statement } from '../../parser/ast-statement.ts';
+import type { Row } from '../../types/datum.ts';
+import { rowBytes } from '../../types/datum-size.ts';
+import type { Notice, ResultColumn, ResultSink } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+import { startOutsideBlock } from '../transaction-block.ts';
+import type { LoggedStatement, StatementSource } from './block-log.ts';
+import { BlockLog, TOO_LARGE } from './block-log.ts';
+import { DrawnValues } from './drawn-values.ts';
+import { ReplayStopped } from './replay-failure.ts';
+import { KEEPS_FRESH, LEFT_OUT } from './replayable-statements.ts';
+import { Response } from './response.ts';
+
+/** Estimated memory of a logged statement and of a drawn value, without their contents. */
+const STATEMENT_BYTES = 400;
+const DRAW_BYTES = 80;
+
+/** One run of a statement. It passes the response on to `client`, which is undefined during a replay. */
+class Recording implements ResultSink {
+  readonly response: Response;
+  readonly client: ResultSink | undefined;
+  draws: DrawnValues | undefined;
+  drawBytes = 0;
+  /** False once the block has turned out not to be replayable. The response is then only passed on. */
+  isOn = true;
+  readonly #ctx: SessionContext;
+  readonly #bytesMax: number;
+
+  constructor(ctx: SessionContext, client: ResultSink | undefined, bytesMax: number) {
+    this.#ctx = ctx;
+    this.client = client;
+    this.#bytesMax = bytesMax;
+    this.response = new Response(ctx.settings.config.format);
+  }
+
+  /** Returns whether the run is still recorded after it has grown by `bytes`. */
+  hasRoomFor(bytes: number): boolean {
+    const isFull = this.response.bytes + this.drawBytes + bytes > this.#bytesMax;
+    if (isFull && this.isOn) this.#ctx.recorder.forbidReplay(TOO_LARGE);
+    return this.isOn;
+  }
+
+  columns(columns: readonly ResultColumn[], isBinary?: boolean): void {
+    this.response.setColumns(columns, this.#ctx.settings.config.format);
+    this.client?.columns(columns, isBinary);
+  }
+
+  row(values: Row): MaybePromise<void> {
+    this.#addRow(values);
+    return this.client?.row(values);
+  }
+
+  longRow(values: Row): Work<MaybePromise<void>> | undefined {
+    const work = this.client?.longRow?.(values);
+    if (work !== undefined) this.#addRow(values);
+    return work;
+  }
+
+  #addRow(values: Row): void {
+    if (!this.isOn) return;
+    const bytes = rowBytes(values);
+    if (this.hasRoomFor(bytes)) this.response.addRow(values, bytes);
+  }
+
+  complete(tag: string): void {
+    this.response.tag = tag;
+    this.client?.complete(tag);
+  }
+
+  notice(notice: Notice): void {
+    if (this.hasRoomFor(notice.message.length)) this.response.addNotice(notice);
+    this.client?.notice(notice);
+  }
+
+  parameter(name: string, value: string): void {
+    if (this.isOn) this.response.addParameter(name, value);
+    this.client?.parameter(name, value);
+  }
+
+  /** A suspended portal shows in the response as a missing tag. */
+  suspended(): void {
+    this.client?.suspended();
+  }
+
+  empty(): void {
+    this.client?.empty();
+  }
+
+  beginResults(): void {
+    this.client?.beginResults();
+  }
+
+  hasSentResults(): boolean {
+    return this.client?.hasSentResults() ?? true;
+  }
+
+  discardResults(): void {
+    this.client?.discardResults();
+  }
+
+  // COPY is never replayed, so these methods always have a client.
+
+  copyIn(...format: Parameters<ResultSink['copyIn']>): AsyncIterable<Uint8Array> {
+    return must(this.client).copyIn(...format);
+  }
+
+  copyOut(...format: Parameters<ResultSink['copyOut']>): void {
+    must(this.client).copyOut(...format);
+  }
+
+  copyData(line: string | Uint8Array): MaybePromise<void> {
+    return must(this.client).copyData(line);
+  }
+
+  copyDone(): void {
+    must(this.client).copyDone();
+  }
+}
+
+export class StatementRecorder {
+  readonly #ctx: SessionContext;
+  #recording: Recording | undefined;
+  #log: BlockLog | undefined;
+  /** True if the recorded statement began outside a block. The implicit block that it begins takes over its log. */
+  #isBeforeBlock = false;
+
+  constructor(ctx: SessionContext) {
+    this.#ctx = ctx;
+  }
+
+  /** What the running statement has sent so far. */
+  get response(): Response | undefined {
+    return this.#recording?.response;
+  }
+
+  get isReplaying(): boolean {
+    return this.#recording !== undefined && this.#recording.client === undefined;
+  }
+
+  /**
+   * Starts recording a client's statement, unless its block cannot be replayed. Returns the sink that the statement must
+   * use. The caller must then call `finish`, `fail` or `stop`.
+   */
+  begin(kind: Statement['kind'], sink: ResultSink): ResultSink {
+    if (kind === 'commit' || kind === 'rollback') return sink;
+    const log = this.#ctx.block?.log ?? this.#newLog(kind);
+    if (log === undefined || LEFT_OUT.has(kind)) return sink;
+    return this.record(log, sink);
+  }
+
+  #newLog(kind: Statement['kind']): BlockLog | undefined {
+    const { block, settings, sequences, keptMemory } = this.#ctx;
+    if (KEEPS_FRESH.has(kind) || !settings.config.isReplayOn) return undefined;
+    // A read-only block has no conflicts.
+    if (block !== undefined && (!block.isFresh || block.isReadOnly)) return undefined;
+    const start = block?.start(settings) ?? startOutsideBlock(settings);
+    const log = new BlockLog(keptMemory, start, sequences.mark());
+    if (block !== undefined) block.log = log;
+    return log;
+  }
+
+  /** Starts recording what is sent to `sink` on behalf of the block that has `log`. */
+  record(log: BlockLog, sink: ResultSink): ResultSink {
+    if (log.refusal !== undefined) return sink;
+    this.#log = log;
+    this.#isBeforeBlock = this.#ctx.block === undefined;
+    return (this.#ctx.sink = this.#recording = new Recording(this.#ctx, sink, log.bytesLeft));
+  }
+
+  /** Starts the replay of a logged statement, and returns the sink that it must use. The caller must then call `endReplay`. */
+  beginReplay(log: BlockLog, { response, draws }: LoggedStatement): ResultSink {
+    const bytesMax = log.bytesLeft + response.bytes + DRAW_BYTES * (draws?.length ?? 0);
+    const recording = new Recording(this.#ctx, undefined, bytesMax);
+    if (draws !== undefined) recording.draws = new DrawnValues(draws);
+    return (this.#ctx.sink = this.#recording = recording);
+  }
+
+  /** Returns the values that the replayed statement drew. The log is charged for those that it drew in addition. */
+  endReplay(log: BlockLog, logged: LoggedStatement): LoggedStatement['draws'] {
+    const draws = this.stop()?.draws?.list;
+    const more = DRAW_BYTES * ((draws?.length ?? 0) - (logged.draws?.length ?? 0));
+    if (more > 0) log.charge(more, more);
+    return draws;
+  }
+
+  /** Ends the recording without logging it. Returns undefined if nothing was recorded. */
+  stop(): Pick<Recording, 'response' | 'draws' | 'drawBytes'> | undefined {
+    const recording = this.#recording;
+    if (recording === undefined) return undefined;
+    const { block } = this.#ctx;
+    if (block !== undefined && this.#isBeforeBlock) block.log ??= this.#log;
+    this.#ctx.sink = recording.client;
+    this.#recording = this.#log = undefined;
+    return recording.isOn ? recording : undefined;
+  }
+
+  /** Sets the columns of a single-row statement, which does not send them in the extended protocol. */
+  setColumns(columns: readonly ResultColumn[] | undefined): void {
+    this.#recording?.response.setColumns(columns, this.#ctx.settings.config.format);
+  }
+
+  /** Logs the recorded statement. `tag` is its command tag, if it has not been sent through the sink. */
+  finish(source: StatementSource, tag?: string): void {
+    const recording = this.stop();
+    if (recording === undefined) return;
+    recording.response.tag ??= tag;
+    this.#add(source, recording);
+  }
+
+  /** Logs a statement that has failed, because the client may roll back to a savepoint and continue. */
+  fail(source: StatementSource, error: unknown): void {
+    const recording = this.stop();
+    const { block, signal } = this.#ctx;
+    if (recording === undefined || block?.hasSavepoints !== true) return;
+    const isCanceled = error instanceof SqlError && error.sqlState === SQLSTATE.QUERY_CANCELED;
+    const cause = error instanceof SqlError ? error.cause : error;
+    if (cause instanceof KvError || (isCanceled && signal.aborted)) {
+      // Such an error reveals nothing about the data, and a replay could not repeat it. The savepoint undoes the
+      // statement, so it is left out.
+      if (!recording.response.isEmpty) block.log?.refuse(INTERRUPTED);
+    } else if (error instanceof SqlError) {
+      recording.response.addError(error);
+      this.#add(source, recording);
+    } else block.log?.refuse(INTERRUPTED);
+  }
+
+  #add(
+    source: StatementSource,
+    recorded: NonNullable<ReturnType<StatementRecorder['stop']>>,
+  ): void {
+    const { block, time } = this.#ctx;
+    const log = block?.log;
+    if (log === undefined || log.refusal !== undefined) return;
+    const { text, parameters } = source;
+    // The statements of one message share its text.
+    const isShared = source.start !== undefined && log.statements.at(-1)?.source.text === text;
+    const bytes = STATEMENT_BYTES + (isShared ? 0 : text.length) + rowBytes(parameters);
+    const { response, draws, drawBytes } = recorded;
+    const logged = { source, statementMs: time.statementMs, response, draws: draws?.list };
+    log.add(logged, bytes + drawBytes);
+  }
+
+  /**
+   * Must be called before any effect that a rollback does not undo. It makes the block not replayable. During a replay
+   * it throws, so that the effect does not happen.
+   */
+  forbidReplay(reason: string): void {
+    const recording = this.#recording;
+    if (recording === undefined) return;
+    if (recording.client === undefined) throw new ReplayStopped({ kind: 'refused', reason });
+    recording.isOn = false;
+    this.#log?.refuse(reason);
+  }
+
+  /** Returns the value that the replayed statement drew from `source` at this point, or else calls `fresh`. */
+  draw<T>(source: string, fresh: () => T, bytes = 0): T {
+    const recording = this.#recording;
+    if (recording?.hasRoomFor(DRAW_BYTES + bytes) !== true) return fresh();
+    recording.drawBytes += DRAW_BYTES + bytes;
+    return (recording.draws ??= new DrawnValues()).draw(source, fresh);
+  }
+
+  /** The number of values that the statement has drawn, which serves as a mark for `undoDraws`. */
+  get drawCount(): number {
+    return this.#recording?.draws?.list.length ?? 0;
+  }
+
+  undoDraws(count: number): void {
+    this.#recording?.draws?.undoSince(count);
+  }
+}
+
+export const INTERRUPTED = 'a statement was interrupted after it had sent part of its results';
