@@ -2,8 +2,10 @@
  * A client of a simulated node. It runs SQL through a real session, without a socket. A node that is killed never
  * answers its pending statements, so the client treats a timeout as a lost connection.
  */
+import { must } from '../base/assert.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { PreparedDescription, Session } from '../../sql/session/session-api.ts';
+import { INT4 } from '../../sql/types/sql-type.ts';
 import type { Datum } from '../../sql/types/datum.ts';
 import type { EmbeddedCluster } from './cluster.ts';
 import type { Result } from './collecting-sink.ts';
@@ -146,6 +148,27 @@ export class SimClient {
     return sink.results;
   }
 
+  /** Runs one statement through the extended protocol, with parameters of type `integer`. */
+  async executeBound(text: string, parameters: readonly number[]): Promise<Result> {
+    const session = this.#session;
+    const sink = new CollectingSink(() => session.format());
+    const types = parameters.map(() => INT4.oid);
+    await this.#call(async () => {
+      try {
+        await session.parse('', text, types);
+        await session.bind('', '', parameters);
+        sink.useColumns(await session.describePortal(''));
+        await session.execute('', 0, true, sink);
+      } catch (error) {
+        session.fail();
+        throw error;
+      } finally {
+        await session.sync();
+      }
+    });
+    return must(sink.results[0]);
+  }
+
   /** Runs a session call in the node's process. Throws `ConnectionLost` if it gets no response. */
   async #call(call: () => Promise<void>): Promise<void> {
     if (this.isLost) throw new ConnectionLost('the connection is already lost');
@@ -260,7 +283,7 @@ export function mapOutcome<T, U>(
  * Classifies an error as a definite failure or an unknown outcome, and rethrows unexpected errors. Before `COMMIT` is
  * sent, even a lost connection is a definite failure, because it aborts the transaction.
  */
-function outcomeOf<T>(
+export function outcomeOf<T>(
   error: unknown,
   isCommitting: boolean,
   also: readonly string[],

@@ -118,6 +118,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['loads', 0.1],
   ['routines', 0.1],
   ['deferred-updates', 0.1],
+  ['predicates', 0.3],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;

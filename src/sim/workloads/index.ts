@@ -9,6 +9,7 @@ import { lists } from './lists.ts';
 import { loads } from './loads.ts';
 import { pairs } from './pairs.ts';
 import { historicalReads } from './historical-reads.ts';
+import { predicates } from './predicates/predicates.ts';
 import { queues } from './queues.ts';
 import { registers } from './registers.ts';
 import { reversals } from './reversals.ts';
@@ -38,4 +39,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   skew,
   pipelining,
   'deferred-updates': deferredUpdates,
+  predicates,
 };
