@@ -18,7 +18,7 @@ import {
   spanContains,
   spanCovers,
 } from '../../src/base/span.ts';
-import { indexPrefixOf } from '../../src/kv/keyspace.ts';
+import { indexPrefixOf, tableIdOf } from '../../src/kv/keyspace.ts';
 import { ReadConflict } from '../../src/kv/kv-errors.ts';
 import type { FilteredRead, ReadFilter } from '../../src/kv/read-filter.ts';
 import { filteredWithin } from '../../src/kv/read-filter.ts';
@@ -174,13 +174,16 @@ export class ReadSet {
 
   /** Returns the error for a conflict at `key`, which names the first statement that read it. */
   conflictAt(key: Key | undefined): ReadConflict {
-    if (key === undefined) return new ReadConflict();
+    if (key === undefined) {
+      const tableIds = new Set(this.#spans.flatMap(({ start }) => tableIdOf(start) ?? []));
+      return new ReadConflict(undefined, undefined, undefined, [...tableIds]);
+    }
     // A read with a filter may be unaffected by the change, so one without a filter is the more likely cause.
     const read =
       this.#spans.find((span) => span.filter === undefined && spanContains(span, key)) ??
       this.#spans.find((span) => spanContains(span, key)) ??
       this.#spans.find(({ start }) => start === key);
-    return new ReadConflict(key, read?.statement);
+    return new ReadConflict(key, read?.statement, read);
   }
 
   spans(): readonly FilteredRead[] {

@@ -188,6 +188,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_sleep',
   'pg_blocking_pids',
   'pg_cancel_backend',
+  'pg_stat_reset_conflicts',
   'pg_stat_statements_reset',
   'pg_terminate_backend',
   'pg_sleep_for',

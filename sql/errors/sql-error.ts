@@ -233,11 +233,13 @@ export function checkViolation(table: Relation, constraint: string, detail?: str
   );
 }
 
+export const RETRY_HINT = 'The transaction might succeed if retried.';
+
 export function serializationFailure(detail?: string, cause?: unknown): SqlError {
   return new SqlError(
     SQLSTATE.SERIALIZATION_FAILURE,
     'could not serialize access due to concurrent update',
-    { detail, hint: 'The transaction might succeed if retried.', cause },
+    { detail, hint: RETRY_HINT, cause },
   );
 }
 

@@ -26,7 +26,7 @@ export const UNTRACKED_COLUMNS: readonly string[] =
 
 /**
  * Each function's name followed by its result columns, as in PostgreSQL 15. Quorate adds the column `usename` and the
- * functions `pg_stat_get_table_upkeep` and `pg_stat_get_database_sizes`.
+ * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep` and `pg_stat_get_database_sizes`.
  */
 const SETS = `
 pg_available_extension_versions
@@ -58,6 +58,9 @@ pg_stat_get_activity
   backend_xmin:xid backend_type:text ssl:bool sslversion:text sslcipher:text sslbits:int4
   ssl_client_dn:text ssl_client_serial:numeric ssl_issuer_dn:text gss_auth:bool gss_princ:text
   gss_enc:bool leader_pid:int4 query_id:int8 usename:name
+pg_stat_get_conflicts
+  userid:oid dbid:oid queryid:int8 query:text relid:oid schemaname:name relname:name failures:int8 retries:int8
+  replays:int8 reservation_waits:int8 last_event:timestamptz
 pg_stat_get_database_sizes
   datid:oid datname:name bytes:int8
 pg_stat_get_progress_info

@@ -155,6 +155,16 @@ const SESSION: readonly FunctionEntry[] = [
     VOLATILE,
   ),
   entry(
+    'pg_stat_reset_conflicts',
+    [],
+    VOID,
+    (_args, ctx) => {
+      ctx.serverRows('pg_stat_reset_conflicts');
+      return '';
+    },
+    VOLATILE,
+  ),
+  entry(
     'pg_cancel_backend',
     [INT4],
     BOOL,

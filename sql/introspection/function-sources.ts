@@ -280,7 +280,7 @@ STABLE PARALLEL RESTRICTED:
 STABLE PARALLEL RESTRICTED ROWS 100:
   pg_stat_get_activity(int4)
 STABLE PARALLEL RESTRICTED STRICT ROWS 100:
-  pg_stat_get_progress_info(text) pg_stat_get_table_upkeep() pg_stat_get_database_sizes()
+  pg_stat_get_progress_info(text) pg_stat_get_table_upkeep() pg_stat_get_database_sizes() pg_stat_get_conflicts()
 STABLE PARALLEL RESTRICTED STRICT:
   pg_backend_pid() pg_cursor() pg_get_viewdef(oid) pg_get_viewdef(oid,bool) pg_get_viewdef(oid,int4)
   pg_get_viewdef(text) pg_get_viewdef(text,bool) pg_my_temp_schema() pg_prepared_statement()

@@ -14,7 +14,14 @@ export interface StatementShape {
   readonly words: string;
 }
 
-const LITERALS = new Set([T.IntegerLiteral, T.DecimalLiteral, T.StringLiteral, T.BitStringLiteral]);
+/** A text that was truncated inside a literal ends with an invalid token. */
+const LITERALS = new Set([
+  T.IntegerLiteral,
+  T.DecimalLiteral,
+  T.StringLiteral,
+  T.BitStringLiteral,
+  T.Invalid,
+]);
 const WORDS = new Set([K.true, K.false, K.null]);
 /** Type names whose parenthesized numbers are a length or precision, and not constants. */
 const SIZED_TYPES = /^(varchar|char|character|varying|numeric|decimal|bit|time(stamp)?(tz)?)$/;

@@ -41,6 +41,7 @@ import {
   statementStatsRows,
   resetStatementStats,
 } from './stats/statement-stats-rows.ts';
+import { conflictStatsRows, resetConflictStats } from './stats/conflict-stats-rows.ts';
 import { PG_STAT_STATEMENTS } from '../schema/stat-statements-extension.ts';
 import { INT8, OID } from '../types/sql-type.ts';
 import { requireExecutePrivilege } from './statements/privilege-checks.ts';
@@ -292,9 +293,14 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_prepared_statement: preparedRows,
   pg_show_all_settings: settingRows,
   pg_stat_get_activity: activityRows,
+  pg_stat_get_conflicts: (ctx) => conflictStatsRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_database_sizes: databaseSizeRows,
   pg_stat_get_progress_info: progressRows,
   pg_stat_get_table_upkeep: maintenanceRows,
+  pg_stat_reset_conflicts: (ctx) => {
+    requireExecutePrivilege(ctx, 'pg_stat_reset_conflicts', []);
+    return resetConflictStats(ctx);
+  },
   pg_stat_statements: (ctx, args) => statementStatsRows(ctx, args, canSeeSessionsOf(ctx)),
   pg_stat_statements_info: statementStatsInfoRows,
   pg_stat_statements_reset: (ctx, args) => {

@@ -40,14 +40,14 @@ interface SignalRequest {
 
 type Question =
   | ReserveQuestion
-  | { readonly kind: 'sessions' | 'statements' }
+  | { readonly kind: 'sessions' | 'statements' | 'conflicts' | 'reset conflicts' }
   | { readonly kind: 'reset statements'; readonly place: StatementStatsFilter }
   | ({ readonly kind: 'signal' } & SignalRequest);
 
 export type SignalResult = 'sent' | 'refused' | 'superuser' | 'nobody';
 
 /**
- * Answers a peer's request for this node's sessions, statement statistics or sequence reserves, or to signal a session.
+ * Answers a peer's request for this node's sessions, statistics or sequence reserves, or to signal a session.
  */
 export function answerPeer(shared: SharedState, question: unknown): unknown {
   const asked = question as Question;
@@ -58,6 +58,11 @@ export function answerPeer(shared: SharedState, question: unknown): unknown {
       return shared.statementCounts.all();
     case 'reset statements':
       shared.statementCounts.reset(asked.place);
+      return true;
+    case 'conflicts':
+      return shared.conflictCounts.all();
+    case 'reset conflicts':
+      shared.conflictCounts.reset();
       return true;
     case 'reserve':
       return shared.reserves.answer(asked);

@@ -58,6 +58,8 @@ import type { Execution, StatementPlanner } from '../plan/statement-planner.ts';
 import { SLICE_MS, TimeSlice } from '../exec/time-slice.ts';
 import type { ChangeCounts } from '../statistics/change-counts.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
+import type { BlockStatement } from './conflicts/block-statement.ts';
+import type { ConflictStats } from './stats/conflict-stats.ts';
 import type { StatementStats } from './stats/statement-stats.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
@@ -97,6 +99,7 @@ export interface SharedState {
   readonly changes: ChangeCounts;
   readonly statements: StatementCache;
   readonly statementCounts: StatementStats;
+  readonly conflictCounts: ConflictStats;
   readonly plans: PlanCache;
   readonly pointTexts: PointTexts;
   readonly leaderRuns: LeaderRunBackoff;
@@ -211,6 +214,8 @@ export class SessionContext {
   pin: () => void = () => undefined;
   /** The SQL text that is running, or that ran last. */
   query = '';
+  /** The client's statement that is running, or that ran last. A new transaction attributes its first reads to it. */
+  statement: BlockStatement | undefined;
   indexBuild: IndexProgress | undefined;
   readonly startedMs: number;
   /** The session's own random generator, once `setseed()` has been called. */
@@ -339,6 +344,7 @@ export class SessionContext {
     const hasLostLately = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
     const { group } = this.advisory;
     const txn = kv.begin({ txnMaxBytes, signal: this.signal, hasLostLately, group, asOf });
+    if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);
     const block = new TransactionBlock(
       {

@@ -46,6 +46,7 @@ import { LongWork } from '../../src/base/long-work.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
 import { SystemTables } from '../introspection/system-catalog.ts';
 import { NodeDatabases } from './node-databases.ts';
+import { ConflictStats } from './stats/conflict-stats.ts';
 import { StatementStats } from './stats/statement-stats.ts';
 import { SqlInspector } from './sql-inspector.ts';
 import { CacheMemory } from './run/cache-memory.ts';
@@ -97,6 +98,7 @@ export class SqlSessionFactory implements SessionFactory {
       startedMs: env.clock.wallMs(),
       statements: new StatementCache(cacheMemory),
       statementCounts: new StatementStats(env.clock),
+      conflictCounts: new ConflictStats(),
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),
       reserves,

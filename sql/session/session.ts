@@ -63,6 +63,9 @@ import type { StatementSource } from './conflicts/block-log.ts';
 import { sourceOf } from './conflicts/block-log.ts';
 import { Replayer } from './conflicts/replay.ts';
 import { KEEPS_FRESH } from './conflicts/replayable-statements.ts';
+import { explainConflict } from './conflicts/conflict-message.ts';
+import { cacheConflictTable, isSerializationFailure } from './conflicts/conflict-site.ts';
+import { recordConflict } from './stats/record-conflict.ts';
 import { Yielder } from '../exec/operator.ts';
 import { recordJob, msSince } from './stats/record-statement.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
@@ -287,7 +290,9 @@ export class QuorateSession implements Session {
       return yield* steps;
     } catch (error) {
       const { block } = this.#ctx;
-      const failure = this.#failureOf(error);
+      const translated = this.#translate(error);
+      yield* cacheConflictTable(this.#ctx, translated);
+      const failure = this.#failureOf(translated);
       // Wait until the locks are released, because a client that sees the error may rely on that.
       if (block !== undefined) yield* block.whenUnlocked();
       throw failure;
@@ -316,7 +321,9 @@ export class QuorateSession implements Session {
   #failureOf(error: unknown): unknown {
     const failure = this.#translate(error);
     this.#onFailure(failure);
-    return failure;
+    if (!isSerializationFailure(failure)) return failure;
+    recordConflict(this.#ctx, 'failures', failure);
+    return explainConflict(this.#ctx, failure);
   }
 
   /** Runs a single-row statement on the fast path, and falls back to `general` if it has to start over. */
@@ -328,11 +335,13 @@ export class QuorateSession implements Session {
   ): MaybePromise<void> {
     this.#begin();
     this.#ctx.shared.env.counters.sqlStatements++;
-    const { block, query, recorder } = this.#ctx;
+    const { block, query, recorder, settings } = this.#ctx;
+    const statement = new BlockStatement(settings.config.clientUser, query);
+    this.#ctx.statement = statement;
     let source: StatementSource | undefined;
     if (block !== undefined) {
-      source = sourceOf(new BlockStatement(query), query, undefined, portal, 0);
-      block.txn.beginStatement(source.statement);
+      source = sourceOf(statement, query, undefined, portal, 0);
+      block.txn.beginStatement(statement);
       sink = recorder.begin('query', sink);
     }
     if (portal !== undefined) portal.isRunning = true;
@@ -435,7 +444,7 @@ export class QuorateSession implements Session {
       } catch (error) {
         const failure = this.#translate(error);
         if (unit === undefined || !unit.canRetry(failure, sink)) throw failure;
-        unit.restart(sink);
+        unit.restart(failure, sink);
         job.portal?.restart();
         i = unit.index;
         yield* wait(this.#yieldToEventLoop());
@@ -448,13 +457,16 @@ export class QuorateSession implements Session {
     const { kind } = job.parsed.statement;
     ctx.shared.env.counters.sqlStatements++;
     if (ctx.block?.isFailed === true && !ALLOWED_IN_FAILED.has(kind)) throw inFailedTransaction();
+    const { start, end } = job.parsed;
+    const statement = new BlockStatement(ctx.settings.config.clientUser, job.text, start, end);
+    ctx.statement = statement;
     const timer = this.#startTimer();
     const startMs = ctx.shared.statementCounts.isOn ? msSince(ctx, 0) : undefined;
     try {
       const isAutocommit = mode.isAlone && ctx.block === undefined;
       const tag = yield* isAutocommit
         ? this.#runWith(ctx.sequences, job, mode)
-        : this.#runRecorded(job, mode);
+        : this.#runRecorded(job, statement, mode);
       const block = ctx.block;
       if (block !== undefined) {
         if (block.isFresh && !KEEPS_FRESH.has(kind)) block.isFresh = false;
@@ -475,10 +487,9 @@ export class QuorateSession implements Session {
   }
 
   /** Runs a statement of a transaction block. After a conflict, it replays the block and runs the statement again. */
-  *#runRecorded(job: Job, mode: RunMode): Steps<string | undefined> {
+  *#runRecorded(job: Job, statement: BlockStatement, mode: RunMode): Steps<string | undefined> {
     const ctx = this.#ctx;
     const { text, parsed, portal } = job;
-    const statement = new BlockStatement(text, parsed.start, parsed.end);
     const source = sourceOf(statement, text, parsed.start, portal, mode.maxRows);
     const { maxRows, isLast, isAlone, pin } = mode;
     for (;;) {

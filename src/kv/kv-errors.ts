@@ -4,7 +4,7 @@
  */
 import { QuorateError } from '../base/errors.ts';
 import type { ErrorFlags } from '../base/errors.ts';
-import type { Key } from '../base/span.ts';
+import type { Key, Span } from '../base/span.ts';
 
 export type KvErrorCode =
   /** A serialization conflict, such as failed read validation or a lost lock. Retry the transaction (40001). */
@@ -50,11 +50,17 @@ export class ReadConflict extends KvError {
   readonly key: Key | undefined;
   /** The value that was passed to `SessionTxn.beginStatement` for the statement that made the read, if it is known. */
   readonly statement: object | undefined;
+  /** The invalidated read: a scanned span, a single key or an existence check. */
+  readonly read: Span | undefined;
+  /** If `key` is undefined, the ids of all tables that the transaction has read. */
+  readonly tableIds: readonly number[];
 
-  constructor(key?: Key, statement?: object) {
+  constructor(key?: Key, statement?: object, read?: Span, tableIds: readonly number[] = []) {
     super('conflict', 'another transaction changed data that this transaction read');
     this.key = key;
     this.statement = statement;
+    this.read = read;
+    this.tableIds = tableIds;
   }
 }
 

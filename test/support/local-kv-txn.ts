@@ -125,6 +125,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return new ReadConflict(
       this.#kv.changedKey(read, this.#snapshot(), to) ?? read.start,
       this.#statements.findLast(({ from }) => from <= at)?.statement,
+      read,
     );
   }
 

@@ -16,7 +16,7 @@
  * To split a range, use ALTER TABLE ... SPLIT AT.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { SqlError } from '../../sql/errors/sql-error.ts';
+import { RETRY_HINT, SqlError } from '../../sql/errors/sql-error.ts';
 import type { Session } from '../../sql/session/session-api.ts';
 import { decodeText } from '../../sql/types/text-format.ts';
 import { formatType } from '../../sql/types/sql-type.ts';
@@ -299,11 +299,12 @@ function resultLines(result: Result, showTypes: boolean): string[] {
 function errorLines(error: SqlError): string[] {
   const at = error.position === undefined ? '' : ` at ${error.position}`;
   const lines = [`ERROR ${error.sqlState}: ${error.message}${at}`];
-  // Omit the detail of a serialization conflict, because it depends on how rows are distributed over ranges.
-  if (error.detail !== undefined && error.sqlState !== '40001')
+  // Omit the explanation of a serialization conflict, because it depends on how rows are distributed over ranges.
+  const isConflict = error.sqlState === '40001';
+  if (error.detail !== undefined && !isConflict)
     lines.push(`  DETAIL: ${error.detail.replaceAll('\n', '\n    ')}`);
   if (error.context !== undefined) lines.push(`  CONTEXT: ${error.context}`);
-  if (error.hint !== undefined) lines.push(`  HINT: ${error.hint}`);
+  if (error.hint !== undefined) lines.push(`  HINT: ${isConflict ? RETRY_HINT : error.hint}`);
   return lines.flatMap((line) => line.split('\n'));
 }
 

@@ -198,6 +198,7 @@ export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forMonitors('pg_ls_tmpdir(26)'),
   forSuperusers('pg_hba_file_rules()'),
   forSuperusers('pg_reload_conf()'),
+  forSuperusers('pg_stat_reset_conflicts()'),
   ...['', '26', '26,26', '26,26,20'].map((types) =>
     forSuperusers(`pg_stat_statements_reset(${types})`),
   ),

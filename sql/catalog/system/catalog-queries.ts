@@ -117,6 +117,7 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
   pg_locks: allOf('pg_lock_status'),
   pg_prepared_statements: allOf('pg_prepared_statement'),
   pg_settings: allOf('pg_show_all_settings'),
+  pg_stat_conflicts: allOf('pg_stat_get_conflicts'),
   pg_timezone_abbrevs: allOf('pg_timezone_abbrevs'),
   pg_timezone_names: allOf('pg_timezone_names'),
   pg_stat_activity: {

@@ -1,7 +1,7 @@
 /**
  * The views of pg_catalog in PostgreSQL 15. Each entry has a name, an OID, and either typed columns or the function
  * whose columns it has (sql/functions/server-sets.ts). The queries are in catalog-queries.ts. A view without a query is
- * empty.
+ * empty. Quorate adds `pg_stat_conflicts`.
  */
 export const CATALOG_VIEWS = `
 pg_available_extension_versions 12085
@@ -87,6 +87,8 @@ pg_stat_bgwriter 12289
   checkpoints_timed:int8 checkpoints_req:int8 checkpoint_write_time:float8 checkpoint_sync_time:float8
   buffers_checkpoint:int8 buffers_clean:int8 maxwritten_clean:int8 buffers_backend:int8
   buffers_backend_fsync:int8 buffers_alloc:int8 stats_reset:timestamptz
+pg_stat_conflicts 12900
+  all of pg_stat_get_conflicts
 pg_stat_database 12266
   datid:oid datname:name numbackends:int4 xact_commit:int8 xact_rollback:int8 blks_read:int8 blks_hit:int8
   tup_returned:int8 tup_fetched:int8 tup_inserted:int8 tup_updated:int8 tup_deleted:int8 conflicts:int8

@@ -22,6 +22,7 @@ import type { RetryUnit } from '../run/statement-retry.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { Job, RunMode } from '../statements/statement-runner.ts';
+import { recordConflict } from '../stats/record-conflict.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import type { BlockLog, LoggedStatement, StatementSource } from './block-log.ts';
 import type { ReplayFailure } from './replay-failure.ts';
@@ -103,6 +104,7 @@ export class Replayer {
       if (cause instanceof SchemaMismatch) shared.catalogCache.forget(cause.tableId);
       log.replays++;
       counters.txnReplays++;
+      recordConflict(this.#ctx, 'replays', cause);
       const startMs = clock.monotonicMs();
       try {
         yield* this.#attempt(block, log, startMs + REPLAY_MS - log.replayMs);

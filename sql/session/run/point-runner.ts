@@ -220,8 +220,9 @@ export class PointRunner {
     if (canRestart(error)) return thenMaybe(rewind(ctx, error, 'newest', start), () => false);
     if (start !== undefined) forgetUnobservedReads(block, start.mark, error);
     const unit = unitAt(ctx, 0);
-    if (unit?.canRetry(fromKv(error), sink) !== true) throw error;
-    unit.restart(sink);
+    const failure = fromKv(error);
+    if (unit?.canRetry(failure, sink) !== true) throw error;
+    unit.restart(failure, sink);
     return false;
   }
 

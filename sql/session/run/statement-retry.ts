@@ -7,6 +7,8 @@
  * most 10 times, and for at most 5 seconds.
  */
 import { SqlError } from '../../errors/sql-error.ts';
+import { isSerializationFailure } from '../conflicts/conflict-site.ts';
+import { recordConflict } from '../stats/record-conflict.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SettingsMark } from '../settings/settings.ts';
@@ -46,8 +48,9 @@ export class RetryUnit {
   }
 
   /** Rolls the session back to the start of the unit, so that the unit runs again in a new transaction. */
-  restart(sink: ResultSink): void {
+  restart(error: unknown, sink: ResultSink): void {
     const ctx = this.#ctx;
+    if (isSerializationFailure(error)) recordConflict(ctx, 'retries', error);
     this.#retries++;
     ctx.shared.env.counters.txnRetries++;
     sink.discardResults();

@@ -81,7 +81,7 @@ export class StatementStats {
   }
 
   add({ user, database, text, isVerbatim, ms, rows }: StatementRun): void {
-    const named = isVerbatim ? namedBy(text, text) : this.#named(text);
+    const named = isVerbatim ? namedBy(text, text) : this.normalized(text);
     const once = { user, database, id: named.id, text: named.text, calls: 1, rows };
     const counted = Object.assign(once, { totalMs: ms, minMs: ms, maxMs: ms, spread: 0 });
     const known = this.#entries.get(keyOf(counted));
@@ -109,7 +109,8 @@ export class StatementStats {
     this.#resetMs = this.#clock.wallMs();
   }
 
-  #named(text: string): Named {
+  /** Returns a statement's query id, and its text without constants. */
+  normalized(text: string): Named {
     const known = this.#known.get(text);
     if (known !== undefined) return known;
     const { words, shown } = shapeOf(text.slice(0, TEXT_MAX));

@@ -1,0 +1,39 @@
+/** Builds the rows of `pg_stat_conflicts` by summing the statistics of all nodes that respond in time. */
+import type { SystemRow } from '../../catalog/system/system-row.ts';
+import type { SessionContext } from '../session-context.ts';
+import { microsOf } from '../session-env.ts';
+import type { ConflictStatsEntry } from './conflict-stats.ts';
+import { CONFLICT_EVENTS, addEntry } from './conflict-stats.ts';
+
+/** `isSeen` returns whether the current user may see the statements of a role. */
+export async function conflictStatsRows(
+  { shared }: SessionContext,
+  isSeen: (role: number) => boolean,
+): Promise<Iterable<SystemRow>> {
+  const answers = await shared.kv.askPeers({ kind: 'conflicts' });
+  // An older release, or a node whose SQL layer has not started yet, does not answer with a list.
+  const others = answers.filter(Array.isArray).flat() as ConflictStatsEntry[];
+  const sums = new Map<string, ConflictStatsEntry>();
+  for (const entry of [...others, ...shared.conflictCounts.all()]) addEntry(sums, entry);
+  return Array.from(sums.values(), (sum): SystemRow => {
+    const counts = CONFLICT_EVENTS.map((event) => [event, BigInt(sum.counts[event] ?? 0)] as const);
+    const row = { userid: sum.user, dbid: sum.database, ...Object.fromEntries(counts) };
+    if (!isSeen(sum.user)) return { ...row, query: '<insufficient privilege>' };
+    return {
+      ...row,
+      queryid: BigInt.asIntN(64, BigInt(`0x${sum.id}`)),
+      query: sum.text,
+      relid: sum.tableId,
+      schemaname: sum.schema,
+      relname: sum.table,
+      last_event: microsOf(sum.lastMs),
+    };
+  });
+}
+
+/** Implements `pg_stat_reset_conflicts()` on all nodes. */
+export async function resetConflictStats({ shared }: SessionContext): Promise<Iterable<SystemRow>> {
+  shared.conflictCounts.reset();
+  await shared.kv.askPeers({ kind: 'reset conflicts' });
+  return [];
+}

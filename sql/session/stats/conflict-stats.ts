@@ -1,0 +1,62 @@
+/**
+ * Conflict statistics of one node, by role, normalized statement and table. This is the node's share of
+ * `pg_stat_conflicts`. The statistics are kept in memory. At the limit, the entry with the oldest event is evicted.
+ */
+const ENTRIES_MAX = 1000;
+/** Maximum length of a statement's text, in characters. */
+const TEXT_MAX = 1024;
+
+/** The events that are counted. Each is a column of the view. */
+export const CONFLICT_EVENTS = ['failures', 'retries', 'replays', 'reservation_waits'] as const;
+export type ConflictEvent = (typeof CONFLICT_EVENTS)[number];
+
+/** This must remain plain data, because nodes send it to each other. */
+export interface ConflictStatsEntry {
+  readonly user: number;
+  readonly database: number;
+  /** The query id, as 16 hexadecimal digits. */
+  readonly id: string;
+  readonly text: string;
+  readonly tableId: number | undefined;
+  readonly schema: string | undefined;
+  readonly table: string | undefined;
+  readonly counts: Readonly<Partial<Record<ConflictEvent, number>>>;
+  /** Time of the last event, in Unix milliseconds. */
+  readonly lastMs: number;
+}
+
+export class ConflictStats {
+  /** Ordered by the time of the last event. */
+  readonly #entries = new Map<string, ConflictStatsEntry>();
+
+  add(entry: ConflictStatsEntry): void {
+    addEntry(this.#entries, { ...entry, text: entry.text.slice(0, TEXT_MAX) });
+    const [oldest] = this.#entries.keys();
+    if (this.#entries.size > ENTRIES_MAX && oldest !== undefined) this.#entries.delete(oldest);
+  }
+
+  all(): readonly ConflictStatsEntry[] {
+    return [...this.#entries.values()];
+  }
+
+  reset(): void {
+    this.#entries.clear();
+  }
+}
+
+/** Adds an entry's counts to its sum in `sums`, and moves that sum to the end of the map. */
+export function addEntry(sums: Map<string, ConflictStatsEntry>, entry: ConflictStatsEntry): void {
+  const key = `${entry.user} ${entry.database} ${entry.id} ${entry.tableId ?? ''}`;
+  const known = sums.get(key);
+  const counts = { ...known?.counts };
+  for (const event of CONFLICT_EVENTS)
+    counts[event] = (counts[event] ?? 0) + (entry.counts[event] ?? 0);
+  sums.delete(key);
+  sums.set(key, {
+    ...entry,
+    schema: entry.schema ?? known?.schema,
+    table: entry.table ?? known?.table,
+    counts,
+    lastMs: Math.max(entry.lastMs, known?.lastMs ?? 0),
+  });
+}
