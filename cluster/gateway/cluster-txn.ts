@@ -145,6 +145,10 @@ export class ClusterTxn implements SessionTxn {
     return this.#snapshot.ts;
   }
 
+  pinSnapshot(): MaybePromise<Timestamp> {
+    return this.#snapshot.pin();
+  }
+
   get hasWrites(): boolean {
     return !this.#writes.isEmpty || this.#fences.hasBumps || !this.#deferred.isEmpty;
   }
@@ -452,6 +456,7 @@ export class ClusterTxn implements SessionTxn {
     this.#keepGrant(reply.grant, descriptor);
     const from = this.#snapshot.ts ?? (0 as Timestamp);
     if (reply.newestTs <= from) return undefined;
+    this.#snapshot.requireMovable();
     reached('lock: the snapshot was advanced to a newer row version');
     if (!reply.isRevalidated && !isBroken('TXN-13')) throw this.#movedError(reply.changedKey);
     const others =
@@ -561,7 +566,10 @@ export class ClusterTxn implements SessionTxn {
       router: this.#services.router,
       pause: () => this.#pause(),
       lock: (range, wanted) => this.#requestLocks(range, wanted),
-      onLocked: (range, reply) => this.#onLocked(range, reply),
+      onLocked: (range, reply) =>
+        this.#snapshot.isPinned && options.strength === 'key share'
+          ? this.#keepGrant(reply.grant, range)
+          : this.#onLocked(range, reply),
     };
     await lockFences(ports, tableId, options);
     this.#reads.addTable(tableId);
@@ -642,9 +650,7 @@ export class ClusterTxn implements SessionTxn {
    * it again.
    */
   async restart(mark: KvMark): Promise<void> {
-    if (this.#options.asOf !== undefined) {
-      throw new KvError('conflict', 'a historical read cannot advance to a newer snapshot');
-    }
+    this.#snapshot.requireMovable();
     this.#dropWrites(mark);
     this.forgetReads(mark);
     const from = await this.#readTs();

@@ -117,5 +117,5 @@ export function stepsOfChange(change: Change): readonly MergeStep[] {
 /** Returns the target table's columns, including `excluded`. The change itself supplies these to its expressions. */
 export function columnsOfChange(change: Change): readonly RelColumn[] {
   if (change.kind !== 'insert') return change.scan.columns;
-  return [...change.columns, ...(change.onConflict?.update?.excluded ?? [])];
+  return [...change.columns, change.keyColumn, ...(change.onConflict?.update?.excluded ?? [])];
 }

@@ -32,6 +32,8 @@ export interface InsertChange {
   readonly listed: readonly number[];
   /** The table's columns as RETURNING sees them. */
   readonly columns: readonly RelColumn[];
+  /** The new row's key, from which RETURNING computes `ctid`. */
+  readonly keyColumn: RelColumn;
   readonly onConflict: ConflictRule | undefined;
   readonly viewChecks: readonly ViewCheck[];
   readonly policyChecks: readonly PolicyCheck[];

@@ -197,6 +197,7 @@ const WAITING_FUNCTIONS = new Set([
   'current_schema',
   'current_schemas',
   'pg_notify',
+  'pg_export_snapshot',
   // The transaction id functions begin a transaction, which the single-row fast paths would never end.
   'txid_current',
   'txid_current_if_assigned',

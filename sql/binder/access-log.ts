@@ -35,7 +35,7 @@ export interface RelationAccess {
   readonly isTarget: boolean;
   /** The access to the view through which this relation is reached, if any. */
   readonly through: RelationAccess | undefined;
-  /** The relation's columns, including `tableoid` if the statement may name it. */
+  /** The relation's columns, including `tableoid` and `ctid` if the statement may name them. */
   columns: readonly { readonly name: string; readonly column: RelColumn }[];
   /** Set for a table, and for a view that is changed through INSTEAD OF triggers. */
   scan?: ScanRel;

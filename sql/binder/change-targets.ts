@@ -39,6 +39,7 @@ import { hasInsteadOf } from '../catalog/triggered-views.ts';
 import { insteadTarget } from './instead-targets.ts';
 import { routinesAmong } from '../catalog/called-routines.ts';
 import { TRANSITION_TABLE_PREFIX } from './variables.ts';
+import { ctidColumns, rejectCtid } from './ctid-column.ts';
 
 export interface ChangeTarget extends Target {
   /** Name of the table or view that the statement targets. */
@@ -102,7 +103,7 @@ function tableTarget(
     const called = routinesAmong(checks.flatMap(({ types = [] }) => types));
     for (const { volatility } of called) ctx.noteRoutineCall(volatility);
   }
-  const hidden = hiddenTargetColumns(ctx, target);
+  const hidden = [...hiddenTargetColumns(ctx, target), ...ctidColumns(ctx, target.scan)];
   target.access.columns = [...target.columns, ...hidden];
   const tables = target.tables.map((each) => ({ ...each, hidden }));
   return {
@@ -160,6 +161,10 @@ function viewTarget(
     rel = { kind: 'filter', input: rel, condition };
     conditions.push({ view: view.name, condition });
     if (isCascaded || view.checkOption !== undefined) checks.push({ view: view.name, condition });
+  }
+  if (kind !== 'delete') {
+    const checked = checks.map(({ condition }) => condition);
+    rejectCtid(checked, base.scan, 'the check option of a view');
   }
   // In an inheritance tree `tableoid` comes from the stored key, which the check of a new row cannot read.
   if (

@@ -43,6 +43,7 @@ import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
 import { transitionTable } from './variables.ts';
 import { sequenceColumns } from './sequence-calls.ts';
+import { ctidColumns } from './ctid-column.ts';
 
 /** A bound FROM item or clause, with the table and column names that it brings into scope. */
 export interface BoundFrom {
@@ -265,7 +266,8 @@ function bindRelation(
     }
     case 'table': {
       const scan = scanOf(ctx, relation, { alias, only }, access);
-      return { ...withTableId(ctx, scan), columns: tableColumns(scan) };
+      const { rel, hidden } = withTableId(ctx, scan);
+      return { rel, hidden: [...hidden, ...ctidColumns(ctx, scan)], columns: tableColumns(scan) };
     }
   }
 }

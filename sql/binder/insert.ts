@@ -43,6 +43,7 @@ import { withTypeSchemas } from './type-schemas.ts';
 import type { Work } from '../../src/base/work.ts';
 import { samplesOf } from './long-lists.ts';
 import { unevenRow } from './values.ts';
+import { rejectCtid } from './ctid-column.ts';
 
 /** Binds an INSERT. `around` is the scope of the enclosing WITH clause, if the statement is a CTE. */
 export function* bindInsert(
@@ -79,6 +80,7 @@ export function* bindInsert(
     values,
     listed: written,
     columns: target.scan.columns,
+    keyColumn: target.scan.keyColumn,
     onConflict,
     viewChecks: writersChecks(target),
     policyChecks: planChecks(target),
@@ -346,6 +348,12 @@ function bindConflict(
     excluded: excluded.scan.columns,
     policyChecks: [...checksOfViews(target.conditions, 'row in conflict'), ...planChecks(target)],
   };
+  const scalars = [
+    update.where,
+    ...update.set.map(({ expr }) => expr),
+    ...update.policyChecks.map(({ condition }) => condition),
+  ];
+  for (const { scan } of [target, excluded]) rejectCtid(scalars, scan, 'ON CONFLICT DO UPDATE');
   return { arbiters: findArbiters(), update };
 }
 

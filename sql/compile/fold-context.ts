@@ -73,6 +73,8 @@ export const FOLD_CONTEXT: EvalContext = {
   settingFlags: noSession,
   transactionNumber: noSession,
   isTransactionNumbered: noSession,
+  exportSnapshot: noSession,
+  ctids: { ctidOf: noSession, keyOf: noSession, requireOrdered: noSession },
   changeSetting: noSession,
   signalBackend: noSession,
   reloadRules: noSession,

@@ -88,6 +88,8 @@ export class InheritanceWriter implements RowWriter {
   readonly #erased = new Map<Key, Routed>();
   /** The row that was last passed to `conflictOf`, for ON CONFLICT. */
   #proposed: (Routed & { readonly given: Row }) | undefined;
+  /** The rows of the last insert or update. */
+  #written: readonly Omit<Routed, 'member'>[] = [];
 
   constructor(tree: Member, ports: InheritanceWriterPorts) {
     this.table = tree.table;
@@ -181,6 +183,11 @@ export class InheritanceWriter implements RowWriter {
     return writer.keyOf(row === given ? own : changed(member, own, row));
   }
 
+  writtenKey(_row: Row, index: number): Key {
+    const { writer, row } = must(this.#written[index]);
+    return writer.keyOf(row);
+  }
+
   rowOf(found: KvRow): Datum[] {
     return decodeInParentLayout({ table: this.table, tree: this.#tree }, found);
   }
@@ -217,6 +224,7 @@ export class InheritanceWriter implements RowWriter {
         break;
       }
     }
+    this.#written = ordered;
     const all = [...shares.values()];
     // A CHECK may call a routine that writes, so all of them run before the first key is read.
     for (const share of all) failure = (yield* checkConstraints(share, failure)) ?? failure;
@@ -273,6 +281,7 @@ export class InheritanceWriter implements RowWriter {
 
   insertChecked(): MaybePromise<void> {
     const { writer, row } = must(this.#proposed);
+    this.#written = [{ writer, row }];
     this.#ports.count(writer.table.id, 1);
     return writer.insertChecked(row);
   }
@@ -283,8 +292,11 @@ export class InheritanceWriter implements RowWriter {
     const isStaying = !this.#erased.has(key) && this.#stays(member, after);
     const own = this.#approved.get(key) ?? row;
     this.#approved.delete(key);
-    if (isStaying) yield* writer.update(key, row, writer.completed(changed(member, own, after)));
-    else yield* this.#move(key, from, after);
+    if (isStaying) {
+      const stored = writer.completed(changed(member, own, after));
+      this.#written = [{ writer, row: stored }];
+      yield* writer.update(key, row, stored);
+    } else yield* this.#move(key, from, after);
     yield* evaluating(() => this.checkRow(after, 'update'));
     this.#ports.count(member.table.id, 1);
   }
@@ -300,6 +312,7 @@ export class InheritanceWriter implements RowWriter {
     from.writer.reportRemoved(from.row, { table: writer.table, row });
     yield* wait(from.writer.afterWrite());
     yield* evaluating(() => writer.checkRow(row, 'update'));
+    this.#written = [{ writer, row }];
     yield* writer.insert([row], false, true);
     this.#ports.count(writer.table.id, 1);
   }

@@ -134,7 +134,8 @@ interface CheckedRows {
 }
 
 /**
- * The interface through which statements write rows: a `TableWriter`, or a `InheritanceWriter` for a table with children.
+ * The interface through which statements write rows: a `TableWriter`, or a `InheritanceWriter` for a table with
+ * children.
  */
 export type RowWriter = Pick<
   TableWriter,
@@ -143,6 +144,7 @@ export type RowWriter = Pick<
   | 'failedRow'
   | 'completed'
   | 'keyOf'
+  | 'writtenKey'
   | 'rowOf'
   | 'checkRow'
   | 'insert'
@@ -189,6 +191,11 @@ export class TableWriter {
    */
   keyOf(row: Row): Key {
     return this.codec.primaryKey(row);
+  }
+
+  /** Returns the key under which a row was stored. `row` was number `index` of the last insert or update. */
+  writtenKey(row: Row, _index: number): Key {
+    return this.keyOf(row);
   }
 
   rowOf(stored: KvRow): Datum[] {

@@ -67,6 +67,7 @@ import { castOrNone } from './operators.ts';
 import { REGRESSION } from './regression.ts';
 import { chooseOverload } from './resolve-overload.ts';
 import { FUNCTION_GROUPS } from './groups/all-groups.ts';
+import { TID } from '../types/modules/positions.ts';
 
 interface AggregateEntry {
   readonly argTypes: readonly DeclaredType[];
@@ -303,6 +304,7 @@ function defineExtremes(): void {
     TIMESTAMPTZ,
     INTERVAL,
     XID8,
+    TID,
     ...FUNCTION_GROUPS.flatMap(({ extremes = [] }) => extremes),
   ];
   for (const type of types) {

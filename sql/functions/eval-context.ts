@@ -3,7 +3,7 @@
  * and functions must not keep it. All methods are synchronous. One that has to wait, for example for sequence values,
  * throws an `EvaluationWait`, and the executor evaluates the expression again.
  */
-import type { Span } from '../../src/base/span.ts';
+import type { Key, Span } from '../../src/base/span.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { ObjectNames, ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './socket-address.ts';
@@ -159,6 +159,14 @@ export interface AdvisoryHooks {
   unlockAll(): void;
 }
 
+/** The session's mapping between row keys and `ctid` values. A value that the session does not know throws 55000. */
+export interface CtidHooks {
+  ctidOf(key: Key): Uint8Array;
+  keyOf(ctid: Uint8Array): Key;
+  /** Checks that the value has a meaningful order relative to the results of `ctidOf`. */
+  requireOrdered(ctid: Uint8Array): void;
+}
+
 export interface NotificationHooks {
   /** Queues a notification, which is sent when the transaction commits. */
   notify(channel: string, payload: string): void;
@@ -234,12 +242,17 @@ export interface EvalContext extends ReadContext {
   transactionNumber(): bigint;
   /** Whether the transaction has written, or its number has been requested. */
   isTransactionNumbered(): boolean;
+  /** Implements `pg_export_snapshot()`, and returns the snapshot's identifier. */
+  exportSnapshot(): string;
+  readonly ctids: CtidHooks;
   /** Returns the process ids of the sessions that block the session `pid`. */
   blockingPids(pid: number): readonly number[];
   /** Returns the rows of the set-returning function `name` from server-sets.ts. */
   serverRows(name: string, args?: readonly Datum[]): readonly ArrayValue[];
   readonly currentUser: string;
-  /** The privileges of the user who began the statement, which limit what its errors show. Undefined for a superuser. */
+  /**
+   * The privileges of the user who began the statement, which limit what its errors show. Undefined for a superuser.
+   */
   readonly userPrivileges: RolePrivileges | undefined;
   readonly sessionUser: string;
   readonly database: string;

@@ -136,6 +136,7 @@ const SESSION: readonly FunctionEntry[] = [
   entry('session_user', [], NAME, (_args, ctx) => ctx.sessionUser, STABLE),
   ...transactionNumbers('txid_current', INT8, (number) => number),
   ...transactionNumbers('pg_current_xact_id', XID8, xid8Of),
+  entry('pg_export_snapshot', [], TEXT, (_args, ctx) => ctx.exportSnapshot(), VOLATILE),
   entry(
     'pg_settings_get_flags',
     [TEXT],

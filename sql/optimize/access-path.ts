@@ -43,6 +43,7 @@ import { CIDR, INET } from '../types/modules/inet.ts';
 import { endsOfNetwork, containingNetworks } from './network-bounds.ts';
 import { includedColumns } from '../catalog/index-parts.ts';
 import { ascending } from '../catalog/table-builder.ts';
+import { keyUnderRowKey } from '../algebra/ctid.ts';
 
 export interface Bound {
   readonly expr: Scalar;
@@ -67,6 +68,8 @@ export interface AccessPath {
   readonly index: IndexDescriptor;
   readonly isPrimary: boolean;
   readonly equal: readonly KeyPart[];
+  /** True for a lookup by `ctid`. `equal` then has one part, whose values are whole row keys. */
+  readonly isByRowKey?: boolean;
   /** Bounds on the first index column after the `equal` prefix. They follow value order, even in a descending index. */
   readonly low: Bound | undefined;
   readonly high: Bound | undefined;
@@ -169,6 +172,8 @@ function cheapestAccess(
       const isIndexOnly = wanted !== undefined && isCoveringIndex(scan, path, conjuncts, wanted);
       return isIndexOnly ? { ...path, isIndexOnly, rowCost: ENTRY_COST } : path;
     });
+  const byRowKey = pathByRowKey(scan, conditions, wish);
+  if (byRowKey !== undefined) return byRowKey;
   let best = must(paths[0]);
   const cost = (path: AccessPath): number => {
     return costOf(path, wish, path.covered.size < conjuncts.length ? ROWS_PER_MATCH : 1);
@@ -182,6 +187,24 @@ function cheapestAccess(
   if (open === undefined) return best;
   if (open.isIndexOnly) return open;
   return { ...open, isTentative: true, isOrdered: false, isReverse: false };
+}
+
+/** Returns the point reads for an equality on `ctid` (see ctid-comparisons.ts), or undefined if there is none. */
+function pathByRowKey(
+  scan: ScanRel,
+  conditions: ReadonlyMap<ColumnId, readonly Condition[]>,
+  wish: RequestedOrder | undefined,
+): AccessPath | undefined {
+  const chosen = conditions.get(scan.keyColumn.id)?.find(({ kind }) => kind === 'equal');
+  if (chosen === undefined) return undefined;
+  return {
+    ...pathOf(scan, scan.table.primary, new Map(), wish),
+    equal: [chosen],
+    isByRowKey: true,
+    isPoint: true,
+    covered: new Set(chosen.isExact ? [chosen.conjunct] : []),
+    rows: countOf(chosen),
+  };
 }
 
 /** Returns true if the index covers the query: its entries yield the exact value of every column that is needed. */
@@ -290,7 +313,7 @@ function conditionsByColumn(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
 ): ReadonlyMap<ColumnId, Condition[]> {
-  const own = new Set(scan.columns.map((column) => column.id));
+  const own = new Set([...scan.columns, scan.keyColumn].map((column) => column.id));
   const byColumn = new Map<ColumnId, Condition[]>();
   const add = (column: ColumnScalar, condition: Condition): void => {
     const list = byColumn.get(column.id);
@@ -543,6 +566,8 @@ function nextText(prefix: string): string | undefined {
  */
 function keyColumn(scalar: Scalar, own: ReadonlySet<ColumnId>): ColumnScalar | undefined {
   if (scalar.kind === 'column') return own.has(scalar.id) ? scalar : undefined;
+  const key = keyUnderRowKey(scalar);
+  if (key?.kind === 'column' && own.has(key.id)) return { ...key, type: scalar.type };
   if (scalar.kind !== 'cast' || !scalar.cast.isRelabel) return undefined;
   const column = keyColumn(scalar.operand, own);
   return column !== undefined && fits(column.type, scalar.type) ? column : undefined;

@@ -15,6 +15,7 @@ import { joinThroughSemiJoins } from './subquery-join-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TableStatistics } from '../catalog/statistics.ts';
 import type { Work } from '../../src/base/work.ts';
+import { rewriteCtidComparisons } from './ctid-comparisons.ts';
 
 interface Pass {
   readonly name: string;
@@ -30,6 +31,7 @@ const STATEMENT_PASSES: readonly Pass[] = [
 /** Passes that run separately on the main query and on each subquery that remains after `STATEMENT_PASSES`. */
 const QUERY_PASSES: readonly Pass[] = [
   { name: 'push filters', run: pushFilters },
+  { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },
   { name: 'order joins', run: orderJoins },
 ];

@@ -188,6 +188,8 @@ export interface SetTransaction {
   /** SET SESSION CHARACTERISTICS AS TRANSACTION */
   readonly isSessionDefault: boolean;
   readonly modes: TransactionModes;
+  /** The identifier in SET TRANSACTION SNAPSHOT, which has no modes. */
+  readonly snapshot?: string;
   readonly position: number;
 }
 /** SET CONSTRAINTS. An empty `names` means ALL. */

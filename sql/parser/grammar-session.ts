@@ -197,7 +197,8 @@ export abstract class SessionGrammar extends AlterGrammar {
         GATE: () => this.isNext(K.transaction) && !this.#isAssignmentSecond(),
         ALT: () => {
           this.CONSUME(K.transaction);
-          if (this.isNext(K.snapshot)) this.refuse(this.here(), 'SET TRANSACTION SNAPSHOT');
+          if (this.isNext(K.snapshot))
+            return this.SUBRULE(this.transactionSnapshot, { ARGS: [position] });
           const modes = this.SUBRULE(this.transactionModes);
           return { kind: 'set transaction', isSessionDefault: false, modes, position };
         },
@@ -251,6 +252,16 @@ export abstract class SessionGrammar extends AlterGrammar {
       },
     ]);
   });
+
+  protected readonly transactionSnapshot: Rule<Statement, [position: number]> = this.RULE(
+    'transactionSnapshot',
+    (position = 0): Statement => {
+      this.CONSUME(K.snapshot);
+      const snapshot = valueOf(this.CONSUME(T.StringLiteral));
+      const modes = { isolation: undefined, readOnly: undefined, deferrable: undefined };
+      return { kind: 'set transaction', isSessionDefault: false, modes, snapshot, position };
+    },
+  );
 
   /** SESSION or LOCAL is a scope unless it starts the setting's name, as in `SET session.x = 1`. */
   #isScopeNext(): boolean {

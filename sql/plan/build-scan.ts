@@ -199,7 +199,7 @@ export function buildScan(
   };
 }
 
-/** A condition on `tableoid` reads the row's key, which a scan returns only on request. */
+/** A condition on `tableoid` or `ctid` reads the row's key, which a scan returns only on request. */
 function withKeyIfTested(
   { keyColumn: { id } }: ScanRel,
   conditions: readonly Scalar[],

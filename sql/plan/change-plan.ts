@@ -50,6 +50,9 @@ import { createInheritanceWriter, treeOfChange } from './inheritance-writing.ts'
 import { wait } from '../../src/base/steps.ts';
 import { isTableOfView } from '../catalog/triggered-views.ts';
 import { ViewWriter } from '../exec/triggers/view-writer.ts';
+import { usesCtid } from '../binder/ctid-column.ts';
+import type { Member } from '../catalog/inheritance-tree.ts';
+import { notSupported } from '../errors/sql-error.ts';
 
 export interface ChangeNode {
   readonly source: PlanNode;
@@ -169,13 +172,18 @@ function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules
   const source = builder.build(change.source);
   const env = builder.env(source.columns);
   const rowEnv = builder.env(change.columns.map((column) => column.id));
+  const returnsCtid = returning?.some(({ expr }) => usesCtid(expr, change)) === true;
+  const returnedEnv = returnsCtid
+    ? builder.env([...change.columns, change.keyColumn].map((column) => column.id))
+    : rowEnv;
   const work: InsertWork = {
     values: change.values.map((value) => (value === undefined ? undefined : env.compile(value))),
     conflict:
       change.onConflict === undefined
         ? undefined
         : compileConflict(builder, change, change.onConflict),
-    returning: returning && rowEnv.compileAllOffloading(returning.map(({ expr }) => expr)),
+    returning: returning && returnedEnv.compileAllOffloading(returning.map(({ expr }) => expr)),
+    returnsCtid,
     policies: compilePolicies(change.policyChecks, rowEnv, rowShapesOf(change).insert),
     isSelfReading:
       change.policyChecks.some(({ condition }) => hasSubquery(condition)) ||
@@ -184,6 +192,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules
     isReading:
       change.onConflict === undefined && returning?.some(({ expr }) => hasSubquery(expr)) === true,
   };
+  requireKeyKnown(change.tree, work);
   const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
   // An inserted row can only reference other rows. A row that ON CONFLICT updates may also be referenced by others.
   const isLinked = work.conflict === undefined ? checksNewRows(table) : checksKeys(table);
@@ -195,6 +204,14 @@ function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules
     isLinked,
     write: (frame, writer) => insertRows(source.open(frame), work, writer, frame),
   };
+}
+
+/** Subqueries make RETURNING run before the row is written, when its key in a partition or child table is unknown. */
+function requireKeyKnown(tree: Member | undefined, work: InsertWork | UpdateWork): void {
+  if (tree === undefined || !work.returnsCtid || !work.isReading) return;
+  throw notSupported(
+    'RETURNING ctid together with a subquery is not supported on a table with partitions or children',
+  );
 }
 
 function mayShareRows(a: TableDescriptor, b: TableDescriptor): boolean {
@@ -268,7 +285,9 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange, rules: RowRules
       ...change.policyChecks.map(({ condition }) => condition),
     ].some(hasSubquery),
     returning: returning && env.compileAllOffloading(returning.map(({ expr }) => expr)),
+    returnsCtid: returning?.some(({ expr }) => usesCtid(expr, scan)) === true,
   };
+  requireKeyKnown(scan.tree, work);
   const { table } = scan;
   const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
   const isPlain =

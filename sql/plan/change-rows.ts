@@ -82,6 +82,8 @@ export interface InsertWork {
   readonly policies: readonly CompiledPolicy[];
   readonly conflict: ConflictWork | undefined;
   readonly returning: readonly Compiled[] | undefined;
+  /** True if RETURNING uses `ctid`. It then sees the row followed by its key. */
+  readonly returnsCtid: boolean;
   /** True if the source or a policy may read the target table. All rows are then computed before any is written. */
   readonly isSelfReading: boolean;
   /** True if RETURNING has subqueries, which must see the tables as they were before the statement. */
@@ -225,12 +227,20 @@ class Inserter {
     const { returning, isReading } = this.#work;
     const isReturned = isReading && !readsPreStatementState(this.#frame);
     if (returning === undefined || isReturned) return;
-    for (const row of rows) yield* this.returned.add(row);
+    for (const [i, row] of rows.entries()) yield* this.#return(row, i);
+  }
+
+  #return(row: Row, index = 0): Steps<void> {
+    const { returnsCtid } = this.#work;
+    return this.returned.add(returnsCtid ? [...row, this.#writer.writtenKey(row, index)] : row);
   }
 
   /** Evaluates RETURNING for rows that have not been written yet. */
-  returnEarly(rows: RowStore, yielder: Yielder): Steps<void> {
-    return this.returned.addAll(rows, yielder);
+  *returnEarly(rows: RowStore, yielder: Yielder): Steps<void> {
+    for (let i = 0; i < rows.count; i++) {
+      yield* this.#return(yield* rows.get(i));
+      yield* yielder.after(1);
+    }
   }
 
   close(): void {
@@ -249,7 +259,7 @@ class Inserter {
       yield* wait(writer.insertChecked(row));
       this.#touched.add(writer.keyOf(row));
       this.#count++;
-      yield* this.returned.add(row);
+      yield* this.#return(row);
       return;
     }
     if (conflict.update !== undefined) yield* this.#update(found, row, conflict.update);
@@ -291,7 +301,7 @@ class Inserter {
     yield* this.#writer.update(key, before, after);
     this.#touched.add(this.#writer.keyOf(after));
     this.#count++;
-    yield* this.returned.add(after);
+    yield* this.#return(after);
   }
 
   /**
@@ -341,6 +351,8 @@ export interface UpdateWork {
   readonly set: readonly SetWork[];
   /** RETURNING expressions. They see the source row with the new values in place of the old ones. */
   readonly returning: readonly Compiled[] | undefined;
+  /** True if RETURNING uses `ctid`. It then also sees the new key. */
+  readonly returnsCtid: boolean;
 }
 
 export function* updateRows(
@@ -376,7 +388,11 @@ export function* updateRows(
     }
     if (isHeld) held.add([...before, ...after, key]);
     else yield* writer.update(key, before, after);
-    if (work.returning !== undefined) yield* returned.add(replaced(row, target, after));
+    if (work.returning !== undefined) {
+      const seen = replaced(row, target, after);
+      if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);
+      yield* returned.add(seen);
+    }
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
     yield* yielder.after(1);
   }
@@ -392,7 +408,7 @@ export function* updateRows(
   return { count, rows: returned.rows };
 }
 
-function replaced(row: Row, target: TargetSlots, after: Row): Row {
+function replaced(row: Row, target: TargetSlots, after: Row): Datum[] {
   const out: Datum[] = [...row];
   target.columns.forEach((slot, ordinal) => {
     out[slot] = after[ordinal] ?? null;

@@ -16,7 +16,7 @@ import { elementOf } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { indexPrefix } from '../../src/kv/keyspace.ts';
 import { isSingle } from '../optimize/access-path.ts';
-import type { AccessPath, Bound } from '../optimize/access-path.ts';
+import type { AccessPath, Bound, KeyPart } from '../optimize/access-path.ts';
 import type { CompileEnv } from '../compile/compile-scalar.ts';
 import { compileScalar, chargeRetainedScalars } from '../compile/compile-scalar.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
@@ -66,7 +66,14 @@ export function compileAccess(
     : spansOf(path, { table, codec, prefix, columns }, env);
 
   const [first] = path.equal;
-  if (path.isPoint && path.equal.length === 1 && first !== undefined && isSingle(first)) {
+  const isByColumn = path.isByRowKey !== true;
+  if (
+    path.isPoint &&
+    isByColumn &&
+    path.equal.length === 1 &&
+    first !== undefined &&
+    isSingle(first)
+  ) {
     // Fast path for the most common case: a point read by a single value.
     const piece = pieceOf(must(columns[0]), must(first.values[0]), env);
     return (frame) => {
@@ -77,6 +84,7 @@ export function compileAccess(
     };
   }
   const parts = path.equal.map((part, i) => {
+    if (path.isByRowKey === true) return rowKeyPieces(codec, part, env);
     const column = must(columns[i]);
     return part.isArray
       ? elementPieces(column, must(part.values[0]), env)
@@ -163,6 +171,20 @@ function elementPieces(column: KeyColumn, array: Scalar, env: CompileEnv): Piece
       return typeof fitted === 'symbol' ? undefined : encode(fitted);
     };
     return { length: elements.length, pieceAt };
+  };
+}
+
+/** Extracts the primary key pieces from whole row keys, and skips the keys of other tables. */
+function rowKeyPieces(codec: TableCodec, { values, isArray }: KeyPart, env: CompileEnv): Pieces {
+  const compiled = values.map((value) => compileScalar(must(value), env));
+  return (frame) => {
+    const given = compiled.map((value) => value(NO_ROW, frame));
+    const keys = isArray ? ((given[0] as ArrayValue | null)?.elements ?? []) : given;
+    const pieceAt = (index: number): string | undefined => {
+      const key = keys[index] as Key | null;
+      return key?.startsWith(codec.prefix) === true ? codec.piecesOfKey(key) : undefined;
+    };
+    return { length: keys.length, pieceAt };
   };
 }
 

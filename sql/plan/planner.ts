@@ -76,6 +76,7 @@ import { StoredCalls } from './stored-calls.ts';
 import { checkStoredCalls } from './write-calls.ts';
 import { bindInsert } from '../binder/insert.ts';
 import { LongListFound } from '../binder/long-lists.ts';
+import { mentionsCtid } from '../algebra/ctid.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -166,7 +167,11 @@ function* planQuery(
   const { views, viewsOfPolicies } = ctx;
   const tables = tablesIn(bound);
   const isPlain =
-    !needsNames && ctx.isWithoutRoutines && views.length === 0 && !tables.some(isTemporary);
+    !needsNames &&
+    !mentionsCtid(ctx.text) &&
+    ctx.isWithoutRoutines &&
+    views.length === 0 &&
+    !tables.some(isTemporary);
   const isSingle =
     scans.length === 0 ||
     (scans.length === 1 && scans.every((scan) => scan.isSingleRequest) && !readsLate(rel));
@@ -406,6 +411,7 @@ function* planChange(
   // rows.
   const isPlain =
     !needsNames &&
+    !mentionsCtid(ctx.text) &&
     ctx.isWithoutRoutines &&
     ctx.views.length === 0 &&
     !ctx.hasPolicies &&

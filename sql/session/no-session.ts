@@ -111,6 +111,8 @@ export const NO_SESSION: EvalContext = {
   settingFlags: noSession,
   transactionNumber: noSession,
   isTransactionNumbered: noSession,
+  exportSnapshot: noSession,
+  ctids: { ctidOf: noSession, keyOf: noSession, requireOrdered: noSession },
   changeSetting: noSession,
   signalBackend: noSession,
   reloadRules: noSession,

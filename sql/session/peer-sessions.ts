@@ -2,6 +2,7 @@
  * Lists and signals sessions across the cluster. Each node reports its own sessions to its peers, and cancels or
  * terminates them on request. A node that does not respond in time appears to have no sessions.
  */
+import type { NodeId } from '../../src/base/ids.ts';
 import type { LockQueue } from '../../src/kv/lock-queue.ts';
 import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-descriptor.ts';
@@ -102,6 +103,17 @@ export async function allNodes(shared: SharedState): Promise<readonly NodeView[]
   const question: Question = { kind: 'sessions' };
   const others = (await shared.kv.askPeers(question)) as readonly NodeView[];
   return [localNodeView(shared), ...others];
+}
+
+/** Returns the sessions of one node, or undefined if it does not respond in time. */
+export async function sessionsOfNode(
+  shared: SharedState,
+  node: NodeId,
+): Promise<readonly ReportedSession[] | undefined> {
+  if (node === shared.kv.nodeId) return localNodeView(shared).sessions;
+  const question: Question = { kind: 'sessions' };
+  const [view] = (await shared.kv.askPeers(question, node)) as readonly NodeView[];
+  return view?.sessions;
 }
 
 /**

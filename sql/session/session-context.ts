@@ -76,6 +76,8 @@ import { SessionMemory } from './session-memory.ts';
 import { SessionStatements } from './session-statements.ts';
 import type { CallRunner } from '../functions/offloaded-call.ts';
 import { SessionOffloader } from './session-offloader.ts';
+import type { CtidNumbers } from './ctid-numbers.ts';
+import type { ExportedSnapshot } from './exported-snapshots.ts';
 
 /** Looks up per-database state. Implemented by `NodeDatabases`. */
 export interface KnownDatabases {
@@ -162,6 +164,7 @@ export interface ReportedTransaction {
   readonly uses: readonly TableUse[];
   readonly tableLocks: readonly TableLock[];
   readonly hasChanges: boolean;
+  readonly exported?: ExportedSnapshot | undefined;
 }
 
 export interface NewBlock {
@@ -220,6 +223,8 @@ export class SessionContext {
   readonly startedMs: number;
   /** The session's own random generator, once `setseed()` has been called. */
   random: SeededRandom | undefined;
+  /** Created when the session first uses `ctid`. */
+  ctids: CtidNumbers | undefined;
   readonly contention = new ContentionRecord();
   readonly openSystemRows = (): RowSource => openSystemRows(this);
   /** Access to the tables that foreign keys lead to. */

@@ -10,6 +10,7 @@ import { EvaluationWait, evaluationRecord, once } from '../exec/evaluation-wait.
 import type {
   AdvisoryHooks,
   BackendSignal,
+  CtidHooks,
   EvalContext,
   NamedTable,
   NotificationHooks,
@@ -48,6 +49,8 @@ import type { RoutineCall } from '../catalog/routines.ts';
 import type { QueryingWork } from '../functions/eval-context.ts';
 import { requireExecutePrivilege } from './statements/privilege-checks.ts';
 import { areIdentical } from '../types/identity.ts';
+import { CtidNumbers } from './ctid-numbers.ts';
+import { exportSnapshot } from './exported-snapshots.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -311,6 +314,14 @@ export class SessionEvalContext implements EvalContext {
   isTransactionNumbered(): boolean {
     const { block } = this.#ctx;
     return block !== undefined && (block.number !== undefined || block.txn.hasWrites);
+  }
+
+  exportSnapshot(): string {
+    return once('pg_export_snapshot', () => exportSnapshot(this.#ctx));
+  }
+
+  get ctids(): CtidHooks {
+    return (this.#ctx.ctids ??= new CtidNumbers(this.#ctx.keptMemory, this.#env.random));
   }
 
   signalBackend(pid: number, signal: BackendSignal): boolean {

@@ -221,6 +221,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.readCount;
   }
 
+  pinSnapshot(): MaybePromise<Timestamp> {
+    return this.#txn.pinSnapshot();
+  }
+
   beginStatement(statement: object): void {
     this.#txn.beginStatement(statement);
   }

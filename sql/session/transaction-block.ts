@@ -27,6 +27,7 @@ import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import { TemporaryTxn } from './temporary-txn.ts';
 import type { SessionMemory } from './session-memory.ts';
 import { bytesSince } from './settings/settings.ts';
+import type { ExportedSnapshot } from './exported-snapshots.ts';
 
 interface SavepointRecord extends BlockMark {
   readonly name: string;
@@ -96,6 +97,8 @@ export class TransactionBlock {
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** The value of `pg_current_xact_id()`. It is assigned on first use. */
   number: bigint | undefined;
+  /** The snapshot that other transactions can import until this one ends. */
+  exported: ExportedSnapshot | undefined;
   /** IDs of the routines whose cached version has been confirmed as the newest during this block. */
   routinesInForce: Set<number> | undefined;
   /** The transaction modes inherited through COMMIT AND CHAIN or ROLLBACK AND CHAIN. */
@@ -164,6 +167,7 @@ export class TransactionBlock {
       uses: txn.tableUses(),
       tableLocks,
       hasChanges: txn.hasWrites,
+      exported: this.exported,
     };
   }
 
@@ -261,6 +265,7 @@ export class TransactionBlock {
   }
 
   rollback(): void {
+    this.exported = undefined;
     this.txn.rollback();
     this.#advisory.releaseSince(0);
     this.#portals.closeSince(this.#portalsAtBegin);

@@ -340,6 +340,12 @@ export interface SessionTxn extends KvTxn {
   readonly hasWrites: boolean;
   /** Undefined until the transaction's first read. */
   readonly snapshotTs: Timestamp | undefined;
+  /**
+   * Takes the snapshot if there is none yet, and keeps it from advancing, so that other transactions can share it
+   * through `asOf`. A call that would have to advance it throws `conflict`, except that `lockTable` in `key share` mode
+   * just takes the lock. A transaction begun with `asOf` behaves this way from the start.
+   */
+  pinSnapshot(): MaybePromise<Timestamp>;
   /** Attributes the following reads to `statement`, which a `ReadConflict` on one of them reports back. */
   beginStatement(statement: object): void;
   /**

@@ -98,6 +98,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #lastMark = 0;
   #bytes = 0;
   #isEnded = false;
+  #isExported = false;
 
   constructor(kv: LocalStore, options: BeginOptions, order: number) {
     this.#kv = kv;
@@ -110,6 +111,11 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   get snapshotTs(): Timestamp | undefined {
     return this.#readTs;
+  }
+
+  pinSnapshot(): Timestamp {
+    this.#isExported = true;
+    return this.#snapshot();
   }
 
   get txnId(): string {
@@ -312,7 +318,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.#lockKey(fenceKey(tableId, '' as Key), options);
     this.#tables.add(tableId);
-    this.#moveSnapshot();
+    const isPinned = this.#isExported || this.#options.asOf !== undefined;
+    if (!isPinned || options.strength !== 'key share') this.#moveSnapshot();
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
@@ -609,6 +616,11 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #moveSnapshot(fresh?: number): void {
     const from = this.#snapshot();
     const to = this.#kv.now();
+    if (this.#isExported && to > from) {
+      const message =
+        'a transaction that has exported its snapshot cannot advance to a newer snapshot';
+      throw new KvError('conflict', message);
+    }
     for (let i = 0; i < this.#reads.length; i++) {
       const span = this.#reads[i];
       if (span === undefined || !this.#hasChanged(span, from, to)) continue;

@@ -14,6 +14,13 @@ import type { SnapshotRegistration } from './open-snapshots.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { meterOf } from '../../../src/kv/meter.ts';
 import { meterRound } from '../metering.ts';
+import { KvError } from '../../../src/kv/kv-errors.ts';
+
+/**
+ * How long an exported snapshot stays protected after its transaction has ended. That gives the node of a transaction
+ * that has just imported it time to report its own protection (snapshot-floor.ts).
+ */
+const HANDOVER_MS = 5000;
 
 export interface SnapshotOwner {
   readonly isGated: boolean;
@@ -24,7 +31,7 @@ export interface SnapshotOwner {
 }
 
 export class TxnSnapshot {
-  readonly #services: Pick<TxnServices, 'clock' | 'hlc' | 'snapshots' | 'gate'>;
+  readonly #services: Pick<TxnServices, 'clock' | 'hlc' | 'snapshots' | 'gate' | 'env'>;
   readonly #owner: SnapshotOwner;
   #ts: Timestamp | undefined;
   #registration: SnapshotRegistration | undefined;
@@ -32,9 +39,11 @@ export class TxnSnapshot {
   /** The transaction's slot in the contention gate, once it has been admitted. */
   #admission: Admission | undefined;
   #isClosed = false;
+  /** Why the snapshot cannot advance. */
+  #pinnedBy: 'historical' | 'exported' | undefined;
 
   constructor(
-    services: Pick<TxnServices, 'clock' | 'hlc' | 'snapshots' | 'gate'>,
+    services: Pick<TxnServices, 'clock' | 'hlc' | 'snapshots' | 'gate' | 'env'>,
     owner: SnapshotOwner,
   ) {
     this.#services = services;
@@ -107,6 +116,28 @@ export class TxnSnapshot {
   choose(ts: Timestamp): void {
     this.register();
     this.open(ts);
+    this.#pinnedBy = 'historical';
+  }
+
+  /** Takes the snapshot if there is none yet, and keeps it from advancing. */
+  pin(): MaybePromise<Timestamp> {
+    return thenMaybe(this.read(), (ts) => {
+      this.#pinnedBy = 'exported';
+      return ts;
+    });
+  }
+
+  get isPinned(): boolean {
+    return this.#pinnedBy !== undefined;
+  }
+
+  requireMovable(): void {
+    if (this.#pinnedBy === undefined) return;
+    const subject =
+      this.#pinnedBy === 'historical'
+        ? 'a historical read'
+        : 'a transaction that has exported its snapshot';
+    throw new KvError('conflict', `${subject} cannot advance to a newer snapshot`);
   }
 
   open(ts: Timestamp): Timestamp {
@@ -121,7 +152,8 @@ export class TxnSnapshot {
 
   close(outcome: TxnEnd): void {
     this.#isClosed = true;
-    this.#registration?.close();
+    if (this.#pinnedBy !== 'exported') this.#registration?.close();
+    else this.#services.env.scheduler.after(HANDOVER_MS, () => this.#registration?.close());
     this.#admission?.end(outcome);
   }
 }

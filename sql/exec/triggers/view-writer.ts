@@ -44,6 +44,7 @@ export class ViewWriter implements RowWriter {
   readonly update = done;
   readonly remove = (): undefined => undefined;
   readonly keyOf = noStoredRows;
+  readonly writtenKey = noStoredRows;
   readonly rowOf = noStoredRows;
   readonly checkRow = noStoredRows;
   readonly conflictOf = noStoredRows;

@@ -48,6 +48,7 @@ import {
   requireTransactionBlock,
   rollback,
   rollbackToSavepoint,
+  importSnapshot,
   setTransaction,
 } from './transaction-statements.ts';
 import type { MaintenanceStatement } from '../../parser/ast-maintenance.ts';
@@ -229,6 +230,8 @@ export class StatementRunner {
         return setVariable(ctx, statement, sink);
       case 'set transaction':
         this.#joinMessage(mode);
+        if (statement.snapshot !== undefined)
+          return yield* importSnapshot(ctx, statement.snapshot, sink);
         return setTransaction(ctx, job, statement, sink);
       case 'set constraints':
         return yield* setConstraints(ctx, statement, sink);

@@ -25,6 +25,8 @@ import { changeSetting } from './setting-statements.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
 import { dropAtCommit } from './temporary-statements.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { findSnapshot } from '../exported-snapshots.ts';
 
 export function begin(
   ctx: SessionContext,
@@ -79,7 +81,14 @@ function readingAsOf(
       },
     ).at(text, clause.position);
   }
-  const asOf = asOfTimestamp(ctx, clause, { text, ...NO_PARAMETERS });
+  return replaceWithHistorical(ctx, block, asOfTimestamp(ctx, clause, { text, ...NO_PARAMETERS }));
+}
+
+function replaceWithHistorical(
+  ctx: SessionContext,
+  block: TransactionBlock,
+  asOf: Timestamp,
+): TransactionBlock {
   const past = ctx.newBlock(block.isExplicit, { asOf, insteadOf: block });
   past.adopt(block);
   block.rollback();
@@ -178,6 +187,17 @@ export function setTransaction(
   return 'SET';
 }
 
+/** SET TRANSACTION SNAPSHOT */
+export function* importSnapshot(ctx: SessionContext, id: string, sink: ResultSink): Steps<string> {
+  const { block } = ctx;
+  if (block === undefined) {
+    warn(ctx, sink, '25P01', 'SET TRANSACTION can only be used in transaction blocks');
+  }
+  const ts = yield* findSnapshot(ctx, id);
+  if (block !== undefined) replaceWithHistorical(ctx, block, ts).isFresh = false;
+  return 'SET';
+}
+
 /**
  * Commits the session's transaction. The session is outside a transaction afterward, whether the commit succeeds or
  * not.
@@ -233,6 +253,7 @@ export function endCommitted(ctx: SessionContext, block: TransactionBlock): void
   block.changes.addTo(ctx.shared.changes);
   block.releaseMemory();
   ctx.block = undefined;
+  ctx.ctids?.endTransaction();
   ctx.contention.noteCommitted();
   ctx.portals.onCommitted();
   ctx.settings.endBlock();
@@ -256,6 +277,7 @@ export function abandonBlock(ctx: SessionContext): void {
   ctx.block = undefined;
   block.rollback();
   block.releaseMemory();
+  ctx.ctids?.endTransaction();
   ctx.portals.closeIdle((portal) => portal.isOfTransaction);
   ctx.settings.rollbackTo(block.settingsAtBegin);
   if (block.catalog.hasChanged) ctx.settings.renewUser();

@@ -1,6 +1,6 @@
 /**
  * The types `pg_lsn` and `tid`, which identify positions in PostgreSQL's write-ahead log and heap files. Applications
- * can store them in columns, but they refer to nothing in Quorate.
+ * can store them in columns. A `pg_lsn` refers to nothing in Quorate. For the `ctid` of rows, see ctid-numbers.ts.
  */
 import { invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { sendInt8, typeOfModule } from './type-module.ts';
@@ -31,7 +31,7 @@ const LSN: TypeModule<bigint> = {
 };
 
 /** A `tid` datum is its binary wire format: a four-byte block number and a two-byte offset. */
-const TID: TypeModule<Uint8Array> = {
+const TID_MODULE: TypeModule<Uint8Array> = {
   oid: 27,
   arrayOid: 1010,
   name: 'tid',
@@ -43,17 +43,29 @@ const TID: TypeModule<Uint8Array> = {
     const [, block = NaN, place = NaN] =
       /^\s*\(\s*(\d+),\s*(\d+)\)\s*$/.exec(text)?.map(Number) ?? [];
     if (!(block < 2 ** 32 && place < 2 ** 16)) throw invalidTextRepresentation('tid', text);
-    const bytes = Buffer.alloc(6);
-    bytes.writeUIntBE(block * 2 ** 16 + place, 0, 6);
-    return bytes;
+    return tidOf(block, place);
   },
-  print(datum) {
-    const bytes = Buffer.from(datum);
-    return `(${bytes.readUInt32BE(0)},${bytes.readUInt16BE(4)})`;
-  },
+  print: formatTid,
   receive: (input) => Buffer.from(input.bytes(6)),
   send: (datum, writer) => writer.raw(datum),
 };
 
-export const POSITION_TYPES = [LSN, TID];
+export function tidOf(block: number, offset: number): Uint8Array {
+  const bytes = Buffer.allocUnsafe(6);
+  bytes.writeUIntBE(block * 2 ** 16 + offset, 0, 6);
+  return bytes;
+}
+
+export function tidParts(tid: Uint8Array): { readonly block: number; readonly offset: number } {
+  const bytes = Buffer.from(tid);
+  return { block: bytes.readUInt32BE(0), offset: bytes.readUInt16BE(4) };
+}
+
+export function formatTid(tid: Uint8Array): string {
+  const { block, offset } = tidParts(tid);
+  return `(${block},${offset})`;
+}
+
+export const POSITION_TYPES = [LSN, TID_MODULE];
+export const TID = typeOfModule(TID_MODULE);
 export const PG_LSN = typeOfModule(LSN);
