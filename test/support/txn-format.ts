@@ -57,6 +57,8 @@ export function splitWord(start: Key): string {
 function rowWord(key: Key, value: Uint8Array | null | undefined): string {
   const item = itemOf(key) ?? '';
   if (value === null || value === undefined) return `no ${item}`;
+  // The value of an index entry is a primary key, which does not begin with the row format version.
+  if (value[0] !== 1) return `an index entry of ${item}`;
   const row: Datum[] = [];
   // The kind bits of the first stored column tell whether it is a short text (see sql/rowcodec/row-value.ts).
   const isText = ((value[1] ?? 0) & 7) === TEXT_KIND;

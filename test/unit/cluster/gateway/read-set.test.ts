@@ -91,3 +91,32 @@ describe('the read set', () => {
     expect(reads.spans().at(-1)).toMatchObject({ end: keyAfter(keyOf(1)) });
   });
 });
+
+describe('filters in the read set', () => {
+  const [one, two] = ['one', 'two'].map((identity) => ({ identity, encode: () => undefined }));
+  const filtersAt = (reads: ReadSet, key: Key): unknown[] =>
+    reads.spans().flatMap((span) => (spanContains(span, key) ? [span.filter] : []));
+
+  it('does not extend a span with a read that has another filter', () => {
+    const reads = new ReadSet();
+    reads.addSpan({ start: keyOf(0), end: keyOf(10) }, one);
+    reads.addSpan({ start: keyOf(10), end: keyOf(20) }, two);
+    expect([5, 15].map((n) => filtersAt(reads, keyOf(n)))).toEqual([[one], [two]]);
+  });
+
+  it.each([
+    [1, [one, two]],
+    [100, [undefined]],
+  ])('covers both filters of a key that is read twice, among %i keys', (count, expected) => {
+    const reads = new ReadSet();
+    for (let n = 0; n < count; n++) reads.addPoint(keyOf(n), one);
+    reads.addPoint(keyOf(0), two);
+    expect(filtersAt(reads, keyOf(0))).toEqual(expected);
+  });
+
+  it('removes the filters when spans are merged', () => {
+    const reads = new ReadSet();
+    for (let n = 0; n <= 5000; n++) reads.addPoint(keyOf(2 * n), one);
+    expect(reads.spans().filter(({ filter }) => filter !== undefined)).toEqual([]);
+  });
+});

@@ -1,0 +1,111 @@
+/** Tests validation against read filters (TXN-20) with random queries, and on concurrent clients of a cluster. */
+import { describe, expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
+
+const ROUNDS = 300;
+const CONDITIONS = [
+  'true',
+  'a = 1',
+  'a = 2 AND b < 2',
+  'a > 1 AND s IS NULL',
+  'b IN (0, 3) OR a IS NULL',
+  "s LIKE 'x%' AND b <> 1",
+  "s ~ '1' AND a < 3",
+  'id BETWEEN 3 AND 9 AND b = 1',
+  'id IN (2, 5, 11)',
+  'coalesce(a, b) + id > 8',
+  'b = (SELECT max(a) FROM t)',
+];
+const ORDERS = ['id', 'id DESC', 'a, id', 'b DESC, id', 'b NULLS FIRST, id DESC', 'a + b, s, id'];
+const LIMITS = ['', 'LIMIT 1', 'LIMIT 2 OFFSET 1', 'LIMIT 1 FOR SHARE', 'LIMIT 0 + 3'];
+const NUMBERS = ['0', '1', '2', '3', 'NULL'];
+const TEXTS = ["'x1'", "'x2'", "'y1'", 'NULL'];
+const IDS = Array.from({ length: 14 }, (_, id) => id);
+
+function randomStatements(): { query: () => string; write: () => string } {
+  let state = 1;
+  const pick = <T>(all: readonly T[]): T => {
+    state = (state * 48_271) % 2_147_483_647;
+    return must(all[state % all.length]);
+  };
+  const query = (): string => {
+    const rows = `FROM t WHERE ${pick(CONDITIONS)}`;
+    const sorted = `SELECT ${pick(['id', 'b', 's', '*'])} ${rows} ORDER BY ${pick(ORDERS)}`;
+    const limited = `${sorted} ${pick(LIMITS)}`;
+    return pick([limited, limited, limited, `SELECT count(*) ${rows}`, `SELECT max(b) ${rows}`]);
+  };
+  const write = (): string => {
+    const values = [pick(IDS), pick(NUMBERS), pick(NUMBERS), pick(TEXTS)].join();
+    const set = pick([`a = ${pick(NUMBERS)}`, `b = ${pick(NUMBERS)}`, `s = ${pick(TEXTS)}`]);
+    return pick([
+      `INSERT INTO t VALUES (${values}) ON CONFLICT DO NOTHING`,
+      `INSERT INTO t VALUES (${values}) ON CONFLICT DO NOTHING`,
+      `UPDATE t SET ${set} WHERE id = ${pick(IDS)}`,
+      `DELETE FROM t WHERE id = ${pick(IDS)}`,
+    ]);
+  };
+  return { query, write };
+}
+
+/** Runs `work` on a new cluster, while virtual time passes. */
+async function onCluster(work: (setting: Setting) => Promise<void>): Promise<void> {
+  const setting = await Setting.start(1);
+  await setting.world.settle(work(setting), 600_000);
+}
+
+describe('read filters', () => {
+  it('never let a transaction commit if its query would now give another result', () =>
+    onCluster(async (setting) => {
+      const reader = await setting.connect(setting.others[0]);
+      const writer = await setting.connect(setting.leader);
+      await writer.run(`CREATE TABLE t (id int PRIMARY KEY, a int, b int, s text); CREATE TABLE log (n int);
+      INSERT INTO t SELECT g, g % 4, g % 3, 'x' || g % 3 FROM generate_series(0, 9) g`);
+      await writer.run("SET lock_timeout = '10ms'");
+      await reader.run('SET transaction_replay = off');
+      const { query, write } = randomStatements();
+      const ends = new Set<string>();
+      for (let round = 0; round < ROUNDS; round++) {
+        if (round === ROUNDS / 2)
+          await writer.run('CREATE INDEX ON t (a); CREATE INDEX ON t (b, a)');
+        const text = query();
+        await reader.run('BEGIN; INSERT INTO log VALUES (1)');
+        const seen = await reader.run(text);
+        expect(seen).toMatch(/^SELECT/);
+        const writes = [write(), write()];
+        for (const each of writes) await writer.run(each);
+        const end = await reader.run('COMMIT');
+        ends.add(end);
+        const now = end === 'COMMIT' ? await writer.run(text) : seen;
+        expect(now, [text, ...writes].join('; ')).toBe(seen);
+      }
+      expect([...ends].sort()).toEqual(['40001', 'COMMIT']);
+    }));
+
+  it.each([
+    ['one range', 'SELECT 1'],
+    ['two ranges', 'ALTER TABLE customer SPLIT AT VALUES (20)'],
+  ])('let clients look up and insert different values in %s', (_, split) =>
+    onCluster(async (setting) => {
+      const clients: Client[] = [];
+      for (let i = 0; i < 6; i++)
+        clients.push(await setting.connect(1 + (i % 3), 'quorate', 'u', i));
+      await must(clients[0]).run('CREATE TABLE customer (id serial PRIMARY KEY, email text)');
+      await must(clients[0]).run(split);
+      const ends = await Promise.all(
+        clients.map(async ({ run }, i) => {
+          await run('SET transaction_replay = off');
+          const own: string[] = [];
+          for (let n = 0; n < 8; n++) {
+            await run(`BEGIN; SELECT id FROM customer WHERE email = '${i}.${n}'`);
+            await run(`INSERT INTO customer (email) VALUES ('${i}.${n}')`);
+            own.push(await run('COMMIT'));
+          }
+          return own;
+        }),
+      );
+      expect(new Set(ends.flat())).toEqual(new Set(['COMMIT']));
+    }),
+  );
+});

@@ -1,0 +1,40 @@
+import { describe, expect, it } from 'vitest';
+import { readRequest, writeRequest } from '../../../../cluster/protocol/request-codec.ts';
+import { ByteReader, ByteWriter } from '../../../../src/base/bytes.ts';
+import { key, pointSpan } from '../../../../src/base/span.ts';
+import { TS_ZERO } from '../../../../src/base/timestamp.ts';
+import type { FilteredRead } from '../../../../src/kv/read-filter.ts';
+
+function encoded(filters: readonly FilteredRead['filter'][]): Buffer {
+  const spans = filters.map((filter, i) => ({ ...pointSpan(key(String(i))), filter }));
+  const out = new ByteWriter();
+  const route = { rangeId: 1, generation: 1 };
+  writeRequest(out, { kind: 'revalidate', ...route, spans, fromTs: TS_ZERO, toTs: TS_ZERO });
+  return out.copy();
+}
+
+function filterSizes(bytes: Buffer): (number | undefined)[] {
+  const request = readRequest(new ByteReader(bytes));
+  const spans = request.kind === 'revalidate' ? request.spans : [];
+  return spans.map(({ filter }) => filter?.encode()?.length);
+}
+
+const ofSize = (bytes: number): FilteredRead['filter'] => ({ encode: () => Buffer.alloc(bytes) });
+
+describe('read filters in a request', () => {
+  it('arrive with their reads, and a shared filter is sent once', () => {
+    const shared = ofSize(1000);
+    const bytes = encoded([undefined, shared, { encode: () => undefined }, ofSize(3), shared]);
+    expect(filterSizes(bytes)).toEqual([undefined, 1000, undefined, 3, 1000]);
+    expect(bytes.length).toBeLessThan(1100);
+  });
+
+  it('follow the bytes that an older release reads', () => {
+    const plain = encoded([undefined]);
+    expect(encoded([ofSize(3)]).subarray(0, plain.length)).toEqual(plain);
+  });
+
+  it('are left out beyond the size limit', () => {
+    expect(filterSizes(encoded([ofSize(300_000), ofSize(3)]))).toEqual([300_000, undefined]);
+  });
+});
