@@ -1,7 +1,7 @@
 /**
  * Measures catalog introspection of a large schema on Quorate and on PostgreSQL with two standbys. One client runs
- * psql's `\d` on one table, the queries that an ORM uses to read all tables, and a migration step that changes the
- * schema and then inspects it.
+ * psql's `\d` on one table, the queries that an ORM uses to read all tables, and migrations that change the schema
+ * and inspect it by turns.
  */
 import { must } from '../../src/base/assert.ts';
 import type { Target } from '../driver/target.ts';
@@ -39,6 +39,31 @@ const MIGRATION: readonly string[] = [
   `DROP TABLE next_step`,
 ];
 
+/** The queries with which migration tools look at one table between their steps. */
+const INSPECTION: readonly string[] = [
+  `SELECT * FROM information_schema.columns WHERE table_name = 'migrated' AND table_schema = 'public'`,
+  `SELECT constraint_name FROM information_schema.table_constraints
+    WHERE table_name = 'migrated' AND table_schema = 'public'`,
+  `SELECT a.attname, format_type(a.atttypid, a.atttypmod), pg_get_expr(d.adbin, d.adrelid)
+    FROM pg_attribute a LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
+    WHERE a.attrelid = 'migrated'::regclass AND a.attnum > 0`,
+  `SELECT i.relname, pg_get_indexdef(x.indexrelid) FROM pg_class t JOIN pg_index x ON x.indrelid = t.oid
+    JOIN pg_class i ON i.oid = x.indexrelid WHERE t.relname = 'migrated'`,
+];
+
+const MIGRATION_CHANGES: readonly string[] = [
+  `CREATE TABLE migrated (${COLUMNS})`,
+  `ALTER TABLE migrated ADD COLUMN state text NOT NULL DEFAULT 'new'`,
+  `CREATE INDEX ON migrated (owner)`,
+  `ALTER TABLE migrated ADD FOREIGN KEY (owner) REFERENCES t0`,
+  `ALTER TABLE migrated RENAME COLUMN note TO remark`,
+];
+
+const INSPECTED_MIGRATION: readonly string[] = [
+  ...MIGRATION_CHANGES.flatMap((change) => [change, ...INSPECTION]),
+  `DROP TABLE migrated`,
+];
+
 interface Work extends ComparedTask {
   /** Runs the task and returns how many times it was performed. */
   readonly run: (target: Target) => Promise<number>;
@@ -74,6 +99,18 @@ const WORKS: readonly Work[] = [
     title: `create, inspect and drop a table among ${TABLES} tables`,
     limits: undefined,
     run: runsStatements(MIGRATION),
+  },
+  {
+    name: 'migration',
+    title: `a migration with catalog queries among ${TABLES} tables`,
+    limits: { bar: 1.5, aim: 1 },
+    run: runsStatements(INSPECTED_MIGRATION),
+  },
+  {
+    name: 'migration-block',
+    title: `the same migration in one transaction`,
+    limits: { bar: 1.5, aim: 1 },
+    run: runsStatements(['BEGIN', ...INSPECTED_MIGRATION, 'COMMIT']),
   },
 ];
 

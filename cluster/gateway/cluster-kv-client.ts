@@ -42,6 +42,7 @@ import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts'
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
+import { areSpansUnchanged } from './revalidation.ts';
 import { ClusterTxn } from './cluster-txn.ts';
 import { newRangeId, clearAutoSplitMarker } from './range-ids.ts';
 import { runAllAtLeader, runAtLeader } from './run-at-leader.ts';
@@ -84,6 +85,20 @@ export class ClusterKvClient implements KvClient {
 
   onSchemaChange(listener: SchemaListener): void {
     this.#services.schemaInvalidations.listen(listener);
+  }
+
+  schemaChangesSince(ts: Timestamp): readonly number[] {
+    return this.#services.schemaInvalidations.changedSince(ts);
+  }
+
+  isUnchanged(
+    spans: readonly Span[],
+    from: Timestamp,
+    to: Timestamp,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: cancellationOf(signal) };
+    return areSpansUnchanged(this.#services, spans, { from, to, options });
   }
 
   askPeers(question: unknown, only?: NodeId): Promise<readonly unknown[]> {

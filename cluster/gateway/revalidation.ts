@@ -51,3 +51,20 @@ export async function revalidate(
   }
   return undefined;
 }
+
+/** Like `revalidate`, outside a transaction. Spans whose history has been collected count as changed. */
+export async function areSpansUnchanged(
+  services: Pick<TxnServices, 'router' | 'env'>,
+  spans: readonly Span[],
+  between: Omit<Revalidation, 'check'>,
+): Promise<boolean> {
+  const check = (reply: RangeReply): void => {
+    if (reply.kind === 'tooOld') throw new KvError('too_old', 'the snapshot is too old');
+  };
+  try {
+    return (await revalidate(services, spans, { ...between, check })) === undefined;
+  } catch (error) {
+    if (error instanceof KvError && error.code === 'too_old') return false;
+    throw error;
+  }
+}

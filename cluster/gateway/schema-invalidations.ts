@@ -7,12 +7,15 @@
  * a node invalidates its whole catalog cache when a peer reconnects.
  */
 import type { NodeId } from '../../src/base/ids.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { SchemaListener, TableFence } from '../../src/kv/kv-client.ts';
 import type { Transport } from '../transport/transport.ts';
 
 const METHOD = 'schema.changed';
 /** How long a schema change waits for each peer. A slower peer detects the change through the schema fences. */
 const BROADCAST_TIMEOUT_MS = 1000;
+/** Number of recently changed objects that are remembered for `changedSince`. */
+const RECENT_MAX = 1000;
 
 interface Invalidation {
   readonly tables: readonly TableFence[];
@@ -22,12 +25,18 @@ export class SchemaInvalidations {
   readonly #transport: Transport;
   readonly #peers: () => readonly NodeId[];
   readonly #listeners: SchemaListener[] = [];
+  readonly #now: () => Timestamp;
+  /** When this node last learned of a change to each object, by id, oldest first. */
+  readonly #recent = new Map<number, Timestamp>();
 
-  constructor(transport: Transport, peers: () => readonly NodeId[]) {
+  constructor(transport: Transport, peers: () => readonly NodeId[], now: () => Timestamp) {
+    this.#now = now;
     this.#transport = transport;
     this.#peers = peers;
     transport.register(METHOD, async (body) => {
-      await Promise.all((body as Invalidation).tables.map((table) => this.#notifyListeners(table)));
+      const { tables } = body as Invalidation;
+      this.#remember(tables);
+      await Promise.all(tables.map((table) => this.#notifyListeners(table)));
       return true;
     });
     transport.onPeerChange((_, isUp) => {
@@ -39,6 +48,24 @@ export class SchemaInvalidations {
     this.#listeners.push(listener);
   }
 
+  changedSince(ts: Timestamp): number[] {
+    const ids: number[] = [];
+    for (const [id, learnedAt] of this.#recent) if (learnedAt >= ts) ids.push(id);
+    return ids;
+  }
+
+  #remember(tables: readonly TableFence[]): void {
+    const now = this.#now();
+    for (const { tableId } of tables) {
+      this.#recent.delete(tableId);
+      this.#recent.set(tableId, now);
+    }
+    for (const id of this.#recent.keys()) {
+      if (this.#recent.size <= RECENT_MAX) break;
+      this.#recent.delete(id);
+    }
+  }
+
   async #notifyListeners(table: TableFence | undefined): Promise<void> {
     await Promise.all(this.#listeners.map((listener) => listener(table)));
   }
@@ -47,6 +74,7 @@ export class SchemaInvalidations {
    * Sends the invalidation to all peers. Resolves when each has acknowledged it, failed or timed out. Never rejects.
    */
   async broadcast(tables: readonly TableFence[]): Promise<void> {
+    this.#remember(tables);
     const invalidations: Invalidation = { tables };
     await Promise.allSettled(
       this.#peers().map((peer) => {

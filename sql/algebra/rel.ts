@@ -95,6 +95,8 @@ export interface FunctionRel {
   readonly calls: readonly SetCallRel[];
   /** The WITH ORDINALITY column, an `int8` that counts from 1. */
   readonly ordinality: RelColumn | undefined;
+  /** Estimated number of output rows, if there is a better estimate than the default. */
+  readonly rows?: number | undefined;
 }
 export interface SetCallRel {
   readonly column: RelColumn;

@@ -14,6 +14,7 @@ import { keyNameOf } from './descriptors.ts';
 import type { AutoStatistics, TableStatistics } from './statistics.ts';
 import { FIRST_DATABASE } from '../functions/databases.ts';
 import { DatabaseKeys } from './catalog-keys.ts';
+import { DecodedDescriptors } from './decoded-descriptors.ts';
 import { rolesIn } from './roles/databases.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 
@@ -24,6 +25,7 @@ export class CatalogCache {
   /** The OID of the database. */
   readonly database: number;
   readonly keys: DatabaseKeys;
+  readonly decoded = new DecodedDescriptors();
   readonly #byId = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();
   /** The ids of the cached descriptors, by unqualified name. */

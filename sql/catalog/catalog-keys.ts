@@ -130,10 +130,21 @@ export class DatabaseKeys {
 
 export const FIRST_KEYS = new DatabaseKeys(FIRST_DATABASE);
 
+/** Returns the position of a key's tag, which follows the database's prefix. */
+function partAt(key: Key): number {
+  return key[1] === 'D' ? 3 + key.charCodeAt(2) : 1;
+}
+
 /** Checks whether the key is that of a descriptor, in any database. */
 export function isDescriptorKey(key: Key): boolean {
-  const partAt = key[1] === 'D' ? 3 + key.charCodeAt(2) : 1;
-  return key.startsWith(ROOT) && key[partAt] === PARTS.descriptors;
+  return key.startsWith(ROOT) && key[partAt(key)] === PARTS.descriptors;
+}
+
+export function idOfDescriptorKey(key: Key): number {
+  let id = 0;
+  // The id follows the tag and its own length.
+  for (let at = partAt(key) + 2; at < key.length; at++) id = id * 256 + key.charCodeAt(at);
+  return id;
 }
 
 export function owningDatabaseKey(id: number): Key {

@@ -11,7 +11,7 @@
  * change.
  */
 import type { Key, Span } from '../../src/base/span.ts';
-import type { KvClient, KvRow, KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../src/kv/kv-client.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -25,6 +25,8 @@ import {
   databaseKey,
   owningDatabaseKey,
 } from './catalog-keys.ts';
+import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
+import { changedIds } from './catalog-changes.ts';
 import type { NameEntry } from './descriptor-codec.ts';
 import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import type { Descriptor } from './descriptors.ts';
@@ -80,6 +82,7 @@ export interface CatalogComment {
 export interface CatalogMark {
   readonly changes: readonly Descriptor[];
   readonly dropped: readonly number[];
+  readonly writes: CatalogWrite | undefined;
   readonly hasChanged: boolean;
 }
 
@@ -108,7 +111,7 @@ interface Caller {
 }
 
 export class TxnCatalog {
-  #txn: KvTxn;
+  #txn: SessionTxn;
   readonly #kv: KvClient;
   readonly #cache: CatalogCache;
   /**
@@ -119,6 +122,7 @@ export class TxnCatalog {
   /** The descriptors that this transaction has written, oldest first. The last one for an id wins. */
   #changes: readonly Descriptor[] = [];
   #dropped: readonly number[] = [];
+  #writes: CatalogWrite | undefined;
   #hasChanged = false;
   #isAtSnapshot = false;
   /** True if the transaction reads AS OF SYSTEM TIME. */
@@ -127,7 +131,7 @@ export class TxnCatalog {
   #local = new Map<number, Descriptor | undefined>();
   #localNames = new Map<Key, NameEntry | undefined>();
 
-  constructor(txn: KvTxn, kv: KvClient, cache: CatalogCache, caller: Caller, isPast = false) {
+  constructor(txn: SessionTxn, kv: KvClient, cache: CatalogCache, caller: Caller, isPast = false) {
     this.#isHistorical = isPast;
     this.#txn = txn;
     this.#kv = kv;
@@ -152,7 +156,7 @@ export class TxnCatalog {
   }
 
   /** Switches to a wrapper of the same transaction that also covers the session's temporary objects. */
-  switchTxn(txn: KvTxn): void {
+  switchTxn(txn: SessionTxn): void {
     this.#txn = txn;
   }
 
@@ -450,9 +454,9 @@ export class TxnCatalog {
   /** Returns all descriptors at the transaction's snapshot, plus the session's temporary objects. */
   *all(): Steps<Descriptor[]> {
     const stored: Descriptor[] = [];
-    for (const { value } of yield* this.rows()) {
+    for (const row of yield* this.rows()) {
       yield* wait(this.#caller.pauseIfDue?.());
-      stored.push(seenFrom(this.database, decodeDescriptor(value)));
+      stored.push(seenFrom(this.database, this.#cache.decoded.of(row).descriptor));
     }
     return [...stored, ...(this.temporary?.all() ?? [])];
   }
@@ -464,6 +468,25 @@ export class TxnCatalog {
     const key = FIRST_KEYS.descriptor(ROLES_ID);
     const value = yield* wait(this.#txn.get(key, undefined));
     return [{ key, value: value ?? encodeDescriptor(INITIAL_ROLES) }, ...found];
+  }
+
+  /** Returns the encoded descriptors with these ids. The row of a missing descriptor is undefined. */
+  *rowsOf(ids: readonly number[]): Steps<(KvRow | undefined)[]> {
+    const keys = ids.map((id) => (id === ROLES_ID ? FIRST_KEYS : this.keys).descriptor(id));
+    const values = yield* wait(this.#txn.getMany(keys, undefined));
+    return keys.map((key, i) => values[i] && { key, value: values[i] });
+  }
+
+  get view(): CatalogView {
+    return { ts: this.#txn.snapshotTs, writes: this.#writes };
+  }
+
+  /** Returns the ids of the descriptors that may differ from those in another view (see `changedIds`). */
+  *idsChangedSince(other: CatalogView): Steps<number[] | undefined> {
+    // Finding the changes needs the range's leader, but a historical read must also work without one.
+    if (this.#isHistorical) return undefined;
+    const ports = { kv: this.#kv, keys: this.keys, signal: this.#caller.signal };
+    return yield* changedIds(ports, other, this.view);
   }
 
   /** Returns the ids of the objects that depend on a relation, such as views and tables whose policies read it. */
@@ -482,10 +505,11 @@ export class TxnCatalog {
 
   /**
    * Records a schema change by writing a new schema version. That invalidates cached copies of the whole catalog
-   * (`SystemCatalog`).
+   * (`SystemCatalog`). `id` is that of the changed descriptor, if there is one.
    */
-  *#change(keys = this.keys): Steps<void> {
+  *#change(keys = this.keys, id?: number): Steps<void> {
     yield* this.#begin();
+    this.#writes = { id, count: (this.#writes?.count ?? 0) + 1, previous: this.#writes };
     const version = Buffer.from(this.#kv.uniqueInt().toString(16), 'latin1');
     yield* wait(this.#txn.put(keys.key('version'), version, undefined));
   }
@@ -556,7 +580,7 @@ export class TxnCatalog {
     const descriptor = seenFrom(this.database, given);
     const { id } = descriptor;
     const keys = id === ROLES_ID ? FIRST_KEYS : this.keys;
-    yield* this.#change(keys);
+    yield* this.#change(keys, id);
     this.#changes = [...this.#changes, descriptor];
     const bytes = encodeDescriptor(seenFrom(FIRST_DATABASE, descriptor));
     yield* wait(this.#txn.put(keys.descriptor(id), bytes, undefined));
@@ -567,7 +591,7 @@ export class TxnCatalog {
   *remove(id: number): Steps<void> {
     if (isTemporaryId(id)) return this.temporary?.write(id, undefined);
     yield* wait(this.#caller.pauseIfDue?.());
-    yield* this.#change();
+    yield* this.#change(this.keys, id);
     this.#dropped = [...this.#dropped, id];
     yield* wait(this.#txn.delete(this.keys.descriptor(id), undefined));
     if (this.database !== FIRST_DATABASE)
@@ -604,12 +628,18 @@ export class TxnCatalog {
   }
 
   mark(): CatalogMark {
-    return { changes: this.#changes, dropped: this.#dropped, hasChanged: this.#hasChanged };
+    return {
+      changes: this.#changes,
+      dropped: this.#dropped,
+      writes: this.#writes,
+      hasChanged: this.#hasChanged,
+    };
   }
 
   rollbackTo(mark: CatalogMark): void {
     this.#changes = mark.changes;
     this.#dropped = mark.dropped;
+    this.#writes = mark.writes;
     this.#hasChanged = mark.hasChanged;
     this.refresh();
   }

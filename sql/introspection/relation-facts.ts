@@ -3,12 +3,11 @@
  * `RelationFacts` object alone, so they can be cached for as long as that object stays the same.
  */
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
-import { ownedSequenceIds } from '../catalog/descriptors.ts';
-import { readByPolicies } from '../catalog/row-security.ts';
-import { collationIdsOf } from '../catalog/index-parts.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
-import { definitionOf } from '../catalog/table-kinds.ts';
+import type { ReferencedKey } from './referenced-keys.ts';
+import { referencedKey } from './referenced-keys.ts';
+import { mentionedIds } from './mentioned-objects.ts';
 
 export interface RelationFacts {
   readonly relation: RelationDescriptor;
@@ -21,6 +20,8 @@ export interface RelationFacts {
   readonly otherIds: readonly number[];
   /** The descriptors of `otherIds`. Dropped objects are missing. */
   readonly others: ReadonlyMap<number, Descriptor>;
+  /** The key that each foreign key references, in the order of `foreignKeys`. */
+  readonly referencedKeys: readonly ReferencedKey[];
 }
 
 /** The most recently computed facts of each relation. */
@@ -29,7 +30,7 @@ const known = new WeakMap<RelationDescriptor, RelationFacts>();
 export function relationFacts(schema: SchemaSnapshot, relation: RelationDescriptor): RelationFacts {
   const last = known.get(relation);
   if (last !== undefined && isStillValid(schema, last)) return last;
-  const otherIds = [...idsOfOthers(relation)];
+  const otherIds = mentionedIds(relation);
   const others = new Map<number, Descriptor>();
   for (const id of otherIds) {
     const other = schema.descriptor(id);
@@ -42,6 +43,7 @@ export function relationFacts(schema: SchemaSnapshot, relation: RelationDescript
     roles: hasPrivileges(relation) ? schema.roles : undefined,
     otherIds,
     others,
+    referencedKeys: referencedKeysOf(schema, relation),
   };
   known.set(relation, facts);
   return facts;
@@ -53,24 +55,20 @@ function isStillValid(schema: SchemaSnapshot, facts: RelationFacts): boolean {
     schema.schemaOid(relation.schema) === namespace &&
     schema.isReferenced(relation) === isReferenced &&
     (roles === undefined || schema.roles === roles) &&
-    otherIds.every((id) => schema.descriptor(id) === others.get(id))
+    otherIds.every((id) => schema.descriptor(id) === others.get(id)) &&
+    JSON.stringify(referencedKeysOf(schema, relation)) === JSON.stringify(facts.referencedKeys)
   );
+}
+
+function referencedKeysOf(schema: SchemaSnapshot, relation: RelationDescriptor): ReferencedKey[] {
+  if (relation.kind !== 'table') return [];
+  return relation.foreignKeys.map((key) => {
+    const referenced = schema.descriptor(key.referencedTableId);
+    return referencedKey(referenced?.kind === 'table' ? referenced : relation, key);
+  });
 }
 
 function hasPrivileges(relation: RelationDescriptor): boolean {
   if (relation.acl !== undefined) return true;
   return relation.kind !== 'sequence' && relation.columns.some(({ acl }) => acl !== undefined);
-}
-
-function* idsOfOthers(relation: RelationDescriptor): Iterable<number> {
-  for (const { relationId } of definitionOf(relation)?.uses ?? []) yield relationId;
-  if (relation.kind === 'sequence') for (const { tableId } of relation.usedBy ?? []) yield tableId;
-  if (relation.kind !== 'table') return;
-  for (const { referencedTableId } of relation.foreignKeys) yield referencedTableId;
-  yield* relation.family?.parentIds ?? [];
-  yield* readByPolicies(relation);
-  yield* relation.indexes.flatMap(collationIdsOf);
-  for (const column of relation.columns) {
-    yield* ownedSequenceIds(column);
-  }
 }

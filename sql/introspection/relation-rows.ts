@@ -7,7 +7,6 @@ import {
   asRelation,
   columnsByName,
   ownedSequenceIds,
-  referencedIndex,
   typeKeyName,
 } from '../catalog/descriptors.ts';
 import type {
@@ -35,6 +34,7 @@ import { aclTexts, ownedColumns } from '../catalog/system/owned-columns.ts';
 import { policiesOf } from './policy-rows.ts';
 import { columnsOfSql, deparseDefault } from './deparse-expressions.ts';
 import { allColumnsOf, columnNumbers, indexesOf, isPrimary } from './table-parts.ts';
+import type { ReferencedKey } from './referenced-keys.ts';
 import type { RelationFacts } from './relation-facts.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { withIndexes } from './schema-snapshot.ts';
@@ -332,8 +332,8 @@ export function* constraintRows(facts: RelationFacts): Iterable<SystemRow> {
     ...indexesOf(table)
       .filter((index) => index.isConstraint)
       .map((index) => ({ ...keyRow(table, index), ...inheritedKey(table, index, facts.others) })),
-    ...table.foreignKeys.map((key) => ({
-      ...foreignKeyRow(facts, table, key),
+    ...table.foreignKeys.map((key, i) => ({
+      ...foreignKeyRow(table, key, must(facts.referencedKeys[i])),
       ...inheritedKey(table, key, facts.others),
     })),
   ];
@@ -391,20 +391,17 @@ const ACTIONS = {
 } as const;
 
 function foreignKeyRow(
-  { others }: RelationFacts,
   table: TableDescriptor,
   key: ForeignKeyDescriptor,
+  referenced: ReferencedKey,
 ): SystemRow {
   const numbers = columnNumbers(table);
-  const referenced = others.get(key.referencedTableId);
-  const there = referenced?.kind === 'table' ? referenced : table;
-  const thereNumbers = columnNumbers(there);
   return {
     oid: must(key.oid),
     conname: key.name,
     contype: 'f',
     connoinherit: true,
-    conindid: referencedIndex(there, key.referencedColumnIds)?.oid ?? 0,
+    conindid: referenced.indexOid ?? 0,
     confrelid: key.referencedTableId,
     confupdtype: ACTIONS[key.onUpdate],
     confdeltype: ACTIONS[key.onDelete],
@@ -412,7 +409,7 @@ function foreignKeyRow(
     confmatchtype: key.match === 'full' ? 'f' : 's',
     convalidated: key.isNotValidated !== true,
     conkey: key.columnIds.map((id) => must(numbers.get(id))),
-    confkey: key.referencedColumnIds.map((id) => must(thereNumbers.get(id))),
+    confkey: referenced.numbers,
     confdelsetcols: key.setColumnIds?.map((id) => must(numbers.get(id))),
   };
 }
@@ -539,7 +536,10 @@ function* dependenciesOfRowType(relation: TableDescriptor | ViewDescriptor): Ite
     yield* dependsOnTypes([CLASS.constraint, oid], types);
 }
 
-function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Iterable<SystemRow> {
+function* dependenciesOf(
+  table: TableDescriptor,
+  { others, referencedKeys }: RelationFacts,
+): Iterable<SystemRow> {
   const numbers = columnNumbers(table);
   const place = (columnId: number): DependencyAddress => [
     CLASS.relation,
@@ -584,17 +584,12 @@ function* dependenciesOf(table: TableDescriptor, { others }: RelationFacts): Ite
       if (others.has(id)) yield depends(own, [CLASS.relation, id], 'n');
     }
   }
-  for (const key of table.foreignKeys) {
+  for (const [i, key] of table.foreignKeys.entries()) {
     const own: DependencyAddress = [CLASS.constraint, must(key.oid)];
     for (const id of key.columnIds) yield depends(own, place(id), 'a');
-    const referenced = others.get(key.referencedTableId);
-    const there = referenced?.kind === 'table' ? referenced : table;
-    const thereNumbers = columnNumbers(there);
-    for (const id of key.referencedColumnIds) {
-      yield depends(own, [CLASS.relation, there.id, must(thereNumbers.get(id))], 'n');
-    }
-    const index = referencedIndex(there, key.referencedColumnIds);
-    if (index !== undefined) yield depends(own, [CLASS.relation, must(index.oid)], 'n');
+    const { tableId, indexOid, numbers: referenced } = must(referencedKeys[i]);
+    for (const number of referenced) yield depends(own, [CLASS.relation, tableId, number], 'n');
+    if (indexOid !== undefined) yield depends(own, [CLASS.relation, indexOid], 'n');
   }
 }
 

@@ -20,33 +20,34 @@ const MODES = { in: 'i', out: 'o', inout: 'b', variadic: 'v', table: 't' } as co
 const ANY_ELEMENT = 2283;
 const ANY_COMPATIBLE = 5077;
 
-export function* routineRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const routine of schema.routines) {
-    if (classOf(routine) !== CLASS.function) continue;
-    const { word, returnsSet, settings, standardPath, aggregate } = routine;
-    const isStandard = standardPath !== undefined;
-    yield {
-      oid: routine.id,
-      proname: routine.name,
-      pronamespace: schema.schemaOid(routine.schema),
-      ...ownedColumns(schema.roles, { owner: 'proowner', acl: 'proacl' }, routine),
-      prolang: LANGUAGE_OIDS[aggregate === undefined ? routine.language : 'internal'],
-      procost: routine.cost,
-      prorows: returnsSet ? routine.rows : 0,
-      prokind: word.charAt(0),
-      prosecdef: routine.isSecurityDefiner,
-      proleakproof: routine.isLeakproof,
-      proisstrict: routine.isStrict,
-      proretset: returnsSet,
-      provolatile: routine.volatility.charAt(0),
-      proparallel: routine.parallel.charAt(0),
-      prorettype: typeOid(routine.result),
-      ...parameterColumns(schema, routine),
-      prosrc: aggregate === undefined ? (isStandard ? '' : routine.body) : 'aggregate_dummy',
-      prosqlbody: isStandard ? routine.body : undefined,
-      proconfig: settings.length === 0 ? undefined : settings.map((each) => each.join('=')),
-    };
-  }
+export function* routineRows(
+  routine: RoutineDescriptor,
+  schema: SchemaSnapshot,
+): Iterable<SystemRow> {
+  if (classOf(routine) !== CLASS.function) return;
+  const { word, returnsSet, settings, standardPath, aggregate } = routine;
+  const isStandard = standardPath !== undefined;
+  yield {
+    oid: routine.id,
+    proname: routine.name,
+    pronamespace: schema.schemaOid(routine.schema),
+    ...ownedColumns(schema.roles, { owner: 'proowner', acl: 'proacl' }, routine),
+    prolang: LANGUAGE_OIDS[aggregate === undefined ? routine.language : 'internal'],
+    procost: routine.cost,
+    prorows: returnsSet ? routine.rows : 0,
+    prokind: word.charAt(0),
+    prosecdef: routine.isSecurityDefiner,
+    proleakproof: routine.isLeakproof,
+    proisstrict: routine.isStrict,
+    proretset: returnsSet,
+    provolatile: routine.volatility.charAt(0),
+    proparallel: routine.parallel.charAt(0),
+    prorettype: typeOid(routine.result),
+    ...parameterColumns(schema, routine),
+    prosrc: aggregate === undefined ? (isStandard ? '' : routine.body) : 'aggregate_dummy',
+    prosqlbody: isStandard ? routine.body : undefined,
+    proconfig: settings.length === 0 ? undefined : settings.map((each) => each.join('=')),
+  };
 }
 
 function parameterColumns(schema: SchemaSnapshot, routine: RoutineDescriptor): SystemRow {
@@ -73,24 +74,23 @@ function elementOid(list: SqlType): number {
   return catalogNameOf(list) === 'anyarray' ? ANY_ELEMENT : ANY_COMPATIBLE;
 }
 
-/** Yields the `pg_depend` rows of all user-defined routines, including operators and casts. */
-export function* routineDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const routine of schema.routines) {
-    const { id, word, language, parameters, result, aggregate } = routine;
-    const own: DependencyAddress = [classOf(routine), id];
-    if (word !== 'cast') yield depends(own, [CLASS.schema, schema.schemaOid(routine.schema)], 'n');
-    if (language === 'plpgsql') yield depends(own, [CLASS.language, LANGUAGE_OIDS.plpgsql], 'n');
-    const types = [result, aggregate?.stateType ?? result, ...parameters.map(({ type }) => type)];
-    yield* dependsOnTypes(own, types);
-    for (const callee of calleeIds(routine)) yield depends(own, [CLASS.function, callee], 'n');
-    const named = [
-      ...(resolvedBodyOf(routine) === undefined
-        ? (standardBodyOf(schema, routine)?.uses ?? [])
-        : []),
-      ...usedByDefaults(schema, routine),
-    ];
-    for (const used of named) yield depends(own, used, 'n');
-    const uses = usesOfRoutine(routine).filter(({ relationId }) => relationId !== id);
-    yield* dependenciesByUses(own, uses, { get: (used) => schema.descriptor(used) });
-  }
+/** Yields the `pg_depend` rows of a routine, which may also be an operator or a cast. */
+export function* routineDependencyRows(
+  routine: RoutineDescriptor,
+  schema: SchemaSnapshot,
+): Iterable<SystemRow> {
+  const { id, word, language, parameters, result, aggregate } = routine;
+  const own: DependencyAddress = [classOf(routine), id];
+  if (word !== 'cast') yield depends(own, [CLASS.schema, schema.schemaOid(routine.schema)], 'n');
+  if (language === 'plpgsql') yield depends(own, [CLASS.language, LANGUAGE_OIDS.plpgsql], 'n');
+  const types = [result, aggregate?.stateType ?? result, ...parameters.map(({ type }) => type)];
+  yield* dependsOnTypes(own, types);
+  for (const callee of calleeIds(routine)) yield depends(own, [CLASS.function, callee], 'n');
+  const named = [
+    ...(resolvedBodyOf(routine) === undefined ? (standardBodyOf(schema, routine)?.uses ?? []) : []),
+    ...usedByDefaults(schema, routine),
+  ];
+  for (const used of named) yield depends(own, used, 'n');
+  const uses = usesOfRoutine(routine).filter(({ relationId }) => relationId !== id);
+  yield* dependenciesByUses(own, uses, { get: (used) => schema.descriptor(used) });
 }

@@ -1,6 +1,7 @@
 /**
  * An immutable snapshot of the whole catalog, with lookups by OID and by name. The tables of `pg_catalog` are built
- * from it.
+ * from it. A snapshot is derived from an earlier one and shares its unchanged parts, so the cost of a new version
+ * depends on the objects that changed.
  */
 import type {
   CheckDescriptor,
@@ -20,11 +21,17 @@ import { typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
 import type { DomainCheck } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
-import { INITIAL_ROLES } from '../catalog/roles/roles-descriptor.ts';
+import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { CatalogComment, ExtensionEntry, SchemaEntry } from '../catalog/txn-catalog.ts';
 import type { ObjectComment } from './comments.ts';
-import { commentsOf } from './comments.ts';
-import { systemRelations } from '../catalog/system/system-table.ts';
+import { commentsIn, listedComments } from './comments.ts';
+import type { DescriptorChange } from './descriptor-index.ts';
+import { DescriptorIndex } from './descriptor-index.ts';
+import { LayeredMap } from './layered-map.ts';
+import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
+import { haveSameKeys } from './referenced-keys.ts';
+import { must } from '../../src/base/assert.ts';
+import { isSystemRelation, systemRelations } from '../catalog/system/system-table.ts';
 import { indexesOf } from './table-parts.ts';
 import {
   TEMPORARY_SCHEMA_DISPLAY_NAME,
@@ -72,81 +79,186 @@ const BUILT_IN: readonly SchemaEntry[] = [
   { name: 'information_schema', oid: 13207 },
 ];
 
-export class SchemaSnapshot {
+/** The parts of the catalog that are not descriptors. */
+export interface CatalogLists {
   readonly schemas: readonly SchemaEntry[];
   readonly extensions: readonly ExtensionEntry[];
   /** Comments on objects that have no descriptor to store them in. */
-  readonly otherComments: readonly CatalogComment[];
-  /** All relations, including indexes and system relations, in no particular order. */
-  readonly relations: readonly Relation[];
-  readonly types: readonly TypeDescriptor[];
-  readonly collations: readonly CollationDescriptor[];
-  readonly searchObjects: readonly SearchDescriptor[];
-  /** User-defined functions, procedures, aggregates, operators and casts. */
-  readonly routines: readonly RoutineDescriptor[];
+  readonly comments: readonly CatalogComment[];
+}
+
+/** Everything except the relations. Snapshots that differ only in their relations share this object. */
+interface NonRelations {
+  readonly lists: CatalogLists;
   readonly roles: RolesDescriptor;
   readonly descriptors: readonly Descriptor[];
-  readonly withoutIndexes: readonly RelationDescriptor[];
-  readonly #byId = new Map<number, Descriptor>();
-  #byOid: ReadonlyMap<number, Relation> | undefined;
-  #byName: ReadonlyMap<string, Relation> | undefined;
-  #typesByName: ReadonlyMap<string, TypeDescriptor> | undefined;
-  #routinesByName: Map<string, RoutineDescriptor[]> | undefined;
-  #triggers: ReadonlyMap<number, RelationTrigger> | undefined;
-  readonly #schemaOids: ReadonlyMap<string, number>;
-  #comments: readonly ObjectComment[] | undefined;
-  #commentsOf: ReadonlyMap<number, readonly ObjectComment[]> | undefined;
-  #constraints: ReadonlyMap<number, TableConstraint> | undefined;
-  /** Ids of the tables that a foreign key references. */
-  readonly #referenced: ReadonlySet<number>;
+  readonly schemas: readonly SchemaEntry[];
+  readonly schemaOids: ReadonlyMap<string, number>;
+  readonly comments: readonly ObjectComment[];
+}
 
-  constructor(
-    schemas: readonly SchemaEntry[],
-    descriptors: readonly Descriptor[],
-    extensions: readonly ExtensionEntry[],
-    comments: readonly CatalogComment[] = [],
-  ) {
-    this.extensions = extensions;
-    this.otherComments = comments;
-    this.descriptors = descriptors;
-    const builtIn = BUILT_IN.map((schema): SchemaEntry => {
-      const said = schemas.find(({ name }) => name === schema.name);
-      return said === undefined ? schema : { ...said, oid: schema.oid };
-    });
-    const others = schemas.filter(({ name }) => builtIn.every((schema) => schema.name !== name));
-    this.schemas = [...builtIn, ...others].filter(({ isDropped }) => isDropped !== true);
-    this.#schemaOids = new Map(this.schemas.map(({ name, oid }) => [name, oid]));
-    this.types = descriptors.filter((each) => each.kind === 'type');
-    this.collations = descriptors.filter((each) => each.kind === 'collation');
-    this.searchObjects = descriptors.filter(isSearchObject);
-    this.routines = descriptors.filter((each) => each.kind === 'routine');
-    this.roles = descriptors.find((each) => each.kind === 'roles') ?? INITIAL_ROLES;
-    const own = descriptors.map(asRelation).filter((each) => each !== undefined);
-    this.withoutIndexes = [...systemRelations(), ...own];
-    const made = [...this.types, ...this.collations, ...this.searchObjects, ...this.routines];
-    for (const each of [...this.withoutIndexes, ...made]) this.#byId.set(each.id, each);
-    this.relations = this.withoutIndexes.flatMap(withIndexes);
-    const keys = this.tables.flatMap((table) => table.foreignKeys);
-    this.#referenced = new Set(keys.map((key) => key.referencedTableId));
+interface Indexes {
+  readonly relations: DescriptorIndex<number, Relation>;
+  readonly relationsByName: DescriptorIndex<string, Relation>;
+  readonly typesByName: DescriptorIndex<string, TypeDescriptor>;
+  readonly routinesByName: DescriptorIndex<string, RoutineDescriptor>;
+  readonly triggers: DescriptorIndex<number, RelationTrigger>;
+  readonly constraints: DescriptorIndex<number, TableConstraint>;
+  readonly comments: DescriptorIndex<number, ObjectComment>;
+  /** The ids of the tables that have a foreign key to a table, by that table's id. */
+  readonly referencing: DescriptorIndex<number, number>;
+  /** The inverse of `mentionedIds`. */
+  readonly mentioning: DescriptorIndex<number, number>;
+}
+
+const NO_INDEXES: Indexes = {
+  relations: new DescriptorIndex((of) => relationsIn(of).map((each) => [each.id, each])),
+  relationsByName: new DescriptorIndex((of) => relationsIn(of).map(byName)),
+  typesByName: new DescriptorIndex((of) => (of.kind === 'type' ? [byName(of)] : [])),
+  routinesByName: new DescriptorIndex((of) =>
+    of.kind === 'routine' && classOf(of) === CLASS.function ? [byName(of)] : [],
+  ),
+  triggers: new DescriptorIndex(triggersOf),
+  constraints: new DescriptorIndex((of) => (of.kind === 'table' ? constraintsOf(of) : [])),
+  comments: new DescriptorIndex((of) => commentsIn(of).map((each) => [each.object, each])),
+  referencing: new DescriptorIndex((of) => referencedIds(of).map((id) => [id, of.id])),
+  mentioning: new DescriptorIndex((of) => mentionedIds(of).map((id) => [id, of.id])),
+};
+
+let initial: SchemaSnapshot | undefined;
+
+export class SchemaSnapshot {
+  /** Identifies this snapshot in caches, without keeping it in memory. */
+  readonly identity = {};
+  readonly nonRelations: NonRelations;
+  readonly roles: RolesDescriptor;
+  /** Includes the system relations. */
+  readonly #byId: LayeredMap<number, Descriptor>;
+  readonly #indexes: Indexes;
+  #sorted: readonly Descriptor[] | undefined;
+
+  private constructor(byId: LayeredMap<number, Descriptor>, indexes: Indexes, rest: NonRelations) {
+    this.#byId = byId;
+    this.#indexes = indexes;
+    this.nonRelations = rest;
+    this.roles = rest.roles;
+  }
+
+  /** Returns the snapshot of a database that has only the built-in objects. */
+  static initial(): SchemaSnapshot {
+    initial ??= new SchemaSnapshot(
+      new LayeredMap(),
+      NO_INDEXES,
+      nonRelationsOf({ schemas: [], extensions: [], comments: [] }),
+    ).with(new Map(systemRelations().map((each) => [each.id, each])));
+    return initial;
+  }
+
+  /** Returns a snapshot with these descriptors replaced, by id. An undefined descriptor drops the object. */
+  with(
+    descriptors: ReadonlyMap<number, Descriptor | undefined>,
+    lists = this.nonRelations.lists,
+  ): SchemaSnapshot {
+    // The roles descriptor has the id of the table `pg_authid`, so it is kept apart.
+    const objects = new Map([...descriptors].filter(([, each]) => each?.kind !== 'roles'));
+    const changes = [...objects].map(([id, after]) => ({ before: this.#byId.get(id), after }));
+    const indexes = Object.fromEntries(
+      Object.entries(this.#indexes).map(([name, index]: [string, Indexes[keyof Indexes]]) => {
+        return [name, index.with(changes)];
+      }),
+    ) as unknown as Indexes;
+    const rest = changedNonRelations(this.nonRelations, changes, lists);
+    const roles = descriptors.get(ROLES_ID);
+    const withRoles = roles?.kind === 'roles' ? { ...rest, roles } : rest;
+    return new SchemaSnapshot(this.#byId.with(objects), indexes, withRoles);
+  }
+
+  /** Returns the ids of the objects whose system catalog rows may differ between the two snapshots. */
+  idsAffectedSince(other: SchemaSnapshot | undefined): Iterable<number> {
+    if (other?.roles !== this.roles || other.schemas !== this.schemas) {
+      return new Set([...this.#byId.keys(), ...(other === undefined ? [] : other.#byId.keys())]);
+    }
+    const { mentioning, referencing } = this.#indexes;
+    const ids = new Set(mentioning.all(ANY_OBJECT));
+    for (const id of this.#byId.keysThatDiffer(other.#byId)) {
+      ids.add(id);
+      for (const each of mentioning.all(id)) ids.add(each);
+      const versions = [other.#byId.get(id), this.#byId.get(id)] as const;
+      if (referencing.get(id) !== undefined && !haveSameKeys(...versions))
+        for (const each of referencing.all(id)) ids.add(each);
+      for (const version of versions) {
+        if (version === undefined) continue;
+        for (const each of [...referencedIds(version), ...this.#arrayNameRivals(version)])
+          ids.add(each);
+      }
+    }
+    return ids;
+  }
+
+  /** Returns the ids of the types whose array type may have to avoid this name. For example, `_a` is avoided by `a`. */
+  *#arrayNameRivals({ schema, name }: Descriptor): Iterable<number> {
+    for (let at = 1; name[at - 1] === '_'; at++) {
+      const key = `${schema}\0${name.slice(at)}`;
+      const { typesByName, relationsByName } = this.#indexes;
+      for (const { id } of [...typesByName.all(key), ...relationsByName.all(key)]) yield id;
+    }
+  }
+
+  get schemas(): readonly SchemaEntry[] {
+    return this.nonRelations.schemas;
+  }
+
+  get extensions(): readonly ExtensionEntry[] {
+    return this.nonRelations.lists.extensions;
+  }
+
+  get types(): readonly TypeDescriptor[] {
+    return this.nonRelations.descriptors.filter((each) => each.kind === 'type');
+  }
+
+  get collations(): readonly CollationDescriptor[] {
+    return this.nonRelations.descriptors.filter((each) => each.kind === 'collation');
+  }
+
+  get searchObjects(): readonly SearchDescriptor[] {
+    return this.nonRelations.descriptors.filter(isSearchObject);
+  }
+
+  /** User-defined functions, procedures, aggregates, operators and casts. */
+  get routines(): readonly RoutineDescriptor[] {
+    return this.nonRelations.descriptors.filter((each) => each.kind === 'routine');
+  }
+
+  /** All descriptors except the roles and the system relations, sorted by id. */
+  get descriptors(): readonly Descriptor[] {
+    this.#sorted ??= this.#byId
+      .keys()
+      .sort((a, b) => a - b)
+      .map((id) => must(this.#byId.get(id)))
+      .filter((each) => asRelation(each) === undefined || !isSystemRelation(each));
+    return this.#sorted;
+  }
+
+  get withoutIndexes(): readonly RelationDescriptor[] {
+    return [...systemRelations(), ...this.descriptors.flatMap((each) => asRelation(each) ?? [])];
   }
 
   get tables(): readonly TableDescriptor[] {
-    return this.relations.filter((relation) => relation.kind === 'table');
+    return this.withoutIndexes.filter((relation) => relation.kind === 'table');
   }
 
   /** Returns the descriptor of a relation, type, collation, text search object or routine. */
   descriptor(id: number): Descriptor | undefined {
-    return this.#byId.get(id);
+    const found = this.#byId.get(id);
+    return found?.kind === 'overloads' ? undefined : found;
   }
 
   relation(oid: number): Relation | undefined {
-    this.#byOid ??= new Map(this.relations.map((relation) => [relation.id, relation]));
-    return this.#byOid.get(oid);
+    return this.#indexes.relations.get(oid);
   }
 
   named(schema: string, name: string): Relation | undefined {
-    this.#byName ??= new Map(this.relations.map((each) => [`${each.schema}\0${each.name}`, each]));
-    return this.#byName.get(
+    return this.#indexes.relationsByName.get(
       `${schema === TEMPORARY_SCHEMA_DISPLAY_NAME ? TEMPORARY_SCHEMA : schema}\0${name}`,
     );
   }
@@ -165,35 +277,22 @@ export class SchemaSnapshot {
   }
 
   typeNamed(schema: string, name: string): SqlType | undefined {
-    this.#typesByName ??= new Map(this.types.map((each) => [`${each.schema}\0${each.name}`, each]));
-    const found = this.#typesByName.get(`${schema}\0${name}`) ?? this.named(schema, name);
+    const found = this.#indexes.typesByName.get(`${schema}\0${name}`) ?? this.named(schema, name);
     return found?.kind === 'index' ? undefined : typeOfDescriptor(found);
   }
 
   /** Returns the functions, procedures and aggregates with this name, but no operators or casts. */
   routinesNamed(schema: string, name: string): readonly RoutineDescriptor[] {
-    if (this.#routinesByName === undefined) {
-      this.#routinesByName = new Map();
-      for (const each of this.routines.filter((routine) => classOf(routine) === CLASS.function)) {
-        const key = `${each.schema}\0${each.name}`;
-        this.#routinesByName.set(key, [...(this.#routinesByName.get(key) ?? []), each]);
-      }
-    }
     const home = schema === TEMPORARY_SCHEMA_DISPLAY_NAME ? TEMPORARY_SCHEMA : schema;
-    return this.#routinesByName.get(`${home}\0${name}`) ?? [];
+    return this.#indexes.routinesByName.all(`${home}\0${name}`);
   }
 
   get triggers(): Iterable<RelationTrigger> {
-    return this.#triggersByOid().values();
+    return this.descriptors.flatMap(triggersOf).map(([, trigger]) => trigger);
   }
 
   trigger(oid: number): RelationTrigger | undefined {
-    return this.#triggersByOid().get(oid);
-  }
-
-  #triggersByOid(): ReadonlyMap<number, RelationTrigger> {
-    this.#triggers ??= new Map(this.withoutIndexes.flatMap(triggersOf));
-    return this.#triggers;
+    return this.#indexes.triggers.get(oid);
   }
 
   /** Returns the composite type with this OID, which is also its OID in `pg_class`. */
@@ -213,8 +312,7 @@ export class SchemaSnapshot {
   }
 
   constraint(oid: number): TableConstraint | undefined {
-    this.#constraints ??= new Map(this.tables.flatMap(constraintsOf));
-    return this.#constraints.get(oid);
+    return this.#indexes.constraints.get(oid);
   }
 
   /** Returns the column whose default expression has this OID. */
@@ -226,44 +324,74 @@ export class SchemaSnapshot {
     return undefined;
   }
 
-  get comments(): readonly ObjectComment[] {
-    this.#comments ??= commentsOf(this);
-    return this.#comments;
-  }
-
   /**
    * Returns the comment on an object or column. `catalog` names the system catalog that contains the object, or is
    * undefined to match any catalog.
    */
   comment(catalog: string | undefined, object: number, column: number): string | undefined {
-    this.#commentsOf ??= byObject(this.comments);
     const wanted = catalog === undefined ? undefined : this.named('pg_catalog', catalog)?.id;
-    const found = this.#commentsOf.get(object)?.find((each) => {
+    const listed = this.nonRelations.comments.filter((each) => each.object === object);
+    const found = [...this.#indexes.comments.all(object), ...listed].find((each) => {
       return each.column === column && (catalog === undefined || each.catalog === wanted);
     });
     return found?.text;
   }
 
   isReferenced({ id }: RelationDescriptor): boolean {
-    return this.#referenced.has(id);
+    return this.#indexes.referencing.get(id) !== undefined;
   }
 
   /** Returns a schema's OID, or 0 if the schema does not exist. */
   schemaOid(name: string): number {
-    return (
-      this.#schemaOids.get(name === TEMPORARY_SCHEMA ? TEMPORARY_SCHEMA_DISPLAY_NAME : name) ?? 0
-    );
+    const shown = name === TEMPORARY_SCHEMA ? TEMPORARY_SCHEMA_DISPLAY_NAME : name;
+    return this.nonRelations.schemaOids.get(shown) ?? 0;
   }
 }
 
-function byObject(comments: readonly ObjectComment[]): ReadonlyMap<number, ObjectComment[]> {
-  const found = new Map<number, ObjectComment[]>();
-  for (const comment of comments) {
-    const others = found.get(comment.object);
-    if (others === undefined) found.set(comment.object, [comment]);
-    else others.push(comment);
-  }
-  return found;
+function nonRelationsOf(lists: CatalogLists): NonRelations {
+  const builtIn = BUILT_IN.map((schema): SchemaEntry => {
+    const said = lists.schemas.find(({ name }) => name === schema.name);
+    return said === undefined ? schema : { ...said, oid: schema.oid };
+  });
+  const others = lists.schemas.filter(({ name }) => builtIn.every((each) => each.name !== name));
+  const schemas = [...builtIn, ...others].filter(({ isDropped }) => isDropped !== true);
+  const schemaOids = new Map(schemas.map(({ name, oid }) => [name, oid]));
+  const comments = listedComments(schemas, lists.comments);
+  return { lists, roles: INITIAL_ROLES, descriptors: [], schemas, schemaOids, comments };
+}
+
+function changedNonRelations(
+  from: NonRelations,
+  changes: readonly DescriptorChange[],
+  lists: CatalogLists,
+): NonRelations {
+  const isOther = (each: Descriptor | undefined): each is Descriptor =>
+    each !== undefined && asRelation(each) === undefined;
+  const removed = new Set(changes.map(({ before }) => before).filter(isOther));
+  const added = changes.map(({ after }) => after).filter(isOther);
+  if (removed.size + added.length === 0 && lists === from.lists) return from;
+  const kept = from.descriptors.filter((each) => !removed.has(each));
+  const descriptors = [...kept, ...added].sort((a, b) => a.id - b.id);
+  return {
+    ...(lists === from.lists ? from : nonRelationsOf(lists)),
+    roles: from.roles,
+    descriptors,
+  };
+}
+
+function byName<T extends { readonly schema: string; readonly name: string }>(of: T): [string, T] {
+  return [`${of.schema}\0${of.name}`, of];
+}
+
+function relationsIn(descriptor: Descriptor): readonly Relation[] {
+  const relation = asRelation(descriptor);
+  return relation === undefined ? [] : withIndexes(relation);
+}
+
+function referencedIds(descriptor: Descriptor): number[] {
+  return descriptor.kind === 'table'
+    ? descriptor.foreignKeys.map((key) => key.referencedTableId)
+    : [];
 }
 
 function constraintsOf(table: TableDescriptor): (readonly [number, TableConstraint])[] {
@@ -275,8 +403,8 @@ function constraintsOf(table: TableDescriptor): (readonly [number, TableConstrai
   ];
 }
 
-function triggersOf(relation: RelationDescriptor): (readonly [number, RelationTrigger])[] {
-  if (relation.kind === 'sequence') return [];
+function triggersOf(relation: Descriptor): (readonly [number, RelationTrigger])[] {
+  if (relation.kind !== 'table' && relation.kind !== 'view') return [];
   return (relation.triggers ?? []).map((trigger) => [trigger.oid, { relation, trigger }]);
 }
 

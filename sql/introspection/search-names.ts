@@ -48,7 +48,7 @@ export class SearchNames {
       },
       oidOf: (text) => {
         const { schema, name } = relationOfText(text);
-        const named = this.#schema.descriptors.filter(
+        const named = this.#schema.searchObjects.filter(
           (each) => each.kind === kind && each.name === name,
         );
         const schemas = schema === undefined ? this.#path : [schema];

@@ -1,6 +1,6 @@
 /**
  * The rows and index entries of a system table, held in memory in key order. The structure is immutable: applying
- * changes returns a new one.
+ * changes returns a new one, which shares the pages that have no changes.
  */
 import { must } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
@@ -9,6 +9,8 @@ import type { LongWork } from '../../src/base/long-work.ts';
 import type { KvCursor, KvRow, ScanOptions } from '../../src/kv/kv-client.ts';
 
 const BATCH_ROWS = 1000;
+/** A page is split when it has more rows than this. */
+const PAGE_ROWS_MAX = 256;
 /** Number of rows to merge between checks for whether to yield to the event loop. */
 const MERGED_AT_ONCE = 1000;
 
@@ -62,60 +64,102 @@ export class ChangeRuns {
   }
 }
 
-export class SortedRows {
-  readonly #rows: readonly KvRow[];
+type Page = readonly KvRow[];
 
-  /** `rows` must be sorted by key. */
-  constructor(rows: readonly KvRow[] = []) {
-    this.#rows = rows;
+export class SortedRows {
+  /** In key order. No page is empty. */
+  readonly #pages: readonly Page[];
+
+  constructor(pages: readonly Page[] = []) {
+    this.#pages = pages;
   }
 
   /** Returns a copy with the changes applied. `changes` must be sorted by key. */
   with(changes: readonly ChangedRow[]): SortedRows {
-    if (this.#rows.length === 0) return new SortedRows(changes.flatMap(({ row }) => row ?? []));
-    const pieces: (readonly KvRow[])[] = [];
-    let at = 0;
-    for (const { key, row } of changes) {
-      const place = this.#lowerBound(key, at);
-      if (place > at) pieces.push(this.#rows.slice(at, place));
-      at = this.#rows[place]?.key === key ? place + 1 : place;
-      if (row !== undefined) pieces.push([row]);
+    const old = this.#pages;
+    const pages: Page[] = [];
+    let copied = 0;
+    for (let from = 0; from < changes.length;) {
+      const at = Math.max(0, Math.min(this.#pageOf(must(changes[from]).key), old.length - 1));
+      const page = old[at] ?? [];
+      const last = at < old.length - 1 ? must(page.at(-1)).key : undefined;
+      let to = from + 1;
+      while (to < changes.length && (last === undefined || must(changes[to]).key <= last)) to++;
+      while (copied < at) pages.push(must(old[copied++]));
+      addPages(pages, merged(page, changes.slice(from, to)));
+      copied = at + 1;
+      from = to;
     }
-    pieces.push(this.#rows.slice(at));
-    return new SortedRows(pieces.flat());
+    return new SortedRows(pages.concat(old.slice(copied)));
   }
 
   get(key: Key): Uint8Array | undefined {
-    const found = this.#rows[this.#lowerBound(key)];
+    const page = this.#pages[this.#pageOf(key)] ?? [];
+    const found = page[lowerBound(page, key)];
     return found?.key === key ? found.value : undefined;
   }
 
   scan({ start, end }: Span, { reverse = false, limit = Infinity }: ScanOptions = {}): KvCursor {
-    const rows = this.#rows;
-    let [from, to] = [this.#lowerBound(start), this.#lowerBound(end)];
+    const pages = this.#pages;
+    const [first, last] = [this.#pageOf(start), Math.min(this.#pageOf(end), pages.length - 1)];
     const size = Math.min(BATCH_ROWS, limit);
+    let at = reverse ? last : first;
+    let rest: readonly KvRow[] = [];
     return {
       next: () => {
-        if (from >= to) return undefined;
-        if (!reverse) return rows.slice(from, (from = Math.min(to, from + size)));
-        const last = to;
-        to = Math.max(from, to - size);
-        return rows.slice(to, last).reverse();
+        for (; rest.length < size && first <= at && at <= last; at += reverse ? -1 : 1) {
+          const page = must(pages[at]);
+          const rows = page.slice(lowerBound(page, start), lowerBound(page, end));
+          rest = rest.concat(reverse ? rows.reverse() : rows);
+        }
+        const batch = rest.slice(0, size);
+        rest = rest.slice(size);
+        return batch.length === 0 ? undefined : batch;
       },
       close: () => {
-        from = to;
+        at = -1;
+        rest = [];
       },
     };
   }
 
-  /** Returns the index of the first row whose key is at least `key`, using binary search from index `from`. */
-  #lowerBound(key: Key, from = 0): number {
-    let [low, high] = [from, this.#rows.length];
+  /** Returns the index of the first page whose last key is at least `key`, or the number of pages if there is none. */
+  #pageOf(key: Key): number {
+    let [low, high] = [0, this.#pages.length];
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (must(this.#rows[middle]).key < key) low = middle + 1;
+      if (must(this.#pages[middle]?.at(-1)).key < key) low = middle + 1;
       else high = middle;
     }
     return low;
   }
+}
+
+/** Returns the index of the first row whose key is at least `key`. */
+function lowerBound(page: Page, key: Key): number {
+  let [low, high] = [0, page.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (must(page[middle]).key < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function merged(page: Page, changes: readonly ChangedRow[]): KvRow[] {
+  const rows: KvRow[] = [];
+  let at = 0;
+  for (const { key, row } of changes) {
+    for (let next = page[at]; next !== undefined && next.key <= key; next = page[++at]) {
+      if (next.key !== key) rows.push(next);
+    }
+    if (row !== undefined) rows.push(row);
+  }
+  return rows.concat(page.slice(at));
+}
+
+/** Appends the rows as pages of equal size. */
+function addPages(pages: Page[], rows: readonly KvRow[]): void {
+  const size = Math.ceil(rows.length / Math.ceil(rows.length / PAGE_ROWS_MAX));
+  for (let at = 0; at < rows.length; at += size) pages.push(rows.slice(at, at + size));
 }

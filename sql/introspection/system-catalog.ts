@@ -3,6 +3,7 @@
  * from this node's memory. A table's rows are built when it is first read.
  */
 import { assert } from '../../src/base/assert.ts';
+import type { Counters } from '../../src/base/counters.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { run } from '../../src/base/steps.ts';
@@ -10,14 +11,21 @@ import type { LongWork } from '../../src/base/long-work.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import type { SortedRows } from './sorted-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
+import type { BuiltTable } from './system-table-rows.ts';
 import { SystemTableRows } from './system-table-rows.ts';
+
+/**
+ * A table that is not read again keeps an old snapshot in memory. It is dropped once descriptors of this total encoded
+ * size have been replaced since it was built.
+ */
+const OUTDATED_BYTES_MAX = 4 * 1024 * 1024;
 
 export class SystemCatalog {
   readonly schema: SchemaSnapshot;
-  readonly #tables: SystemTables;
+  readonly #tables: LatestTables;
   readonly #rows = new Map<number, MaybePromise<SortedRows>>();
 
-  constructor(schema: SchemaSnapshot, tables: SystemTables) {
+  constructor(schema: SchemaSnapshot, tables: LatestTables) {
     this.schema = schema;
     this.#tables = tables;
   }
@@ -37,23 +45,49 @@ export class SystemCatalog {
   }
 }
 
-/** Node-wide cache of system table rows, shared by all versions of the schema. */
-export class SystemTables {
-  readonly #work: LongWork;
-  readonly #tables = new Map<number, SystemTableRows>();
+/** The most recently built contents of each system table in one database. The next version is derived from them. */
+export class LatestTables {
+  readonly #builders: SystemTables;
+  readonly #built = new Map<number, { readonly table: BuiltTable; readonly atBytes: number }>();
+  #replacedBytes = 0;
 
-  constructor(work: LongWork) {
-    this.#work = work;
+  constructor(builders: SystemTables) {
+    this.#builders = builders;
   }
 
   *rows(id: number, schema: SchemaSnapshot): Steps<SortedRows> {
+    const table = yield* this.#builders.of(id, schema).in(schema, this.#built.get(id)?.table);
+    this.#built.set(id, { table, atBytes: this.#replacedBytes });
+    return table.rows;
+  }
+
+  noteReplaced(bytes: number): void {
+    this.#replacedBytes += bytes;
+    for (const [id, { atBytes }] of this.#built) {
+      if (this.#replacedBytes - atBytes > OUTDATED_BYTES_MAX) this.#built.delete(id);
+    }
+  }
+}
+
+/** A node's builders of system tables. All databases share them, and with them the rows of built-in objects. */
+export class SystemTables {
+  readonly #work: LongWork;
+  readonly #counters: Counters;
+  readonly #tables = new Map<number, SystemTableRows>();
+
+  constructor(work: LongWork, counters: Counters) {
+    this.#work = work;
+    this.#counters = counters;
+  }
+
+  of(id: number, schema: SchemaSnapshot): SystemTableRows {
     let table = this.#tables.get(id);
     if (table === undefined) {
       const found = schema.relation(id);
       assert(found?.kind === 'table' && isSystemRelation(found), 'the table is not a system table');
-      table = new SystemTableRows(found, this.#work);
+      table = new SystemTableRows(found, this.#work, this.#counters);
       this.#tables.set(id, table);
     }
-    return yield* table.in(schema);
+    return table;
   }
 }

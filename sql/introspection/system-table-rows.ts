@@ -3,6 +3,7 @@
  * are rebuilt. Large rebuilds yield to the event loop.
  */
 import { must } from '../../src/base/assert.ts';
+import type { Counters } from '../../src/base/counters.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { LongWork } from '../../src/base/long-work.ts';
@@ -11,73 +12,76 @@ import type { TableCodec } from '../exec/table-codec.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
+import { LayeredMap } from './layered-map.ts';
 import type { ChangedRow } from './sorted-rows.ts';
 import { ChangeRuns, SortedRows } from './sorted-rows.ts';
-import type { RowMaker } from '../catalog/system/system-row.ts';
+import type { RowMaker, SystemRow } from '../catalog/system/system-row.ts';
 import { rowMaker } from '../catalog/system/system-row.ts';
 import type { TablePart } from './table-contents.ts';
-import { partsOf } from './table-contents.ts';
+import { changedParts } from './table-contents.ts';
 
 /** Number of changes to sort in one step, without yielding. */
 const RUN_ROWS = 1000;
 /** Upper bound on the rows of one part. Each part gets a block of this many row ids. */
 const PART_ROWS_MAX = 1 << 20;
 
-/** The encoded rows and index entries built from one catalog object. */
-type Part = readonly KvRow[];
+/** The encoded rows and index entries of a `TablePart`. */
+interface EncodedPart {
+  readonly inputs: readonly unknown[];
+  readonly rows: readonly KvRow[];
+}
+
+/** The contents of a system table in one snapshot. */
+export interface BuiltTable {
+  readonly schema: SchemaSnapshot;
+  readonly rows: SortedRows;
+  readonly parts: LayeredMap<number, EncodedPart>;
+}
 
 export class SystemTableRows {
   readonly #table: TableDescriptor;
   readonly #work: LongWork;
+  readonly #counters: Counters;
   readonly #codec: TableCodec;
   readonly #make: RowMaker;
   /** Index of the hidden row id column, or -1 if the table has a primary key of its own. */
   readonly #rowIdAt: number;
   /** Cache of encoded parts, keyed by the object that each was built from. */
-  readonly #known = new WeakMap<object, Part>();
-  /** The rows and parts of the most recently requested schema version, which the next request is diffed against. */
-  #last: { readonly rows: SortedRows; readonly parts: ReadonlySet<Part> };
+  readonly #known = new WeakMap<object, EncodedPart>();
 
-  constructor(table: TableDescriptor, work: LongWork) {
+  constructor(table: TableDescriptor, work: LongWork, counters: Counters) {
+    this.#counters = counters;
     this.#table = table;
     this.#work = work;
     this.#codec = codecOf(table);
     this.#make = rowMaker(table);
     this.#rowIdAt = table.columns.findIndex((column) => column.isHidden);
-    this.#last = { rows: new SortedRows(), parts: new Set() };
   }
 
-  *in(schema: SchemaSnapshot): Steps<SortedRows> {
-    const parts = yield* this.#partsIn(schema);
-    const last = this.#last;
+  /** Builds the table for `schema` by changing `from`, its contents in any other snapshot. */
+  *in(schema: SchemaSnapshot, from: BuiltTable | undefined): Steps<BuiltTable> {
+    const { rows = new SortedRows(), parts = new LayeredMap<number, EncodedPart>() } = from ?? {};
+    const changed = new Map<number, EncodedPart | undefined>();
     const changes = new Map<Key, KvRow | undefined>();
-    for (const part of last.parts) {
-      if (parts.has(part)) continue;
-      for (const { key } of part) changes.set(key, undefined);
+    for (const [id, part] of changedParts(this.#table.name, schema, from?.schema)) {
       yield* this.#work.yieldNow();
+      this.#counters.catalogPartsChecked++;
+      const [before, after] = [parts.get(id), part && this.#encoded(id, part)];
+      if (before === after) continue;
+      changed.set(id, after);
+      // A key can move between parts, for example when two tables swap names. The new row then takes precedence.
+      for (const { key } of before?.rows ?? []) if (!changes.has(key)) changes.set(key, undefined);
+      for (const row of after?.rows ?? []) changes.set(row.key, row);
     }
-    for (const part of parts) {
-      if (last.parts.has(part)) continue;
-      for (const row of part) changes.set(row.key, row);
-      yield* this.#work.yieldNow();
-    }
-    const rows = yield* this.#changed(last.rows, changes);
-    this.#last = { rows, parts };
-    return rows;
+    return { schema, rows: yield* this.#changed(rows, changes), parts: parts.with(changed) };
   }
 
-  *#partsIn(schema: SchemaSnapshot): Steps<ReadonlySet<Part>> {
-    const parts = new Set<Part>();
-    for (const part of partsOf(this.#table.name, schema)) {
-      let rows = this.#known.get(part.origin);
-      if (rows === undefined) {
-        rows = this.#encode(part);
-        this.#known.set(part.origin, rows);
-      }
-      parts.add(rows);
-      yield* this.#work.yieldNow();
-    }
-    return parts;
+  #encoded(id: number, { origin, inputs, rows }: TablePart): EncodedPart {
+    const known = this.#known.get(origin);
+    if (known?.inputs.every((input, i) => input === inputs[i]) === true) return known;
+    const part = { inputs, rows: this.#encode(Math.max(0, id), rows()) };
+    this.#known.set(origin, part);
+    return part;
   }
 
   *#changed(from: SortedRows, changes: ReadonlyMap<Key, KvRow | undefined>): Steps<SortedRows> {
@@ -94,11 +98,11 @@ export class SystemTableRows {
     return from.with(yield* runs.all());
   }
 
-  #encode({ id, rows }: TablePart): Part {
+  #encode(id: number, rows: Iterable<SystemRow>): KvRow[] {
     const codec = this.#codec;
     const encoded: KvRow[] = [];
     let rowId = BigInt(id * PART_ROWS_MAX);
-    for (const each of rows()) {
+    for (const each of rows) {
       const row = [...this.#make(each)];
       if (this.#rowIdAt >= 0) row[this.#rowIdAt] = rowId++;
       const pieces = codec.primaryPieces(row);

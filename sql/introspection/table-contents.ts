@@ -1,10 +1,14 @@
 /**
- * Maps each `pg_catalog` table to the functions that build its rows. The rows are grouped into parts, each built from
- * one origin object, such as a relation, the roles, or the whole schema snapshot. A part's rows can be cached for as
- * long as its origin is the same object.
+ * Maps each `pg_catalog` table to the functions that build its rows. The rows are grouped into parts. Most parts
+ * describe one object, such as a relation or a type. A part's rows can be cached for as long as its origin and its
+ * inputs are the same objects.
  */
+import type { Descriptor, TypeDescriptor } from '../catalog/descriptors.ts';
+import { asRelation } from '../catalog/descriptors.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
-import { descriptionRows, sharedDescriptionRows } from './comments.ts';
+import { commentsIn, descriptionRows, sharedDescriptionRows } from './comments.ts';
 import { functionRows } from './function-texts.ts';
 import { policyRows } from './policy-rows.ts';
 import type { RelationFacts } from './relation-facts.ts';
@@ -61,9 +65,7 @@ import {
   attributeRows,
   compositeClassRows,
   domainConstraintRows,
-  userTypeRows,
-  ofTypes,
-  rowTypeParts,
+  typePart,
   typeDependencyRows,
 } from './user-type-rows.ts';
 import { inheritanceRows, partitionedTableRows } from './inheritance-rows.ts';
@@ -74,104 +76,153 @@ import { routineDependencyRows, routineRows } from './routine-rows.ts';
 import { triggerConstraintRows, triggerDependencyRows, triggerRows } from './trigger-rows.ts';
 
 export interface TablePart {
-  /** The object that the rows are built from. Its identity is the cache key. */
+  /** The object that the rows are built from. Its identity is the cache key, and is unique within a table. */
   readonly origin: object;
-  /** Id of the relation or type that the part describes, or 0 for other parts. */
-  readonly id: number;
+  /** The other values that the rows depend on. They are compared by identity. */
+  readonly inputs: readonly unknown[];
   readonly rows: () => Iterable<SystemRow>;
 }
 
-type PartsOf = (schema: SchemaSnapshot) => Iterable<TablePart>;
+type Rows<T> = (from: T) => Iterable<SystemRow>;
+type ObjectPart = (schema: SchemaSnapshot, of: Descriptor) => TablePart | undefined;
+type SharedPart = (schema: SchemaSnapshot) => TablePart;
 
-function ofRelations(rows: (facts: RelationFacts) => Iterable<SystemRow>): PartsOf {
-  return function* (schema) {
-    for (const relation of schema.withoutIndexes) {
-      const facts = relationFacts(schema, relation);
-      yield { origin: facts, id: relation.id, rows: () => rows(facts) };
-    }
+function allOf<T>(all: readonly Rows<T>[], from: T): SystemRow[] {
+  return all.flatMap((rows) => [...rows(from)]);
+}
+
+function ofRelations(...all: readonly Rows<RelationFacts>[]): ObjectPart {
+  return (schema, of) => {
+    const relation = asRelation(of);
+    if (relation === undefined) return undefined;
+    const facts = relationFacts(schema, relation);
+    return { origin: facts, inputs: [], rows: () => allOf(all, facts) };
   };
 }
 
-function ofRoles(rows: (roles: RolesDescriptor) => Iterable<SystemRow>): PartsOf {
-  return ({ roles }) => [{ origin: roles, id: 0, rows: () => rows(roles) }];
+function ofTypes(
+  rows: (type: TypeDescriptor, namespace: number) => Iterable<SystemRow>,
+): ObjectPart {
+  return (schema, of) => {
+    if (of.kind !== 'type') return undefined;
+    const namespace = schema.schemaOid(of.schema);
+    return { origin: of, inputs: [namespace], rows: () => rows(of, namespace) };
+  };
 }
 
-/**
- * Builds one part that depends on the whole schema snapshot. Use it at most once per table, because the parts of a
- * table must have distinct origins.
- */
-function ofSchema(...all: readonly ((schema: SchemaSnapshot) => Iterable<SystemRow>)[]): PartsOf {
-  return (schema) => [
-    { origin: schema, id: 0, rows: () => all.flatMap((rows) => [...rows(schema)]) },
-  ];
+function ofRoutines(
+  rows: (routine: RoutineDescriptor, schema: SchemaSnapshot) => Iterable<SystemRow>,
+): ObjectPart {
+  return (schema, of) => {
+    if (of.kind !== 'routine') return undefined;
+    const mentioned = mentionedIds(of).map((id) =>
+      id === ANY_OBJECT ? schema.identity : schema.descriptor(id),
+    );
+    const inputs = [schema.schemaOid(of.schema), schema.roles, ...mentioned];
+    return { origin: of, inputs, rows: () => rows(of, schema) };
+  };
+}
+
+const commentPart: ObjectPart = (_, of) => {
+  return { origin: of, inputs: [], rows: () => descriptionRows(commentsIn(of)) };
+};
+
+function ofRoles(rows: Rows<RolesDescriptor>): SharedPart {
+  return ({ roles }) => ({ origin: roles, inputs: [], rows: () => rows(roles) });
+}
+
+/** Builds a part from anything in the snapshot except its relations. */
+function ofNonRelations(...all: readonly Rows<SchemaSnapshot>[]): SharedPart {
+  return (schema) => ({ origin: schema.nonRelations, inputs: [], rows: () => allOf(all, schema) });
+}
+
+/** Builds a part from the whole snapshot, so every schema change rebuilds it. */
+function ofSchema(rows: Rows<SchemaSnapshot>): SharedPart {
+  return (schema) => ({ origin: schema.identity, inputs: [], rows: () => rows(schema) });
 }
 
 /** Builds a part whose rows never change. */
-function ofServer(rows: () => Iterable<SystemRow>): PartsOf {
-  const parts = [{ origin: rows, id: 0, rows }];
-  return () => parts;
+function ofServer(rows: () => Iterable<SystemRow>): SharedPart {
+  return () => ({ origin: rows, inputs: [], rows });
 }
 
-const CONTENTS: Readonly<Record<string, readonly PartsOf[]>> = {
-  pg_am: [ofServer(accessMethodRows)],
+/** The rows that describe single objects. At most one of a table's functions returns a part for a descriptor. */
+const OBJECT_PARTS: Readonly<Record<string, readonly ObjectPart[]>> = {
   pg_attrdef: [ofRelations(defaultRows)],
   pg_attribute: [ofRelations(columnRows), ofTypes(attributeRows)],
-  pg_auth_members: [ofRoles(memberRows)],
-  pg_authid: [ofRoles(roleRows)],
-  pg_aggregate: [ofSchema(aggregateRows)],
-  pg_cast: [ofServer(castRows), ofSchema(userCastRows)],
-  pg_operator: [ofSchema(userOperatorRows)],
   pg_class: [ofRelations(classRows), ofTypes(compositeClassRows)],
-  pg_collation: [ofServer(collationRows), ofSchema(userCollationRows)],
   pg_constraint: [
-    ofRelations(constraintRows),
+    ofRelations(constraintRows, triggerConstraintRows),
     ofTypes(domainConstraintRows),
-    ofSchema(triggerConstraintRows),
   ],
-  pg_database: [ofRoles(databaseRows)],
-  pg_db_role_setting: [ofRoles(roleSettingRows)],
-  pg_default_acl: [ofSchema(defaultPrivilegeRows)],
   pg_depend: [
-    ofSchema(
-      extensionMemberRows,
-      extensionDependencyRows,
-      routineDependencyRows,
-      triggerDependencyRows,
-    ),
-    ofRelations(dependencyRows),
+    ofRelations(triggerDependencyRows, dependencyRows),
     ofTypes(typeDependencyRows),
+    ofRoutines(routineDependencyRows),
   ],
-  pg_description: [ofSchema(descriptionRows)],
-  pg_enum: [ofSchema(enumRows)],
-  pg_extension: [ofSchema(extensionRows)],
-  pg_range: [ofServer(builtInRangeRows), ofSchema(userRangeRows)],
+  pg_description: [commentPart],
+  pg_enum: [ofTypes(enumRows)],
   pg_index: [ofRelations(indexRows)],
   pg_inherits: [ofRelations(inheritanceRows)],
-  pg_init_privs: [ofSchema(initialPrivilegeRows)],
-  pg_language: [ofServer(languageRows)],
-  pg_namespace: [ofSchema(schemaRows)],
-  pg_opclass: [ofServer(operatorClassRows), ofSchema(otherClassRows)],
-  pg_opfamily: [ofServer(operatorFamilyRows), ofSchema(otherFamilyRows)],
   pg_partitioned_table: [ofRelations(partitionedTableRows)],
   pg_policy: [ofRelations(policyRows)],
-  pg_proc: [ofRoles(functionRows), ofSchema(routineRows)],
+  pg_proc: [ofRoutines(routineRows)],
   pg_rewrite: [ofRelations(ruleRows)],
   pg_sequence: [ofRelations(sequenceRows)],
-  pg_shdepend: [ofSchema(roleDependencyRows)],
-  pg_shdescription: [ofSchema(sharedDescriptionRows)],
   pg_statistic: [ofRelations(statisticRows)],
   pg_statistic_ext: [ofRelations(columnGroupRows)],
-  pg_tablespace: [ofServer(tablespaceRows)],
   pg_trigger: [ofRelations(triggerRows)],
-  pg_ts_config: [ofSchema(configurationRows)],
-  pg_ts_config_map: [ofSchema(mappingRows)],
-  pg_ts_dict: [ofSchema(dictionaryRows)],
-  pg_ts_parser: [ofSchema(parserRows)],
-  pg_ts_template: [ofSchema(templateRows)],
-  pg_type: [ofRoles(builtInTypeRows), ofSchema(userTypeRows), rowTypeParts],
+  pg_type: [typePart],
 };
 
-/** Yields the parts of a system table. A table that is not listed in `CONTENTS` is empty. */
-export function* partsOf(table: string, schema: SchemaSnapshot): Iterable<TablePart> {
-  for (const parts of CONTENTS[table] ?? []) yield* parts(schema);
+/** The other rows. A table that is in neither list is empty. */
+const SHARED_PARTS: Readonly<Record<string, readonly SharedPart[]>> = {
+  pg_aggregate: [ofNonRelations(aggregateRows)],
+  pg_am: [ofServer(accessMethodRows)],
+  pg_auth_members: [ofRoles(memberRows)],
+  pg_authid: [ofRoles(roleRows)],
+  pg_cast: [ofServer(castRows), ofNonRelations(userCastRows)],
+  pg_collation: [ofServer(collationRows), ofNonRelations(userCollationRows)],
+  pg_database: [ofRoles(databaseRows)],
+  pg_db_role_setting: [ofRoles(roleSettingRows)],
+  pg_default_acl: [ofNonRelations(defaultPrivilegeRows)],
+  pg_depend: [ofNonRelations(extensionMemberRows, extensionDependencyRows)],
+  pg_description: [ofNonRelations(({ nonRelations }) => descriptionRows(nonRelations.comments))],
+  pg_extension: [ofNonRelations(extensionRows)],
+  pg_init_privs: [ofNonRelations(initialPrivilegeRows)],
+  pg_language: [ofServer(languageRows)],
+  pg_namespace: [ofNonRelations(schemaRows)],
+  pg_opclass: [ofServer(operatorClassRows), ofNonRelations(otherClassRows)],
+  pg_operator: [ofNonRelations(userOperatorRows)],
+  pg_opfamily: [ofServer(operatorFamilyRows), ofNonRelations(otherFamilyRows)],
+  pg_proc: [ofRoles(functionRows)],
+  pg_range: [ofServer(builtInRangeRows), ofNonRelations(userRangeRows)],
+  pg_shdepend: [ofSchema(roleDependencyRows)],
+  pg_shdescription: [ofNonRelations(sharedDescriptionRows)],
+  pg_tablespace: [ofServer(tablespaceRows)],
+  pg_ts_config: [ofNonRelations(configurationRows)],
+  pg_ts_config_map: [ofNonRelations(mappingRows)],
+  pg_ts_dict: [ofNonRelations(dictionaryRows)],
+  pg_ts_parser: [ofNonRelations(parserRows)],
+  pg_ts_template: [ofNonRelations(templateRows)],
+  pg_type: [ofRoles(builtInTypeRows)],
+};
+
+/**
+ * Yields the parts of a system table that may differ from those in the snapshot `since`, or all parts if that is
+ * undefined. Each comes with its id, which is the object's id, or a negative number for a shared part. The part of a
+ * dropped object is undefined.
+ */
+export function* changedParts(
+  table: string,
+  schema: SchemaSnapshot,
+  since: SchemaSnapshot | undefined,
+): Iterable<readonly [number, TablePart | undefined]> {
+  for (const [i, part] of (SHARED_PARTS[table] ?? []).entries()) yield [-1 - i, part(schema)];
+  const all = OBJECT_PARTS[table];
+  if (all === undefined) return;
+  for (const id of schema.idsAffectedSince(since)) {
+    const of = schema.descriptor(id);
+    yield [id, of && all.map((part) => part(schema, of)).find((part) => part !== undefined)];
+  }
 }

@@ -12,7 +12,7 @@ import { columnsOfSql } from './deparse-expressions.ts';
 import type { RelationFacts } from './relation-facts.ts';
 import type { DependencyAddress } from './relation-rows.ts';
 import { dependenciesByUses, depends } from './relation-rows.ts';
-import type { RelationTrigger, SchemaSnapshot } from './schema-snapshot.ts';
+import type { RelationTrigger } from './schema-snapshot.ts';
 
 /** Bits of `pg_trigger.tgtype`. */
 const FOR_EACH_ROW = 1;
@@ -56,14 +56,18 @@ function numbersOf({ relation }: RelationTrigger, names: Iterable<string>): numb
   return Array.from(names, (name) => all.indexOf(name) + 1).filter((number) => number > 0);
 }
 
-export function* triggerConstraintRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const { relation, trigger } of schema.triggers) {
+export function* triggerConstraintRows({
+  relation,
+  namespace,
+}: RelationFacts): Iterable<SystemRow> {
+  if (relation.kind === 'sequence') return;
+  for (const trigger of relation.triggers ?? []) {
     const { name, constraint } = trigger;
     if (constraint === undefined) continue;
     yield {
       oid: constraint.oid,
       conname: name,
-      connamespace: schema.schemaOid(relation.schema),
+      connamespace: namespace,
       contype: 't',
       condeferrable: constraint.timing !== undefined,
       condeferred: constraint.timing === 'deferred',
@@ -78,9 +82,9 @@ export function* triggerConstraintRows(schema: SchemaSnapshot): Iterable<SystemR
   }
 }
 
-export function* triggerDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const found of schema.triggers) {
-    const { relation, trigger } = found;
+export function* triggerDependencyRows({ relation, others }: RelationFacts): Iterable<SystemRow> {
+  if (relation.kind === 'sequence') return;
+  for (const trigger of relation.triggers ?? []) {
     const { routine, constraint, parentOid, columns, when } = trigger;
     const own: DependencyAddress = [CLASS.trigger, trigger.oid];
     const table: DependencyAddress = [CLASS.relation, relation.id];
@@ -95,10 +99,10 @@ export function* triggerDependencyRows(schema: SchemaSnapshot): Iterable<SystemR
       yield depends(own, table, 'S');
     }
     const named = new Set([...columns, ...columnsOfSql(when?.sql ?? 'NULL')]);
-    for (const number of numbersOf(found, named)) {
+    for (const number of numbersOf({ relation, trigger }, named)) {
       yield depends(own, [CLASS.relation, relation.id, number], 'n');
     }
-    const others = when?.uses.filter(({ relationId }) => relationId !== relation.id);
-    yield* dependenciesByUses(own, others, { get: (id) => schema.descriptor(id) });
+    const uses = when?.uses.filter(({ relationId }) => relationId !== relation.id);
+    yield* dependenciesByUses(own, uses, others);
   }
 }

@@ -1,6 +1,6 @@
 /** System catalog rows for user-defined types, and for the row types of tables and views. */
-import type { TypeDescriptor } from '../catalog/descriptors.ts';
-import { typeOf } from '../catalog/descriptors.ts';
+import type { Descriptor, TypeDescriptor } from '../catalog/descriptors.ts';
+import { asRelation, typeOf } from '../catalog/descriptors.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { CLASS, OWNER } from '../catalog/system/oids.ts';
 import { ownedColumns } from '../catalog/system/owned-columns.ts';
@@ -10,7 +10,6 @@ import { must } from '../../src/base/assert.ts';
 import { isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { arrayOf, arrayOidOf, typeOid } from '../types/sql-type.ts';
-import { relationFacts } from './relation-facts.ts';
 import type { DependencyAddress } from './relation-rows.ts';
 import { attribute, depends, dependsOnTypes } from './relation-rows.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
@@ -19,31 +18,25 @@ import type { TablePart } from './table-contents.ts';
 
 const OWNED = { owner: 'typowner', acl: 'typacl' } as const;
 
-export function* userTypeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const descriptor of schema.types) {
-    const type = typeOf(descriptor);
-    const namespace = schema.schemaOid(descriptor.schema);
-    const owned = ownedColumns(schema.roles, OWNED, descriptor);
-    yield { ...typeRow(type, namespace), ...domainColumns(type), ...owned };
-    yield arrayRow(type, arrayName(schema, descriptor), namespace, descriptor.owner);
-  }
-}
-
-export function* rowTypeParts(schema: SchemaSnapshot): Iterable<TablePart> {
-  for (const relation of schema.withoutIndexes) {
-    const type = typeOfDescriptor(relation);
-    if (type === undefined) continue;
-    const facts = relationFacts(schema, relation);
-    const { owner = OWNER, id } = relation;
-    const name = arrayName(schema, relation);
-    const rows = (): SystemRow[] => [
-      { ...typeRow(type, facts.namespace), typowner: owner },
-      arrayRow(type, name, facts.namespace, owner),
-    ];
-    // `origin` is the cache key of the rows. An array type name with extra underscores depends on the names of other
-    // types, so a new object is used to prevent caching.
-    yield { origin: name === `_${relation.name}` ? facts : {}, id, rows };
-  }
+/** Returns the `pg_type` rows of a type, or of a relation's row type, with those of its array type. */
+export function typePart(schema: SchemaSnapshot, of: Descriptor): TablePart | undefined {
+  const type = typeOfDescriptor(of);
+  const origin = of.kind === 'type' ? of : asRelation(of);
+  if (type === undefined || origin === undefined) return undefined;
+  const { owner = OWNER } = origin;
+  const namespace = schema.schemaOid(of.schema);
+  const name = arrayName(schema, of);
+  const rows = (): SystemRow[] => [
+    of.kind === 'type'
+      ? {
+          ...typeRow(type, namespace),
+          ...domainColumns(type),
+          ...ownedColumns(schema.roles, OWNED, of),
+        }
+      : { ...typeRow(type, namespace), typowner: owner },
+    arrayRow(type, name, namespace, owner),
+  ];
+  return { origin, inputs: [namespace, name, of.kind === 'type' && schema.roles], rows };
 }
 
 function arrayRow(element: SqlType, typname: string, namespace: number, owner = OWNER): SystemRow {
@@ -77,15 +70,6 @@ function domainColumns(type: SqlType): SystemRow {
     typdefaultbin: shown,
     typdefault: shown,
   };
-}
-
-type RowsOfType = (type: TypeDescriptor, namespace: number) => Iterable<SystemRow>;
-
-export function ofTypes(rows: RowsOfType): (schema: SchemaSnapshot) => Iterable<TablePart> {
-  return (schema) =>
-    schema.types.map((type) => {
-      return { origin: type, id: type.id, rows: () => rows(type, schema.schemaOid(type.schema)) };
-    });
 }
 
 /** Yields the `pg_class` row of a composite type, which has the same OID as the type. */

@@ -44,7 +44,7 @@ function estimated(rel: Rel): number {
     case 'values':
       return rel.rows.length;
     case 'function':
-      return FUNCTION_ROWS;
+      return rel.rows ?? FUNCTION_ROWS;
     case 'join':
       return rel.rows ?? joinedRows(rel);
     case 'aggregate':

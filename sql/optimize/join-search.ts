@@ -249,7 +249,8 @@ class Search {
   #costOf(a: Part, b: Part, rows: number): number {
     this.steps++;
     const isHashed = haveEquiJoinKey(a, b);
-    const [less, more] = [a, b].map(nodeRows).sort((x, y) => x - y) as [number, number];
+    const less = Math.min(nodeRows(a), nodeRows(b));
+    const more = Math.max(nodeRows(a), nodeRows(b));
     const stored = isHashed ? less * BUILD_COST + more * PROBE_COST : less * more * PAIR_COST;
     const joined = a.cost + b.cost + stored;
     return rows * OUTPUT_COST + Math.min(joined, lookupJoinCost(a, b), lookupJoinCost(b, a));

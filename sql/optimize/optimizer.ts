@@ -7,6 +7,7 @@ import { mapInputs, mapScalars, relsIn, rewriteScalar } from '../algebra/walk.ts
 import type { EvalContext } from '../functions/eval-context.ts';
 import { foldConstants } from '../compile/fold.ts';
 import { rowsOf } from './cardinality.ts';
+import { flattenCatalogJoins } from './catalog-joins.ts';
 import { orderJoins } from './join-order.ts';
 import { pushFilters } from './push-filters.ts';
 import { makeSemiJoins } from './semi-joins.ts';
@@ -30,6 +31,7 @@ const STATEMENT_PASSES: readonly Pass[] = [
 ];
 /** Passes that run separately on the main query and on each subquery that remains after `STATEMENT_PASSES`. */
 const QUERY_PASSES: readonly Pass[] = [
+  { name: 'flatten catalog joins', run: flattenCatalogJoins },
   { name: 'push filters', run: pushFilters },
   { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },

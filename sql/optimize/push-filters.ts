@@ -156,7 +156,7 @@ function staysSmall(before: Scalar, after: Scalar, items: ProjectRel['items']): 
   return termCount(after, limit) <= limit;
 }
 
-function substitution(items: ProjectRel['items']): (scalar: Scalar) => Scalar {
+export function substitution(items: ProjectRel['items']): (scalar: Scalar) => Scalar {
   const byId = new Map(items.map((item) => [item.column.id, item.expr]));
   return (scalar) =>
     rewriteScalar(scalar, (part) => (part.kind === 'column' ? byId.get(part.id) : undefined));

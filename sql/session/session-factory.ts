@@ -106,14 +106,14 @@ export class SqlSessionFactory implements SessionFactory {
       notifications: new NotificationQueue(kv, env),
     };
     const work = new LongWork(env);
-    const systemTables = new SystemTables(work);
+    const systemTables = new SystemTables(work, env.counters);
     this.#databases = new NodeDatabases((catalogCache, databases) => ({
       databases,
       catalogCache,
       plans: new PlanCache(catalogCache, cacheMemory),
       pointTexts: new PointTexts(),
       sequences: new SequenceAllocator({ kv, env, keys: catalogCache.keys, reserves }),
-      systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache),
+      systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache, env.counters),
       ...ofNode,
     }));
     this.#shared = this.#databases.first;

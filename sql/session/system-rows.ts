@@ -7,26 +7,20 @@ import { run } from '../../src/base/steps.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
-import type { Key } from '../../src/base/span.ts';
+import type { Counters } from '../../src/base/counters.ts';
 import type { LongWork } from '../../src/base/long-work.ts';
-import type { KvCursor, KvRow, TableFence } from '../../src/kv/kv-client.ts';
-import { decodeDescriptor } from '../catalog/descriptor-codec.ts';
-import type { Descriptor } from '../catalog/descriptors.ts';
-import { SchemaSnapshot } from '../introspection/schema-snapshot.ts';
+import type { KvCursor, TableFence } from '../../src/kv/kv-client.ts';
 import { SortedRows } from '../introspection/sorted-rows.ts';
 import type { SystemTables } from '../introspection/system-catalog.ts';
-import { SystemCatalog } from '../introspection/system-catalog.ts';
+import { LatestTables, SystemCatalog } from '../introspection/system-catalog.ts';
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
 import { LruCache } from './lru-cache.ts';
 import type { SessionContext } from './session-context.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogCache } from '../catalog/catalog-cache.ts';
-import { seenFrom } from '../catalog/catalog-cache.ts';
-import {
-  TEMPORARY_SCHEMA_DISPLAY_NAME,
-  TEMPORARY_IDS,
-} from '../catalog/temporary/temporary-ids.ts';
+import type { CatalogState, StatePorts } from './catalog-state.ts';
+import { readState } from './catalog-state.ts';
 import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 
 /** Number of catalog versions cached: the newest, and older ones that transactions with older snapshots still see. */
@@ -34,101 +28,71 @@ const STATES_MAX = 3;
 const PG_STATISTIC = 2619;
 const NO_ROWS = new SortedRows([]);
 
-interface Decoded {
-  readonly value: Uint8Array;
-  readonly stored: Descriptor;
-  /** `stored`, with the newest statistics attached. */
-  readonly descriptor: Descriptor;
-}
-
-interface PrivateState {
-  readonly version: string;
+interface Version {
+  readonly name: string;
+  readonly state: CatalogState;
   readonly found: SystemCatalog;
 }
 
-/**
- * A node's cache of one database's catalog: the most recent versions, and the decoded descriptors that they were built
- * from.
- */
+/** A node's cache of one database's catalog: the most recent versions. Each is derived from an earlier one. */
 export class SystemCatalogs {
-  readonly #work: LongWork;
-  readonly #cache: CatalogCache;
-  readonly #tables: SystemTables;
-  readonly #states = new LruCache<string, SystemCatalog>(STATES_MAX);
+  readonly #ports: StatePorts;
+  readonly #tables: LatestTables;
+  readonly #shared = new LruCache<string, Version>(STATES_MAX);
   /** Private catalog states, for transactions that have changed the schema and for sessions with temporary objects. */
-  readonly #privateStates = new WeakMap<TxnCatalog | TemporaryStore, PrivateState>();
-  #decoded: ReadonlyMap<Key, Decoded> = new Map();
+  readonly #private = new WeakMap<TxnCatalog | TemporaryStore, Version>();
+  #latest: CatalogState | undefined;
 
   /** `tables` is shared by the whole node, and has the rows that are the same in all databases. */
-  constructor(work: LongWork, tables: SystemTables, cache: CatalogCache) {
-    this.#cache = cache;
-    this.#work = work;
-    this.#tables = tables;
+  constructor(work: LongWork, tables: SystemTables, cache: CatalogCache, counters: Counters) {
+    this.#tables = new LatestTables(tables);
+    this.#ports = {
+      work,
+      cache,
+      counters,
+      onReplaced: (bytes) => this.#tables.noteReplaced(bytes),
+    };
   }
 
   *seenBy(catalog: TxnCatalog): Steps<SystemCatalog> {
-    const version = `${yield* catalog.withoutReadSet(catalog.version())} ${this.#cache.statisticsVersion}`;
+    const stored = yield* catalog.withoutReadSet(catalog.version());
+    const name = `${stored} ${this.#ports.cache.statisticsVersion}`;
     // A state with uncommitted changes must not be cached under its version. Other changes may commit before this
     // transaction does, and that version would then include them too.
     const { hasChanged, temporary } = catalog;
     const owner = hasChanged ? catalog : temporary?.isInUse === true ? temporary : undefined;
     if (owner !== undefined)
-      return yield* this.#privateState(catalog, owner, `${version} ${temporary?.version}`);
-    const known = this.#states.get(version);
-    if (known !== undefined) return known;
-    const schema = yield* this.#read(catalog);
-    // Another session may have cached the same version during the read.
-    const found = this.#states.get(version) ?? new SystemCatalog(schema, this.#tables);
-    this.#states.set(version, found);
-    return found;
-  }
-
-  *#privateState(
-    catalog: TxnCatalog,
-    owner: TxnCatalog | TemporaryStore,
-    version: string,
-  ): Steps<SystemCatalog> {
-    const known = this.#privateStates.get(owner);
-    if (known?.version === version) return known.found;
-    const found = new SystemCatalog(yield* this.#read(catalog), this.#tables);
-    this.#privateStates.set(owner, { version, found });
-    return found;
-  }
-
-  *#read(catalog: TxnCatalog): Steps<SchemaSnapshot> {
-    const schemas = yield* catalog.withoutReadSet(catalog.schemas());
-    const rows = yield* catalog.withoutReadSet(catalog.rows());
-    const extensions = yield* catalog.withoutReadSet(catalog.extensions());
-    const comments = yield* catalog.withoutReadSet(catalog.comments());
-    const { temporary } = catalog;
-    const descriptors = [...(yield* this.#decode(rows)), ...(temporary?.all() ?? [])];
-    if (temporary?.isInUse === true)
-      schemas.push({ name: TEMPORARY_SCHEMA_DISPLAY_NAME, oid: TEMPORARY_IDS.first });
-    return new SchemaSnapshot(schemas, descriptors, extensions, comments);
-  }
-
-  /** Decodes the descriptors. An unchanged one keeps its object identity, so everything cached for it stays valid. */
-  *#decode(rows: readonly KvRow[]): Steps<readonly Descriptor[]> {
-    const decoded = new Map<Key, Decoded>();
-    for (const { key, value } of rows) {
-      let known = this.#decoded.get(key);
-      if (known === undefined || Buffer.compare(known.value, value) !== 0) {
-        const stored = seenFrom(this.#cache.database, decodeDescriptor(value));
-        known = { value, stored, descriptor: stored };
-        yield* this.#work.yieldNow();
-      }
-      decoded.set(key, this.#withStatistics(known));
+      return yield* this.#privateTo(owner, catalog, `${name} ${temporary?.version}`);
+    const known = this.#shared.get(name);
+    if (known !== undefined) {
+      // A state that is known to hold at a later snapshot stays usable after older row versions are collected.
+      if (known.state.schema === this.#latest?.schema)
+        this.#latest = { ...known.state, view: catalog.view };
+      return known.found;
     }
-    this.#decoded = decoded;
-    return [...decoded.values()].map(({ descriptor }) => descriptor);
+    const read = yield* this.#read(catalog, name, this.#latest);
+    // Another session may have cached the same version during the read.
+    const version = this.#shared.get(name) ?? read;
+    this.#shared.set(name, version);
+    return version.found;
   }
 
-  #withStatistics(known: Decoded): Decoded {
-    const { stored, descriptor } = known;
-    if (stored.kind !== 'table' || descriptor.kind !== 'table') return known;
-    const statistics = this.#cache.statisticsOf(stored);
-    if (statistics === descriptor.statistics) return known;
-    return { ...known, descriptor: { ...stored, statistics } };
+  *#privateTo(
+    owner: TxnCatalog | TemporaryStore,
+    catalog: TxnCatalog,
+    name: string,
+  ): Steps<SystemCatalog> {
+    const known = this.#private.get(owner);
+    if (known?.name === name) return known.found;
+    const version = yield* this.#read(catalog, name, known?.state ?? this.#latest);
+    this.#private.set(owner, version);
+    return version.found;
+  }
+
+  *#read(catalog: TxnCatalog, name: string, from: CatalogState | undefined): Steps<Version> {
+    const state = yield* readState(this.#ports, catalog, from);
+    this.#latest = state;
+    return { name, state, found: new SystemCatalog(state.schema, this.#tables) };
   }
 }
 

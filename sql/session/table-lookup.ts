@@ -172,6 +172,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   #extensions: readonly ExtensionEntry[] | undefined;
   /** Whether each schema that was looked up exists, by schema name. */
   readonly #schemas = new Map<string, boolean>();
+  #hasLookedUp = false;
   readonly #epoch: number;
   readonly #historicalCatalogs: readonly HistoricalCatalog[];
   /**
@@ -219,6 +220,11 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
    */
   get isCurrent(): boolean {
     return this.#epoch === this.#ctx.shared.catalogCache.epoch;
+  }
+
+  /** True if nothing has been looked up in the stored catalog, except the roles. */
+  get areBuiltIn(): boolean {
+    return !this.#hasLookedUp && this.#namesByAsOf.size === 0;
   }
 
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
@@ -319,6 +325,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   }
 
   extensionSchema(name: string): string | undefined {
+    this.#hasLookedUp = true;
     if (this.#extensions === undefined)
       throw new CatalogMiss(undefined, EXTENSIONS_KEY, this.#asOf);
     return this.#extensions.find((each) => each.name === name)?.schema;
@@ -349,6 +356,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
         newest.push(type);
         continue;
       }
+      this.#hasLookedUp = true;
       const id = enumOidOf(typeOid(type));
       const found =
         id < FIRST_OBJECT_ID ? undefined : yield* this.#with((catalog) => catalog.byId(id));
@@ -359,12 +367,14 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   }
 
   hasSchema(schema: string): boolean {
+    this.#hasLookedUp = true;
     const known = this.#schemas.get(schema);
     if (known === undefined) throw new CatalogMiss(schema, '', this.#asOf);
     return known;
   }
 
   #named(schema: string | undefined, name: string): Descriptor | undefined {
+    this.#hasLookedUp = true;
     const key = `${schema ?? ''}\0${name}`;
     if (this.#found.has(key)) return this.#found.get(key);
     if (this.#catalog?.isPrivate !== true) {
@@ -378,6 +388,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   }
 
   byId(id: number): Descriptor | undefined {
+    this.#hasLookedUp = true;
     const key = String(id);
     if (this.#found.has(key)) return this.#found.get(key);
     const { catalogCache } = this.#ctx.shared;

@@ -100,6 +100,9 @@ export const COUNTER_DESCRIPTIONS = {
     sqlFlushes: 'Writes to the sockets of SQL clients.',
     sqlBytesReceived: 'Bytes received from SQL clients.',
     sqlBytesSent: 'Bytes sent to SQL clients.',
+    catalogDescriptorsRead: 'Descriptors that were read to bring the system catalogs up to date.',
+    catalogPartsChecked:
+      'Times that the rows of one object in one system catalog were checked for changes.',
   },
   'Statements by route': {
     routeLatestRow:

@@ -76,6 +76,8 @@ export class Counters implements AllDescribed<Counters> {
   sqlFlushes = 0;
   sqlBytesReceived = 0;
   sqlBytesSent = 0;
+  catalogDescriptorsRead = 0;
+  catalogPartsChecked = 0;
 
   logLinesDropped = 0;
 }

@@ -507,6 +507,21 @@ export interface KvClient {
    * have been missed.
    */
   onSchemaChange(listener: SchemaListener): void;
+  /**
+   * Returns the ids of the objects whose schema changes this node has learned of since `ts`. It is only a hint, which
+   * may omit changes or include earlier ones.
+   */
+  schemaChangesSince(ts: Timestamp): readonly number[];
+  /**
+   * Returns true only if no key in the spans was written between the snapshots `from` and `to`. It may return false
+   * for other reasons too, such as a later write or a snapshot that is too old.
+   */
+  isUnchanged(
+    spans: readonly Span[],
+    from: Timestamp,
+    to: Timestamp,
+    signal: AbortSignal,
+  ): Promise<boolean>;
 
   /**
    * Sends a request to all other nodes, or to node `only`, and returns the replies that arrive within a short timeout.

@@ -97,7 +97,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     replicas: store,
     versions: parts.mvcc,
     closedTimes: parts.closedTimes,
-    schemaInvalidations: new SchemaInvalidations(transport, peers),
+    schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
     wakeUps: new WakeUps(transport, peers),
     leaderScans: new LeaderScans(env, self, transport),
     questions: new PeerQuestions(transport, peers),

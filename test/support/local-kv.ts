@@ -227,6 +227,14 @@ export class LocalKv implements KvClient, LocalStore {
     );
   }
 
+  schemaChangesSince(ts: Timestamp): readonly number[] {
+    return [...this.#fences.keys()].filter((id) => this.hasFenceChanged(id, ts, TS_MAX));
+  }
+
+  isUnchanged(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<boolean> {
+    return Promise.resolve(spans.every((span) => this.changedKey(span, from, to) === undefined));
+  }
+
   onSchemaChange(): void {
     // There are no other nodes that could change the schema.
   }

@@ -16,6 +16,7 @@ import { SYSTEM_COLLATIONS } from '../collations.ts';
 import { functionOid } from './function-oids.ts';
 import { OWNER } from './oids.ts';
 import { ownedColumnsOf } from './owned-columns.ts';
+import type { TypeDescriptor } from '../descriptors.ts';
 import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
 import type { SystemRow } from './system-row.ts';
 import { DEFAULT_COLLATION, OPERATOR_CLASSES, collationOf, typeLayout } from './type-facts.ts';
@@ -32,12 +33,10 @@ export function* builtInTypeRows(roles: RolesDescriptor): Iterable<SystemRow> {
   }
 }
 
-export function* enumRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const { id, labels } of schema.types) {
-    for (const [i, { oid, name }] of labels.entries()) {
-      yield { oid, enumtypid: id, enumsortorder: i + 1, enumlabel: name };
-    }
-  }
+export function enumRows({ id, labels }: TypeDescriptor): Iterable<SystemRow> {
+  return labels.map(({ oid, name }, i) => {
+    return { oid, enumtypid: id, enumsortorder: i + 1, enumlabel: name };
+  });
 }
 
 const TYPE_KINDS: Partial<Record<TypeName, string>> = { enum: 'e', range: 'r', multirange: 'm' };

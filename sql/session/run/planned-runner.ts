@@ -3,6 +3,7 @@
  * or in the session's transaction. A statement can restart individually (statement-restart.ts) until its first row is
  * sent to the sink. After that, only a retry of the whole transaction is possible (statement-retry.ts).
  */
+import { BUILT_IN_PLANS, sharesBuiltInPlans } from './catalog-plans.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -194,13 +195,13 @@ export class PlannedRunner {
       source.key = { searchPath, text, shared: planKey(source, searchPath) };
     }
     const key = source.key.text;
-    const isPrivate = (): boolean =>
+    const isPrivate = (isBuiltIn: boolean): boolean =>
       once !== undefined ||
       source.variables !== undefined ||
-      block?.catalog.isPrivate === true ||
+      (block?.catalog.isPrivate === true && !(isBuiltIn && sharesBuiltInPlans(block.catalog))) ||
       then.some(({ catalog }) => catalog.isPrivate);
-    const known = isPrivate() ? undefined : this.#ctx.kept.plans.get(key);
-    if (known !== undefined) return known.plan;
+    const known = isPrivate(true) ? undefined : this.#ctx.kept.plans.get(key);
+    if (known !== undefined && !isPrivate(BUILT_IN_PLANS.has(known.plan))) return known.plan;
     const ctx = this.#ctx;
     const { text, isCursor, variables } = source;
     const evalContext = new SessionEvalContext(ctx);
@@ -218,7 +219,9 @@ export class PlannedRunner {
     };
     const planned = yield* sizedSteps(withNames(ctx, planning, then));
     const { value: plan, names } = planned.value;
-    if (!isPrivate() && names.isCurrent) ctx.kept.plans.set(key, plan, names.others, planned.bytes);
+    if (names.areBuiltIn) BUILT_IN_PLANS.add(plan);
+    if (!isPrivate(names.areBuiltIn) && names.isCurrent)
+      ctx.kept.plans.set(key, plan, names.others, planned.bytes);
     return plan;
   }
 
