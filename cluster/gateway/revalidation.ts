@@ -5,6 +5,7 @@
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
+import { spanContains } from '../../src/base/span.ts';
 import { filteredOutside, filteredWithin } from '../../src/kv/read-filter.ts';
 import type { SendOptions } from './routing/range-router.ts';
 import type { RangeReply } from '../protocol/requests.ts';
@@ -35,13 +36,17 @@ export async function revalidate(
     const first = left[0];
     if (first === undefined) break;
     const descriptor = router.find(first.start);
-    const here = left.flatMap((span) => filteredWithin(span, descriptor) ?? []);
+    // Each schema change revalidates its transaction's reads, which can be thousands of catalog keys in one range.
+    const isAll = left.every(
+      (span) => spanContains(descriptor, span.start) && span.end <= descriptor.end,
+    );
+    const here = isAll ? left : left.flatMap((span) => filteredWithin(span, descriptor) ?? []);
     const request = { kind: 'revalidate', spans: here, fromTs: from, toTs: to } as const;
     const reply = await router.send(descriptor, request, options);
     check(reply);
     if (reply.kind === 'revalidated') {
       if (!reply.isUnchanged) return { key: reply.changedKey };
-      left = left.flatMap((span) => filteredOutside(span, descriptor));
+      left = isAll ? [] : left.flatMap((span) => filteredOutside(span, descriptor));
     } else if (++moves > MOVES_MAX)
       throw new KvError(
         'unavailable',
