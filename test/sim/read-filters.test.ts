@@ -94,13 +94,13 @@ describe('read filters', () => {
       await must(clients[0]).run('CREATE TABLE customer (id serial PRIMARY KEY, email text)');
       await must(clients[0]).run(split);
       const ends = await Promise.all(
-        clients.map(async ({ run }, i) => {
-          await run('SET transaction_replay = off');
+        clients.map(async (client, i) => {
+          await client.run('SET transaction_replay = off');
           const own: string[] = [];
           for (let n = 0; n < 8; n++) {
-            await run(`BEGIN; SELECT id FROM customer WHERE email = '${i}.${n}'`);
-            await run(`INSERT INTO customer (email) VALUES ('${i}.${n}')`);
-            own.push(await run('COMMIT'));
+            await client.run(`BEGIN; SELECT id FROM customer WHERE email = '${i}.${n}'`);
+            await client.run(`INSERT INTO customer (email) VALUES ('${i}.${n}')`);
+            own.push(await client.run('COMMIT'));
           }
           return own;
         }),
