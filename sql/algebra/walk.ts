@@ -4,6 +4,7 @@
  */
 import { unreachable } from '../../src/base/assert.ts';
 import { ADVISORY_FUNCTIONS } from '../functions/advisory-functions.ts';
+import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/statistics-functions.ts';
 import { STORED_SIZE_FUNCTIONS } from '../functions/stored-size-functions.ts';
 import { columnsOfChange, mapChange, scalarsOfChange } from './change-parts.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
@@ -206,6 +207,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_notification_queue_usage',
   ...ADVISORY_FUNCTIONS.map(({ name }) => name),
   ...PGP_FUNCTIONS.map(({ name }) => name),
+  ...TRACKED_STATISTICS_FUNCTIONS.map(({ name }) => name),
   ...STORED_SIZE_FUNCTIONS.map(({ name }) => name),
 ]);
 /** Returns true if evaluation looks up the names of catalog objects, which the session must then load beforehand. */

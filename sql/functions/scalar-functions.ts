@@ -43,6 +43,7 @@ import { SIZE_FUNCTIONS } from './size-functions.ts';
 import { SERVER_SETS } from './server-sets.ts';
 import { SET_FUNCTIONS } from './set-functions.ts';
 import type { SetEntry } from './set-functions.ts';
+import { STATISTICS_FUNCTIONS } from './statistics-functions.ts';
 import { STORED_SIZE_FUNCTIONS } from './stored-size-functions.ts';
 import { TEMPORAL_FUNCTIONS } from './temporal-functions.ts';
 import { TEXT_FUNCTIONS } from './text-functions.ts';
@@ -72,6 +73,7 @@ const SCALARS = byName<FunctionEntry>([
   ...ENUM_FUNCTIONS,
   ...OPERATOR_FUNCTIONS,
   ...STORED_SIZE_FUNCTIONS,
+  ...STATISTICS_FUNCTIONS,
   ...PATH_FUNCTIONS,
   ...EXTENSION_FUNCTIONS,
   ...CITEXT_FUNCTIONS,
