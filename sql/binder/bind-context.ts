@@ -29,7 +29,7 @@ import type { ParameterTypes } from './parameters.ts';
 import type { RelationAccess, PrivilegesPort } from './access-log.ts';
 import { addScalarReads, implicit } from './column-reads.ts';
 import type { QueryNotes } from './query-notes.ts';
-import type { Scope } from './scope.ts';
+import type { Scope, ScopeColumn } from './scope.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
@@ -46,6 +46,8 @@ export interface BoundQuery {
   readonly columns: readonly RelColumn[];
   /** Position of each column in the statement text, if all are known. */
   readonly positions?: readonly number[];
+  /** For each of `columns`, the source column if it is a plain column reference. */
+  readonly sources?: readonly (ScopeColumn | undefined)[] | undefined;
 }
 
 /** The statement's top-level WITH clause, which is the only one that may contain data-modifying statements. */

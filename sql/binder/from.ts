@@ -23,7 +23,7 @@ import type {
 } from '../parser/ast.ts';
 import { BYTEA, OID } from '../types/sql-type.ts';
 import type { RelationAccess } from './access-log.ts';
-import type { BindContext } from './bind-context.ts';
+import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import { coerceTo, commonTypeOf } from './coerce.ts';
 import { bindOperator } from './expr-binder.ts';
@@ -221,7 +221,13 @@ function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Sc
   const bound = readCte(ctx, cte, item.position);
   const { columns: names, position } = cte.definition;
   const own = { name: name.name, columns: names, position };
-  const columns = renamed(ctx, bound.columns.map(plainColumn), own, name.name, 'WITH query');
+  const columns = renamed(
+    ctx,
+    queryColumns(bound.columns, cte.sources),
+    own,
+    name.name,
+    'WITH query',
+  );
   const shown = alias?.name ?? name.name;
   const again = renamed(ctx, columns, alias, shown);
   return {
@@ -359,6 +365,17 @@ function plainColumn(column: RelColumn): ScopeColumn {
   return { name: column.name, column, tableId: 0, columnNumber: 0 };
 }
 
+/** Returns the columns of a subquery or CTE. One that is a plain reference keeps the origin of its source. */
+function queryColumns(
+  columns: readonly RelColumn[],
+  sources: BoundQuery['sources'],
+): ScopeColumn[] {
+  return columns.map((column, i) => {
+    const { tableId = 0, columnNumber = 0 } = sources?.[i] ?? {};
+    return { name: column.name, column, tableId, columnNumber };
+  });
+}
+
 function renamed(
   ctx: BindContext,
   columns: readonly ScopeColumn[],
@@ -384,7 +401,7 @@ function renamed(
 function bindDerived(ctx: BindContext, item: DerivedTable, outer: Scope): BoundFrom {
   const bound = ctx.bindQuery(item.query, outer);
   const alias = item.alias?.name ?? '';
-  const columns = renamed(ctx, bound.columns.map(plainColumn), item.alias, alias);
+  const columns = renamed(ctx, queryColumns(bound.columns, bound.sources), item.alias, alias);
   const hasRows = relsIn(bound.rel).some(({ kind }) => kind === 'scan' || kind === 'shared');
   const unlocked = hasRows ? undefined : 'VALUES';
   return { rel: bound.rel, tables: [{ alias, schema: undefined, unlocked, columns }], columns };

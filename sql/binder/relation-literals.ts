@@ -19,7 +19,7 @@ export function relationOfLiteral(
   const isStored = notes !== undefined || catalog.relationInString !== undefined;
   if (!isStored || /^(\d+|-)$/.test(text)) return undefined;
   return ctx.at(position, () => {
-    const { schema, name } = relationOfText(text);
+    const { schema, name } = relationOfText(text, (each) => catalog.isCurrentDatabase?.(each));
     if (notes === undefined) return catalog.relationInString?.(schema, name);
     const found = catalog.relation(schema, name);
     if (found !== undefined) notes.literal(position, found);

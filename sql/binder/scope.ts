@@ -8,7 +8,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { AggregateCallRel, RelColumn, SharedQuery, WorkingRel } from '../algebra/rel.ts';
 import type { ColumnRef, CommonTableExpr } from '../parser/ast.ts';
-import type { BindContext } from './bind-context.ts';
+import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { SetCallCollector } from './set-calls.ts';
 import type { WindowCollector } from './windows.ts';
@@ -20,7 +20,7 @@ import { variableColumn } from './variables.ts';
 export interface ScopeColumn {
   readonly name: string;
   readonly column: RelColumn;
-  /** The source table's id, for the RowDescription message. 0 if the column is not a plain table column. */
+  /** The table or view that the column comes from, for RowDescription and `pg_rewrite`. 0 if it is computed. */
   readonly tableId: number;
   readonly columnNumber: number;
   /**
@@ -73,6 +73,7 @@ export interface Cte {
    * working table in the recursive term.
    */
   readonly query: SharedQuery | WorkingRel | { readonly kind: 'not yet' };
+  readonly sources?: BoundQuery['sources'];
   /** The AS OF SYSTEM TIME clause that applies to the CTE. */
   readonly asOf: number | undefined;
   /** True if the CTE is inlined into each query that reads it, instead of being materialized. */

@@ -5,7 +5,7 @@
 import type { Scalar } from '../algebra/scalar.ts';
 import { DefinedConfiguration } from '../functions/search/lookup.ts';
 import type { Expr, StringLiteral } from '../parser/ast.ts';
-import { parseExpression } from '../parser/parse.ts';
+import { splitNames } from '../parser/name-lists.ts';
 import { quoteIdentifier } from '../parser/print.ts';
 import { shippedOid } from '../types/search/shipped.ts';
 import { REGCONFIG } from '../types/sql-type.ts';
@@ -26,10 +26,8 @@ export function configurationNamedBy(arg: Expr | undefined): NamedConfiguration 
   const literal = arg?.kind === 'cast' ? arg.operand : arg;
   if (literal?.kind !== 'string' || shippedOid(REGCONFIG.oid, literal.value) !== undefined)
     return undefined;
-  const expr = parseExpression(literal.value);
-  if (expr.kind !== 'column ref') return undefined;
-  const [name = '', schema] = expr.parts.slice(-2).reverse();
-  return { literal, schema, name };
+  const [name, schema] = splitNames(literal.value, '.')?.reverse() ?? [];
+  return name === undefined || /^\d+$/.test(literal.value) ? undefined : { literal, schema, name };
 }
 
 /** Returns the quoted, schema-qualified name of a configuration, which does not depend on the search path. */

@@ -31,7 +31,7 @@ import { SetCallCollector } from './set-calls.ts';
 import { startOf } from './start-of.ts';
 import { WINDOW_DEFINITION, WindowCollector } from './windows.ts';
 import { rowVariable } from './variables.ts';
-import { fieldsOf } from '../types/sql-type.ts';
+import { fieldsOf, sameType } from '../types/sql-type.ts';
 
 export interface SelectClauses {
   readonly orderBy: readonly SortItem[];
@@ -215,9 +215,18 @@ class SelectBinder {
       const value = this.#clauses.keepsUnknown
         ? placed.scalar
         : resolveUnknownAsText(this.#ctx, placed);
-      const source = expr.kind === 'column ref' ? this.#scope.find(this.#ctx, expr) : undefined;
-      return [{ name, expr: value, position: placed.position, source }];
+      return [
+        { name, expr: value, position: placed.position, source: this.#sourceOf(expr, value) },
+      ];
     });
+  }
+
+  /** Returns the column that an item plainly refers to. As in PostgreSQL, a cast to its own type does not hide it. */
+  #sourceOf(expr: Expr, value: Scalar): ScopeColumn | undefined {
+    if (expr.kind === 'column ref') return this.#scope.find(this.#ctx, expr);
+    if (expr.kind !== 'cast' || value.kind !== 'column') return undefined;
+    const source = this.#sourceOf(expr.operand, value);
+    return source && sameType(source.column.type, value.type) ? source : undefined;
   }
 
   /**

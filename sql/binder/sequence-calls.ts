@@ -8,9 +8,9 @@ import { pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
 import { undefinedTable } from '../errors/sql-error.ts';
 import type { ScalarImpl, Volatility } from '../functions/function-types.ts';
 import type { Expr } from '../parser/ast.ts';
-import { fullName, regclassLiteral } from '../parser/relation-names.ts';
+import { fullName, plainName, regclassLiteral } from '../parser/relation-names.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { BOOL, INT8, REGCLASS, TEXT } from '../types/sql-type.ts';
+import { BOOL, INT8, OID, REGCLASS, TEXT } from '../types/sql-type.ts';
 import type { Placed } from './coerce.ts';
 import { coerceExplicit, constant, tryCoerce } from './coerce.ts';
 import type { ExprBinder } from './expr-binder.ts';
@@ -25,8 +25,10 @@ export function bindSequenceName(binder: ExprBinder, arg: Expr): Placed {
   const literal = arg.kind === 'string' ? arg : regclassLiteral(arg);
   const placed = binder.placed(literal ?? arg);
   const { scalar, position } = placed;
-  if (scalar.type.oid === REGCLASS.oid) {
-    return { scalar: coerceExplicit(ctx, placed, TEXT, position), position };
+  const isOid = scalar.type.oid === OID.oid || /^\d+$/.test(literal?.value ?? '');
+  if (isOid || scalar.type.oid === REGCLASS.oid) {
+    const relation = { scalar: coerceExplicit(ctx, placed, REGCLASS, position), position };
+    return { scalar: coerceExplicit(ctx, relation, TEXT, position), position };
   }
   if (literal !== undefined) {
     const found = relationOfLiteral(ctx, literal.value, literal.position);
@@ -34,7 +36,7 @@ export function bindSequenceName(binder: ExprBinder, arg: Expr): Placed {
     // Accept an unknown name if the search path is empty, as it is while a dump is restored. An older dump may name a
     // sequence before creating it, or without a schema.
     if (ctx.notes !== undefined && pathOfRoutines(ctx.catalog.searchPath ?? []).length > 0) {
-      throw undefinedTable(literal.value).at(ctx.text, position);
+      throw undefinedTable(plainName(literal.value)).at(ctx.text, position);
     }
     if (ctx.caller === undefined || ctx.catalog.relationInString !== undefined) return placed;
   }

@@ -56,6 +56,7 @@ export function bindWith(ctx: BindContext, clause: WithClause | undefined, outer
       scope,
       readers: 0,
       query: { ...bound, id: ctx.newId(), name },
+      sources: bound.sources,
       asOf: ctx.asOf,
       isPart: !isRecursive && definition.materialized === false && canRepeat(bound.rel),
     });

@@ -38,6 +38,7 @@ import { columnOfText } from '../types/column-text.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { quoteIdentifier } from '../parser/print.ts';
+import { simpleNameOfText } from '../parser/relation-names.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import { PARTITION_FUNCTIONS } from './partition-functions.ts';
 import { ROUTINE_FUNCTIONS } from './routine-functions.ts';
@@ -82,6 +83,10 @@ const INDEX_PROPERTIES = new Set(['clusterable', 'index_scan', 'bitmap_scan', 'b
 
 /** Deparses a stored expression, or a comma-separated list of them, such as index expressions or parameter defaults. */
 function deparseList(sql: string, isPretty: boolean): string {
+  if (sql.startsWith('({QUERY ')) {
+    const message = 'input is a query, not an expression';
+    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+  }
   const { args } = parseExpression(`list(${sql})`) as FunctionCall;
   return args.map((each) => deparseExpression(each, isPretty)).join(', ');
 }
@@ -116,7 +121,7 @@ const DEFINITIONS: readonly FunctionEntry[] = [
   ),
   catalogFunction('pg_get_userbyid', [OID], NAME, (names, [role]) => {
     const name = names.nameOf(REGROLE.oid, oid(role));
-    return /^\d+$/.test(name) ? `unknown (OID=${name})` : name;
+    return /^\d+$/.test(name) ? `unknown (OID=${name})` : simpleNameOfText(name);
   }),
   constantFunction('pg_get_ruledef', [OID], TEXT, null),
   constantFunction('pg_get_ruledef', [OID, BOOL], TEXT, null),

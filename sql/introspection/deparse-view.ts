@@ -14,14 +14,8 @@ import { asRelation, columnsByName, typeKeyName } from '../catalog/descriptors.t
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { isInput, routineKeyName } from '../catalog/routines.ts';
 import { QueryNotes } from '../binder/query-notes.ts';
-import { Scope } from '../binder/scope.ts';
 import { queryOf } from '../binder/views.ts';
-import { StoredNames } from '../catalog/stored-names.ts';
-import type { CatalogNames } from '../catalog/catalog-names.ts';
-import { SYSTEM_ONLY } from '../catalog/collations.ts';
-import { systemRelationInPath } from '../catalog/system/system-table.ts';
-import { NO_TYPES } from '../catalog/type-names.ts';
-import { contextIn } from '../compile/row-expressions.ts';
+import { bindForDescription } from './view-binding.ts';
 
 type Find = (id: number) => Descriptor | undefined;
 
@@ -44,14 +38,7 @@ function boundCalls(view: ViewDescriptor, find: Find): RoutineOf {
   return (call) => {
     if (notes === undefined) {
       notes = new QueryNotes();
-      const now: CatalogNames = {
-        relation: (schema, name) => systemRelationInPath([], schema, name),
-        byId: find,
-        type: NO_TYPES,
-        collation: SYSTEM_ONLY,
-      };
-      const ctx = contextIn(view.sql, new StoredNames(now, view.uses ?? []), notes);
-      ctx.bindQuery(queryOf(view), new Scope());
+      bindForDescription(view, find, notes);
     }
     return notes.calledBy(call);
   };

@@ -8,6 +8,7 @@ import { indexPrefix } from '../../src/kv/keyspace.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
+import { foldCase } from '../parser/scanner.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
 import type {
   CatalogLookups,
@@ -32,7 +33,7 @@ import {
   typeOid,
 } from '../types/sql-type.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
-import { relationOfText } from '../parser/relation-names.ts';
+import { plainName, relationOfText, simpleNameOfText } from '../parser/relation-names.ts';
 import { NO_TYPES, resolveAnyType, writtenType } from '../catalog/type-names.ts';
 import type { FindType } from '../catalog/catalog-names.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
@@ -61,7 +62,7 @@ import { columnGroupText, columnGroupWith } from './statistics-rows.ts';
 import { OperatorNames } from './operator-names.ts';
 
 /** Matches the schema part of a qualified name, quoted or not. */
-const SCHEMA_PREFIX = /^\s*(?:"((?:[^"]|"")+)"|([^\s".(]+))\s*\./u;
+const SCHEMA_PREFIX = /^\s*(?:"((?:[^"]|"")+)"|([^\s".(][^\s.(]*))\s*\./u;
 
 export interface Naming {
   nameOf(oid: number): string | undefined;
@@ -129,7 +130,7 @@ export class CatalogObjectNames implements CatalogLookups {
     if (text === '-') return 0;
     if (/^\d+$/.test(text)) return Number(text);
     const schema = SCHEMA_PREFIX.exec(text);
-    const name = schema?.[1]?.replaceAll('""', '"') ?? schema?.[2]?.toLowerCase();
+    const name = schema?.[1]?.replaceAll('""', '"') ?? (schema?.[2] && foldCase(schema[2]));
     const isInSchema = type !== REGNAMESPACE.oid && type !== REGROLE.oid;
     if (isInSchema && name !== undefined && this.#lacksUsage(name))
       throw permissionDenied('schema', name);
@@ -137,7 +138,7 @@ export class CatalogObjectNames implements CatalogLookups {
   }
 
   relation(text: string): Relation | undefined {
-    const { schema, name } = relationOfText(text);
+    const { schema, name } = relationOfText(text, this.#user.isConnectedTo);
     if (schema !== undefined && this.#lacksUsage(schema)) throw permissionDenied('schema', schema);
     return this.relationNamed(schema, name);
   }
@@ -373,7 +374,7 @@ export class CatalogObjectNames implements CatalogLookups {
     const { roles } = this.#schema;
     return {
       nameOf: (oid) => quotedName(roleWithOid(roles, oid)?.name),
-      oidOf: (text) => roleNamed(roles, plainName(text))?.oid,
+      oidOf: (text) => roleNamed(roles, simpleNameOfText(text))?.oid,
       missing: (text) => notFound('role', plainName(text)),
     };
   }
@@ -401,7 +402,7 @@ export class CatalogObjectNames implements CatalogLookups {
         )?.oid;
       },
       missing: (text) =>
-        new SqlError('42704', `collation "${text}" for encoding "UTF8" does not exist`),
+        new SqlError('42704', `collation "${plainName(text)}" for encoding "UTF8" does not exist`),
     };
   }
 
@@ -409,7 +410,10 @@ export class CatalogObjectNames implements CatalogLookups {
     const { schemas } = this.#schema;
     return {
       nameOf: (oid) => quotedName(schemas.find((schema) => schema.oid === oid)?.name),
-      oidOf: (text) => schemas.find((schema) => schema.name === plainName(text))?.oid,
+      oidOf: (text) => {
+        const name = simpleNameOfText(text);
+        return schemas.find((schema) => schema.name === name)?.oid;
+      },
       missing: (text) =>
         new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${plainName(text)}" does not exist`),
     };
@@ -443,12 +447,6 @@ function typeNamed(text: string, find: FindType): number | undefined {
 
 function spanOf(table: TableDescriptor, index: IndexDescriptor): Span {
   return prefixSpan(indexPrefix(table.id, index.id));
-}
-
-/** Removes identifier quoting, so that `"My Table"` becomes `My Table`. */
-function plainName(text: string): string {
-  const { schema, name } = relationOfText(text);
-  return schema === undefined ? name : `${schema}.${name}`;
 }
 
 function quotedName(name: string | undefined): string | undefined {

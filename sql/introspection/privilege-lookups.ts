@@ -7,6 +7,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { PrivilegeHooks } from '../functions/eval-context.ts';
 import { REGCLASS, REGNAMESPACE, REGPROCEDURE, REGTYPE } from '../types/sql-type.ts';
 import { databaseWithOid, requireDatabase } from '../catalog/roles/databases.ts';
+import { quoteIdentifier } from '../parser/print.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import type { Acl, AclKind } from '../catalog/roles/acl.ts';
 import {
@@ -41,6 +42,8 @@ export type FindOid = (type: number, text: string) => number;
 export interface CallingUser {
   readonly oid: number;
   readonly name: string;
+  /** Returns whether the user is connected to the named database. */
+  readonly isConnectedTo: (database: string) => boolean;
 }
 
 type ObjectName = string | number;
@@ -235,7 +238,10 @@ export class PrivilegeLookups implements PrivilegeHooks {
         return found && ownedObject(roles, 'd', found.oid);
       }
       case 'n': {
-        const schema = schemas.find(({ oid }) => oid === named(REGNAMESPACE));
+        // Unlike the name of a table or function, the name of a schema is taken literally.
+        const id =
+          typeof name === 'number' ? name : this.#oidOf(REGNAMESPACE.oid, quoteIdentifier(name));
+        const schema = schemas.find(({ oid }) => oid === id);
         return schema === undefined ? undefined : ownedObject(roles, 'n', schema.name);
       }
       case 'T': {

@@ -3,6 +3,7 @@
  * `RelationFacts` object alone, so they can be cached for as long as that object stays the same.
  */
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
+import { calleeIds } from '../catalog/derived-routines.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import type { ReferencedKey } from './referenced-keys.ts';
@@ -18,7 +19,10 @@ export interface RelationFacts {
   readonly roles: RolesDescriptor | undefined;
   /** Ids of the other objects that the relation refers to: tables, sequences, types and collations. */
   readonly otherIds: readonly number[];
-  /** The descriptors of `otherIds`. Dropped objects are missing. */
+  /**
+   * The descriptors of `otherIds`, and of the functions behind the aggregates, operators and casts among them. Dropped
+   * objects are missing.
+   */
   readonly others: ReadonlyMap<number, Descriptor>;
   /** The key that each foreign key references, in the order of `foreignKeys`. */
   readonly referencedKeys: readonly ReferencedKey[];
@@ -35,6 +39,10 @@ export function relationFacts(schema: SchemaSnapshot, relation: RelationDescript
   for (const id of otherIds) {
     const other = schema.descriptor(id);
     if (other !== undefined) others.set(id, other);
+    for (const callee of other?.kind === 'routine' ? calleeIds(other) : []) {
+      const found = schema.descriptor(callee);
+      if (found !== undefined) others.set(callee, found);
+    }
   }
   const facts = {
     relation,

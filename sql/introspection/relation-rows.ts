@@ -58,6 +58,7 @@ import {
 import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
 import { isSignature } from '../catalog/called-routines.ts';
 import { typesOfIndex, typesOfPartitionKey } from '../catalog/embedded-types.ts';
+import { viewNodeTree } from './view-node-tree.ts';
 
 const HEAP = 2;
 /** Bits of `pg_index.indoption`. */
@@ -433,7 +434,7 @@ export function* sequenceRows({ relation: sequence }: RelationFacts): Iterable<S
 /**
  * Yields a view's `pg_rewrite` row. PostgreSQL represents a view as a `_RETURN` rule that substitutes the view's query.
  */
-export function* ruleRows({ relation }: RelationFacts): Iterable<SystemRow> {
+export function* ruleRows({ relation, others }: RelationFacts): Iterable<SystemRow> {
   const view = definitionOf(relation);
   if (view?.ruleOid === undefined) return;
   yield {
@@ -444,7 +445,7 @@ export function* ruleRows({ relation }: RelationFacts): Iterable<SystemRow> {
     ev_enabled: 'O',
     is_instead: true,
     ev_qual: '<>',
-    ev_action: view.sql,
+    ev_action: viewNodeTree(view, others),
   };
 }
 

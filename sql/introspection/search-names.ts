@@ -7,7 +7,7 @@ import { asConfiguration, dictionaryOfDescriptor } from '../catalog/search-objec
 import { SqlError } from '../errors/sql-error.ts';
 import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
 import { quoteIdentifier } from '../parser/print.ts';
-import { fullName, relationOfText } from '../parser/relation-names.ts';
+import { fullName, plainName, relationOfText } from '../parser/relation-names.ts';
 import { shippedName, shippedOid } from '../types/search/shipped.ts';
 import { REGCONFIG } from '../types/sql-type.ts';
 import type { Naming } from './object-names.ts';
@@ -55,7 +55,7 @@ export class SearchNames {
         const [made] = schemas.flatMap((each) => named.filter((found) => found.schema === each));
         return shippedOid(type, text) ?? made?.id;
       },
-      missing: (text) => new SqlError('42704', `${kind} "${text}" does not exist`),
+      missing: (text) => new SqlError('42704', `${kind} "${plainName(text)}" does not exist`),
     };
   }
 

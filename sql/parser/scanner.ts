@@ -560,7 +560,7 @@ export function foldCase(word: string): string {
   return word.replaceAll(/[A-Z]+/gu, (part) => part.toLowerCase());
 }
 
-function truncateIdentifier(name: string): string {
+export function truncateIdentifier(name: string): string {
   // A UTF-16 code unit takes at most three bytes in UTF-8.
   if (name.length * 3 <= IDENTIFIER_BYTES_MAX) return name;
   const bytes = Buffer.from(name, 'utf8');

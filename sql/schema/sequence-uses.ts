@@ -13,6 +13,7 @@ import { printExpression } from '../parser/print.ts';
 import {
   SEQUENCE_FUNCTIONS,
   fullName,
+  plainName,
   regclassLiteral,
   relationOfText,
 } from '../parser/relation-names.ts';
@@ -51,7 +52,7 @@ export function* linkDefault(
     const found = yield* editor.find({ schema, name, catalog: undefined, position: text.position });
     if (found === undefined) {
       editor.ports.at(text.position, () => {
-        throw undefinedTable(text.value);
+        throw undefinedTable(plainName(text.value));
       });
     } else if (found.descriptor.kind === 'sequence') {
       names.set(text, fullName(found.descriptor));

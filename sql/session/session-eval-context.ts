@@ -38,7 +38,7 @@ import { microsOf } from './session-env.ts';
 import { SERVER_VERSION } from './settings/setting-definitions.ts';
 import { changeSetting } from './statements/setting-statements.ts';
 import { newestSystemCatalog, systemCatalog } from './system-rows.ts';
-import { withCatalog } from './table-lookup.ts';
+import { isCurrentDatabase, withCatalog } from './table-lookup.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../catalog/temporary/temporary-rows.ts';
 import { tableIdOf } from '../../src/kv/keyspace.ts';
@@ -217,7 +217,9 @@ export class SessionEvalContext implements EvalContext {
     const { schema } = yield* systemCatalog(this.#ctx);
     const isPast = this.#ctx.block?.asOf !== undefined;
     const today = isPast ? (yield* newestSystemCatalog(this.#ctx)).schema : schema;
-    this.#objectNames = new CatalogObjectNames(schema, searchPath, user, today);
+    const isConnectedTo = (database: string): boolean => isCurrentDatabase(this.#ctx, database);
+    const caller = { oid: user.oid, name: user.name, isConnectedTo };
+    this.#objectNames = new CatalogObjectNames(schema, searchPath, caller, today);
   }
 
   bytesIn(spans: readonly Span[]): number {

@@ -34,7 +34,7 @@ import type { MaintenanceTarget } from '../parser/ast-statement.ts';
 import type { KnownSequence } from './sequence-allocator.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SequenceNames } from './sequence-state.ts';
-import { relationOfText } from '../parser/relation-names.ts';
+import { fullName, plainName, relationOfText } from '../parser/relation-names.ts';
 import { EvaluationWait } from '../exec/evaluation-wait.ts';
 import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
@@ -270,8 +270,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   }
 
   isCurrentDatabase(name: string): boolean {
-    const { roles, shared } = this.#ctx;
-    return databaseNamed(roles, name)?.oid === shared.catalogCache.database;
+    return isCurrentDatabase(this.#ctx, name);
   }
 
   get isRowSecurityOn(): boolean {
@@ -486,16 +485,21 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   }
 }
 
+export function isCurrentDatabase({ roles, shared }: SessionContext, name: string): boolean {
+  return databaseNamed(roles, name)?.oid === shared.catalogCache.database;
+}
+
 /** Returns the sequence lookups for `nextval` and related functions, which take SQL identifiers in a string. */
 export function sequenceNames(ctx: SessionContext): SequenceNames {
+  const isCurrent = (database: string): boolean => isCurrentDatabase(ctx, database);
   return {
     *sequence(name: string): Steps<KnownSequence> {
-      const { schema, name: relation } = relationOfText(name);
+      const { schema, name: relation } = relationOfText(name, isCurrent);
       const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
       const found = yield* withCatalog(ctx, (catalog) =>
         catalog.newestOrUncommitted(schemas, relation),
       );
-      if (found === undefined) throw undefinedTable(name);
+      if (found === undefined) throw undefinedTable(plainName(name));
       const { descriptor, isOwn } = found;
       if (descriptor.kind === 'sequence') return { descriptor, isOwn };
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${relation}" is not a sequence`);
@@ -533,9 +537,9 @@ export function sequenceNames(ctx: SessionContext): SequenceNames {
       return found?.kind === 'sequence' ? found : undefined;
     },
     *serialSequence(table: string, column: string): Steps<string | null> {
-      const { schema, name: relation } = relationOfText(table);
+      const { schema, name: relation } = relationOfText(table, isCurrent);
       const found = yield* findRelation(ctx, schema, relation);
-      if (found?.kind !== 'table') throw undefinedTable(table);
+      if (found?.kind !== 'table') throw undefinedTable(plainName(table));
       const owned = found.columns.find((c) => c.name === column && !c.isHidden);
       if (owned === undefined) {
         throw new SqlError(
@@ -546,7 +550,7 @@ export function sequenceNames(ctx: SessionContext): SequenceNames {
       const id = owned.ownedSequenceId;
       if (id === undefined) return null;
       const sequence = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
-      return sequence === undefined ? null : `${sequence.schema}.${sequence.name}`;
+      return sequence === undefined ? null : fullName(sequence);
     },
   };
 }

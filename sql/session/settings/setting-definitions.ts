@@ -2,6 +2,7 @@
  * The list of all settings, with their defaults and accepted values. A value that would change query results but is not
  * implemented is rejected with 0A000.
  */
+import { splitNames } from '../../parser/name-lists.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { encodingName, textEncoding } from '../../types/encoding.ts';
 import { COMPATIBILITY_SETTINGS } from './compatibility-settings.ts';
@@ -139,11 +140,8 @@ function asciiOnly(value: string): string {
     .replaceAll(/[^ -~]/g, '?');
 }
 
-const NAME_LIST =
-  /^\s*$|^\s*(?:"(?:[^"]|"")*"|[^\s,"]+)\s*(?:,\s*(?:"(?:[^"]|"")*"|[^\s,"]+)\s*)*$/;
-
 function parseNames(value: string): string {
-  if (NAME_LIST.test(value)) return value;
+  if (splitNames(value, ',') !== undefined) return value;
   throw invalidValue('search_path', value, undefined, 'List syntax is invalid.');
 }
 

@@ -30,7 +30,8 @@ const BY_TYPE: ReadonlyMap<number, ReadonlyMap<string, number>> = new Map([
  * Matches a built-in name, optionally qualified with `pg_catalog`. `unaccent` can have any schema, because it is in its
  * extension's schema.
  */
-const NAME = /^\s*(?:"?pg_catalog"?\.|\w+\.(?=unaccent\b))?(?:(\w+)|"(\w+)")\s*$/i;
+const NAME =
+  /^\s*(?:"?pg_catalog"?\.|(?:"(?:[^"]|"")+"|[^\s".]+)\.(?=unaccent\b))?(?:(\w+)|"(\w+)")\s*$/i;
 
 /**
  * Resolves the name of a built-in configuration or dictionary without a catalog lookup. Returns undefined for any other
