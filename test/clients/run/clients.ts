@@ -6,6 +6,8 @@ export interface Client {
   readonly title: string;
   readonly language: string;
   readonly from: 'npm' | 'debian' | 'conda-forge';
+  /** For an npm client that is too large to install with the others: the folder that has its own `package.json`. */
+  readonly folder?: string;
   /** Packages to install. The version of the first one is reported as the client's version. */
   readonly packages: readonly string[];
   /** The program and its arguments, with paths relative to `test/clients`. The database URL is appended. */
@@ -70,6 +72,16 @@ export const NODE_CLIENTS: readonly Client[] = [
 ];
 
 const OTHER_CLIENTS: readonly Client[] = [
+  {
+    name: 'postgres-meta',
+    title: 'postgres-meta',
+    language: 'Node.js',
+    from: 'npm',
+    folder: 'postgres-meta',
+    packages: ['@supabase/postgres-meta'],
+    command: [process.execPath, 'postgres-meta/postgres-meta.mjs'],
+    runs: "Supabase's schema API: all lists, relationships through views, creating a table",
+  },
   debian('psycopg2', {
     title: 'psycopg2',
     language: 'Python',

@@ -14,14 +14,14 @@ import type { Client } from './clients.ts';
 export const FOLDER = path.join(ROOT, 'test/clients');
 const run = promisify(execFile);
 
-/** Installs the npm dependencies of `test/clients` if they are missing or the lock file has changed. */
-export async function installNodePackages(): Promise<void> {
+/** Installs the npm dependencies of a folder in `test/clients` if they are missing or the lock file has changed. */
+export async function installNodePackages(folder = ''): Promise<void> {
   const [wanted, installed] = ['package-lock.json', 'node_modules/.package-lock.json'].map(
-    (file) => fs.statSync(path.join(FOLDER, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
+    (file) => fs.statSync(path.join(FOLDER, folder, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
   );
   if (must(wanted) <= must(installed)) return;
   const quiet = ['--no-audit', '--no-fund', '--ignore-scripts', '--loglevel=error'];
-  await run('npm', ['ci', ...quiet], { cwd: FOLDER });
+  await run('npm', ['ci', ...quiet], { cwd: path.join(FOLDER, folder) });
 }
 
 function condaPrefixOf({ name }: Client): string {
@@ -31,7 +31,7 @@ function condaPrefixOf({ name }: Client): string {
 /** Returns undefined if a Debian or conda-forge package is not installed. An npm package must already be installed. */
 export async function installedVersion(client: Client, name: string): Promise<string | undefined> {
   if (client.from === 'npm') {
-    const file = path.join(FOLDER, 'node_modules', name, 'package.json');
+    const file = path.join(FOLDER, client.folder ?? '', 'node_modules', name, 'package.json');
     return (JSON.parse(fs.readFileSync(file, 'utf8')) as { version: string }).version;
   }
   if (client.from === 'conda-forge') {
@@ -64,7 +64,7 @@ async function missingPackages(client: Client): Promise<string[]> {
 export async function installPackages(
   clients: readonly Client[],
 ): Promise<ReadonlyMap<Client, readonly string[]>> {
-  if (clients.some(({ from }) => from === 'npm')) await installNodePackages();
+  for (const { from, folder } of clients) if (from === 'npm') await installNodePackages(folder);
   const missing = new Map<Client, readonly string[]>();
   for (const client of clients.filter(({ from }) => from !== 'npm')) {
     const names = await missingPackages(client);
