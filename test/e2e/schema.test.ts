@@ -64,12 +64,13 @@ describe('schema changes', () => {
   });
 
   it('conflict with an open transaction, so that only one of the two commits', async () => {
+    const begin = 'BEGIN; SET LOCAL transaction_replay = off';
     await here.query('CREATE TABLE open (n integer)');
-    await there.query('BEGIN; INSERT INTO open VALUES (1)');
+    await there.query(`${begin}; INSERT INTO open VALUES (1)`);
     await here.query('ALTER TABLE open ADD COLUMN m integer');
     await expect(there.query('COMMIT')).rejects.toMatchObject({ code: '40001' });
     expect(await rows(there, 'SELECT * FROM open')).toEqual([]);
-    await there.query('BEGIN; INSERT INTO open VALUES (1, 2)');
+    await there.query(`${begin}; INSERT INTO open VALUES (1, 2)`);
     await here.query('TRUNCATE open');
     await expect(there.query('COMMIT')).rejects.toMatchObject({ code: '40001' });
     expect(await rows(here, 'SELECT count(*) FROM open')).toEqual([['0']]);
