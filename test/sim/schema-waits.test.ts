@@ -73,6 +73,7 @@ describe('a schema change', () => {
       'CREATE TABLE seen (id int PRIMARY KEY, v int); INSERT INTO seen VALUES (1, 1), (2, 2)',
     );
     await run(ddl, 'ALTER TABLE seen SPLIT AT VALUES (2)');
+    await run(block, 'SET transaction_replay = off');
     await run(block, 'BEGIN; SELECT sum(v) FROM seen');
     await run(ddl, 'CREATE INDEX seen_v ON seen (v); ALTER TABLE seen ADD COLUMN w int');
     expect(await run(block, 'SELECT sum(v) FROM seen')).toBe('SELECT 1 3');

@@ -39,7 +39,8 @@ it('are rolled back when the commit aborts with a serialization conflict', async
   const own = await at.world.settle(at.connect(at.leader));
   const other = await at.world.settle(at.connect(at.others[0]));
   await at.all(own, ['CREATE TABLE p (k int PRIMARY KEY); CREATE TEMP TABLE t (n bigint)']);
-  await at.all(own, ['BEGIN', 'INSERT INTO p VALUES (1)', 'INSERT INTO t SELECT count(*) FROM p']);
+  const count = 'INSERT INTO t SELECT count(*) FROM p RETURNING n';
+  await at.all(own, ['BEGIN', 'INSERT INTO p VALUES (1)', count]);
   await at.all(other, ['INSERT INTO p SELECT 10 + count(*) FROM generate_series(1, 2)']);
   expect(await at.all(own, ['COMMIT', 'TABLE t'])).toEqual(['40001', 'SELECT 0']);
 });
