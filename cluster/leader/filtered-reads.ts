@@ -8,6 +8,7 @@
  */
 import { abandon, isPromise } from '../../src/base/maybe-promise.ts';
 import { isBroken } from '../../src/base/mutant.ts';
+import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter, pointSpan } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -87,7 +88,11 @@ class FilterCheck {
       if (!this.#isUnaffected(matcher, key)) return key;
       start = keyAfter(key);
     }
-    return pendingKeys.find((key) => !this.#isUnaffected(matcher, key));
+    const key = pendingKeys.find((each) => !this.#isUnaffected(matcher, each));
+    if (key !== undefined) reached('filter: a pending write affected the read');
+    else if (isPending) reached('filter: pending writes did not affect the read');
+    else reached('filter: applied writes did not affect the read');
+    return key;
   }
 
   #matcherOf({ filter }: FilteredRead): RowMatcher | undefined {

@@ -5,6 +5,7 @@
  * A filter may always be ignored. The read then depends on its whole span.
  */
 import { isBroken } from '../base/mutant.ts';
+import { reached } from '../base/probe.ts';
 import type { Key, Span } from '../base/span.ts';
 import { readOutside, readWithin } from '../base/span.ts';
 
@@ -71,6 +72,7 @@ export function isUnaffected(
     if (rows === undefined || attempt(() => noneMatches(matcher, rowKey, rows)) !== true) {
       return false;
     }
+    reached('filter: a changed index entry was judged by its row');
   }
   return true;
 }

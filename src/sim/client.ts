@@ -20,7 +20,7 @@ export class ConnectionLost extends Error {
 export type ClientOutcome<T> =
   | { readonly kind: 'ok'; readonly value: T }
   /** The transaction has not taken effect, and never will. */
-  | { readonly kind: 'fail'; readonly sqlState: string }
+  | { readonly kind: 'fail'; readonly sqlState: string; readonly cause?: unknown }
   | { readonly kind: 'unknown' };
 
 /** Called when a client sends a statement. Returns the callback that receives its result or error. */
@@ -294,7 +294,7 @@ export function outcomeOf<T>(
   if (!isExpected(error, also)) throw error;
   const { sqlState } = error;
   if (isCommitting && sqlState === AMBIGUOUS) return { kind: 'unknown' };
-  return { kind: 'fail', sqlState };
+  return { kind: 'fail', sqlState, cause: error.cause };
 }
 
 /** Checks whether an error is one that clients must expect while faults are injected, or has a SQLSTATE in `also`. */

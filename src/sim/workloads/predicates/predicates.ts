@@ -7,6 +7,7 @@
  * Each unknown outcome doubles the orders to search. After a few of them, every transaction that writes therefore also
  * inserts a receipt, which shows at the end whether it committed. Receipts have distinct keys and cause no conflicts.
  */
+import { replayFailureOf } from '../../../../sql/session/conflicts/replay-failure.ts';
 import type { Random } from '../../../env/env.ts';
 import type { SimClient } from '../../client.ts';
 import { outcomeOf } from '../../client.ts';
@@ -25,6 +26,8 @@ const UNKNOWN_MAX = 2;
 const IDLE_MAX_MS = 2000;
 /** Clients wait up to this long to start together, so that their transactions overlap even in a run with few of them. */
 const BURST_WAIT_MS = 600;
+/** The statements whose responses depend only on the value drawn from the sequence. */
+const RETURNS_SERIAL = /^SELECT currval|^INSERT .* RETURNING id$/;
 
 export function predicates(): Workload {
   return new Predicates();
@@ -113,12 +116,14 @@ class Predicates implements Workload {
     const hasReceipt = this.#unknown >= UNKNOWN_MAX || random.next() < 0.2;
     const begin = ++this.#time;
     let commit = begin;
-    const { kind } = await client.transaction(async () => {
+    const outcome = await client.transaction(async () => {
       await block(session, random);
       if (hasReceipt && hasWrites()) await client.query(`INSERT INTO receipts VALUES (${begin})`);
       if (random.next() < 0.01) await pause(random.int(0, IDLE_MAX_MS));
       commit = ++this.#time;
     }, MODELED_ERRORS);
+    const { kind } = outcome;
+    if (kind === 'fail') checkReplay(outcome.cause, context);
     const end = ++this.#time;
     if (kind === 'ok') {
       this.#history.push({ begin, commit, end, hasEffect: hasWrites(), observations });
@@ -132,6 +137,13 @@ class Predicates implements Workload {
     (hasReceipt ? this.#withReceipt : this.#history).push(unknown);
     if (!hasReceipt) this.#unknown++;
   }
+}
+
+/** A replay that draws new sequence values is safe, but it aborts a transaction that could have committed. */
+function checkReplay(conflict: unknown, { fail }: WorkloadContext): void {
+  const failure = replayFailureOf(conflict);
+  if (failure?.kind === 'differed' && RETURNS_SERIAL.test(failure.statement.text))
+    fail('predicates: the replay of a transaction drew a different value from a sequence');
 }
 
 /** The response of a deferred update is a prediction, which need not be true unless its transaction commits. */
