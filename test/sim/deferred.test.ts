@@ -106,6 +106,16 @@ describe('a deferred update of a contended row', () => {
     expect(await at.all(here, ['SELECT * FROM t ORDER BY k'])).toEqual(['SELECT 2 1 60 3 6']);
   });
 
+  it('is not deferred after a savepoint, because a rollback would leave its row count unchecked', async () => {
+    const { at, clients } = await start(5);
+    const [here, other] = clients;
+    await at.all(here, ['BEGIN', read(1)]);
+    await at.all(other, [`${add(1, 1)}; INSERT INTO t VALUES (4, 0)`]);
+    // The client has seen the state before the other transaction, so it must not also find row 4 and commit.
+    const answers = await at.all(here, ['SAVEPOINT s', add(4, 1), 'ROLLBACK TO s', 'COMMIT']);
+    expect(answers).toEqual(['SAVEPOINT', '40001', 'ROLLBACK', 'COMMIT']);
+  });
+
   it('survives a rollback to a later savepoint, even if it has been executed by then', async () => {
     const { at, clients } = await start(5);
     for (const client of clients) {

@@ -68,7 +68,9 @@ export function rowRouteOf(
   }
   if (!block.isExplicit || block.isFailed || block.catalog.isPrivate) return undefined;
   if ((block.isReadOnly && !isReadOnly) || isPartOfLoad(block, plan)) return undefined;
-  const isDeferred = rowProgram !== undefined && block.txn.mayDefer(rowProgram.table);
+  // A rollback to a savepoint would drop a deferred statement, and its predicted row count would never be checked.
+  const isDeferred =
+    rowProgram !== undefined && !block.hasSavepoints && block.txn.mayDefer(rowProgram.table);
   return isDeferred ? 'row with the commit' : 'row in the block';
 }
 
