@@ -50,7 +50,7 @@ function deferrableOids(
   }
   for (const place of wanted === undefined ? searchPath : [wanted]) {
     const found = schema.tables
-      .filter((table) => table.schema === place)
+      .filter((table) => table.schema === place && hasPartNamed(table, name))
       .flatMap(constraintsOf)
       .filter((constraint) => constraint.name === name);
     if (found.length === 0) continue;
@@ -67,6 +67,12 @@ interface NamedConstraint extends TimedConstraint {
   /** The OID by which copies in partitions refer to this constraint: that of its index or trigger, if it has one. */
   readonly objectOid: number | undefined;
   readonly parentOid?: number | undefined;
+}
+
+function hasPartNamed(table: TableDescriptor, name: string): boolean {
+  const { foreignKeys, checks, triggers = [], primary, indexes } = table;
+  const lists = [foreignKeys, checks, triggers, [primary], indexes];
+  return lists.some((parts) => parts.some((part) => part.name === name));
 }
 
 function constraintsOf(table: TableDescriptor): NamedConstraint[] {
