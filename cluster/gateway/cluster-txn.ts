@@ -43,6 +43,7 @@ import type {
   TableFence,
 } from '../../src/kv/kv-client.ts';
 import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/kv/kv-errors.ts';
+import type { ReadAdvisor, TxnStatement } from '../../src/kv/read-advisor.ts';
 import type { ReadFilter } from '../../src/kv/read-filter.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply, RangeReply } from '../protocol/requests.ts';
@@ -60,6 +61,8 @@ import type { WantedLocks } from './locks/lock-client.ts';
 import { LockClient } from './locks/lock-client.ts';
 import type { CommitInput } from './participants.ts';
 import { ReadSet } from './read-set.ts';
+import type { Reader } from './reservations/txn-reservations.ts';
+import { TxnReservations, isTrusted } from './reservations/txn-reservations.ts';
 import { usesOf } from './table-uses.ts';
 import type { Change } from './revalidation.ts';
 import { revalidate } from './revalidation.ts';
@@ -97,6 +100,9 @@ export class ClusterTxn implements SessionTxn {
   readonly #grants: Grants;
   /** Created on the first lock request, because many transactions lock nothing. */
   #lockClient: LockClient | undefined;
+  #advisor: ReadAdvisor | undefined;
+  /** Created on the first read of a statement that has an advisor. */
+  #reservations: TxnReservations | undefined;
   /** Whether the last lock request included the read set for validation. */
   #hasSentReads = false;
   #fences = new TxnFences();
@@ -133,8 +139,10 @@ export class ClusterTxn implements SessionTxn {
     services.env.counters.txnsBegun++;
   }
 
-  beginStatement(statement: object): void {
+  beginStatement(statement: TxnStatement): void {
     this.#reads.statement = statement;
+    this.#advisor = statement.advisor;
+    this.#reservations?.reportProgress();
   }
 
   tableUses(): ReturnType<typeof usesOf> {
@@ -237,15 +245,23 @@ export class ClusterTxn implements SessionTxn {
     writes: () => WriteBuffer,
   ): KvCursor {
     if (table !== undefined) this.#reads.addTable(table.tableId);
+    const reader = this.#readerOf(table, options.filter);
     return new TxnCursor(
       {
         router: this.#services.router,
         reads: this.#followerReads,
         writes,
         cancellation: () => this.#cancellation,
-        readTs: (byRead) => thenMaybe(this.#flush(table), () => this.#readTs(byRead)),
+        readTs: (byRead, next) =>
+          thenMaybe(this.#flush(table), () => {
+            const reserving = reader && this.#reservations?.beforeBatch(reader, next);
+            return reserving?.then(() => this.#readTs(byRead)) ?? this.#readTs(byRead);
+          }),
         fences: () => this.#fences.fencesToCheck(table),
-        onRead: (part) => this.#reads.addSpan(part, options.filter),
+        onRead: (part) => {
+          if (reader !== undefined) this.#reservations?.afterBatch(reader, part);
+          if (!isTrusted(reader)) this.#reads.addSpan(part, options.filter);
+        },
         check: (reply) => this.#check(reply),
       },
       span,
@@ -259,8 +275,38 @@ export class ClusterTxn implements SessionTxn {
     filter: ReadFilter | undefined,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     if (table !== undefined) this.#reads.addTable(table.tableId);
-    this.#reads.addPoints(keys, filter);
-    return this.#valuesOf(keys, table);
+    const reader = this.#readerOf(table, filter);
+    const reserving =
+      reader && this.#reservations?.beforeGet(reader, keys, this.#fences.fencesToCheck(table));
+    // The keys join the read set afterwards, because they must not keep the snapshot from moving.
+    return thenMaybe(reserving, () => {
+      if (!isTrusted(reader)) this.#reads.addPoints(keys, filter);
+      return this.#valuesOf(keys, table);
+    });
+  }
+
+  /** Returns undefined if the current statement's reads of the table cannot take reservations (TXN-22). */
+  #readerOf(table: TableFence | undefined, filter: ReadFilter | undefined): Reader | undefined {
+    const advisor = this.#advisor;
+    if (advisor === undefined || table === undefined) return undefined;
+    // A pinned snapshot cannot move after a wait, so waiting would not help.
+    if (this.#snapshot.isPinned) return undefined;
+    this.#reservations ??= new TxnReservations(this.#services, {
+      txnId: this.txnId,
+      snapshot: this.#snapshot,
+      reads: this.#followerReads,
+      cancellation: () => this.#cancellation,
+      live: () => this.#checkActive(),
+      hasWritesIn: (span) => !this.#writes.isEmpty && this.#writes.touches(span),
+      hasLocksOutside: (range) => this.#grants.hasOtherThan(range.rangeId),
+      isUnchanged: async (from, to) => {
+        const change = await this.#revalidate(this.#reads.spans(), from, to);
+        if (change !== undefined)
+          this.#reservations?.tracker.noteConflict(this.#reads.conflictAt(change.key));
+        return change === undefined;
+      },
+    });
+    return { advisor, tableId: table.tableId, filter };
   }
 
   #valuesOf(
@@ -307,6 +353,7 @@ export class ClusterTxn implements SessionTxn {
     if (this.#deferred.needsFlush(before)) {
       return thenMaybe(this.#flush(before), () => this.lock(keys, table, options));
     }
+    this.#reservations?.tracker.noteLock(this.#advisor, table, keys, options);
     const entering = this.#snapshot.enter();
     if (isPromise(entering)) return entering.then(() => this.lock(keys, table, options));
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
@@ -414,7 +461,8 @@ export class ClusterTxn implements SessionTxn {
       },
       check: (reply) => this.#check(reply),
     });
-    return this.#lockClient.lock(descriptor, wanted);
+    const sent = this.#lockClient.lock(descriptor, wanted);
+    return this.#reservations?.reportWaiting(sent, descriptor.rangeId, 'blocked') ?? sent;
   }
 
   lockSkipLocked(
@@ -426,6 +474,7 @@ export class ClusterTxn implements SessionTxn {
       return thenMaybe(this.#flush('any'), () => this.lockSkipLocked(keys, table, options));
     }
     if (table !== undefined) this.#reads.addTable(table.tableId);
+    this.#reservations?.tracker.noteExempt(this.#advisor);
     const ports: SkipLockedPorts = {
       router: this.#services.router,
       lock: (descriptor, wanted) => {
@@ -478,8 +527,14 @@ export class ClusterTxn implements SessionTxn {
         'another transaction changed data that this statement read',
       );
     }
+    return this.#conflictAt(changedKey);
+  }
+
+  #conflictAt(key: Key | undefined): KvError {
     this.#outcome = 'lost';
-    return this.#reads.conflictAt(changedKey);
+    const conflict = this.#reads.conflictAt(key);
+    this.#reservations?.noteFailure(conflict);
+    return conflict;
   }
 
   #revalidate(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<Change | undefined> {
@@ -506,6 +561,7 @@ export class ClusterTxn implements SessionTxn {
       return thenMaybe(this.#flush(table), () => this.#write(k, value, table));
     }
     this.#beforeWrite(table);
+    if (table !== undefined) this.#reservations?.tracker.noteWrite(this.#advisor, table.tableId, k);
     this.#writes.set(k, value);
     this.#checkSize(k, value === null ? 'delete' : 'put');
   }
@@ -657,10 +713,7 @@ export class ClusterTxn implements SessionTxn {
     const to = await meterRound(meterOf(this.#cancellation), this.#services.clock.tryGather());
     this.#checkActive();
     const change = await this.#revalidate(this.#reads.spans(), from, to);
-    if (change !== undefined) {
-      this.#outcome = 'lost';
-      throw this.#reads.conflictAt(change.key);
-    }
+    if (change !== undefined) throw this.#conflictAt(change.key);
     this.#snapshot.move(to);
   }
 
@@ -714,6 +767,7 @@ export class ClusterTxn implements SessionTxn {
       },
       (error: unknown) => {
         if (error instanceof KvError && error.code === 'conflict') this.#outcome = 'lost';
+        this.#reservations?.noteFailure(error);
         if (!mayReplay || !isStaleSnapshot(error)) this.#end(true);
         throw error;
       },
@@ -762,9 +816,12 @@ export class ClusterTxn implements SessionTxn {
       fenceWrites: this.#fences.bumps(),
       planned: this.#fences.planned(),
       meter: meterOf(this.#cancellation),
-      onReleased: (rangeId) => this.#grants.noteReleased(rangeId),
       onAborting: (aborting) => {
         this.#aborting = aborting;
+      },
+      onReleased: (rangeId) => {
+        this.#grants.noteReleased(rangeId);
+        this.#reservations?.noteReleased(rangeId);
       },
     };
   }
@@ -806,6 +863,7 @@ export class ClusterTxn implements SessionTxn {
     this.#isEnded = true;
     const { router, census, env } = this.#services;
     env.counters.txnsEnded++;
+    this.#reservations?.end(this.hasWrites, this.#outcome === 'lost');
     this.#writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.#snapshot.close(this.#outcome);

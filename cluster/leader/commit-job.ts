@@ -14,6 +14,7 @@ import type { PrepareRequest, RangeReply, RunRequest, Write } from '../protocol/
 import type { Replica } from '../replica/replica.ts';
 import type { GuardedKeys } from './latest-read-guard.ts';
 import type { LeaderState } from './leader-state.ts';
+import type { Claim } from './reservation-claims.ts';
 
 /**
  * The fields of a prepare request that both kinds of commit share. The snapshot and the row programs are in
@@ -66,6 +67,8 @@ export interface CommitJob {
    * The row lock that the commit's programs obtained by queueing. It is held until the commit is proposed or gives up.
    */
   turn: Key | undefined;
+  /** The commit's place among the reservations of its keys, if it has had to wait for one (TXN-22). */
+  claim: Claim | undefined;
 }
 
 /**

@@ -91,4 +91,5 @@ export function leaveQueue(job: CommitJob): void {
   job.leader.turns.delete(job.commit.txnId);
   job.leader.locks.releaseKeys(job.commit.txnId, [job.turn]);
   job.turn = undefined;
+  job.leader.reservations.recheck();
 }

@@ -12,7 +12,8 @@
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
  *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
  *    excludes do not count (TXN-20, filtered-reads.ts).
- * 5. Check that a gather began after the last latest read of the written keys (TXN-5, latest-read-guard.ts).
+ * 5. Wait for other transactions' reservations of the written keys (TXN-22), and check that a gather began after the
+ *    last latest read of those keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
  *
  * After any wait, the evaluation starts over. A conflict that waiting cannot resolve is refused at once. A refused
@@ -48,6 +49,7 @@ import {
 import { unsettledReads } from './filtered-reads.ts';
 import type { LeaderState } from './leader-state.ts';
 import { WAIT_MAX_MS, moved, readConflict, refused } from './replies.ts';
+import { leaveReservations, waitForReservations } from './reservation-waits.ts';
 
 /**
  * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
@@ -78,6 +80,7 @@ export function prepareTxn(
     isGathered: true,
     guarded: undefined,
     turn: undefined,
+    claim: undefined,
   });
 }
 
@@ -114,6 +117,7 @@ export async function commitAfter(job: CommitJob, first: CommitWait): Promise<Ra
     }
   } finally {
     leaveQueue(job);
+    leaveReservations(job);
     if (job.guarded !== undefined) leader.guard.leave(job.guarded);
     if (job.isAutocommit) leader.passing.delete(txnId);
     leader.validating.delete(attemptId);
@@ -147,6 +151,12 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   }
   if (!holds) return invalidReads(job, reads);
   const writes = mergeWrites(footprint.writes, changes);
+  const queued = waitForReservations(job, writes);
+  if (queued !== undefined) {
+    // The holder of the reservation may need the row lock that a row program has queued for.
+    leaveQueue(job);
+    return queued;
+  }
   if (job.guarded !== undefined) {
     // If the programs now write keys that were not guarded during the gather, give up. Gathering again might never
     // converge.
@@ -156,6 +166,7 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   }
   const reply = proposeCommit(job, kept, writes);
   leaveQueue(job);
+  leaveReservations(job);
   return reply;
 }
 

@@ -47,6 +47,7 @@ import {
   raiseCeiling,
 } from './eval-read.ts';
 import { unsettledReads } from './filtered-reads.ts';
+import { lockAfterReservations } from './reservation-waits.ts';
 import { moved, notLeader, whenApplied } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { PendingCommit } from './pending-writes.ts';
@@ -98,6 +99,8 @@ function lockOrWait(
     if (leader.locks.tryAcquire(fence, request.txnId, 'share')) continue;
     return waitForSchema(replica, leader, request, { fence, cancellation });
   }
+  const queued = lockAfterReservations(replica, leader, request, cancellation);
+  if (queued !== undefined) return queued;
   const keys = lockKeys(replica, request);
   const added = request.inSpans === true ? 0 : keys.length;
   if (leader.locks.heldCount(request.txnId) + added > LOCKS_PER_TXN_MAX) {
@@ -307,6 +310,8 @@ export function waitInQueue(
         ? undefined
         : replica.host.env.scheduler.after(Math.max(0, remaining), () => leave('timeout'));
     cancellation?.onCancel(onCancel);
+    // This wait may close a cycle that includes a reservation.
+    leader.reservations.recheck();
   });
 }
 
@@ -478,7 +483,7 @@ function grantOf({ replica, leader, request }: LockJob): LockGrant {
 }
 
 export function releaseLocks(leader: LeaderState, request: ReleaseRequest): RangeReply {
-  leader.locks.release(request.txnId);
+  leader.release(request.txnId);
   return { kind: 'done' };
 }
 

@@ -71,6 +71,7 @@ export function runAndCommit(
       isBroken('TXN-1'),
     guarded: undefined,
     turn: undefined,
+    claim: undefined,
   };
   // If latest reads require a gather anyway (TXN-5), the commit performs it once its keys are known. That gather also
   // serves as the transaction's initial one.

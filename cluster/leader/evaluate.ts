@@ -17,6 +17,7 @@ import { prepareTxn } from './eval-commit.ts';
 import { blockersOf, checkGrant, lockRows, releaseLocks, unlockKeys } from './eval-lock.ts';
 import { forgetOutcome, resolveTxn, stagePart, voteOnTxn } from './eval-outcome.ts';
 import { takeSnapshotAndRead, readKeys, readSpan, revalidate } from './eval-read.ts';
+import { reserveAndRead } from './eval-reservation.ts';
 import { runAndCommit } from './eval-run.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -73,6 +74,8 @@ function dispatch(
   switch (request.kind) {
     case 'get':
     case 'scan':
+      if (request.reservation !== undefined)
+        return reserveAndRead(replica, leader, request, cancellation);
       if (request.openedBy !== undefined)
         return takeSnapshotAndRead(replica, request, cancellation);
       return request.kind === 'get'

@@ -21,6 +21,8 @@ import type { Command } from '../replica/command.ts';
 import { PendingWrites } from './pending-writes.ts';
 import type { PendingCommit } from './pending-writes.ts';
 import { LatestReadGuard } from './latest-read-guard.ts';
+import type { ReservationEnv } from './reservation-table.ts';
+import { ReservationTable } from './reservation-table.ts';
 
 export interface Proposal {
   readonly index: number;
@@ -37,6 +39,7 @@ export class LeaderState {
   readonly term: number;
   readonly pending = new PendingWrites();
   readonly locks: LockTable;
+  readonly reservations: ReservationTable;
   readonly guard = new LatestReadGuard();
   /** The lock requests that are currently waiting, at most one (the newest) per transaction. */
   readonly lockJobs = new ChurnMap<TxnId, Promise<unknown>>();
@@ -88,9 +91,16 @@ export class LeaderState {
   #head = 0;
   #changed: (() => void)[] = [];
 
-  constructor(term: number, rangeId: number) {
+  constructor(term: number, rangeId: number, env: ReservationEnv) {
     this.term = term;
     this.locks = new LockTable(term, rangeId);
+    this.reservations = new ReservationTable(env, this.locks);
+  }
+
+  /** Releases the row locks and the reservations of a transaction that has ended. */
+  release(txnId: TxnId): void {
+    this.locks.release(txnId);
+    this.reservations.release(txnId);
   }
 
   /**
@@ -159,6 +169,7 @@ export class LeaderState {
     this.#head = 0;
     this.pending.clear();
     this.locks.clear();
+    this.reservations.clear();
     this.guard.clear();
     this.noteChange();
     for (const proposal of lost) proposal?.done(false);

@@ -5,7 +5,7 @@
  * break (epoch-names.ts).
  *
  * A leadership transfer, split or merge passes the locks to the next leader, where each epoch continues. Waiters must
- * resend their requests there. Their queue positions (*places*) are reserved until they do, or until `dropReservations`.
+ * resend their requests there. Their queue positions (*places*) are reserved until they do, or until `dropPlaces`.
  *
  *   key ──> Lock { holders: txn id → strength, queue: [waiting requests in order] }
  *
@@ -118,7 +118,7 @@ export class LockTable {
   /** The schema fences whose implicit shared locks are materialized, each with the span of its table. */
   readonly #claimed = new Map<Key, Span>();
   /** For each transaction with a reserved queue position, the key of that queue. */
-  readonly #reservations = new Map<TxnId, Key>();
+  readonly #heldPlaces = new Map<TxnId, Key>();
   readonly #term: number;
   readonly #rangeId: number;
   #lastEpoch = 0;
@@ -147,7 +147,7 @@ export class LockTable {
    */
   txnsUpTo(epoch: number): Map<NodeId, TxnId[]> {
     const found = new Map<NodeId, TxnId[]>();
-    const all = new Set(this.#reservations.keys());
+    const all = new Set(this.#heldPlaces.keys());
     for (const [txnId, { number }] of this.#txns) if (number <= epoch) all.add(txnId);
     for (const txnId of all) {
       const gateway = txnNode(txnId);
@@ -214,7 +214,7 @@ export class LockTable {
     if (includes(held, strength)) return true;
     if (this.#isInOthersSpan(key, txnId, strength)) return false;
     const [first] = lock.queue;
-    const isNext = held !== undefined || first === undefined || isReservationOf(first, txnId);
+    const isNext = held !== undefined || first === undefined || isPlaceOf(first, txnId);
     return isNext && compatible(lock, txnId, strength);
   }
 
@@ -305,7 +305,7 @@ export class LockTable {
     if (includes(lock.holders.get(txnId), strength)) return true;
     lock.holders.set(txnId, strength);
     this.#noteHeld(key, txnId);
-    this.#dropReservation(txnId, [key]);
+    this.#dropPlace(txnId, [key]);
     return true;
   }
 
@@ -318,9 +318,9 @@ export class LockTable {
     const lock = this.#locks.get(key);
     assert(lock !== undefined, 'cannot wait for a lock that is not held');
     const waiting: Waiting = { txnId, strength, grant: onGrant };
-    if (this.#reservations.get(txnId) === key) {
-      this.#reservations.delete(txnId);
-      lock.queue[lock.queue.findIndex((each) => isReservationOf(each, txnId))] = waiting;
+    if (this.#heldPlaces.get(txnId) === key) {
+      this.#heldPlaces.delete(txnId);
+      lock.queue[lock.queue.findIndex((each) => isPlaceOf(each, txnId))] = waiting;
     }
     // An upgrade goes to the front of the queue, because the other waiters are waiting for this holder.
     else if (lock.holders.has(txnId)) lock.queue.unshift(waiting);
@@ -342,7 +342,7 @@ export class LockTable {
    * transaction that is still waiting.
    */
   release(txnId: TxnId): void {
-    this.#dropReservation(txnId);
+    this.#dropPlace(txnId);
     const epoch = this.#txns.get(txnId);
     if (epoch === undefined) return;
     this.#txns.delete(txnId);
@@ -394,7 +394,7 @@ export class LockTable {
    * Releases some locks of a transaction that continues. Its lock epoch lasts until `release`, even if no lock remains.
    */
   unlock(txnId: TxnId, keys: readonly Key[]): void {
-    this.#dropReservation(txnId, keys);
+    this.#dropPlace(txnId, keys);
     const epoch = this.#txns.get(txnId);
     if (epoch === undefined) return;
     for (const key of keys) {
@@ -460,6 +460,22 @@ export class LockTable {
   blockersOf(txnId: TxnId): TxnId[] {
     const lock = this.#waitingAt.get(txnId);
     return lock === undefined ? [] : [...lock.holders.keys()].filter((holder) => holder !== txnId);
+  }
+
+  /**
+   * Returns the transactions whose row locks allow them to write one of `keys`. Without `keys`, it searches the oldest
+   * `MANY_LOCKS` locks for those that `isWanted` accepts. Span locks are ignored.
+   */
+  writersOf(keys: Iterable<Key> | undefined, isWanted: (key: Key) => boolean): TxnId[] {
+    const writers: TxnId[] = [];
+    let count = 0;
+    for (const key of keys ?? this.#locks.keys()) {
+      if (++count > MANY_LOCKS) break;
+      const holders = this.#locks.get(key)?.holders;
+      if (holders === undefined || !isWanted(key)) continue;
+      for (const [txnId, held] of holders) if (excludes(held, 'share')) writers.push(txnId);
+    }
+    return writers;
   }
 
   /** Returns the locks that these transactions wait for, each with its waiters and holders. */
@@ -617,27 +633,27 @@ export class LockTable {
       }
     }
     for (const { key, txnId, strength } of places) {
-      if (this.#reservations.has(txnId)) continue;
-      this.#reservations.set(txnId, key);
+      if (this.#heldPlaces.has(txnId)) continue;
+      this.#heldPlaces.set(txnId, key);
       lockOf(key).queue.push({ txnId, strength, grant: undefined });
     }
   }
 
   /** Drops those of the reserved queue positions whose requests have not been resent. */
-  dropReservations(places: readonly QueuePosition[]): void {
-    for (const { txnId, key } of places) this.#dropReservation(txnId, [key]);
+  dropPlaces(places: readonly QueuePosition[]): void {
+    for (const { txnId, key } of places) this.#dropPlace(txnId, [key]);
   }
 
   /**
    * Drops the transaction's reserved queue position. If `among` is given, does so only if the position is for one of
    * those keys.
    */
-  #dropReservation(txnId: TxnId, among?: readonly Key[]): void {
-    const key = this.#reservations.size === 0 ? undefined : this.#reservations.get(txnId);
+  #dropPlace(txnId: TxnId, among?: readonly Key[]): void {
+    const key = this.#heldPlaces.size === 0 ? undefined : this.#heldPlaces.get(txnId);
     if (key === undefined || among?.includes(key) === false) return;
-    this.#reservations.delete(txnId);
+    this.#heldPlaces.delete(txnId);
     const lock = must(this.#locks.get(key));
-    lock.queue = lock.queue.filter((each) => !isReservationOf(each, txnId));
+    lock.queue = lock.queue.filter((each) => !isPlaceOf(each, txnId));
     this.#grantNext(key, lock);
   }
 
@@ -654,7 +670,7 @@ export class LockTable {
       woken.push(...lock.queue);
       this.#forget(key);
     }
-    for (const [txnId, key] of this.#reservations) if (key >= at) this.#reservations.delete(txnId);
+    for (const [txnId, key] of this.#heldPlaces) if (key >= at) this.#heldPlaces.delete(txnId);
     for (const { txnId } of woken) this.#waitingAt.delete(txnId);
     for (const waiting of woken) waiting.grant?.();
   }
@@ -668,7 +684,7 @@ export class LockTable {
     this.#claimed.clear();
     this.#txns.clear();
     this.#waitingAt.clear();
-    this.#reservations.clear();
+    this.#heldPlaces.clear();
     for (const waiting of woken) waiting.grant?.();
   }
 
@@ -711,7 +727,7 @@ export class LockTable {
   }
 }
 
-function isReservationOf(waiting: Waiting, txnId: TxnId): boolean {
+function isPlaceOf(waiting: Waiting, txnId: TxnId): boolean {
   return waiting.grant === undefined && waiting.txnId === txnId;
 }
 

@@ -17,7 +17,7 @@ import type { MovedFence } from './lock-table.ts';
  * How long the new leader reserves a waiter's queue position for it to resend its request. A waiter that never returns
  * delays the queue by no more than this.
  */
-const QUEUE_RESERVATION_MS = 1000;
+const QUEUE_PLACE_MS = 1000;
 
 export function locksForSuccessor(leader: LeaderState): TransferredLocks {
   return leader.locks.exportAll(endingTxns(leader));
@@ -95,7 +95,7 @@ export function installTransferredLocks(
       : 'merge: locks were transferred to the merged range',
   );
   if (places.length > 0) {
-    replica.host.env.scheduler.after(QUEUE_RESERVATION_MS, () => locks.dropReservations(places));
+    replica.host.env.scheduler.after(QUEUE_PLACE_MS, () => locks.dropPlaces(places));
   }
   // The census releases the locks of transactions that have ended meanwhile, and tells the other transactions' gateways
   // where their locks are now.

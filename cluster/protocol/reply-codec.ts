@@ -86,7 +86,13 @@ export function readReply(reader: ByteReader): RangeReply {
     case VALUES: {
       const closedBehind = readPosition(reader);
       const values = readList(reader, readValue);
-      return { kind: 'values', values, closedBehind, openedAt: readOpenedAt(reader) };
+      return {
+        kind: 'values',
+        values,
+        closedBehind,
+        openedAt: readOpenedAt(reader),
+        waitedMs: readWaitedMs(reader),
+      };
     }
     case LOCKED:
       return readLocked(reader);
@@ -209,7 +215,14 @@ function readRows(reader: ByteReader): RowsReply {
     if (at > keys.length) throw new ByteDecodeError('row key extends past the end of the keys');
     return { key: keys.slice(start, at) as Key, value: from.bytes() };
   });
-  return { kind: 'rows', rows, resume, closedBehind, openedAt: readOpenedAt(reader) };
+  return {
+    kind: 'rows',
+    rows,
+    resume,
+    closedBehind,
+    openedAt: readOpenedAt(reader),
+    waitedMs: readWaitedMs(reader),
+  };
 }
 
 /** Writes the keys and values in their in-memory layout, followed by their lengths. */
@@ -231,7 +244,14 @@ function writePacked(out: ByteWriter, reply: PackedReply): void {
 function readPacked(reader: ByteReader): PackedReply {
   const { resume, closedBehind } = readBatchEnd(reader);
   const parts = readList(reader, readPart);
-  return { kind: 'packed', parts, resume, closedBehind, openedAt: readOpenedAt(reader) };
+  return {
+    kind: 'packed',
+    parts,
+    resume,
+    closedBehind,
+    openedAt: readOpenedAt(reader),
+    waitedMs: readWaitedMs(reader),
+  };
 }
 
 function readPart(reader: ByteReader): PackedPart {
@@ -266,9 +286,18 @@ function readBatchEnd(reader: ByteReader): BatchEnd {
   return { closedBehind, resume: reader.u8() === 1 ? reader.key() : undefined };
 }
 
-/** This optional field comes last, and is only sent in reply to a request that had `openedBy`. */
-function writeOpenedAt(out: ByteWriter, { openedAt }: Pick<ValuesReply, 'openedAt'>): void {
-  if (openedAt !== undefined) out.f64(openedAt);
+/** These optional fields come last, and are only sent in reply to a request that had `openedBy`. */
+function writeOpenedAt(
+  out: ByteWriter,
+  { openedAt, waitedMs }: Pick<ValuesReply, 'openedAt' | 'waitedMs'>,
+): void {
+  if (openedAt === undefined) return;
+  out.f64(openedAt);
+  if (waitedMs !== undefined) out.varint(waitedMs);
+}
+
+function readWaitedMs(reader: ByteReader): number | undefined {
+  return reader.remaining > 0 ? reader.varint() : undefined;
 }
 
 function readOpenedAt(reader: ByteReader): Timestamp | undefined {

@@ -45,6 +45,7 @@ import type {
   RunRequest,
   ScanRequest,
 } from './requests.ts';
+import { readReservation, writeReservation } from './reservations.ts';
 
 const OTHER = 0;
 const GET = 1;
@@ -152,7 +153,8 @@ export function readRequest(reader: ByteReader): RangeRequest {
       const keys = readKeys(reader);
       const fences = readFences(reader);
       const openedBy = readOpenedBy(reader);
-      return { kind: 'get', rangeId, generation, ts, keys, fences, openedBy } satisfies GetRequest;
+      const reservation = readReservation(reader);
+      return { kind: 'get', rangeId, generation, ts, keys, fences, openedBy, reservation };
     }
     case LOCK:
       return readLock(reader, rangeId, generation);
@@ -213,12 +215,15 @@ function readScan(reader: ByteReader, rangeId: number, generation: number): Scan
     limitBytes: reader.varint(),
     fences: readFences(reader),
     openedBy: readOpenedBy(reader),
+    reservation: readReservation(reader),
   };
 }
 
-/** This field comes last, so that older releases ignore it. */
-function writeOpenedBy(out: ByteWriter, { openedBy }: GetRequest | ScanRequest): void {
-  if (openedBy !== undefined) out.varint(openedBy);
+/** These fields come last, so that older releases ignore them. */
+function writeOpenedBy(out: ByteWriter, { openedBy, reservation }: GetRequest | ScanRequest): void {
+  if (openedBy === undefined) return;
+  out.varint(openedBy);
+  if (reservation !== undefined) writeReservation(out, reservation);
 }
 
 function readOpenedBy(reader: ByteReader): NodeId | undefined {

@@ -12,11 +12,33 @@ import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { KvRow, LockWait, NewFence, RowProgram, TableFence } from '../../src/kv/kv-client.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import type { FilteredRead } from '../../src/kv/read-filter.ts';
+import type { ReservationMode } from '../../src/kv/read-advisor.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 
 interface Routed {
   readonly rangeId: number;
   readonly generation: number;
+}
+
+/**
+ * Asks the leader to reserve what a read covers before it reads (TXN-22). The request must have `openedBy`, because
+ * older releases cannot skip that field. They ignore the reservation, and may read at a newer timestamp too.
+ */
+export interface Reservation {
+  readonly txnId: TxnId;
+  /**
+   * The other modes reserve and read nothing. They report that the transaction is running statements (`active`), or is
+   * waiting in another range for a reservation (`queued`) or for a row lock (`blocked`).
+   */
+  readonly mode: ReservationMode | 'active' | 'queued' | 'blocked';
+  readonly timeoutMs: number;
+  readonly isWholeTable: boolean;
+  /** True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed. */
+  readonly hasSnapshot: boolean;
+  /** True if the transaction has locks or reservations in other ranges. */
+  readonly holdsElsewhere: boolean;
+  /** The read's filter (`ReadFilter`): its identity and its encoding. Rows that it excludes are not reserved. */
+  readonly filter: { readonly id: string; readonly bytes: Uint8Array } | undefined;
 }
 
 /**
@@ -34,6 +56,7 @@ export interface GetRequest extends Routed {
    * releases ignore this field.
    */
   readonly openedBy?: NodeId | undefined;
+  readonly reservation?: Reservation | undefined;
 }
 
 /**
@@ -49,6 +72,7 @@ export interface ScanRequest extends Routed {
   readonly limitBytes: number;
   readonly fences: readonly TableFence[];
   readonly openedBy?: NodeId | undefined;
+  readonly reservation?: Reservation | undefined;
   /**
    * Allows a forward scan to return packed rows, in which case `limitRows` is ignored. Older releases return ordinary
    * rows.
@@ -252,7 +276,7 @@ export interface ForgetRequest extends Routed {
   readonly span: Span;
 }
 
-/** Releases all of the transaction's locks in this range. */
+/** Releases all of the transaction's locks and reservations in this range. */
 export interface ReleaseRequest extends Routed {
   readonly kind: 'release';
   readonly txnId: TxnId;
@@ -374,6 +398,8 @@ export interface ValuesReply {
    * before the request was sent.
    */
   readonly openedAt?: Timestamp | undefined;
+  /** How long a read with a reservation has waited for it. */
+  readonly waitedMs?: number | undefined;
 }
 export interface RowsReply {
   readonly kind: 'rows';
@@ -385,8 +411,12 @@ export interface RowsReply {
   /** If set, a follower that has applied this log entry can serve reads at the same timestamp (TXN-16). */
   readonly closedBehind: LogPosition | undefined;
   readonly openedAt?: Timestamp | undefined;
+  readonly waitedMs?: number | undefined;
 }
-export interface PackedReply extends Pick<RowsReply, 'resume' | 'closedBehind' | 'openedAt'> {
+export interface PackedReply extends Pick<
+  RowsReply,
+  'resume' | 'closedBehind' | 'openedAt' | 'waitedMs'
+> {
   readonly kind: 'packed';
   readonly parts: readonly PackedPart[];
 }

@@ -211,7 +211,7 @@ export class Replica {
    */
   onLeader(term: number): void {
     this.onFollower();
-    const leader = new LeaderState(term, this.rangeId);
+    const leader = new LeaderState(term, this.rangeId, this.host.env);
     this.#leaderState = leader;
     for (const record of this.state.prepared.values()) {
       leader.pending.add(this.holderOf(record));
@@ -321,6 +321,7 @@ export class Replica {
     if (command.kind === 'split') {
       leader.isSplitting = false;
       leader.locks.dropFrom(command.at);
+      leader.reservations.clear();
       leader.noteChange();
     }
     if (command.kind === 'ceiling' || command.kind === 'handover') leader.noteChange();
@@ -371,7 +372,7 @@ export class Replica {
       // The client may already know about the commit. Release the row locks now, so that the next transaction does not
       // find them held.
       const isOver = command.commitTs > 0 && holder?.txnId !== undefined;
-      if (isOver) leader.locks.release(holder.txnId);
+      if (isOver) leader.release(holder.txnId);
     } else if (command.kind === 'prepare' && !this.state.prepared.has(command.attemptId)) {
       // An abort marker was applied before this prepare, so it holds no keys.
       const holder = leader.pending.get(command.attemptId);
@@ -387,7 +388,7 @@ export class Replica {
   #releaseCommitted(leader: LeaderState, holder: PendingCommit): void {
     const release = (): void => {
       leader.pending.remove(holder);
-      if (holder.txnId !== undefined) leader.locks.release(holder.txnId);
+      if (holder.txnId !== undefined) leader.release(holder.txnId);
     };
     leader.pending.noteApplied(holder);
     if (isPublishedByAppends(this)) release();
@@ -568,6 +569,7 @@ export class Replica {
     for (const holder of leader.pending.values()) {
       if (holder.isPrepare && now - holder.sinceMs > UNDECIDED_MS) this.#startRecovery(holder);
     }
+    leader.reservations.dropAbandoned();
     if (++leader.censusTicks < CENSUS_TICKS) return;
     leader.censusTicks = 0;
     // Check only the transactions that already held locks at the previous check.

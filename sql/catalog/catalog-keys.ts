@@ -18,6 +18,7 @@
  *   0x02 'b' <table> <index>            an index that is being backfilled (index-build.ts)
  *   0x02 'a' <table>                    the number of changed rows in the table (sql/statistics)
  *   0x02 't' <table>                    the table's automatically collected statistics
+ *   0x02 'r'                            the reads that take reservations (learned-reads-store.ts)
  *
  * Descriptor ids are unique across databases, except for the types of extensions (`isFixedOid`). Roles and comments on
  * cluster-wide objects are stored in the first database. Names are UTF-8 and never contain 0x00.
@@ -33,6 +34,7 @@ export const GARBAGE_SPAN: Span = prefixSpan((ROOT + 'g') as Key);
 export const BUILD_SPAN: Span = prefixSpan((ROOT + 'b') as Key);
 export const MAINTENANCE_SPAN: Span = prefixSpan((ROOT + 'a') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
+export const READ_SITES_KEY = (ROOT + 'r') as Key;
 
 /** Lower object ids are reserved for PostgreSQL's built-in objects, such as catalog tables and types. */
 export const FIRST_OBJECT_ID = 16384;

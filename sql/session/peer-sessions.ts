@@ -7,6 +7,7 @@ import type { LockQueue } from '../../src/kv/lock-queue.ts';
 import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-descriptor.ts';
 import type { BackendSignal } from '../functions/eval-context.ts';
+import type { LearnedQuestion } from './conflicts/learned-reads.ts';
 import type { ReserveQuestion } from './sequence-reserves.ts';
 import type { SessionEncryption } from './session-api.ts';
 import type { KnownSession, SessionActivity, SharedState } from './session-context.ts';
@@ -42,6 +43,7 @@ interface SignalRequest {
 type Question =
   | ReserveQuestion
   | { readonly kind: 'sessions' | 'statements' | 'conflicts' | 'reset conflicts' }
+  | LearnedQuestion
   | { readonly kind: 'reset statements'; readonly place: StatementStatsFilter }
   | ({ readonly kind: 'signal' } & SignalRequest);
 
@@ -67,6 +69,9 @@ export function answerPeer(shared: SharedState, question: unknown): unknown {
       return true;
     case 'reserve':
       return shared.reserves.answer(asked);
+    case 'read sites':
+      shared.learnedReads.merge(asked.sites);
+      return true;
     case 'signal':
       return signalHere(shared, asked);
   }

@@ -23,6 +23,8 @@ import type { SeededRandom } from '../functions/seeded-random.ts';
 import { AdvisoryLocks } from './advisory-locks.ts';
 import type { Replayer } from './conflicts/replay.ts';
 import { StatementRecorder } from './conflicts/statement-recorder.ts';
+import type { LearnedReads } from './conflicts/learned-reads.ts';
+import type { Fingerprints } from './conflicts/statement-advisor.ts';
 import { ContentionRecord } from './run/contention-record.ts';
 import type { NotificationQueue } from './notification-queue.ts';
 import { Notifications } from './notifications.ts';
@@ -104,6 +106,8 @@ export interface SharedState {
   readonly conflictCounts: ConflictStats;
   readonly plans: PlanCache;
   readonly pointTexts: PointTexts;
+  readonly learnedReads: LearnedReads;
+  readonly fingerprints: Fingerprints;
   readonly leaderRuns: LeaderRunBackoff;
   readonly sequences: SequenceAllocator;
   readonly reserves: SequenceReserves;

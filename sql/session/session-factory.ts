@@ -9,6 +9,9 @@ import type { ScratchFiles } from '../../src/base/scratch.ts';
 import type { KvClient } from '../../src/kv/kv-client.ts';
 import { CatalogInvalidator } from '../catalog/catalog-invalidator.ts';
 import { terminated } from './backend-signals.ts';
+import { LearnedReads } from './conflicts/learned-reads.ts';
+import { LearnedReadsStore } from './conflicts/learned-reads-store.ts';
+import { Fingerprints } from './conflicts/statement-advisor.ts';
 import { admit, applicantOf, databaseFor, knownRoles } from './login.ts';
 import { NotificationQueue } from './notification-queue.ts';
 import { initialSettings } from '../schema/roles/role-settings.ts';
@@ -99,6 +102,8 @@ export class SqlSessionFactory implements SessionFactory {
       statements: new StatementCache(cacheMemory),
       statementCounts: new StatementStats(env.clock),
       conflictCounts: new ConflictStats(),
+      learnedReads: new LearnedReads(kv, env),
+      fingerprints: new Fingerprints(),
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),
       reserves,
@@ -130,6 +135,11 @@ export class SqlSessionFactory implements SessionFactory {
   autoAnalyze(options: AutoAnalyzeOptions): AutoAnalyze {
     const { kv, env, changes } = this.#shared;
     return new AutoAnalyze({ kv, env, changes, catalogCache: this.#databases }, options);
+  }
+
+  /** Creates the service that keeps the learned reservations across restarts. The caller must start it. */
+  learnedReadsStore(onError: (error: unknown) => void): LearnedReadsStore {
+    return new LearnedReadsStore(this.#shared, onError);
   }
 
   /** Releases all preallocated sequence values, so that a restart from the stored state leaves no gaps. */

@@ -66,6 +66,7 @@ import { KEEPS_FRESH } from './conflicts/replayable-statements.ts';
 import { explainConflict } from './conflicts/conflict-message.ts';
 import { cacheConflictTable, isSerializationFailure } from './conflicts/conflict-site.ts';
 import { recordConflict } from './stats/record-conflict.ts';
+import { attachAdvisor } from './conflicts/statement-advisor.ts';
 import { Yielder } from '../exec/operator.ts';
 import { recordJob, msSince } from './stats/record-statement.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
@@ -338,9 +339,11 @@ export class QuorateSession implements Session {
     const { block, query, recorder, settings } = this.#ctx;
     const statement = new BlockStatement(settings.config.clientUser, query);
     this.#ctx.statement = statement;
+    const lastAdvisor = block?.lastAdvisor;
     let source: StatementSource | undefined;
     if (block !== undefined) {
       source = sourceOf(statement, query, undefined, portal, 0);
+      attachAdvisor(this.#ctx, statement, 'query', query);
       block.txn.beginStatement(statement);
       sink = recorder.begin('query', sink);
     }
@@ -354,6 +357,7 @@ export class QuorateSession implements Session {
         portal.isRunning = false;
         portal.isDone = isDone;
       }
+      if (!isDone && block !== undefined) block.lastAdvisor = lastAdvisor;
       // Do not call `#end` first. The statement continues, so a cancel request that arrived in the meantime must still
       // apply to it.
       if (!isDone) return this.#enter(general());
@@ -362,7 +366,10 @@ export class QuorateSession implements Session {
     };
     const fail = (error: unknown): MaybePromise<void> => {
       if (portal !== undefined) portal.isRunning = false;
-      if (this.#replayer.accepts(error, portal)) return this.#enter(this.#replayed(error, general));
+      if (this.#replayer.accepts(error, portal)) {
+        if (block !== undefined) block.lastAdvisor = lastAdvisor;
+        return this.#enter(this.#replayed(error, general));
+      }
       if (source !== undefined) recorder.fail(source, error);
       const failure = this.#failureOf(error);
       this.#end();
@@ -490,6 +497,7 @@ export class QuorateSession implements Session {
   *#runRecorded(job: Job, statement: BlockStatement, mode: RunMode): Steps<string | undefined> {
     const ctx = this.#ctx;
     const { text, parsed, portal } = job;
+    attachAdvisor(ctx, statement, parsed.statement.kind, text, parsed);
     const source = sourceOf(statement, text, parsed.start, portal, mode.maxRows);
     const { maxRows, isLast, isAlone, pin } = mode;
     for (;;) {

@@ -31,6 +31,7 @@ import type {
   TableFence,
 } from '../../src/kv/kv-client.ts';
 import type { TableUse } from '../../src/kv/lock-queue.ts';
+import type { TxnStatement } from '../../src/kv/read-advisor.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { scanIn, valueIn } from '../catalog/temporary/temporary-rows.ts';
 import type { TemporaryMark, TemporaryStore } from '../catalog/temporary/temporary-store.ts';
@@ -225,7 +226,7 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.pinSnapshot();
   }
 
-  beginStatement(statement: object): void {
+  beginStatement(statement: TxnStatement): void {
     this.#txn.beginStatement(statement);
   }
 

@@ -17,6 +17,7 @@ import { DeferredConstraints } from '../exec/deferred-constraints.ts';
 import type { CatalogMark, TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { AdvisoryLocks } from './advisory-locks.ts';
 import type { BlockLog } from './conflicts/block-log.ts';
+import type { StatementAdvisor } from './conflicts/statement-advisor.ts';
 import type { Notifications } from './notifications.ts';
 import type { SessionPortals } from './session-portals.ts';
 import type { ReportedTransaction } from './session-context.ts';
@@ -110,6 +111,8 @@ export class TransactionBlock {
   present: TransactionBlock | undefined;
   /** The statements that a replay would run. Undefined before the first query, or if the block is not recorded. */
   log: BlockLog | undefined;
+  /** The advisor of the block's last data statement, which is the context of the next one. */
+  lastAdvisor: StatementAdvisor | undefined;
   /** The cluster transaction inside `txn`, without the session's temporary objects. */
   readonly #clusterTxn: SessionTxn;
   #deferred: DeferredConstraints | undefined;

@@ -73,6 +73,11 @@ export const COUNTER_DESCRIPTIONS = {
       'Commits that first had to run their deferred statements as ordinary statements.',
     deadlocks: 'Transactions of this gateway that were aborted to break a deadlock.',
     lockWaits: 'Requests that had to wait for a row lock, in ranges that this node leads.',
+    reservationWaits:
+      'Reads and writes that had to wait for a reservation, in ranges that this node leads.',
+    reservationTimeouts:
+      'Waits for a reservation that ended because its holder was idle or the wait was too long.',
+    reservationCycles: 'Reservations that were dropped because they could have caused a deadlock.',
     lockWaitersNow: 'Requests that are waiting for a row lock, in ranges that this node leads.',
   },
   'Ranges and replicas': {

@@ -51,6 +51,9 @@ export class Counters implements AllDescribed<Counters> {
   txnsHeldBack = 0;
 
   lockWaits = 0;
+  reservationWaits = 0;
+  reservationTimeouts = 0;
+  reservationCycles = 0;
 
   rangeSplits = 0;
   rangeMerges = 0;

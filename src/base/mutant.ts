@@ -50,6 +50,7 @@ export const RULES = [
   'TXN-20 used column',
   'TXN-21',
   'TXN-21 nextval',
+  'TXN-22',
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -160,12 +160,17 @@ export async function runNode(started: NodeProcess): Promise<number> {
     onError: (error) => log.warn({ error: String(error) }, 'sql: could not analyze a table'),
   });
   autoAnalyze.start();
+  const learnedReads = sessions.learnedReadsStore((error) => {
+    log.warn({ error: String(error) }, 'sql: could not load or store the learned reservations');
+  });
+  learnedReads.start();
   log.info({ sqlPort: config.sqlPort, httpPort: config.httpPort }, 'node: started');
   process.on('SIGHUP', () => reloadRules(node, started, log));
   const why = await Promise.race([nextSignal(), waitForDrainRequest(dir), known.struckOff]);
   log.info({ why: why ?? 'drain' }, 'node: stopping');
   sweeper.stop();
   autoAnalyze.stop();
+  learnedReads.stop();
   // A second signal ends the drain without waiting for clients.
   if (why !== 'SIGINT') await Promise.race([node.drain(DRAIN_MAX_MS), nextSignal()]);
   await http.close();

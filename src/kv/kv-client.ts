@@ -23,6 +23,7 @@ import type {
 } from './kv-advisory-lock.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { FilterDecoder, ReadFilter } from './read-filter.ts';
+import type { TxnStatement } from './read-advisor.ts';
 import type { ScanPieces } from './scan-programs.ts';
 import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
@@ -347,7 +348,7 @@ export interface SessionTxn extends KvTxn {
    */
   pinSnapshot(): MaybePromise<Timestamp>;
   /** Attributes the following reads to `statement`, which a `ReadConflict` on one of them reports back. */
-  beginStatement(statement: object): void;
+  beginStatement(statement: TxnStatement): void;
   /**
    * Commits like `KvTxn.commit`. If `mayReplay` is true, the transaction stays open and keeps its locks after an error
    * for which `isStaleSnapshot` is true. The caller must then call `beginReplay` or `rollback`.

@@ -179,6 +179,7 @@ export class NodeRun {
     this.#node = node;
     new GarbageSweeper(node.kv, env).start();
     this.#sessions?.autoAnalyze({ isAnalyzing: true, onError: () => undefined }).start();
+    this.#sessions?.learnedReadsStore(() => undefined).start();
   }
 
   #config(): NodeConfig {

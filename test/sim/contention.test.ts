@@ -67,6 +67,8 @@ describe('sessions that conflict with each other', () => {
         Promise.all(Array.from({ length: count + 1 }, () => this.#at.connect(this.#node))),
       );
       this.clients.push(...clients);
+      // With reservations, these transactions would queue instead of conflicting.
+      for (const client of clients) await this.#at.all(client, ['SET read_reservations = off']);
       await this.#at.all(must(calm), CREATE);
       return must(calm);
     }

@@ -60,6 +60,8 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
         user: 'quorate',
         database,
         parameters: new Map(),
+        // The scripts' output comes from the local KV, where a plain read never makes another session wait.
+        defaults: new Map([['read_reservations', 'off']]),
         processId: ++processId,
         onFatal: () => undefined,
       }),

@@ -55,8 +55,8 @@ export class FollowerReads {
   /** The ranges whose remote leader has already received a packed scan from this transaction. */
   #scanned: Set<RangeId> | undefined;
   /**
-   * The read that took the snapshot, and its reply. The reply is reused when the caller repeats that read at the
-   * snapshot.
+   * The read that took the snapshot or a reservation, and its reply. The reply is reused when the caller repeats that
+   * read at the same timestamp.
    */
   #opening: { readonly request: SnapshotRead; readonly reply: ReadReply } | undefined;
 
@@ -93,6 +93,33 @@ export class FollowerReads {
     });
   }
 
+  /**
+   * Sends a read with a reservation to the leader (TXN-22), and saves the reply like `open`. The reply's `openedAt` is
+   * the timestamp that the leader has read at.
+   */
+  sendAhead(
+    descriptor: RangeDescriptor,
+    request: SnapshotRead,
+    options: SendOptions,
+  ): MaybePromise<RangeReply> {
+    const { self, router } = this.#services;
+    return thenMaybe(router.send(descriptor, { ...request, openedBy: self }, options), (reply) => {
+      if (!isRead(reply)) return reply;
+      const openedAt = reply.openedAt ?? request.ts;
+      this.#noteClosed(descriptor, openedAt, reply);
+      this.#opening = { request, reply: { ...reply, openedAt } };
+      return reply;
+    });
+  }
+
+  /** Returns the saved reply if it answers this request at `ts`. */
+  savedReply(request: SnapshotRead, ts: Timestamp): ReadReply | undefined {
+    const opening = this.#opening;
+    return opening?.reply.openedAt === ts && isSame(opening.request, request)
+      ? opening.reply
+      : undefined;
+  }
+
   /** Serves a read from the local replica if possible, and otherwise sends it to the leader with `RangeRouter.send`. */
   send(
     descriptor: RangeDescriptor,
@@ -100,11 +127,9 @@ export class FollowerReads {
     options: SendOptions,
   ): MaybePromise<RangeReply> {
     const { self, router, replicas, closedTimes } = this.#services;
-    const opening = this.#opening;
+    const saved = this.savedReply(request, request.ts);
     this.#opening = undefined;
-    if (opening?.reply.openedAt === request.ts && isSame(opening.request, request)) {
-      return opening.reply;
-    }
+    if (saved !== undefined) return saved;
     const isLatest = request.ts === TS_ZERO;
     const isPast = !isLatest && request.ts <= closedTimes.of(descriptor.rangeId);
     if (!isPast && router.leaderOf(descriptor.rangeId) === self) {

@@ -8,7 +8,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { PackedPart } from '../../../src/base/packed-rows.ts';
 import { packRows, patchedParts, unpacked } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import type { Span } from '../../../src/base/span.ts';
 import { intersectSpans, keyAfter } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../../src/base/timestamp.ts';
@@ -17,6 +17,8 @@ import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted, Write } from '../../protocol/requests.ts';
+import { coveredPart } from '../../protocol/reservations.ts';
+import type { NextRead } from '../reservations/txn-reservations.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
@@ -36,9 +38,12 @@ export interface CursorPorts {
   readonly cancellation: () => Cancellation;
   /**
    * Returns the snapshot timestamp, and takes the snapshot if there is none yet. `byRead` sends a first read whose
-   * reply may supply the snapshot.
+   * reply may supply the snapshot. `next` returns the coming read, in case it needs a reservation.
    */
-  readTs(byRead: () => MaybePromise<Timestamp | undefined>): MaybePromise<Timestamp>;
+  readTs(
+    byRead: () => MaybePromise<Timestamp | undefined>,
+    next: () => NextRead | undefined,
+  ): MaybePromise<Timestamp>;
   fences(): readonly TableFence[];
   onRead(part: Span): void;
   /** Throws if the reply is an error that ends the scan. */
@@ -79,7 +84,10 @@ export class TxnCursor implements KvCursor {
 
   #next(): MaybePromise<Batch | undefined> {
     if (this.#remaining.start >= this.#remaining.end || this.#limit <= 0) return undefined;
-    const ts = this.#ports.readTs(() => this.#open());
+    const ts = this.#ports.readTs(
+      () => this.#open(),
+      () => this.#nextRead(),
+    );
     return thenMaybe(ts, (readTs) => this.#fetch(readTs));
   }
 
@@ -89,13 +97,13 @@ export class TxnCursor implements KvCursor {
   }
 
   #open(): MaybePromise<Timestamp | undefined> {
+    const next = this.#nextRead();
+    return next && this.#ports.reads.open(next.range, next.request, this.#sendOptions());
+  }
+
+  #nextRead(): NextRead | undefined {
     const span = this.#partOf(this.#remaining);
-    if (span === undefined) return undefined;
-    return this.#ports.reads.open(
-      this.#rangeOf(span),
-      this.#request(span, TS_ZERO),
-      this.#sendOptions(),
-    );
+    return span && { range: this.#rangeOf(span), request: this.#request(span, TS_ZERO) };
   }
 
   #fetch(ts: Timestamp): MaybePromise<Batch | undefined> {
@@ -193,12 +201,6 @@ export class TxnCursor implements KvCursor {
     this.#limit -= within.length;
     return within;
   }
-}
-
-/** Returns the part of `span` that a batch covers, which extends to the resume key. */
-function coveredPart(span: Span, resume: Key | undefined, isReverse: boolean): Span {
-  if (resume === undefined) return span;
-  return isReverse ? { start: resume, end: span.end } : { start: span.start, end: resume };
 }
 
 /**

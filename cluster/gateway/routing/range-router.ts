@@ -342,8 +342,8 @@ export class RangeRouter {
 function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): RangeRequest {
   switch (request.kind) {
     case 'get': {
-      const { kind, keys, ts, fences, openedBy } = request;
-      return { kind, rangeId, generation, ts, keys, fences, openedBy };
+      const { kind, keys, ts, fences, openedBy, reservation } = request;
+      return { kind, rangeId, generation, ts, keys, fences, openedBy, reservation };
     }
     case 'scan':
       return {
@@ -357,6 +357,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         limitBytes: request.limitBytes,
         fences: request.fences,
         openedBy: request.openedBy,
+        reservation: request.reservation,
         isPacked: request.isPacked,
       };
     case 'lock':

@@ -115,10 +115,12 @@ export class RangeSender {
 }
 
 /**
- * Returns whether the request can wait in a lock queue. Only such requests are cancelled at the leader when the sender
- * gives up.
+ * Returns whether the request can wait in the queue for a lock or a reservation. Only such requests are cancelled at
+ * the leader when the sender gives up.
  */
-export function waitsForLocks({ kind }: RangeRequest): boolean {
+export function waitsForLocks(request: RangeRequest): boolean {
+  const { kind } = request;
+  if (kind === 'get' || kind === 'scan') return request.reservation !== undefined;
   return kind === 'lock' || kind === 'run';
 }
 

@@ -79,6 +79,8 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   { ...text('search_path', '"$user", public'), parse: parseNames },
   milliseconds('statement_timeout'),
   milliseconds('lock_timeout'),
+  bool('read_reservations', 'on'),
+  milliseconds('reservation_timeout', '1s'),
   milliseconds('idle_in_transaction_session_timeout'),
   milliseconds('idle_session_timeout'),
   milliseconds('tcp_user_timeout'),

@@ -41,6 +41,8 @@ export interface SettingsContext {
 export interface SessionConfig {
   readonly statementTimeoutMs: number;
   readonly lockTimeoutMs: number;
+  /** 0 if the session takes no reservations. */
+  readonly reservationTimeoutMs: number;
   readonly idleInTransactionTimeoutMs: number;
   readonly idleSessionTimeoutMs: number;
   readonly timeouts: ClientTimeouts;
@@ -422,6 +424,8 @@ export class Settings {
       sessionUser: this.#user.session(authorization),
       statementTimeoutMs: durationMs(this.show('statement_timeout')),
       lockTimeoutMs: durationMs(this.show('lock_timeout')),
+      reservationTimeoutMs:
+        this.show('read_reservations') === 'on' ? durationMs(this.show('reservation_timeout')) : 0,
       idleInTransactionTimeoutMs: durationMs(this.show('idle_in_transaction_session_timeout')),
       idleSessionTimeoutMs: durationMs(this.show('idle_session_timeout')),
       timeouts: {

@@ -9,6 +9,14 @@ export function recordConflict(ctx: SessionContext, event: ConflictEvent, error:
   record(ctx, event, readerOf(error) ?? ctx.statement, conflictTableId(error));
 }
 
+export function recordReservationWait(
+  ctx: SessionContext,
+  statement: BlockStatement,
+  tableId: number,
+): void {
+  record(ctx, 'reservation_waits', statement, tableId);
+}
+
 function record(
   ctx: SessionContext,
   event: ConflictEvent,

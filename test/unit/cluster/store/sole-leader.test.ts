@@ -1,6 +1,7 @@
 /** CLOCK-5: tests when a node may assume that it leads every range. */
 import { describe, expect, it } from 'vitest';
 import { LeaderState } from '../../../../cluster/leader/leader-state.ts';
+import type { ReservationEnv } from '../../../../cluster/leader/reservation-table.ts';
 import { leadsEverything } from '../../../../cluster/store/sole-leader.ts';
 import type { Span } from '../../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
@@ -19,7 +20,7 @@ function range(start: string, end: string, leader?: LeaderState, hasLease = true
 }
 
 const all = (...ranges: Range[]): ReadonlyMap<number, Range> => new Map(ranges.entries());
-const leader = (): LeaderState => new LeaderState(1, 1);
+const leader = (): LeaderState => new LeaderState(1, 1, {} as ReservationEnv);
 
 describe('leadsEverything', () => {
   it('is true when the node leads every range, listed in any order', () => {

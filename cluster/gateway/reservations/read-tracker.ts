@@ -1,0 +1,119 @@
+/**
+ * Tracks what becomes of a transaction's reads, and reports it to the advisors of their statements (`ReadAdvisor`). The
+ * reads of one statement in one table form a `TrackedRead`.
+ */
+import type { Key, Span } from '../../../src/base/span.ts';
+import { spanContains } from '../../../src/base/span.ts';
+import { tableIdOf } from '../../../src/kv/keyspace.ts';
+import type { LockOptions, TableFence } from '../../../src/kv/kv-client.ts';
+import type { ReadConflict } from '../../../src/kv/kv-errors.ts';
+import { excludes } from '../../../src/kv/lock-strength.ts';
+import type { ReadAdvisor, ReservationMode, TxnStatement } from '../../../src/kv/read-advisor.ts';
+
+/** Only the first reads of a transaction are tracked, and only the first keys and spans of each. */
+const READS_MAX = 128;
+const KEYS_MAX = 256;
+const SPANS_MAX = 16;
+
+export interface TrackedRead {
+  readonly advisor: ReadAdvisor;
+  readonly tableId: number;
+  readonly keys: Set<Key>;
+  readonly spans: Span[];
+  /** False if the statement itself has locked or written rows of the table. Its row locks already make others queue. */
+  isPlain: boolean;
+  /** True if the statement has used NOWAIT or SKIP LOCKED, and so must never learn to wait. */
+  isExempt: boolean;
+  isWritten: boolean;
+  /** True if the transaction had already written in a span when it scanned it. */
+  wasWritten: boolean;
+  hasConflict: boolean;
+  reserved: ReservationMode | undefined;
+}
+
+export class ReadTracker {
+  readonly #reads: TrackedRead[] = [];
+
+  /** Returns the record of a statement's reads in a table, or undefined if too many are tracked. */
+  readOf(advisor: ReadAdvisor, tableId: number): TrackedRead | undefined {
+    const known = this.#find(advisor, tableId);
+    if (known !== undefined || this.#reads.length >= READS_MAX) return known;
+    const read: TrackedRead = {
+      advisor,
+      tableId,
+      keys: new Set(),
+      spans: [],
+      isPlain: true,
+      isExempt: false,
+      isWritten: false,
+      wasWritten: false,
+      hasConflict: false,
+      reserved: undefined,
+    };
+    this.#reads.push(read);
+    return read;
+  }
+
+  #find(advisor: ReadAdvisor | undefined, tableId: number | undefined): TrackedRead | undefined {
+    return this.#reads.findLast((read) => read.advisor === advisor && read.tableId === tableId);
+  }
+
+  noteKeys(read: TrackedRead, keys: readonly Key[]): void {
+    for (const key of keys.slice(0, KEYS_MAX - read.keys.size)) read.keys.add(key);
+  }
+
+  noteSpan({ spans }: TrackedRead, span: Span): void {
+    const last = spans.at(-1);
+    if (last?.end === span.start) spans[spans.length - 1] = { start: last.start, end: span.end };
+    else if (last?.start === span.end)
+      spans[spans.length - 1] = { start: span.start, end: last.end };
+    else if (spans.length < SPANS_MAX) spans.push(span);
+  }
+
+  /** Records that the statement of `advisor` is about to write the key, or to lock it for that purpose. */
+  noteWrite(advisor: ReadAdvisor | undefined, tableId: number, key: Key): void {
+    for (const read of this.#reads) {
+      if (read.tableId !== tableId) continue;
+      if (read.advisor === advisor) read.isPlain = false;
+      if (read.isWritten) continue;
+      read.isWritten = read.keys.has(key) || read.spans.some((span) => spanContains(span, key));
+      if (read.isWritten && read.isPlain && !read.isExempt) read.advisor.noteWrite(tableId);
+    }
+  }
+
+  noteLock(
+    advisor: ReadAdvisor | undefined,
+    table: TableFence | undefined,
+    keys: readonly Key[],
+    { strength, wait }: LockOptions,
+  ): void {
+    if (wait === 'nowait') this.noteExempt(advisor);
+    if (table === undefined || !excludes(strength, 'share')) return;
+    for (const key of keys) this.noteWrite(advisor, table.tableId, key);
+  }
+
+  noteExempt(advisor: ReadAdvisor | undefined): void {
+    for (const read of this.#reads) if (read.advisor === advisor) read.isExempt = true;
+  }
+
+  noteConflict({ key, statement }: ReadConflict): void {
+    const { advisor } = (statement ?? {}) as TxnStatement;
+    const read = key === undefined ? undefined : this.#find(advisor, tableIdOf(key));
+    if (read === undefined || read.isExempt || read.hasConflict) return;
+    read.hasConflict = true;
+    const { tableId } = read;
+    read.advisor.noteConflict(tableId, read.isWritten || read.wasWritten ? 'writer' : 'reader');
+    const reserved = this.#reads.filter((each) => each.tableId === tableId && each.reserved);
+    if (read.reserved === undefined || reserved.length < 2) return;
+    if (!reserved.some((each) => each.reserved === 'exclusive')) return;
+    for (const each of reserved) each.advisor.noteConflict(tableId, 'order');
+  }
+
+  /** A transaction that has had a conflict reports only its writes, because it may not have reached the others. */
+  noteEnd(hasWrites: boolean, isAborted: boolean): void {
+    for (const { advisor, tableId, isWritten, wasWritten } of this.#reads) {
+      if (isWritten || wasWritten) advisor.noteEnd(tableId, 'written');
+      else if (!isAborted) advisor.noteEnd(tableId, hasWrites ? 'unwritten' : 'read only');
+    }
+  }
+}

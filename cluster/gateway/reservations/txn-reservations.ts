@@ -1,0 +1,335 @@
+/**
+ * Takes and releases the reservations of one transaction (TXN-22).
+ *
+ * A reservation travels with the read that it protects. That read is sent to the leader ahead of the ordinary read path,
+ * which then finds the reply in `FollowerReads`. If the leader has read at a newer timestamp, the snapshot moves there
+ * first, provided that the earlier reads are still valid (TXN-13). If they are not, the ordinary path reads again at the
+ * old snapshot. So a reservation never causes an error.
+ */
+import type { Cancellation } from '../../../src/base/cancellation.ts';
+import type { TxnId } from '../../../src/base/ids.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { isPromise } from '../../../src/base/maybe-promise.ts';
+import { isBroken } from '../../../src/base/mutant.ts';
+import { reached } from '../../../src/base/probe.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import {
+  intersectSpans,
+  pointSpan,
+  spanContains,
+  spanCovers,
+  spanHasAll,
+} from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { TS_ZERO } from '../../../src/base/timestamp.ts';
+import { tableSpan } from '../../../src/kv/keyspace.ts';
+import type { TableFence } from '../../../src/kv/kv-client.ts';
+import { KvError, ReadConflict } from '../../../src/kv/kv-errors.ts';
+import type {
+  ReadAdvisor,
+  ReservationAdvice,
+  ReservationMode,
+} from '../../../src/kv/read-advisor.ts';
+import type { ReadFilter } from '../../../src/kv/read-filter.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { ReadReply, Reservation } from '../../protocol/requests.ts';
+import { isRead } from '../../protocol/requests.ts';
+import { coveredPart, readWaitMaxMs } from '../../protocol/reservations.ts';
+import type { SnapshotRead } from '../../replica/closed-read.ts';
+import type { FollowerReads } from '../reads/follower-reads.ts';
+import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
+import { FIND_LEADER_MS } from '../routing/range-router.ts';
+import type { TxnServices } from '../txn-services.ts';
+import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
+import type { TrackedRead } from './read-tracker.ts';
+import { ReadTracker } from './read-tracker.ts';
+
+/** The limits on a transaction's reservations, on the keys of each, and on the bytes of a key. */
+const RESERVATIONS_MAX = 64;
+const KEYS_MAX = 64;
+const KEY_BYTES_MAX = 512;
+/** A larger filter is left out, so that the reservation covers all rows of its keys. */
+const FILTER_BYTES_MAX = 4096;
+/** How often a reservation is routed again after a split or merge. */
+const MOVES_MAX = 3;
+/** Leaders are told that a holder makes progress after this part of its timeout. */
+const PROGRESS_SHARE = 0.25;
+/** Leaders are told at this interval that a holder is waiting in another range. */
+const BLOCKED_REPORT_MS = 250;
+
+export interface ReservingTxn {
+  readonly txnId: TxnId;
+  readonly snapshot: TxnSnapshot;
+  readonly reads: FollowerReads;
+  readonly cancellation: () => Cancellation;
+  /** Throws if the transaction has ended. */
+  readonly live: () => void;
+  readonly hasWritesIn: (span: Span) => boolean;
+  readonly hasLocksOutside: (range: RangeDescriptor) => boolean;
+  /** Returns whether everything that the transaction has read is unchanged between the two timestamps. */
+  readonly isUnchanged: (from: Timestamp, to: Timestamp) => Promise<boolean>;
+}
+
+/** The request that the ordinary read path is about to send. Its `ts` is not set yet. */
+export interface NextRead {
+  readonly range: RangeDescriptor;
+  readonly request: SnapshotRead;
+}
+
+/** The reads of one statement in one table, with their filter. */
+export interface Reader {
+  readonly advisor: ReadAdvisor;
+  readonly tableId: number;
+  readonly filter: ReadFilter | undefined;
+}
+
+interface Wanted {
+  readonly read: TrackedRead;
+  readonly advice: ReservationAdvice;
+  readonly filter: Reservation['filter'];
+}
+
+interface Held {
+  readonly filterId: string | undefined;
+  readonly mode: ReservationMode;
+  readonly spans: readonly Span[];
+}
+
+export class TxnReservations {
+  readonly tracker = new ReadTracker();
+  readonly #services: TxnServices;
+  readonly #txn: ReservingTxn;
+  #held: Held[] = [];
+  /** The ranges that may have reservations of the transaction, each with the time when its leader last heard of it. */
+  readonly #ranges = new Map<number, number>();
+  #timeoutMs = 0;
+  #requestCount = 0;
+
+  constructor(services: TxnServices, txn: ReservingTxn) {
+    this.#services = services;
+    this.#txn = txn;
+  }
+
+  /** Tracks a read of keys. Returns a promise if it has to reserve them first. */
+  beforeGet(
+    reader: Reader,
+    keys: readonly Key[],
+    fences: readonly TableFence[],
+  ): Promise<void> | undefined {
+    const read = this.tracker.readOf(reader.advisor, reader.tableId);
+    if (read === undefined) return undefined;
+    this.tracker.noteKeys(read, keys);
+    const wanted = keys.length > KEYS_MAX ? undefined : wantedBy(read, reader.filter);
+    return wanted && this.#reserveKeys(wanted, keys, fences);
+  }
+
+  /** Returns a promise if a scan has to reserve its next batch first. */
+  beforeBatch(reader: Reader, next: () => NextRead | undefined): Promise<void> | undefined {
+    const read = this.tracker.readOf(reader.advisor, reader.tableId);
+    const wanted = read && wantedBy(read, reader.filter);
+    return wanted && this.#reserve(wanted, next);
+  }
+
+  afterBatch({ advisor, tableId }: Reader, span: Span): void {
+    const read = this.tracker.readOf(advisor, tableId);
+    if (read === undefined) return;
+    this.tracker.noteSpan(read, span);
+    read.wasWritten ||= this.#txn.hasWritesIn(span);
+  }
+
+  /** Learns from a failure. A replay of the transaction then requests its reservations again, because one may be lost. */
+  noteFailure(error: unknown): void {
+    if (!(error instanceof ReadConflict)) return;
+    this.tracker.noteConflict(error);
+    this.#held = [];
+  }
+
+  /** Reserves keys in the order of their ranges. */
+  async #reserveKeys(
+    wanted: Wanted,
+    keys: readonly Key[],
+    fences: readonly TableFence[],
+  ): Promise<void> {
+    const { router } = this.#services;
+    let left = [...keys].sort();
+    for (let first = left[0]; first !== undefined; first = left[0]) {
+      const start = first;
+      await this.#reserve(wanted, () => {
+        const range = router.find(start);
+        const here = spanHasAll(range, keys)
+          ? keys
+          : keys.filter((key) => spanContains(range, key));
+        return { range, request: { kind: 'get', keys: here, ts: TS_ZERO, fences } };
+      });
+      const { end } = router.find(start);
+      left = left.filter((key) => key >= end);
+    }
+  }
+
+  /** Reserves what the next read covers, unless the transaction has done so already or has reached its limit. */
+  async #reserve(wanted: Wanted, nextRead: () => NextRead | undefined): Promise<void> {
+    const { clock } = this.#services.env;
+    const sinceMs = clock.monotonicMs();
+    try {
+      for (let moves = 0; moves <= MOVES_MAX; moves++) {
+        const next = nextRead();
+        if (next === undefined || !this.#isNeeded(next.request, wanted)) return;
+        wanted.read.reserved = wanted.advice.mode;
+        if (await this.#send(wanted, next)) return;
+      }
+    } catch (error) {
+      // The time in the queue may have used up the time for finding a leader. The ordinary read starts afresh.
+      const isLate = clock.monotonicMs() - sinceMs > FIND_LEADER_MS + BLOCKED_REPORT_MS;
+      const code = error instanceof KvError ? error.code : undefined;
+      if (code !== 'too_old' && !(code === 'unavailable' && isLate)) throw error;
+    }
+  }
+
+  #isNeeded(request: SnapshotRead, { advice, filter }: Wanted): boolean {
+    if (this.#requestCount >= RESERVATIONS_MAX) return false;
+    const spans = spansOf(request);
+    if (spans.some(({ start, end }) => Math.max(start.length, end.length) > KEY_BYTES_MAX))
+      return false;
+    const held = this.#held.filter(({ mode, filterId }) => {
+      const isAsStrong = mode === 'exclusive' || advice.mode === 'shared';
+      return isAsStrong && (filterId === undefined || filterId === filter?.id);
+    });
+    return !spans.every((span) => held.some((h) => h.spans.some((each) => spanCovers(each, span))));
+  }
+
+  /** Returns false if the range has split or merged. */
+  async #send(wanted: Wanted, next: NextRead): Promise<boolean> {
+    const { range, request } = next;
+    const { snapshot, reads, live } = this.#txn;
+    const options = {
+      timeoutMs: Math.max(REQUEST_TIMEOUT_MS, readWaitMaxMs(wanted.advice.timeoutMs) + 2000),
+      cancellation: this.#txn.cancellation(),
+    };
+    const ts = await snapshot.read(() => {
+      const reservation = this.#begin(range, wanted, false);
+      return reads.open(range, { ...request, reservation }, options);
+    });
+    live();
+    const opened = reads.savedReply(request, ts);
+    if (opened !== undefined) {
+      this.#keep(wanted, next, opened);
+      return true;
+    }
+    const reservation = this.#begin(range, wanted, true);
+    const sent = reads.sendAhead(range, { ...request, ts, reservation }, options);
+    const reply = await this.reportWaiting(sent, range.rangeId, 'queued');
+    live();
+    if (!isRead(reply)) return reply.kind !== 'moved';
+    this.#keep(wanted, next, reply);
+    const { openedAt = ts } = reply;
+    if (openedAt > ts && (await this.#txn.isUnchanged(ts, openedAt))) {
+      reached('reservation: the snapshot was advanced');
+      snapshot.move(openedAt);
+    }
+    return true;
+  }
+
+  /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
+  #begin(range: RangeDescriptor, { advice, filter }: Wanted, hasSnapshot: boolean): Reservation {
+    const { txnId, live, hasLocksOutside } = this.#txn;
+    live();
+    const { mode, timeoutMs, isWholeTable } = advice;
+    this.#timeoutMs = timeoutMs;
+    this.#requestCount++;
+    this.#ranges.set(range.rangeId, this.#services.env.clock.monotonicMs());
+    const holdsElsewhere = this.#ranges.size > 1 || hasLocksOutside(range);
+    return { txnId, mode, timeoutMs, isWholeTable, hasSnapshot, holdsElsewhere, filter };
+  }
+
+  #keep({ read, advice, filter }: Wanted, next: NextRead, reply: ReadReply): void {
+    const { range, request } = next;
+    const { mode, isWholeTable } = advice;
+    if (reply.waitedMs !== undefined && reply.waitedMs > 0) {
+      read.advisor.noteWait(read.tableId);
+    }
+    let spans = spansOf(request);
+    if (isWholeTable) spans = [intersectSpans(tableSpan(read.tableId), range) ?? range];
+    else if (request.kind === 'scan' && reply.kind !== 'values') {
+      spans = [coveredPart(request.span, reply.resume, request.reverse)];
+    }
+    this.#held.push({ mode, spans, filterId: filter?.id });
+  }
+
+  /** Tells the leaders that have not heard of the transaction for a while that it is not idle. */
+  reportProgress(): void {
+    const now = this.#services.env.clock.monotonicMs();
+    for (const [rangeId, contactMs] of this.#ranges) {
+      if (now - contactMs < this.#timeoutMs * PROGRESS_SHARE) continue;
+      this.#ranges.set(rangeId, now);
+      this.#report(rangeId, 'active');
+    }
+  }
+
+  /**
+   * While a request waits in the range `rangeId`, tells the leaders of the transaction's other reservations about it.
+   * They cannot see a cycle across ranges by themselves.
+   */
+  reportWaiting<T>(
+    sent: MaybePromise<T>,
+    rangeId: number,
+    state: 'queued' | 'blocked',
+  ): MaybePromise<T> {
+    if (!isPromise(sent) || this.#ranges.size <= (this.#ranges.has(rangeId) ? 1 : 0)) return sent;
+    const { scheduler } = this.#services.env;
+    const report = (): void => {
+      for (const other of this.#ranges.keys()) if (other !== rangeId) this.#report(other, state);
+      timer = scheduler.after(BLOCKED_REPORT_MS, report);
+    };
+    let timer = scheduler.after(BLOCKED_REPORT_MS, report);
+    return sent.finally(() => timer.cancel());
+  }
+
+  /** A report travels as a read of no keys, which older releases answer without effect. */
+  #report(rangeId: number, mode: Reservation['mode']): void {
+    const { router, sender, self, hlc } = this.#services;
+    const leader = router.leaderOf(rangeId);
+    const generation = router.byId(rangeId)?.generation;
+    if (leader === undefined || generation === undefined) return;
+    const flags = {
+      isWholeTable: false,
+      hasSnapshot: true,
+      holdsElsewhere: true,
+      filter: undefined,
+    };
+    const reservation = { txnId: this.#txn.txnId, mode, timeoutMs: this.#timeoutMs, ...flags };
+    const read = { kind: 'get', keys: [], fences: [], ts: hlc.read(), openedBy: self } as const;
+    sender.cast(leader, { ...read, rangeId, generation, reservation });
+  }
+
+  /** Records that a one-phase commit has released the reservations in its range. */
+  noteReleased(rangeId: number): void {
+    this.#ranges.delete(rangeId);
+  }
+
+  /** `isAborted` is true if the transaction has ended with a conflict or a deadlock. */
+  end(hasWrites: boolean, isAborted: boolean): void {
+    this.tracker.noteEnd(hasWrites, isAborted);
+    const { router } = this.#services;
+    for (const rangeId of this.#ranges.keys()) router.castRelease(rangeId, this.#txn.txnId);
+    this.#ranges.clear();
+  }
+}
+
+/** Implements the mutant of TXN-22, which leaves reserved reads out of the read set. */
+export function isTrusted(reader: Reader | undefined): boolean {
+  return isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined;
+}
+
+function wantedBy(read: TrackedRead, filter: ReadFilter | undefined): Wanted | undefined {
+  const advice = read.advisor.adviceFor(read.tableId);
+  if (advice === undefined) return undefined;
+  const bytes = advice.isWholeTable ? undefined : filter?.encode();
+  if (filter === undefined || bytes === undefined) return { read, advice, filter: undefined };
+  const id = filter.identity;
+  const isSmall = bytes.length + id.length <= FILTER_BYTES_MAX;
+  return { read, advice, filter: isSmall ? { id, bytes } : undefined };
+}
+
+function spansOf(request: SnapshotRead): readonly Span[] {
+  return request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
+}

@@ -1,0 +1,182 @@
+/**
+ * What a node has learned about the reads that need a reservation (TXN-22). A *read site* is a statement in its context
+ * (statement-advisor.ts) together with a table that it reads. Table ids are unique across databases.
+ *
+ * A site is recorded when its transaction writes what it has read, or aborts because of it. Each kind of evidence
+ * expires. From then on the node also tracks how the site's transactions end, so that a read that is seldom followed by
+ * a write stops reserving. New evidence is sent to the other nodes at once, and each node keeps its own scores.
+ *
+ * Only the number of conflicts and waits depends on this table. The least recently used site is evicted.
+ */
+import type { KvClient } from '../../../src/kv/kv-client.ts';
+import type { ConflictRole, ReadOutcome, ReservationMode } from '../../../src/kv/read-advisor.ts';
+import type { SessionEnv } from '../session-env.ts';
+
+export const SITES_MAX = 4096;
+const MINUTE_MS = 60_000;
+const DAY_MS = 24 * 60 * MINUTE_MS;
+/** How long each kind of evidence lasts. `write` is a write to a key that the site has read. */
+const LASTS_MS = {
+  write: 7 * DAY_MS,
+  writer: 60 * MINUTE_MS,
+  reader: 60 * MINUTE_MS,
+  order: 2 * MINUTE_MS,
+};
+/** The shares are averages over about this many executions. */
+const AVERAGED_RUNS = 64;
+/** The share of executions that must write for a site to reserve: without any conflict, and after one. */
+const USUAL_SHARE = 0.5;
+const CONFLICTED_SHARE = 0.02;
+/**
+ * Conflicts in spite of reservations make a site reserve its whole table, if there are two within about this many
+ * executions, or one within the first so many.
+ */
+const ORDER_RUNS = 100;
+
+type Evidence = keyof typeof LASTS_MS;
+
+/** A read site as nodes send and store it. The field names are part of both formats. */
+export interface ReadSite {
+  readonly statement: string;
+  readonly table: number;
+  /** For each kind of evidence, the Unix time in milliseconds at which it expires. */
+  readonly until: Partial<Record<Evidence, number>>;
+  /** The share of executions whose transaction wrote to what was read, and of those that wrote anything. */
+  written: number;
+  writing: number;
+}
+
+export interface LearnedQuestion {
+  readonly kind: 'read sites';
+  readonly sites: readonly ReadSite[];
+}
+
+interface Scored {
+  readonly site: ReadSite;
+  runs: number;
+  /** The number of executions at the last conflict with the role `order`. */
+  orderConflictAt: number | undefined;
+}
+
+export class LearnedReads {
+  /** Called when this node has learned something that is worth storing. */
+  onLearned: () => void = () => undefined;
+  readonly #kv: Pick<KvClient, 'askPeers'>;
+  readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
+  /** The sites in order of use. */
+  readonly #sites = new Map<string, Scored>();
+  readonly #countByTable = new Map<number, number>();
+  readonly #unsent = new Set<ReadSite>();
+
+  constructor(kv: Pick<KvClient, 'askPeers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
+    this.#kv = kv;
+    this.#env = env;
+  }
+
+  /** Returns whether any site reads the table. Statements on other tables need no fingerprint. */
+  hasTable(table: number): boolean {
+    return this.#countByTable.has(table);
+  }
+
+  /** Returns how the site reserves, where `table` stands for an exclusive reservation of the whole table. */
+  modeOf(statement: string, table: number): ReservationMode | 'table' | undefined {
+    const site = this.#sites.get(keyOf({ statement, table }))?.site;
+    if (site === undefined) return undefined;
+    const now = this.#env.clock.wallMs();
+    const has = (evidence: Evidence): boolean => (site.until[evidence] ?? 0) > now;
+    if (has('order') && site.writing >= USUAL_SHARE) return 'table';
+    if (has('write') && site.written >= USUAL_SHARE) return 'exclusive';
+    if (has('writer') && site.written >= CONFLICTED_SHARE) return 'exclusive';
+    return has('reader') && site.writing >= CONFLICTED_SHARE ? 'shared' : undefined;
+  }
+
+  learn(statement: string, table: number, evidence: 'write' | ConflictRole): void {
+    const written = evidence === 'reader' ? 0 : 1;
+    const scored =
+      this.#sites.get(keyOf({ statement, table })) ??
+      this.#add({ statement, table, until: {}, written, writing: 1 });
+    if (evidence === 'order' && !isFrequent(scored)) return;
+    const { site } = scored;
+    const now = this.#env.clock.wallMs();
+    // Evidence is renewed only when half of its time has passed, so a steady workload causes no messages.
+    if ((site.until[evidence] ?? 0) - now > LASTS_MS[evidence] / 2) return;
+    site.until[evidence] = Math.round(now + LASTS_MS[evidence]);
+    this.#send(site);
+    this.onLearned();
+  }
+
+  noteEnd(statement: string, table: number, outcome: ReadOutcome): void {
+    const key = keyOf({ statement, table });
+    const scored = this.#sites.get(key);
+    if (scored === undefined) return;
+    const { site } = scored;
+    // The evidence that created the site counts as an execution.
+    const weight = 1 / Math.min(++scored.runs + 1, AVERAGED_RUNS);
+    site.written += weight * ((outcome === 'written' ? 1 : 0) - site.written);
+    site.writing += weight * ((outcome === 'read only' ? 0 : 1) - site.writing);
+    if (2 * this.#sites.size <= SITES_MAX) return;
+    this.#sites.delete(key);
+    this.#sites.set(key, scored);
+  }
+
+  /** Adds the evidence of another node, or that which was stored. Known sites keep this node's scores. */
+  merge(sites: readonly ReadSite[]): void {
+    for (const other of sites) {
+      const { site } = this.#sites.get(keyOf(other)) ?? this.#add({ ...other, until: {} });
+      for (const evidence of Object.keys(LASTS_MS) as Evidence[]) {
+        const until = other.until[evidence] ?? 0;
+        if (until > (site.until[evidence] ?? 0)) site.until[evidence] = until;
+      }
+    }
+  }
+
+  /** Returns the sites whose evidence has not all expired. */
+  all(): ReadSite[] {
+    const now = this.#env.clock.wallMs();
+    const sites = Array.from(this.#sites.values(), ({ site }) => site);
+    return sites.filter(({ until }) => Object.values(until).some((ms) => ms > now));
+  }
+
+  #add(site: ReadSite): Scored {
+    const [oldest] = this.#sites.values();
+    if (oldest !== undefined && this.#sites.size >= SITES_MAX) {
+      this.#sites.delete(keyOf(oldest.site));
+      this.#count(oldest.site.table, -1);
+    }
+    const scored = { site, runs: 0, orderConflictAt: undefined };
+    this.#sites.set(keyOf(site), scored);
+    this.#count(site.table, 1);
+    return scored;
+  }
+
+  #count(table: number, change: number): void {
+    const count = (this.#countByTable.get(table) ?? 0) + change;
+    if (count === 0) this.#countByTable.delete(table);
+    else this.#countByTable.set(table, count);
+  }
+
+  /** Sends one message for each event-loop iteration. Nodes of older releases ignore it. */
+  #send(site: ReadSite): void {
+    if (this.#unsent.size === 0) {
+      this.#env.scheduler.defer(() => {
+        const question: LearnedQuestion = { kind: 'read sites', sites: [...this.#unsent] };
+        this.#unsent.clear();
+        void this.#kv.askPeers(question);
+      });
+    }
+    this.#unsent.add(site);
+  }
+}
+
+function keyOf({ statement, table }: Pick<ReadSite, 'statement' | 'table'>): string {
+  return `${table} ${statement}`;
+}
+
+/** Records a conflict with the role `order`, and returns whether they are frequent enough to reserve the table. */
+function isFrequent(scored: Scored): boolean {
+  const { runs, orderConflictAt } = scored;
+  scored.orderConflictAt = runs;
+  // A statement in a loop reports one conflict several times.
+  if (orderConflictAt === runs) return false;
+  return runs - (orderConflictAt ?? 0) < ORDER_RUNS;
+}

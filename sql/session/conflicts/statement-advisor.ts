@@ -1,0 +1,158 @@
+/**
+ * Connects a statement of a transaction block to what the node has learned about its reads (learned-reads.ts).
+ *
+ * A statement is identified by its fingerprint and those of the two data statements before it in the block. An ORM
+ * sends the same `SELECT` for a row that it shows and for one that it changes, and the context often tells them apart.
+ * Fingerprints are computed only for reads of a table about which something was learned, or is being learned.
+ */
+import type {
+  ConflictRole,
+  ReadAdvisor,
+  ReadOutcome,
+  ReservationAdvice,
+} from '../../../src/kv/read-advisor.ts';
+import { md5Hex } from '../../functions/md5.ts';
+import type { Statement } from '../../parser/ast-statement.ts';
+import { shapeOf } from '../../parser/statement-shape.ts';
+import { LruCache } from '../lru-cache.ts';
+import type { SessionContext } from '../session-context.ts';
+import { recordReservationWait } from '../stats/record-conflict.ts';
+import type { BlockStatement } from './block-statement.ts';
+
+/** Later statements of a block take no reservations, which bounds the texts that it keeps. */
+const STATEMENTS_MAX = 256;
+/** A longer statement is identified by its first `HEAD_LENGTH` characters. */
+const TEXT_MAX = 8192;
+const HEAD_LENGTH = 32;
+const KNOWN_TEXTS_MAX = 512;
+
+const DATA_STATEMENTS = new Set<Statement['kind']>([
+  'query',
+  'insert',
+  'update',
+  'delete',
+  'merge',
+  'execute',
+  'call',
+]);
+
+interface Fingerprint {
+  readonly id: string;
+  /** True for a statement with NOWAIT or SKIP LOCKED, which never waits for a reservation. */
+  readonly isExempt: boolean;
+}
+
+/** Caches the fingerprints of statement texts, for all sessions of a node. */
+export class Fingerprints {
+  readonly #known = new LruCache<string, Fingerprint>(KNOWN_TEXTS_MAX);
+
+  of(text: string): Fingerprint {
+    const known = this.#known.get(text);
+    if (known !== undefined) return known;
+    // Parameters count as constants, and a list of values or rows as one of them, whatever its length.
+    const words = shapeOf(text)
+      .words.replaceAll(/\$\d+/g, '?')
+      .replaceAll(/\?(?:\0,\0\?)+/g, '?')
+      .replaceAll(/(\0\([^()]*\))(?:\0,\1)+/g, '$1');
+    const id = md5Hex(Buffer.from(words, 'utf8')).slice(0, 10);
+    const fingerprint = { id, isExempt: /\0(?:nowait|skip\0locked)(?:\0|$)/.test(words) };
+    this.#known.set(text, fingerprint);
+    return fingerprint;
+  }
+}
+
+/**
+ * Gives a statement its advisor, if its reads may take reservations. The statement is `source`, or lies at `place`
+ * in it.
+ */
+export function attachAdvisor(
+  ctx: SessionContext,
+  statement: BlockStatement,
+  kind: Statement['kind'],
+  source: string,
+  place?: { readonly start: number; readonly end: number },
+): void {
+  const { block } = ctx;
+  if (block?.isExplicit !== true || block.isReadOnly || !DATA_STATEMENTS.has(kind)) return;
+  const { reservationTimeoutMs } = ctx.settings.config;
+  const previous = block.lastAdvisor;
+  if (reservationTimeoutMs === 0 || (previous?.position ?? 0) >= STATEMENTS_MAX) return;
+  let { text } = statement;
+  const { start, end } = place ?? { start: 0, end: source.length };
+  if (text.length < end - start) {
+    text = source.length <= TEXT_MAX ? source.slice(start, end) : headOf(text);
+  }
+  statement.advisor = block.lastAdvisor = new StatementAdvisor(ctx, statement, text, previous);
+}
+
+/** Keeps only words, because the cut may fall inside a token. */
+function headOf(text: string): string {
+  return text.slice(0, HEAD_LENGTH).replaceAll(/[^a-z_]/gi, ' ');
+}
+
+export class StatementAdvisor implements ReadAdvisor {
+  /** The number of the statement among the data statements of its block, from 1. */
+  readonly position: number;
+  readonly #ctx: SessionContext;
+  readonly #statement: BlockStatement;
+  readonly #text: string;
+  readonly #previous: StatementAdvisor | undefined;
+  #fingerprint: Fingerprint | undefined;
+  #id: string | undefined;
+
+  constructor(
+    ctx: SessionContext,
+    statement: BlockStatement,
+    text: string,
+    previous: StatementAdvisor | undefined,
+  ) {
+    this.position = (previous?.position ?? 0) + 1;
+    this.#ctx = ctx;
+    this.#statement = statement;
+    this.#text = text;
+    this.#previous = previous;
+  }
+
+  adviceFor(tableId: number): ReservationAdvice | undefined {
+    const { shared, settings, block } = this.#ctx;
+    if (!shared.learnedReads.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
+    const mode = shared.learnedReads.modeOf(this.#idInContext(), tableId);
+    if (mode === undefined) return undefined;
+    const isWholeTable = mode === 'table';
+    const timeoutMs = settings.config.reservationTimeoutMs;
+    return { mode: isWholeTable ? 'exclusive' : mode, isWholeTable, timeoutMs };
+  }
+
+  noteWrite(tableId: number): void {
+    this.#learn(tableId, 'write');
+  }
+
+  noteConflict(tableId: number, role: ConflictRole): void {
+    this.#learn(tableId, role);
+  }
+
+  noteWait(tableId: number): void {
+    recordReservationWait(this.#ctx, this.#statement, tableId);
+  }
+
+  noteEnd(tableId: number, outcome: ReadOutcome): void {
+    const { learnedReads } = this.#ctx.shared;
+    if (learnedReads.hasTable(tableId)) learnedReads.noteEnd(this.#idInContext(), tableId, outcome);
+  }
+
+  #learn(tableId: number, evidence: 'write' | ConflictRole): void {
+    if (this.#ownFingerprint().isExempt) return;
+    this.#ctx.shared.learnedReads.learn(this.#idInContext(), tableId, evidence);
+  }
+
+  #ownFingerprint(): Fingerprint {
+    return (this.#fingerprint ??= this.#ctx.shared.fingerprints.of(this.#text));
+  }
+
+  #idInContext(): string {
+    const previous = this.#previous;
+    return (this.#id ??= [this, previous, previous && previous.#previous]
+      .map((each) => (each === undefined ? '' : each.#ownFingerprint().id))
+      .join(''));
+  }
+}

@@ -1,0 +1,40 @@
+/**
+ * The interface between a transaction, which takes reservations (TXN-22), and the SQL layer, which learns where they
+ * pay off. The transaction asks before each read and reports what became of it.
+ */
+
+/** `exclusive` is for a read that is usually followed by a write, and `shared` for one that other writers invalidate. */
+export type ReservationMode = 'shared' | 'exclusive';
+
+export interface ReservationAdvice {
+  readonly mode: ReservationMode;
+  /** Reserves the whole table instead of the keys that are read. */
+  readonly isWholeTable: boolean;
+  /** How long the holder of a reservation may be idle while other transactions wait for it. */
+  readonly timeoutMs: number;
+}
+
+/**
+ * Why a read has caused a serialization conflict. With `writer`, its transaction wrote to what it had read, and with
+ * `reader` it did not. With `order`, the transaction had reserved parts of the table in several statements, and another
+ * one probably did so in the opposite order.
+ */
+export type ConflictRole = 'writer' | 'reader' | 'order';
+
+/** How a transaction has ended for one read: it wrote to what was read, wrote only other keys, or wrote nothing. */
+export type ReadOutcome = 'written' | 'unwritten' | 'read only';
+
+/** Advises on the reads of one statement. Each call concerns the statement's reads of one table. */
+export interface ReadAdvisor {
+  adviceFor(tableId: number): ReservationAdvice | undefined;
+  /** Called as soon as a later statement locks or writes a key that this statement has only read. */
+  noteWrite(tableId: number): void;
+  noteConflict(tableId: number, role: ConflictRole): void;
+  noteWait(tableId: number): void;
+  noteEnd(tableId: number, outcome: ReadOutcome): void;
+}
+
+/** A statement as its transaction knows it. A statement without an advisor takes no reservations. */
+export interface TxnStatement {
+  readonly advisor?: ReadAdvisor | undefined;
+}

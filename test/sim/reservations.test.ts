@@ -1,0 +1,253 @@
+/** TXN-22: tests which reads learn to take reservations, what waits for them, and how those waits end. */
+import { describe, expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
+
+const read = (k: number): string => `select v from t where k = ${k}`;
+const write = (k: number, v: number): string => `update t set v = ${v} where k = ${k}`;
+
+interface Started {
+  /** The statement's result, or undefined while it waits. */
+  said: string | undefined;
+}
+
+class Shop {
+  readonly at: Setting;
+  readonly clients: readonly Client[];
+
+  private constructor(at: Setting, clients: readonly Client[]) {
+    this.at = at;
+    this.clients = clients;
+  }
+
+  /** Connects clients to the three nodes in turn. With `isSplit`, rows 5 to 9 of `t` lie in a second range. */
+  static async open(count = 3, isSplit = false): Promise<Shop> {
+    const at = await Setting.start(1);
+    const clients: Client[] = [];
+    for (let i = 0; i < count; i++) {
+      clients.push(await at.world.settle(at.connect(1 + (i % 3), 'quorate', 'u', i + 1)));
+    }
+    const shop = new Shop(at, clients);
+    await shop.run(0, 'create table t (k int primary key, v int)', 'create table log (v int)');
+    await shop.run(0, 'insert into t select generate_series(0, 9), 0');
+    if (isSplit) await shop.run(0, 'alter table t split at values (5)');
+    return shop;
+  }
+
+  /** Runs the statements in order, and returns the result of the last one. */
+  async run(client: number, ...texts: string[]): Promise<string | undefined> {
+    return (await this.at.all(must(this.clients[client]), texts)).at(-1);
+  }
+
+  /** Runs one block alone, and lets the other nodes hear of it. */
+  async teach(...texts: string[]): Promise<void> {
+    expect(await this.run(0, 'begin', ...texts, 'commit')).toBe('COMMIT');
+    await this.at.world.run(50);
+  }
+
+  /** Starts a statement and gives it 100 ms, which is enough unless it waits. */
+  async start(client: number, text: string): Promise<Started> {
+    const started: Started = { said: undefined };
+    void must(this.clients[client])
+      .run(text)
+      .then((said) => (started.said = said));
+    await this.at.world.run(100);
+    return started;
+  }
+
+  async after(ms: number, started: Started): Promise<string | undefined> {
+    await this.at.world.run(ms);
+    return started.said;
+  }
+
+  count(name: 'reservationWaits' | 'reservationTimeouts' | 'reservationCycles'): number {
+    const counts = this.at.cluster.machines.map(({ node }) => must(node).status().counters[name]);
+    return counts.reduce((sum: number, count) => sum + (count ?? 0), 0);
+  }
+}
+
+/** Returns a shop in which client 0 holds a reservation of row 1, and the other clients have begun a block. */
+async function reserved(count = 3): Promise<Shop> {
+  const shop = await Shop.open(count);
+  await shop.teach(read(0), write(0, 1));
+  await shop.run(0, 'begin', read(1));
+  for (let i = 1; i < count; i++) await shop.run(i, 'begin');
+  return shop;
+}
+
+describe('a read that is followed by a write', () => {
+  it('queues on every node after one execution, and sees the value of the previous holder', async () => {
+    const shop = await reserved();
+    const [second, third] = [await shop.start(1, read(1)), await shop.start(2, read(1))];
+    await shop.run(0, write(1, 10), 'commit');
+    expect([await shop.after(100, second), third.said]).toEqual(['SELECT 1 10', undefined]);
+    expect(await shop.run(1, write(1, 11), 'commit')).toBe('COMMIT');
+    expect(await shop.after(100, third)).toBe('SELECT 1 11');
+    expect(await shop.run(0, 'select sum(reservation_waits) from pg_stat_conflicts')).toBe(
+      'SELECT 1 2',
+    );
+  });
+
+  it('does not time out in a long queue of busy transactions', async () => {
+    const shop = await Shop.open(32);
+    await shop.teach(read(0), write(0, 1));
+    const increment = async (client: Client): Promise<string> => {
+      await client.run('begin');
+      const value = Number((await client.run(read(1))).split(' ')[2]);
+      await new Promise<void>((resolve) => shop.at.world.after(100, resolve));
+      await client.run(write(1, value + 1));
+      return client.run('commit');
+    };
+    await shop.at.world.settle(Promise.all(shop.clients.map(increment)));
+    expect(await shop.run(0, read(1))).toBe('SELECT 1 32');
+    expect(shop.count('reservationTimeouts')).toBe(0);
+  });
+
+  it('moves the snapshot after its wait, or keeps it if an earlier read has changed', async () => {
+    const shop = await Shop.open();
+    const earlier = 'select count(*) from log';
+    await shop.teach(earlier, read(0), write(0, 1));
+    for (const [change, seen] of [
+      ['select 1', 'SELECT 1 7'],
+      ['insert into log values (1)', 'SELECT 1 7'],
+    ] as const) {
+      await shop.run(0, 'begin', earlier, read(1));
+      await shop.run(1, 'begin', earlier);
+      const waiting = await shop.start(1, read(1));
+      await shop.run(0, write(1, change === 'select 1' ? 7 : 8), change, 'commit');
+      expect(await shop.after(100, waiting)).toBe(seen);
+      expect(await shop.run(1, 'commit')).toBe('COMMIT');
+    }
+  });
+
+  it('waits for a transaction that has already locked the row', async () => {
+    const shop = await reserved();
+    await shop.run(1, write(2, 5));
+    const waiting = await shop.start(2, read(2));
+    await shop.run(1, 'commit');
+    expect(await shop.after(100, waiting)).toBe('SELECT 1 5');
+  });
+
+  it('queues scans for each value of their filter, and only the inserts that match it', async () => {
+    const shop = await Shop.open(4);
+    const find = (v: number): string => `select count(*) from log where v = ${v}`;
+    const add = (v: number): string => `insert into log values (${v})`;
+    await shop.teach(find(0), add(0));
+    for (const client of [0, 1, 2]) await shop.run(client, 'begin');
+    await shop.run(0, find(1));
+    expect((await shop.start(1, find(2))).said).toBe('SELECT 1 0');
+    expect((await shop.start(3, add(3))).said).toBe('INSERT 0 1');
+    const [same, matching] = [await shop.start(2, find(1)), await shop.start(3, add(2))];
+    expect([same.said, matching.said]).toEqual([undefined, undefined]);
+    await shop.run(0, add(1), 'commit');
+    await shop.run(1, 'rollback');
+    expect([await shop.after(100, same), matching.said]).toEqual(['SELECT 1 1', 'INSERT 0 1']);
+  });
+
+  it('stops reserving once most of its blocks only read', async () => {
+    const shop = await Shop.open();
+    await shop.teach(read(0), write(0, 1));
+    for (let i = 0; i < 4; i++) await shop.teach(read(0));
+    await shop.run(0, 'begin', read(1));
+    expect((await shop.start(1, write(1, 1))).said).toBe('UPDATE 1');
+  });
+});
+
+describe('a reservation', () => {
+  it('is ignored by other rows, read-only statements, NOWAIT, SKIP LOCKED and sessions that opt out', async () => {
+    const shop = await reserved(2);
+    await shop.run(1, 'rollback');
+    const past = `select v from t as of system time '-1ms' where k = 1`;
+    for (const texts of [
+      [read(1)],
+      ['begin', read(2)],
+      ['begin read only', read(1)],
+      ['begin', past],
+      ['begin', `${read(1)} for update nowait`],
+      ['begin', `${read(1)} for update skip locked`],
+      ['begin', 'set local read_reservations = off', read(1)],
+    ]) {
+      expect(await shop.run(1, ...texts)).toBe('SELECT 1 0');
+      await shop.run(1, 'rollback');
+    }
+    expect(shop.count('reservationWaits') + shop.count('reservationTimeouts')).toBe(0);
+  });
+
+  it('is lost by an idle holder, whose write then fails validation', async () => {
+    const shop = await reserved();
+    const waiting = await shop.start(1, read(1));
+    expect(await shop.after(500, waiting)).toBeUndefined();
+    expect(await shop.after(500, waiting)).toBe('SELECT 1 0');
+    await shop.run(1, write(1, 1), 'commit');
+    expect((await shop.start(2, read(1))).said).toBe('SELECT 1 1');
+    await shop.run(2, 'rollback');
+    expect(await shop.run(0, write(1, 1))).toBe('40001');
+    expect(shop.count('reservationTimeouts')).toBe(1);
+  });
+
+  it('is kept by a holder that runs other statements', async () => {
+    const shop = await reserved();
+    const waiting = await shop.start(1, read(1));
+    for (let i = 0; i < 6; i++) {
+      await shop.run(0, 'select 1');
+      expect(await shop.after(400, waiting)).toBeUndefined();
+    }
+  });
+
+  it('makes writers wait beyond their lock_timeout, and lets its holder go first', async () => {
+    const shop = await reserved();
+    await shop.run(1, "set lock_timeout = '10ms'");
+    await shop.run(2, 'rollback');
+    const locking = await shop.start(1, 'select v from t where k = 1 for update');
+    expect(await shop.run(0, write(1, 10), 'commit')).toBe('COMMIT');
+    expect(await shop.after(100, locking)).toBe('SELECT 1 10');
+    await shop.run(1, 'rollback');
+    await shop.run(0, 'begin', read(1));
+    const alone = await shop.start(2, 'update t set v = v + 1 where k = 1');
+    expect(await shop.run(0, write(1, 20), 'commit')).toBe('COMMIT');
+    expect(await shop.after(100, alone)).toBe('UPDATE 1');
+    expect(await shop.run(0, read(1))).toBe('SELECT 1 21');
+  });
+
+  it.each([
+    ['one range', false, 100],
+    ['two ranges', true, 400],
+  ])('is dropped in a cycle with a row lock in %s', async (_, isSplit, withinMs) => {
+    const shop = await Shop.open(2, isSplit);
+    await shop.teach(read(0), write(0, 1));
+    await shop.run(0, 'begin', read(1));
+    await shop.run(1, 'begin', write(7, 1));
+    const [writer, holder] = [await shop.start(1, write(1, 1)), await shop.start(0, write(7, 2))];
+    expect([await shop.after(withinMs, writer), holder.said]).toEqual(['UPDATE 1', undefined]);
+    expect(shop.count('reservationCycles')).toBe(1);
+  });
+
+  it('is shared after a conflict in which the block did not write what it read', async () => {
+    const shop = await Shop.open();
+    const note = 'insert into log values (1)';
+    await shop.run(0, 'begin', read(1), note);
+    await shop.run(2, write(1, 1));
+    expect(await shop.run(0, 'commit')).toBe('40001');
+    await shop.at.world.run(50);
+    for (const client of [0, 1]) await shop.run(client, 'begin', read(1), note);
+    const writer = await shop.start(2, write(1, 2));
+    for (const client of [0, 1]) expect(await shop.run(client, 'commit')).toBe('COMMIT');
+    expect(await shop.after(100, writer)).toBe('UPDATE 1');
+    expect(shop.count('reservationWaits')).toBe(1);
+  });
+
+  it('covers the table after rows were read in opposite orders', async () => {
+    const shop = await Shop.open();
+    await shop.teach(read(0), read(1), write(0, 1), write(1, 1));
+    await shop.run(0, 'begin', read(1));
+    await shop.run(1, 'begin', read(2));
+    await shop.start(0, read(2));
+    await shop.start(1, read(1));
+    await shop.run(0, write(1, 2), write(2, 2), 'commit');
+    expect(await shop.run(1, write(2, 3))).toBe('40001');
+    await shop.run(1, 'rollback', 'begin', read(3));
+    await shop.run(2, 'begin');
+    expect((await shop.start(2, read(4))).said).toBeUndefined();
+  });
+});

@@ -1,0 +1,63 @@
+/** Tests how read sites are identified, scored, bounded and kept across restarts. */
+import { describe, expect, it } from 'vitest';
+import { LearnedReads, SITES_MAX } from '../../../../sql/session/conflicts/learned-reads.ts';
+import { Fingerprints } from '../../../../sql/session/conflicts/statement-advisor.ts';
+import { createCluster } from '../../../../src/testing/index.ts';
+
+function learner(): { reads: LearnedReads; time: { ms: number } } {
+  const time = { ms: 0 };
+  const clock = { wallMs: () => time.ms, monotonicMs: () => time.ms };
+  const scheduler = { after: () => ({ cancel: () => undefined }), defer: () => undefined };
+  const kv = { askPeers: () => Promise.resolve([]) };
+  return { reads: new LearnedReads(kv, { clock, scheduler }), time };
+}
+
+describe('learned reads', () => {
+  it('identify a statement without its values and the lengths of its lists', () => {
+    const id = (text: string): string => new Fingerprints().of(text).id;
+    expect(id('select a from t where k in ($1, $2)')).toBe(id('SELECT a FROM t WHERE k IN (7);'));
+    expect(id("insert into t values (1, 'a'), (2, 'b')")).toBe(id('insert into t values ($1, $2)'));
+    expect(id('select a from t where k = 1')).not.toBe(id('select a from t where j = 1'));
+  });
+
+  it('expire', () => {
+    const { reads, time } = learner();
+    reads.learn('s', 1, 'reader');
+    expect(reads.modeOf('s', 1)).toBe('shared');
+    time.ms += 2 * 3_600_000;
+    expect([reads.modeOf('s', 1), reads.all()]).toEqual([undefined, []]);
+  });
+
+  it('reserve a read that is seldom written only after a conflict', () => {
+    const { reads } = learner();
+    reads.learn('s', 1, 'write');
+    for (let i = 0; i < 50; i++) reads.noteEnd('s', 1, i % 5 === 0 ? 'written' : 'read only');
+    expect(reads.modeOf('s', 1)).toBeUndefined();
+    reads.learn('s', 1, 'writer');
+    expect(reads.modeOf('s', 1)).toBe('exclusive');
+  });
+
+  it('are bounded', () => {
+    const { reads } = learner();
+    for (let table = 0; table <= SITES_MAX; table++) reads.learn('s', table, 'write');
+    expect([reads.all().length, reads.hasTable(0)]).toEqual([SITES_MAX, false]);
+  });
+
+  it('survive a restart of the whole cluster', async () => {
+    const cluster = await createCluster({ time: 'virtual' });
+    const [read, write] = ['select v from t where k = 1', 'update t set v = 1 where k = 1'];
+    await cluster.query('create table t (k int primary key, v int); insert into t values (1, 0)');
+    await cluster.transaction(async (tx) => [await tx.query(read), await tx.query(write)]);
+    await cluster.advance('5 seconds');
+    for (const node of cluster.nodes) await cluster.crash(node);
+    for (const node of cluster.nodes) await cluster.restart(node);
+    await cluster.advance('15 seconds');
+    const [holder, waiter] = [await cluster.node(2).connect(), await cluster.node(3).connect()];
+    for (const text of ['begin', read]) await holder.query(text);
+    await waiter.query('begin');
+    await expect(waiter.query(`set statement_timeout = 300; ${read}`)).rejects.toMatchObject({
+      code: '57014',
+    });
+    await cluster.close();
+  });
+});
