@@ -36,6 +36,7 @@ import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { scanIn, valueIn } from '../catalog/temporary/temporary-rows.ts';
 import type { TemporaryMark, TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import { queryCanceled } from '../errors/sql-error.ts';
+import type { ReadFilter } from '../../src/kv/read-filter.ts';
 
 type Fence = TableFence | undefined;
 type Value = Uint8Array | undefined;
@@ -72,12 +73,12 @@ export class TemporaryTxn implements SessionTxn {
 
   // -- rows ---------------------------------------------------------------------------------------------------
 
-  get(key: Key, table: Fence): MaybePromise<Value> {
-    return isTemporaryTable(table) ? this.#store.rows.get(key) : this.#txn.get(key, table);
+  get(key: Key, table: Fence, filter?: ReadFilter): MaybePromise<Value> {
+    return isTemporaryTable(table) ? this.#store.rows.get(key) : this.#txn.get(key, table, filter);
   }
 
-  getMany(keys: readonly Key[], table: Fence): MaybePromise<readonly Value[]> {
-    if (!isTemporaryTable(table)) return this.#txn.getMany(keys, table);
+  getMany(keys: readonly Key[], table: Fence, filter?: ReadFilter): MaybePromise<readonly Value[]> {
+    if (!isTemporaryTable(table)) return this.#txn.getMany(keys, table, filter);
     return keys.map((key) => this.#store.rows.get(key));
   }
 

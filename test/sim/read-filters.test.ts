@@ -84,6 +84,20 @@ describe('read filters', () => {
     }));
 
   it.each([
+    [500, 'COMMIT'],
+    [5000, '40001'],
+  ])('examine a limited number of rows: %i inserts end in %s', (count, end) =>
+    onCluster(async (setting) => {
+      const [reader, writer] = [await setting.connect(1), await setting.connect(2)];
+      await reader.run('CREATE TABLE t (id int PRIMARY KEY)');
+      await reader.run('SET transaction_replay = off');
+      await reader.run('BEGIN; SELECT id FROM t WHERE id % 2 = 1; INSERT INTO t VALUES (0)');
+      await writer.run(`INSERT INTO t SELECT 2 * g FROM generate_series(1, ${count}) g`);
+      expect(await reader.run('COMMIT')).toBe(end);
+    }),
+  );
+
+  it.each([
     ['one range', 'SELECT 1'],
     ['two ranges', 'ALTER TABLE customer SPLIT AT VALUES (20)'],
   ])('let clients look up and insert different values in %s', (_, split) =>
