@@ -155,7 +155,9 @@ export function planKey(
   // The key has the whole text and the statement's offset, because error positions refer to the whole of a
   // multi-statement text.
   const place = isCursor ? `${start} cursor` : start;
-  const key = `${searchPath.join(',')}\0${types.join(',')}\0${place}`;
+  // A comma in a schema's name must not look like the separator.
+  const path = searchPath.map((name) => name.replaceAll(',', '\0,')).join(',');
+  const key = `${path}\0${types.join(',')}\0${place}`;
   return `${key}${privileges && `@${privileges}`}\0${text}`;
 }
 

@@ -161,6 +161,8 @@ function valueOf(statement: SetVariable): string | undefined {
 
 function quotedName(value: SettingValue): string {
   if (value.kind === 'number') return value.text;
-  if (/^[a-z_][a-z0-9_$]*$/.test(value.text) || value.text.includes(',')) return value.text;
+  // Unlike in PostgreSQL, a string such as 'a, b' is a list of names.
+  const isList = value.kind === 'string' && value.text.includes(',');
+  if (isList || /^[a-z_][a-z0-9_$]*$/.test(value.text)) return value.text;
   return `"${value.text.replaceAll('"', '""')}"`;
 }
