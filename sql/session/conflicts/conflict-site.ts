@@ -28,13 +28,13 @@ export function readerOf(error: unknown): BlockStatement | undefined {
   return statement instanceof BlockStatement ? statement : undefined;
 }
 
-/** Returns the id of the table on which the conflict occurred, if it is known. */
+/** Returns the id of the table on which the conflict occurred. Without a key, that is the only table that was read. */
 export function conflictTableId(error: unknown): number | undefined {
   const cause = causeOf(error);
   if (cause instanceof SchemaMismatch) return cause.tableId;
-  return cause instanceof ReadConflict && cause.key !== undefined
-    ? tableIdOf(cause.key)
-    : undefined;
+  if (!(cause instanceof ReadConflict)) return undefined;
+  if (cause.key !== undefined) return tableIdOf(cause.key);
+  return cause.tableIds.length === 1 ? cause.tableIds[0] : undefined;
 }
 
 export function cachedTable(

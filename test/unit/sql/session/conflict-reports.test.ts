@@ -149,7 +149,10 @@ it.each([
     Object.assign(begin(options), { commit: () => Promise.reject(reads.conflictAt(key)) });
   await expect(async () =>
     session.simpleQuery('INSERT INTO t VALUES (1), (2)', sink),
-  ).rejects.toHaveProperty('detail', expect.stringContaining(detail));
+  ).rejects.toMatchObject({
+    detail: expect.stringContaining(detail) as unknown,
+    table: key === undefined ? 't' : undefined,
+  });
 });
 
 describe('pg_stat_conflicts', () => {
