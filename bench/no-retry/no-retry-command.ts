@@ -14,7 +14,7 @@ import { SERIALIZABLE, startPostgres, whyNoPostgres } from '../peers/postgres.ts
 import type { Session, Statement } from '../workload.ts';
 import type { IsolationLevel, Pattern, Sql } from './pattern.ts';
 import { PatternRun } from './pattern.ts';
-import { PATTERNS } from './patterns.ts';
+import { PATTERNS } from './all-patterns.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
 

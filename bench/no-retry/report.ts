@@ -16,7 +16,7 @@ export interface Phase extends Outcome {
 export interface PatternResult {
   readonly pattern: Pattern;
   readonly quorate: readonly Phase[];
-  /** The same phases for each isolation level. Empty if PostgreSQL was not measured. */
+  /** PostgreSQL's phases at each isolation level. Empty if PostgreSQL was not measured. */
   readonly postgres: ReadonlyMap<IsolationLevel, readonly Phase[]>;
 }
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Sql, Value } from '../../../bench/no-retry/pattern.ts';
 import { PatternRun } from '../../../bench/no-retry/pattern.ts';
-import { PATTERNS } from '../../../bench/no-retry/patterns.ts';
+import { PATTERNS } from '../../../bench/no-retry/all-patterns.ts';
 import type { Phase } from '../../../bench/no-retry/report.ts';
 import { formatPattern } from '../../../bench/no-retry/report.ts';
 import { must } from '../../../src/base/assert.ts';

@@ -107,7 +107,7 @@ describe('a 40001', () => {
     expect(refused.detail).toMatch(/could not be replayed because transaction_replay is off\.$/);
   });
 
-  it('names a table that the node has not cached', async () => {
+  it('names the table in a block that has changed the schema', async () => {
     const error = await conflictOf(['CREATE TABLE fresh ()', 'SELECT sum(n) FROM items'], BUMP);
     expect(error.table).toBe('items');
   });
