@@ -237,8 +237,8 @@ describe('a reservation', () => {
     expect(shop.count('reservationWaits')).toBe(1);
   });
 
-  it('covers the table after rows were read in opposite orders', async () => {
-    const shop = await Shop.open();
+  it('covers the table after rows were read in opposite orders, in all its ranges', async () => {
+    const shop = await Shop.open(3, true);
     await shop.teach(read(0), read(1), write(0, 1), write(1, 1));
     await shop.run(0, 'begin', read(1));
     await shop.run(1, 'begin', read(2));
@@ -248,6 +248,6 @@ describe('a reservation', () => {
     expect(await shop.run(1, write(2, 3))).toBe('40001');
     await shop.run(1, 'rollback', 'begin', read(3));
     await shop.run(2, 'begin');
-    expect((await shop.start(2, read(4))).said).toBeUndefined();
+    expect((await shop.start(2, read(7))).said).toBeUndefined();
   });
 });

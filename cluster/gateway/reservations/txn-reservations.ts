@@ -15,6 +15,7 @@ import { reached } from '../../../src/base/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import {
   intersectSpans,
+  keyAfter,
   pointSpan,
   spanContains,
   spanCovers,
@@ -171,6 +172,7 @@ export class TxnReservations {
     const { clock } = this.#services.env;
     const sinceMs = clock.monotonicMs();
     try {
+      if (wanted.advice.isWholeTable) await this.#reserveFirstRange(wanted, nextRead());
       for (let moves = 0; moves <= MOVES_MAX; moves++) {
         const next = nextRead();
         if (next === undefined || !this.#isNeeded(next.request, wanted)) return;
@@ -183,6 +185,18 @@ export class TxnReservations {
       const code = error instanceof KvError ? error.code : undefined;
       if (code !== 'too_old' && !(code === 'unavailable' && isLate)) throw error;
     }
+  }
+
+  /**
+   * A table is reserved one range at a time, so its readers could still form a cycle across ranges. They therefore all
+   * queue in its first range, with a read of a key that has no row.
+   */
+  async #reserveFirstRange(wanted: Wanted, next: NextRead | undefined): Promise<void> {
+    const key = keyAfter(tableSpan(wanted.read.tableId).start);
+    if (next === undefined || spanContains(next.range, key)) return;
+    const request = { kind: 'get', keys: [key], ts: TS_ZERO, fences: next.request.fences } as const;
+    if (!this.#isNeeded(request, wanted)) return;
+    await this.#send(wanted, { range: this.#services.router.find(key), request });
   }
 
   #isNeeded(request: SnapshotRead, { advice, filter }: Wanted): boolean {
