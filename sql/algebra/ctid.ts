@@ -60,6 +60,15 @@ export function orderedTid(tid: Scalar): Scalar {
   });
 }
 
+/** Applies `orderedTid` to each element of an array. */
+export function orderedTids(tids: Scalar): Scalar {
+  return call('ordered ctids', tids.type, tids, ([array = null], { ctids }) => {
+    for (const tid of (array as ArrayValue).elements)
+      if (tid !== null) ctids.requireOrdered(tid as Uint8Array);
+    return array;
+  });
+}
+
 function call(
   name: string,
   type: SqlType,

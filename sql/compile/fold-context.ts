@@ -64,6 +64,7 @@ export const FOLD_CONTEXT: EvalContext = {
   currentUser: '',
   sessionUser: '',
   database: '',
+  listedDatabase: '',
   currentSchemas: [],
   backendPid: 0,
   queryText: '',

@@ -255,7 +255,10 @@ export interface EvalContext extends ReadContext {
    */
   readonly userPrivileges: RolePrivileges | undefined;
   readonly sessionUser: string;
+  /** The database name that the client gave, which may be an alias. */
   readonly database: string;
+  /** The name of the same database in `pg_database`. */
+  readonly listedDatabase: string;
   /** The schemas of the search path that exist. */
   readonly currentSchemas: readonly string[];
   readonly backendPid: number;

@@ -17,6 +17,8 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TableStatistics } from '../catalog/statistics.ts';
 import type { Work } from '../../src/base/work.ts';
 import { rewriteCtidComparisons } from './ctid-comparisons.ts';
+import { resolveDatabaseAlias } from './current-database.ts';
+import { checkIndirectCtidComparisons } from './indirect-ctid-comparisons.ts';
 
 interface Pass {
   readonly name: string;
@@ -33,6 +35,7 @@ const STATEMENT_PASSES: readonly Pass[] = [
 const QUERY_PASSES: readonly Pass[] = [
   { name: 'flatten catalog joins', run: flattenCatalogJoins },
   { name: 'push filters', run: pushFilters },
+  { name: 'resolve database alias', run: resolveDatabaseAlias },
   { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },
   { name: 'order joins', run: orderJoins },
@@ -53,7 +56,7 @@ export function* optimize(rel: Rel, ctx: EvalContext, statisticsOf?: StatisticsO
     result = pass.run(result, ctx);
   }
   yield STAGE_ROWS;
-  return inSubqueries(result, ctx);
+  return checkIndirectCtidComparisons(inSubqueries(result, ctx));
 }
 
 function withStatistics(rel: Rel, statisticsOf: StatisticsOf): Rel {

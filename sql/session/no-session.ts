@@ -74,6 +74,9 @@ export const NO_SESSION: EvalContext = {
   get sessionUser(): string {
     return noSession();
   },
+  get listedDatabase(): string {
+    return noSession();
+  },
   get database(): string {
     return noSession();
   },

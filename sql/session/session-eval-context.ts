@@ -49,6 +49,7 @@ import type { RoutineCall } from '../catalog/routines.ts';
 import type { QueryingWork } from '../functions/eval-context.ts';
 import { requireExecutePrivilege } from './statements/privilege-checks.ts';
 import { areIdentical } from '../types/identity.ts';
+import { databaseWithOid } from '../catalog/roles/databases.ts';
 import { CtidNumbers } from './ctid-numbers.ts';
 import { exportSnapshot } from './exported-snapshots.ts';
 
@@ -192,6 +193,11 @@ export class SessionEvalContext implements EvalContext {
 
   get database(): string {
     return this.#ctx.options.database;
+  }
+
+  get listedDatabase(): string {
+    const { roles, shared } = this.#ctx;
+    return databaseWithOid(roles, shared.catalogCache.database)?.name ?? this.database;
   }
 
   get currentSchemas(): readonly string[] {

@@ -22,4 +22,9 @@ pg_dump -Fc "$1" > "$dir/archive"
 pg_restore --clean --if-exists -d "$1" "$dir/archive"
 dump "$1" "$dir/third.sql"
 diff "$dir/first.sql" "$dir/third.sql"
+
+pg_dump -j2 -Fd -f "$dir/parallel" "$1"
+pg_restore --clean --if-exists -d "$1" "$dir/parallel"
+dump "$1" "$dir/fourth.sql"
+diff "$dir/first.sql" "$dir/fourth.sql"
 test "$(psql -qXAt -c 'SELECT count(*) FROM debtor' "$1")" = 2
