@@ -33,7 +33,7 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
       target = cluster.target;
     } else target = clusterAt(flags.url, undefined);
     const peers = new Map<IsolationLevel, Target>();
-    const whyNot = flags['no-postgres'] ? '--no-postgres was given' : whyNoPostgres();
+    const whyNot = flags['quorate-only'] ? '--quorate-only was given' : whyNoPostgres();
     if (whyNot === undefined) {
       const postgres = await startPostgres({ port: flags['postgres-port'], standbys: 2 });
       servers.push(postgres);

@@ -156,7 +156,7 @@ const NO_RETRY_FLAGS = {
   seconds: integer('Time after which a phase stops early.', 30, 1, 3600),
   pause: integer('Milliseconds that a client waits after each statement.', 1, 0, 1000),
   url: RUN_FLAGS.url,
-  'no-postgres': { description: 'Do not measure PostgreSQL.' },
+  'quorate-only': { description: 'Do not measure PostgreSQL.' },
   ...portFlags(65_000),
   'postgres-port': PEERS_FLAGS['postgres-port'],
 } as const satisfies Flags;
@@ -280,7 +280,7 @@ export const BENCH: CommandDefinition = {
       details:
         'Runs typical application transactions on a new cluster and on PostgreSQL. The exit code is 1 if an ' +
         'invariant is violated on Quorate. A missed target is not an error.',
-      examples: ['bench no-retry --only stock,cart --clients 8 --no-postgres'],
+      examples: ['bench no-retry --only stock,cart --clients 8 --quorate-only'],
       flags: NO_RETRY_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/no-retry/no-retry-command.ts')).runNoRetryCommand(flags),
