@@ -6,7 +6,7 @@
  * and later runs replay their results instead of repeating them.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { resumed, run } from '../../src/base/steps.ts';
+import { resumed, run, wait } from '../../src/base/steps.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { CallTarget } from '../functions/eval-context.ts';
@@ -44,16 +44,22 @@ export class EvaluationRecord {
   #at = 0;
   /** Whether the evaluation has yielded before a costly call. */
   hasYielded = false;
+  /**
+   * Whether this run has drawn a value, such as a UUID, that a replay of the transaction draws again (TXN-21). A wait
+   * discards that value. A subquery or routine then always waits, so that the replay discards the same values.
+   */
+  hasDrawn = false;
   offloaded: Map<CallTarget, { readonly args: Row; readonly outcome: CallOutcome }> | undefined;
 
   /** Restarts the replay, because the same evaluation is about to run again. */
   rewind(): void {
+    this.hasDrawn = false;
     this.#at = 0;
   }
 
   clear(): void {
     if (this.#done.length > 0) this.#done.length = 0;
-    this.hasYielded = false;
+    this.hasYielded = this.hasDrawn = false;
     this.offloaded = undefined;
     this.#at = 0;
   }
@@ -203,7 +209,14 @@ export function once<T>(action: string, steps: () => Steps<T>): T {
   const record = running;
   const done = record?.replay(action) as [T] | undefined;
   if (done !== undefined) return done[0];
-  return waitFor(steps(), (result) => record?.add(action, [result]));
+  const result = waitFor(steps(), (each) => record?.add(action, [each]));
+  if (record?.hasDrawn === true) throw emptyWait();
+  return result;
+}
+
+/** Returns a wait without any work, which only makes the evaluation run again. */
+export function emptyWait(): EvaluationWait {
+  return new EvaluationWait(() => wait(undefined));
 }
 
 /**

@@ -9,7 +9,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { resumed } from '../../src/base/steps.ts';
 import type { ColumnId, SubqueryScalar } from '../algebra/scalar.ts';
 import type { EvaluationRecord } from '../exec/evaluation-wait.ts';
-import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
+import { EvaluationWait, emptyWait, evaluationRecord } from '../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../exec/memory-budget.ts';
 import type { Operator } from '../exec/operator.ts';
 import { Yielder, visitRows } from '../exec/operator.ts';
@@ -208,6 +208,7 @@ function memoized<T>(
     beforeRun?.(frame);
     const kept = results;
     const keep = (result: T): void => kept.keep(key, result, frame.execution.workMemBytes);
+    const hasDrawn = evaluationRecord()?.hasDrawn === true;
     const steps = run(subplan.node.open(inner), inner);
     const first = steps.next();
     if (first.done !== true) {
@@ -216,6 +217,7 @@ function memoized<T>(
       });
     }
     keep(first.value);
+    if (hasDrawn) throw emptyWait();
     return first.value;
   };
 }

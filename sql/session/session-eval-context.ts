@@ -143,12 +143,23 @@ export class SessionEvalContext implements EvalContext {
   }
 
   clockMicros(): bigint {
-    return microsOf(this.#ctx.recorder.draw('clock', () => this.#env.clock.wallMs()));
+    return microsOf(this.#draw('clock', () => this.#env.clock.wallMs()));
   }
 
   random(): number {
-    const { recorder, random = this.#env.random } = this.#ctx;
-    return recorder.draw('random', () => random.next());
+    const { recorder, random: seeded } = this.#ctx;
+    // An extra evaluation would skip numbers of the sequence that `setseed` has fixed.
+    if (seeded !== undefined) return recorder.draw('random', () => seeded.next());
+    return this.#draw('random', () => this.#env.random.next());
+  }
+
+  /** Draws a value that is discarded if the expression is evaluated again. */
+  #draw<T>(source: string, fresh: () => T, bytes?: number): T {
+    const { recorder } = this.#ctx;
+    const value = recorder.draw(source, fresh, bytes);
+    const record = evaluationRecord();
+    if (record !== undefined && recorder.drawCount > 0) record.hasDrawn = true;
+    return value;
   }
 
   forbidReplay(reason: string): void {
@@ -161,7 +172,7 @@ export class SessionEvalContext implements EvalContext {
 
   randomBytes(count: number): Uint8Array {
     const { recorder } = this.#ctx;
-    const bytes = recorder.draw(`${count} bytes`, () => this.#env.random.bytes(count), count);
+    const bytes = this.#draw(`${count} bytes`, () => this.#env.random.bytes(count), count);
     // The caller may modify the result, so it must not get the recorded bytes themselves.
     return recorder.drawCount === 0 ? bytes : Buffer.from(bytes);
   }

@@ -54,6 +54,7 @@ interface BlockMark {
 /** The state of a transaction block before its first query, to which a replay returns. */
 export interface BlockStart {
   readonly settings: SettingsMark;
+  readonly customCount: number;
   readonly isExplicit: boolean;
   readonly isReadOnly: boolean;
   readonly savepoints: readonly SavepointRecord[];
@@ -62,7 +63,8 @@ export interface BlockStart {
 /** Returns the start of the implicit block that the next statement may begin. */
 export function startOutsideBlock(settings: Settings): BlockStart {
   const isReadOnly = settings.config.isDefaultReadOnly;
-  return { settings: settings.mark(), isExplicit: false, isReadOnly, savepoints: [] };
+  const { customCount } = settings;
+  return { settings: settings.mark(), customCount, isExplicit: false, isReadOnly, savepoints: [] };
 }
 
 export interface TableLock {
@@ -300,7 +302,12 @@ export class TransactionBlock {
   /** Returns the state of a block that is still fresh. */
   start(settings: Settings): BlockStart {
     const { isExplicit, isReadOnly } = this;
-    return { settings: settings.mark(), isExplicit, isReadOnly, savepoints: [...this.#savepoints] };
+    return {
+      ...startOutsideBlock(settings),
+      isExplicit,
+      isReadOnly,
+      savepoints: [...this.#savepoints],
+    };
   }
 
   /**
@@ -320,8 +327,10 @@ export class TransactionBlock {
     [this.changes, this.tableLocks] = [new ChangeCounts(), NO_LOCKS];
     catalog.useNewest();
     settings.rollbackTo(start.settings);
+    const showCustom = settings.hideCustomSince(start.customCount);
     return {
       keep: () => {
+        showCustom();
         this.isFresh = isFresh;
         notifications.keep();
         deferred?.close();
@@ -335,6 +344,7 @@ export class TransactionBlock {
         for (const { bytes } of savepoints) this.#memory.giveBack(bytes);
       },
       undo: () => {
+        showCustom();
         notifications.undo();
         this.#deferred?.close();
         this.#advisory.releaseSince(advisoryCount);

@@ -5,9 +5,7 @@
  *
  * Invariant: a run of the statement gets each value at most once, apart from attempts that a restart has undone.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { EvaluationWait } from '../../exec/evaluation-wait.ts';
+import { EvaluationWait, emptyWait } from '../../exec/evaluation-wait.ts';
 
 export interface Draw {
   readonly source: string;
@@ -19,8 +17,6 @@ export interface Draw {
  * the UUID next to a serial column. The replay waits at the same point, so that it discards the same values.
  */
 const WAITED = Symbol('waited');
-
-const noWork = (): Steps<void> => wait(undefined);
 
 export class DrawnValues {
   readonly list: Draw[] = [];
@@ -38,7 +34,7 @@ export class DrawnValues {
     const known = this.#unused?.get(source)?.pop();
     if (known !== undefined) {
       this.list.push(known);
-      if (known.value === WAITED) throw new EvaluationWait(noWork);
+      if (known.value === WAITED) throw emptyWait();
       return known.value as T;
     }
     try {

@@ -58,7 +58,8 @@ export class Replayer {
 
   /**
    * Decides whether to answer the failure of a statement or a commit with `replay`. If so, it ends the statement's
-   * recording and discards its partial results. `ending` is the portal that will not be resumed: the statement's own, or all of them at a commit.
+   * recording and discards its partial results. `ending` is the portal that will not be resumed: the statement's own,
+   * or all of them at a commit.
    */
   accepts(error: unknown, ending: Portal | 'all' | undefined): error is KvError {
     const { block, recorder, settings, sink, signal } = this.#ctx;

@@ -97,6 +97,7 @@ export class Settings {
   #hasTemporary = false;
   /** Custom settings that have ever had a value. After a reset they read as empty instead of unknown. */
   readonly #customNames = new Set<string>();
+  #hiddenNames: Set<string> | undefined;
   /** OID of the role that the running routine acts as, for SECURITY DEFINER. */
   #definer: number | undefined;
   /** True inside a security-restricted operation. See `enterRestricted`. */
@@ -151,7 +152,8 @@ export class Settings {
     const own = this.#current.get(key) ?? this.#defaults.get(key) ?? this.#serverValues.get(key);
     if (own !== undefined) return own;
     if (BLOCK_SETTINGS.includes(key)) return this.get(`default_${key}`);
-    return settingDefinition(key)?.defaultValue ?? (this.#customNames.has(key) ? '' : undefined);
+    const isCustom = this.#customNames.has(key) && this.#hiddenNames?.has(key) !== true;
+    return settingDefinition(key)?.defaultValue ?? (isCustom ? '' : undefined);
   }
 
   show(name: string): string {
@@ -336,6 +338,20 @@ export class Settings {
     this.#change(mark.current);
   }
 
+  /** The number of custom settings that the session has defined, which serves as a mark for `hideCustomSince`. */
+  get customCount(): number {
+    return this.#customNames.size;
+  }
+
+  /**
+   * Makes the custom settings that were defined after the first `count` unknown, until they are set again or the
+   * returned function is called. A rollback does not forget them, but a replay must.
+   */
+  hideCustomSince(count: number): () => void {
+    this.#hiddenNames = new Set([...this.#customNames].slice(count));
+    return () => (this.#hiddenNames = undefined);
+  }
+
   /** Discards the values of SET LOCAL after the transaction has committed. */
   endBlock(): void {
     if (this.#current !== this.#session) this.#change(this.#session);
@@ -362,7 +378,7 @@ export class Settings {
     const definition = settingDefinition(key);
     if (definition === undefined) {
       if (!CUSTOM_NAME.test(key)) throw unrecognized(name);
-      if (text !== undefined && !this.#customNames.has(key)) this.#addCustomName(key);
+      if (text !== undefined) this.#addCustomName(key);
       return text;
     }
     if (definition.fixed !== undefined) {
@@ -378,6 +394,8 @@ export class Settings {
   }
 
   #addCustomName(name: string): void {
+    this.#hiddenNames?.delete(name);
+    if (this.#customNames.has(name)) return;
     if (this.#customNames.size >= CUSTOM_SETTINGS_MAX) {
       throw new SqlError(SQLSTATE.CONFIGURATION_LIMIT_EXCEEDED, 'too many settings', {
         detail: `A session can define at most ${CUSTOM_SETTINGS_MAX} custom settings.`,

@@ -75,6 +75,25 @@ describe('a replay', () => {
     expect(await run('SELECT v FROM t')).toEqual(seen);
   });
 
+  it.each([
+    ['a subquery', '(SELECT v FROM t WHERE id = 1 FOR UPDATE)'],
+    ['a function', 'locked()'],
+  ])('returns the same UUID if %s next to it waited only in the first run', async (_, value) => {
+    const { run, commit, one, other } = await start();
+    await run(
+      'CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)',
+      `CREATE FUNCTION locked() RETURNS int LANGUAGE plpgsql AS $$ BEGIN
+         RETURN (SELECT v FROM t WHERE id = 1 FOR UPDATE); END $$`,
+    );
+    await linesOf(other, 'BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE');
+    await run('BEGIN', WRITE);
+    const waiting = linesOf(one, `SELECT gen_random_uuid(), ${value}`);
+    await new Promise(setImmediate);
+    await linesOf(other, 'COMMIT');
+    await waiting;
+    expect(await commit()).toBe('committed');
+  });
+
   it('does not sleep again', async () => {
     const { run, commit, one, harness } = await start();
     await run('BEGIN', WRITE);
