@@ -10,7 +10,7 @@ import { wait } from '../../src/base/steps.ts';
 import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
 import type { Change } from '../algebra/change.ts';
 import type { ChangeRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
-import type { ColumnId } from '../algebra/scalar.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { looksUpObjectNames, mayWait, relsIn, someInRel, writesState } from '../algebra/walk.ts';
 import { withAccessControl } from '../binder/access-control.ts';
 import { bindChange } from '../binder/any-change.ts';
@@ -198,6 +198,7 @@ function* planQuery(
     isReversible: isReversible(rel),
     cursorKeys: cursorKeys(behind, query.columns.length),
     asksForNames: needsNames,
+    changesSettings: someInRel(rel, isSettingChange),
     prefersCustomPlan: benefitsFromCustomPlan(scans),
     pointRead: isPlain ? pointReadOf(node.point, project, subplans) : undefined,
     rowProgram: undefined,
@@ -443,6 +444,7 @@ function* planChange(
     cursorKeys: [],
     pointRead: undefined,
     asksForNames: needsNames,
+    changesSettings: someInRel(rel, isSettingChange),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
     rowProgram: isPlain ? rowProgramOf(node.point, table, change.kind) : undefined,
     open: (execution) =>
@@ -533,4 +535,8 @@ function tablesIn(rel: Rel): TableDescriptor[] {
   });
   const all = new Set([...changed, ...scansIn(rel).flatMap(tablesOf)]);
   return [...all].filter((table) => !isTableOfView(table));
+}
+
+function isSettingChange(scalar: Scalar): boolean {
+  return scalar.kind === 'call' && ['set_config', 'set_limit'].includes(scalar.fn.name);
 }

@@ -54,6 +54,7 @@ import { StatementStats } from './stats/statement-stats.ts';
 import { SqlInspector } from './sql-inspector.ts';
 import { CacheMemory } from './run/cache-memory.ts';
 import type { CallRunner } from '../functions/offloaded-call.ts';
+import { NO_SESSION } from './no-session.ts';
 import { filterDecoder } from '../plan/filters/filter-codec.ts';
 
 export interface SessionFactoryOptions {
@@ -128,7 +129,7 @@ export class SqlSessionFactory implements SessionFactory {
     const peers = new PeerPrograms(this.#shared);
     kv.onProgram((program, txn) => peers.run(program, txn));
     kv.onScanProgram(scanRunner(this.#shared));
-    kv.onReadFilter(filterDecoder());
+    kv.onReadFilter(filterDecoder(NO_SESSION));
   }
 
   /** Creates the service that keeps table statistics current. The caller must start it. */

@@ -13,6 +13,7 @@ const CONDITIONS = [
   'b IN (0, 3) OR a IS NULL',
   "s LIKE 'x%' AND b <> 1",
   "s ~ '1' AND a < 3",
+  "reverse(s) = '1x' AND a < 3",
   'id BETWEEN 3 AND 9 AND b = 1',
   'id IN (2, 5, 11)',
   'coalesce(a, b) + id > 8',

@@ -9,17 +9,18 @@
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { isBroken } from '../../../src/base/mutant.ts';
 import type { Key } from '../../../src/base/span.ts';
+import { lastSpentSteps, withinBudget } from '../../../src/base/work-budget.ts';
 import { ROW_END } from '../../../src/kv/keyspace.ts';
 import type { FilterDecoder, RowMatcher } from '../../../src/kv/read-filter.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
-import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import { RowEnv } from '../../compile/row-env.ts';
 import { frameOf } from '../../compile/row-expressions.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import { compareKeys } from '../../exec/key-order.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
 import { IndexCodec } from '../../exec/table-codec.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
 import type { KeyColumn } from '../../rowcodec/row-key.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import { compileRawDecoder, compileRowDecoder } from '../../rowcodec/row-value.ts';
@@ -38,6 +39,8 @@ const CACHED_SHAPES_MAX = 256;
  * tested values, both in bytes.
  */
 const WORK_MAX = 1 << 28;
+/** The steps that one filter may spend in one validation on patterns and containment (work-budget.ts). */
+const STEPS_MAX = 100_000;
 
 /** The part of a filter that is the same for every execution of a scan. Column ids in expressions are slots. */
 export interface FilterShape {
@@ -80,8 +83,11 @@ export function encodeFilter(shape: string, parameters: Row, cutoff: Row): Buffe
 
 type Instantiate = (parameters: Row, cutoff: Row, filterBytes: number) => RowMatcher;
 
-/** Returns a decoder with its own cache of compiled shapes. */
-export function filterDecoder(): FilterDecoder {
+/**
+ * Returns a decoder with its own cache of compiled shapes. `ctx` must throw on any use of a setting, because the
+ * reader's settings are unknown. Some immutable casts use one: the text of a point depends on `extra_float_digits`.
+ */
+export function filterDecoder(ctx: EvalContext): FilterDecoder {
   const compiled = new Map<string, Instantiate>();
   return (bytes) => {
     const reader = new ByteReader(bytes);
@@ -89,7 +95,7 @@ export function filterDecoder(): FilterDecoder {
     const text = reader.text();
     let instantiate = compiled.get(text);
     if (instantiate === undefined) {
-      instantiate = compileShape(JSON.parse(text, jsonReviver) as FilterShape);
+      instantiate = compileShape(JSON.parse(text, jsonReviver) as FilterShape, ctx);
       if (compiled.size >= CACHED_SHAPES_MAX) compiled.clear();
       compiled.set(text, instantiate);
     }
@@ -97,7 +103,7 @@ export function filterDecoder(): FilterDecoder {
   };
 }
 
-function compileShape(shape: FilterShape): Instantiate {
+function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
   const { prefix, keyColumns, valueColumns, order } = shape;
   const keySlots = keyColumns.map(({ slot }) => slot);
   const valueSlots = valueColumns.map(({ slot }) => slot);
@@ -111,7 +117,7 @@ function compileShape(shape: FilterShape): Instantiate {
   const decodeKey = compileKeyDecoder(keyColumns, keySlots);
   const usedOf = compileRawDecoder(shape.used);
   return (parameters, cutoff, filterBytes) => {
-    const frame = frameOf(FOLD_CONTEXT, parameters);
+    const frame = frameOf(ctx, parameters);
     const stored = valueColumns.map(({ id, type, missingAt }) => {
       return {
         id,
@@ -122,7 +128,14 @@ function compileShape(shape: FilterShape): Instantiate {
     const decodeValue = compileRowDecoder(stored, valueSlots);
     const keys = cutoff.length === 0 ? [] : sortKeys.map((key) => key(frame));
     const last = order.map(({ expr }, i) => sortOrderFor(expr.type).keyOf(cutoff[i] ?? null));
+    const holds = (row: Row): boolean => {
+      if (!conditions.every((condition) => condition(row, frame) === true)) return false;
+      // A row that ties with the last one could have been returned in its place.
+      const values = keys.map(({ evaluate }) => evaluate(row));
+      return compareKeys(keys, values, last) <= 0;
+    };
     let workLeft = WORK_MAX;
+    let stepsLeft = STEPS_MAX;
     return {
       rowKeyOf: (key, value) => {
         if (key.startsWith(prefix)) return key;
@@ -133,11 +146,10 @@ function compileShape(shape: FilterShape): Instantiate {
         decodeKey(key, prefix.length, row);
         decodeValue(value, row);
         for (const datum of row) workLeft -= filterBytes * datumBytes(datum);
-        if (workLeft < 0) return true;
-        if (!conditions.every((condition) => condition(row, frame) === true)) return false;
-        // A row that ties with the last one could have been returned in its place.
-        const values = keys.map(({ evaluate }) => evaluate(row));
-        return compareKeys(keys, values, last) <= 0;
+        if (workLeft < 0 || stepsLeft < 0) return true;
+        const isMatch = withinBudget(holds, row, undefined, stepsLeft);
+        stepsLeft -= lastSpentSteps();
+        return isMatch ?? true;
       },
       hasSameColumns: (before, after) => {
         const [some, others] = [usedOf(before), usedOf(after)];

@@ -27,6 +27,7 @@ import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { codecOf, keyColumnsOf } from '../../exec/table-codec.ts';
 import { isPlainComparison, resolveBinary } from '../../functions/operators.ts';
+import { TEXT_ARRAY } from '../../functions/text-lists.ts';
 import { keyKeepsValue } from '../../rowcodec/row-key.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -43,9 +44,15 @@ const CHEAP_OPERATORS: ReadonlySet<string> = new Set(
   '= <> < <= > >= + - * / % & | || -> ->> #> #>> ? ~~ !~~ ~~* !~~*'.split(' '),
 );
 const CHEAP_FUNCTIONS: ReadonlySet<string> = new Set(
-  `abs btrim cardinality char_length date_trunc left length lower ltrim mod right rtrim starts_with substr
-  upper`.split(/\s+/),
+  `abs array_length btrim cardinality char_length date_part date_trunc extract left length lower ltrim mod right
+  rtrim starts_with strpos substr upper`.split(/\s+/),
 );
+/**
+ * The operators that a leader evaluates only if their right operand does not depend on the row, and their left operand
+ * has one of `SEARCHED_TYPES`. The size of a filter and its work budget then limit their time.
+ */
+const SEARCH_OPERATORS: ReadonlySet<string> = new Set('~ ~* !~ !~* @> <@ ?| ?&'.split(' '));
+const SEARCHED_TYPES: ReadonlySet<string> = new Set(['text', 'citext', 'jsonb']);
 
 export interface FilteredScan {
   readonly table: TableDescriptor;
@@ -221,7 +228,8 @@ class ShapeBuilder {
       if (part.kind === 'in' && part.isLong === true) {
         return this.#translated({ ...part, isLong: false }, parts);
       }
-      if (part.kind === 'binary' && part.operator.leftType.name === 'enum') {
+      const isComparison = part.kind === 'binary' || part.kind === 'quantified';
+      if (isComparison && part.operator.leftType.name === 'enum') {
         const { impl, builtInImpl } = part.operator;
         if (!isPlainComparison(part.operator) || impl !== builtInImpl) return undefined;
         const operator = resolveBinary(part.operator.symbol, TEXT, TEXT);
@@ -260,6 +268,7 @@ class ShapeBuilder {
 
 /** An enum value is stored as a rank, which compares like text and needs no catalog. */
 function storedType(type: SqlType): SqlType {
+  if (type.name === 'array' && type.element?.name === 'enum') return TEXT_ARRAY;
   return type.name === 'enum' ? TEXT : type;
 }
 
@@ -267,6 +276,9 @@ function isCostly(part: Scalar): boolean {
   if (part.kind === 'call') return part.body !== undefined || !CHEAP_FUNCTIONS.has(part.fn.name);
   if (part.kind === 'chain') {
     return part.steps.some(({ operator }) => !CHEAP_OPERATORS.has(operator.symbol));
+  }
+  if (part.kind === 'binary' && SEARCH_OPERATORS.has(part.operator.symbol)) {
+    return part.right.kind !== 'parameter' || !SEARCHED_TYPES.has(part.operator.leftType.name);
   }
   return 'operator' in part && !CHEAP_OPERATORS.has(part.operator.symbol);
 }

@@ -26,7 +26,7 @@ import { findCast } from '../../types/casts.ts';
 import type { Row } from '../../types/datum.ts';
 import { hasTypeDefinition } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { typeOfOid, withoutDomain } from '../../types/sql-type.ts';
+import { CITEXT, typeOfOid, withoutDomain } from '../../types/sql-type.ts';
 import type { Fragment } from './fragment.ts';
 
 export const FRAGMENT_FORMAT = 1;
@@ -132,13 +132,14 @@ function nameOf(name: string, types: readonly SqlType[]): Named {
 
 function nameOfType(given: SqlType): TypeName {
   const type = withoutDomain(given);
+  if (type.oid === CITEXT.oid && type.collation === undefined) return [type.oid, type.modifier];
   const isPlain = !hasTypeDefinition(type) && type.collation === undefined;
   if (!isPlain || typeOfOid(type.oid) === undefined) throw unknown();
   return [type.oid, type.modifier];
 }
 
 function typeOf([oid, modifier]: TypeName): SqlType {
-  return typeOfOid(oid, modifier) ?? fail();
+  return oid === CITEXT.oid ? CITEXT : (typeOfOid(oid, modifier) ?? fail());
 }
 
 function fail(): never {

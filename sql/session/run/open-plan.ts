@@ -55,8 +55,9 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     plan.hasChangesWithin ||
     plan.calls === 'volatile' ||
     (plan.isReadOnly ? isSuspending : plan.calls === 'stable');
-  execution.reads = evalContext.reads =
-    reads ?? (isWrittenBeside ? ctx.block?.txn.view() : undefined);
+  // The read filter of a scan through a view does not depend on settings (TXN-20).
+  const needsView = isWrittenBeside || plan.changesSettings;
+  execution.reads = evalContext.reads = reads ?? (needsView ? ctx.block?.txn.view() : undefined);
   const memory = ctx.shared.memory.share();
   execution.memory = memory;
   let rows: RowStream | undefined;
