@@ -28,12 +28,15 @@ interface Attack {
   readonly reshapes?: readonly Reshape[];
   /** A longer client think time, which makes the run cheaper. Set it where the violation is still found. */
   readonly thinkMs?: number;
+  /** A shorter run, for the same reason. */
+  readonly minutes?: number;
   readonly seed: number;
 }
 
 const SLOW = 400;
 const ALL = ['bank', 'lists', 'registers'];
 const TWO = ['lists', 'registers'];
+const PREDICATES = { workloads: ['predicates'], faults: [], minutes: 0.05 };
 const ATTACKS: readonly Attack[] = [
   { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 11 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
@@ -90,6 +93,12 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-17', workloads: ALL, seed: 2 },
   { rule: 'TXN-18', workloads: ['foreign-keys'], seed: 6 },
   { rule: 'TXN-19', workloads: ['historical-reads'], faults: ['isolation', 'transfer'], seed: 13 },
+  { rule: 'TXN-20 old row', ...PREDICATES, seed: 3 },
+  { rule: 'TXN-20 in flight', ...PREDICATES, seed: 3 },
+  { rule: 'TXN-20 used column', ...PREDICATES, seed: 3 },
+  { rule: 'TXN-21', ...PREDICATES, seed: 3 },
+  { rule: 'TXN-21 nextval', ...PREDICATES, seed: 3 },
+  { rule: 'TXN-22', ...PREDICATES, seed: 3 },
 ];
 
 /** For each rule, a script of test/golden/txn and an output line that appears only when the rule is broken. */
@@ -134,6 +143,7 @@ async function find({
   faults,
   reshapes = [],
   thinkMs = THINK_MIN_MS,
+  minutes = MINUTES,
   seed,
 }: Attack): Promise<number | undefined> {
   for (let at = seed; at < seed + SEEDS_MAX; at++) {
@@ -141,7 +151,7 @@ async function find({
     const options = {
       seed: at,
       thinkMs,
-      minutes: MINUTES,
+      minutes,
       workloads: made,
       faults,
       reshapes,

@@ -168,6 +168,12 @@ const copyBudget: Block = async (session, random) => {
   await session.run(sql.update('tasks', sql.assign('note', budget), anyTask(random)));
 };
 
+/** Counts the rows in a state, and moves another row into or out of it. Two of these at once risk write skew. */
+const balance: Block = async (session, random) => {
+  const count = must(await session.run(sql.aggregate('count(*)', compare('state', '=', 0))));
+  await session.run(sql.update('tasks', sql.assign('state', count < 4 ? 0 : 1), anyTask(random)));
+};
+
 /** Inserts a row if it is absent, and deletes it otherwise. */
 const toggle: Block = async (session, random) => {
   const id = random.int(0, 1);
@@ -176,4 +182,4 @@ const toggle: Block = async (session, random) => {
   await session.run(found === undefined ? sql.insert(task) : sql.remove(byId(id)));
 };
 
-export const PATTERNS = [increment, append, limitTeam, limitTeam, claim, copyBudget, toggle];
+export const PATTERNS = [increment, append, limitTeam, limitTeam, claim, copyBudget, balance, balance, toggle];

@@ -26,6 +26,8 @@ const UNKNOWN_MAX = 2;
 const IDLE_MAX_MS = 2000;
 /** Clients wait up to this long to start together, so that their transactions overlap even in a run with few of them. */
 const BURST_WAIT_MS = 600;
+/** Most clients also commit together, so that validation meets writes that are in flight. */
+const COMMIT_WAIT_MS = 60;
 /** The statements whose responses depend only on the value drawn from the sequence. */
 const RETURNS_SERIAL = /^SELECT currval|^INSERT .* RETURNING id$/;
 
@@ -40,6 +42,7 @@ class Predicates implements Workload {
   /** The transactions with an unknown outcome that inserted a receipt. A receipt's id is the transaction's `begin`. */
   readonly #withReceipt: ObservedTxn[] = [];
   #burst: Promise<undefined> | undefined;
+  #commits: Promise<undefined> | undefined;
   #unknown = 0;
   #time = 0;
   /** The fraction of blocks that follow an application pattern. It differs between runs. */
@@ -117,9 +120,13 @@ class Predicates implements Workload {
     const begin = ++this.#time;
     let commit = begin;
     const outcome = await client.transaction(async () => {
+      // Reservations prevent most conflicts, and would leave validation with little to do.
+      if (random.next() < 0.5) await client.query('SET LOCAL read_reservations = off');
       await block(session, random);
       if (hasReceipt && hasWrites()) await client.query(`INSERT INTO receipts VALUES (${begin})`);
       if (random.next() < 0.01) await pause(random.int(0, IDLE_MAX_MS));
+      if (random.next() < 0.7)
+        await (this.#commits ??= pause(COMMIT_WAIT_MS).then(() => (this.#commits = undefined)));
       commit = ++this.#time;
     }, MODELED_ERRORS);
     const { kind } = outcome;
