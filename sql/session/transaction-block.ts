@@ -287,16 +287,20 @@ export class TransactionBlock {
    * Takes over the savepoints of a block that is restarted before it did any work. They all point to the start of this
    * block.
    */
-  adopt(from: TransactionBlock): void {
+  adopt(
+    from: TransactionBlock,
+    savepoints: readonly SavepointRecord[] = [...from.#savepoints],
+  ): void {
+    from.#dropSavepoints(0);
     this.chainedModes = from.chainedModes;
     const mark = this.txn.mark();
     const catalog = this.catalog.mark();
     const deferred = this.deferred.mark();
-    this.#savepoints = from.#savepoints.map((savepoint) => {
-      return { ...savepoint, mark, catalog, deferred };
+    this.#savepoints = savepoints.map((savepoint) => {
+      // The other block has just given this memory back.
+      const bytes = this.#memory.take(savepoint.bytes) ? savepoint.bytes : 0;
+      return { ...savepoint, bytes, mark, catalog, deferred };
     });
-    // The memory of the savepoints now belongs to this block.
-    from.#savepoints = from.#savepoints.map((savepoint) => ({ ...savepoint, bytes: 0 }));
   }
 
   /** Returns the state of a block that is still fresh. */

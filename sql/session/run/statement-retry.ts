@@ -12,7 +12,7 @@ import { recordConflict } from '../stats/record-conflict.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SettingsMark } from '../settings/settings.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { BlockStart, TransactionBlock } from '../transaction-block.ts';
 
 const RETRIES_MAX = 10;
 const RETRY_MS = 5000;
@@ -24,6 +24,8 @@ export class RetryUnit {
   readonly #settings: SettingsMark;
   /** The still unused transaction block that the unit continues. Undefined if the unit starts outside a block. */
   readonly #block: TransactionBlock | undefined;
+  /** The savepoints that `#block` had when the unit began. A failed attempt does not keep them. */
+  readonly #savepoints: BlockStart['savepoints'] | undefined;
   readonly #startMs: number;
   #retries = 0;
   /**
@@ -37,6 +39,8 @@ export class RetryUnit {
     this.#ctx = ctx;
     this.#settings = ctx.settings.mark();
     this.#block = ctx.block;
+    if (ctx.block?.hasSavepoints === true)
+      this.#savepoints = ctx.block.start(ctx.settings).savepoints;
     this.#startMs = ctx.shared.env.clock.monotonicMs();
   }
 
@@ -65,8 +69,8 @@ export class RetryUnit {
     }
     before.rollback();
     const block = ctx.newBlock(before.isExplicit, before);
-    block.adopt(before);
     ctx.block?.releaseMemory();
+    block.adopt(before, this.#savepoints ?? []);
     ctx.block = block;
   }
 }

@@ -42,3 +42,15 @@ it.each([
   await session.simpleQuery('SELECT id FROM t', sink);
   expect(sink.results).toMatchObject([{ rows: [['1']] }]);
 });
+
+it('restores the savepoints of earlier messages for every retry', async () => {
+  const harness = makeHarness();
+  const session = await harness.open();
+  const sink = new CollectingSink(() => session.format());
+  await session.simpleQuery('CREATE TABLE t (id int PRIMARY KEY)', sink);
+  failCommits(harness, 3);
+  await session.simpleQuery('BEGIN; SAVEPOINT s', sink);
+  sink.results.length = 0;
+  await session.simpleQuery('INSERT INTO t VALUES (1); RELEASE s; COMMIT', sink);
+  expect(sink.results.map(({ tag }) => tag)).toEqual(['INSERT 0 1', 'RELEASE', 'COMMIT']);
+});
