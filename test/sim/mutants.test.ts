@@ -95,8 +95,8 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-19', workloads: ['historical-reads'], faults: ['isolation', 'transfer'], seed: 13 },
   { rule: 'TXN-20 old row', ...PREDICATES, seed: 3 },
   { rule: 'TXN-20 in flight', ...PREDICATES, seed: 3 },
-  { rule: 'TXN-20 used column', ...PREDICATES, seed: 3 },
-  { rule: 'TXN-21', ...PREDICATES, seed: 3 },
+  { rule: 'TXN-20 used column', ...PREDICATES, seed: 4 },
+  { rule: 'TXN-21', ...PREDICATES, seed: 4 },
   { rule: 'TXN-21 nextval', ...PREDICATES, seed: 3 },
   { rule: 'TXN-22', ...PREDICATES, seed: 3 },
 ];

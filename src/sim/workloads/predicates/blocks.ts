@@ -182,4 +182,14 @@ const toggle: Block = async (session, random) => {
   await session.run(found === undefined ? sql.insert(task) : sql.remove(byId(id)));
 };
 
-export const PATTERNS = [increment, append, limitTeam, limitTeam, claim, copyBudget, balance, balance, toggle];
+export const PATTERNS = [
+  increment,
+  append,
+  limitTeam,
+  limitTeam,
+  claim,
+  copyBudget,
+  balance,
+  balance,
+  toggle,
+];

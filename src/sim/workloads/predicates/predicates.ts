@@ -120,8 +120,10 @@ class Predicates implements Workload {
     const begin = ++this.#time;
     let commit = begin;
     const outcome = await client.transaction(async () => {
-      // Reservations prevent most conflicts, and would leave validation with little to do.
-      if (random.next() < 0.5) await client.query('SET LOCAL read_reservations = off');
+      const drawn = random.next();
+      // Reservations prevent most conflicts. Validation gets its work from blocks that take none or soon lose them.
+      if (drawn < 0.3) await client.query('SET LOCAL read_reservations = off');
+      else if (drawn < 0.7) await client.query('SET LOCAL reservation_timeout = 5');
       await block(session, random);
       if (hasReceipt && hasWrites()) await client.query(`INSERT INTO receipts VALUES (${begin})`);
       if (random.next() < 0.01) await pause(random.int(0, IDLE_MAX_MS));
