@@ -23,6 +23,7 @@ import type { SeededRandom } from '../functions/seeded-random.ts';
 import { AdvisoryLocks } from './advisory-locks.ts';
 import type { Replayer } from './conflicts/replay.ts';
 import { StatementRecorder } from './conflicts/statement-recorder.ts';
+import type { FirstRuns } from './conflicts/first-runs.ts';
 import type { LearnedReads } from './conflicts/learned-reads.ts';
 import type { Fingerprints } from './conflicts/statement-advisor.ts';
 import { ContentionRecord } from './run/contention-record.ts';
@@ -108,6 +109,7 @@ export interface SharedState {
   readonly pointTexts: PointTexts;
   readonly learnedReads: LearnedReads;
   readonly fingerprints: Fingerprints;
+  readonly firstRuns: FirstRuns;
   readonly leaderRuns: LeaderRunBackoff;
   readonly sequences: SequenceAllocator;
   readonly reserves: SequenceReserves;

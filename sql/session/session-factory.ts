@@ -9,6 +9,7 @@ import type { ScratchFiles } from '../../src/base/scratch.ts';
 import type { KvClient } from '../../src/kv/kv-client.ts';
 import { CatalogInvalidator } from '../catalog/catalog-invalidator.ts';
 import { terminated } from './backend-signals.ts';
+import { FirstRuns } from './conflicts/first-runs.ts';
 import { LearnedReads } from './conflicts/learned-reads.ts';
 import { LearnedReadsStore } from './conflicts/learned-reads-store.ts';
 import { Fingerprints } from './conflicts/statement-advisor.ts';
@@ -105,6 +106,7 @@ export class SqlSessionFactory implements SessionFactory {
       conflictCounts: new ConflictStats(),
       learnedReads: new LearnedReads(kv, env),
       fingerprints: new Fingerprints(),
+      firstRuns: new FirstRuns(env),
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),
       reserves,

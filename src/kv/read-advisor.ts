@@ -26,12 +26,15 @@ export type ReadOutcome = 'written' | 'unwritten' | 'read only';
 
 /** Advises on the reads of one statement. Each call concerns the statement's reads of one table. */
 export interface ReadAdvisor {
+  /** Called before the first read. Returns a promise if the advice will be better after a short wait. */
+  noteStart(tableId: number): Promise<void> | undefined;
   adviceFor(tableId: number): ReservationAdvice | undefined;
   /** Called as soon as a later statement locks or writes a key that this statement has only read. */
   noteWrite(tableId: number): void;
   noteConflict(tableId: number, role: ConflictRole): void;
   noteWait(tableId: number): void;
-  noteEnd(tableId: number, outcome: ReadOutcome): void;
+  /** `outcome` is undefined if the transaction has aborted before it could show one. */
+  noteEnd(tableId: number, outcome: ReadOutcome | undefined): void;
 }
 
 /** A statement as its transaction knows it. A statement without an advisor takes no reservations. */

@@ -76,6 +76,60 @@ async function reserved(count = 3): Promise<Shop> {
   return shop;
 }
 
+describe('a read that no transaction has run before', () => {
+  /** Client 0 is running the read, and clients 3 and 6 of the same node have begun a block. */
+  async function begun(): Promise<Shop> {
+    const shop = await Shop.open(7);
+    for (const client of [3, 6]) await shop.run(client, 'begin');
+    await shop.run(0, 'begin', read(1));
+    return shop;
+  }
+
+  it('waits for its first execution, and then reserves', async () => {
+    const shop = await begun();
+    const [second, third] = [await shop.start(3, read(1)), await shop.start(6, read(1))];
+    await shop.run(0, write(1, 10), 'commit');
+    expect([await shop.after(100, second), third.said]).toEqual(['SELECT 1 10', undefined]);
+    expect(await shop.run(3, write(1, 11), 'commit')).toBe('COMMIT');
+    expect(await shop.after(100, third)).toBe('SELECT 1 11');
+  });
+
+  it('lets all waiters go when the first execution ends without a write', async () => {
+    const shop = await begun();
+    const [second, third] = [await shop.start(3, read(1)), await shop.start(6, read(1))];
+    expect([second.said, third.said]).toEqual([undefined, undefined]);
+    await shop.run(0, 'rollback');
+    expect([await shop.after(20, second), third.said]).toEqual(['SELECT 1 0', 'SELECT 1 0']);
+  });
+
+  it('waits only once for an idle first execution', async () => {
+    const shop = await begun();
+    const second = await shop.start(3, read(1));
+    expect([second.said, await shop.after(200, second)]).toEqual([undefined, 'SELECT 1 0']);
+    await shop.run(0, 'select 1');
+    expect((await shop.start(6, read(1))).said).toBe('SELECT 1 0');
+  });
+
+  it('stops waiting for a busy first execution after the timeout', async () => {
+    const shop = await begun();
+    const second = await shop.start(3, read(1));
+    const seen = [];
+    for (let i = 0; i < 5; i++) {
+      await shop.run(0, 'select 1');
+      seen.push(await shop.after(200, second));
+    }
+    expect(seen).toEqual([undefined, undefined, undefined, undefined, 'SELECT 1 0']);
+  });
+
+  it('obeys statement_timeout, and does not wait in a read-only block', async () => {
+    const shop = await begun();
+    await shop.run(3, 'set statement_timeout = 30');
+    expect((await shop.start(3, read(1))).said).toMatch(/57014/);
+    await shop.run(6, 'set transaction read only');
+    expect((await shop.start(6, read(1))).said).toBe('SELECT 1 0');
+  });
+});
+
 describe('a read that is followed by a write', () => {
   it('queues on every node after one execution, and sees the value of the previous holder', async () => {
     const shop = await reserved();

@@ -20,6 +20,8 @@ export interface TrackedRead {
   readonly tableId: number;
   readonly keys: Set<Key>;
   readonly spans: Span[];
+  /** True once the advisor has been told of the read. */
+  isStarted: boolean;
   /** False if the statement itself has locked or written rows of the table. Its row locks already make others queue. */
   isPlain: boolean;
   /** True if the statement has used NOWAIT or SKIP LOCKED, and so must never learn to wait. */
@@ -43,6 +45,7 @@ export class ReadTracker {
       tableId,
       keys: new Set(),
       spans: [],
+      isStarted: false,
       isPlain: true,
       isExempt: false,
       isWritten: false,
@@ -113,7 +116,8 @@ export class ReadTracker {
   noteEnd(hasWrites: boolean, isAborted: boolean): void {
     for (const { advisor, tableId, isWritten, wasWritten } of this.#reads) {
       if (isWritten || wasWritten) advisor.noteEnd(tableId, 'written');
-      else if (!isAborted) advisor.noteEnd(tableId, hasWrites ? 'unwritten' : 'read only');
+      else if (isAborted) advisor.noteEnd(tableId, undefined);
+      else advisor.noteEnd(tableId, hasWrites ? 'unwritten' : 'read only');
     }
   }
 }

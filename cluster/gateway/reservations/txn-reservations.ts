@@ -119,6 +119,8 @@ export class TxnReservations {
   ): Promise<void> | undefined {
     const read = this.tracker.readOf(reader.advisor, reader.tableId);
     if (read === undefined) return undefined;
+    const starting = this.#start(read);
+    if (starting !== undefined) return starting.then(() => this.beforeGet(reader, keys, fences));
     this.tracker.noteKeys(read, keys);
     const wanted = keys.length > KEYS_MAX ? undefined : wantedBy(read, reader.filter);
     return wanted && this.#reserveKeys(wanted, keys, fences);
@@ -127,8 +129,20 @@ export class TxnReservations {
   /** Returns a promise if a scan has to reserve its next batch first. */
   beforeBatch(reader: Reader, next: () => NextRead | undefined): Promise<void> | undefined {
     const read = this.tracker.readOf(reader.advisor, reader.tableId);
-    const wanted = read && wantedBy(read, reader.filter);
+    if (read === undefined) return undefined;
+    const starting = this.#start(read);
+    if (starting !== undefined) return starting.then(() => this.beforeBatch(reader, next));
+    const wanted = wantedBy(read, reader.filter);
     return wanted && this.#reserve(wanted, next);
+  }
+
+  #start(read: TrackedRead): Promise<void> | undefined {
+    if (read.isStarted) return undefined;
+    read.isStarted = true;
+    return read.advisor.noteStart(read.tableId)?.then(() => {
+      this.#txn.live();
+      if (this.#txn.cancellation().isCancelled) throw new KvError('cancelled', 'cancelled');
+    });
   }
 
   afterBatch({ advisor, tableId }: Reader, span: Span): void {

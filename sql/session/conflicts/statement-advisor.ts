@@ -3,7 +3,7 @@
  *
  * A statement is identified by its fingerprint and those of the two data statements before it in the block. An ORM
  * sends the same `SELECT` for a row that it shows and for one that it changes, and the context often tells them apart.
- * Fingerprints are computed only for reads of a table about which something was learned, or is being learned.
+ * Fingerprints are computed only when a statement reads a table.
  */
 import type {
   ConflictRole,
@@ -13,6 +13,7 @@ import type {
 } from '../../../src/kv/read-advisor.ts';
 import { md5Hex } from '../../functions/md5.ts';
 import type { Statement } from '../../parser/ast-statement.ts';
+import { liftLiterals } from '../../parser/literals.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
 import { LruCache } from '../lru-cache.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -25,6 +26,9 @@ const STATEMENTS_MAX = 256;
 const TEXT_MAX = 8192;
 const HEAD_LENGTH = 32;
 const KNOWN_TEXTS_MAX = 512;
+
+const EXEMPT = /\0(?:nowait|skip\0locked)(?:\0|$)/;
+const LOCKING = /(?:^|\0)(?:insert|update|delete|merge|share)(?:\0|$)/;
 
 const DATA_STATEMENTS = new Set<Statement['kind']>([
   'query',
@@ -40,14 +44,19 @@ interface Fingerprint {
   readonly id: string;
   /** True for a statement with NOWAIT or SKIP LOCKED, which never waits for a reservation. */
   readonly isExempt: boolean;
+  /** True if the statement writes or has a locking clause. Row locks then make its executions queue. */
+  readonly isLocking: boolean;
 }
 
 /** Caches the fingerprints of statement texts, for all sessions of a node. */
 export class Fingerprints {
   readonly #known = new LruCache<string, Fingerprint>(KNOWN_TEXTS_MAX);
 
-  of(text: string): Fingerprint {
-    const known = this.#known.get(text);
+  of(written: string): Fingerprint {
+    let known = this.#known.get(written);
+    if (known !== undefined) return known;
+    const text = liftLiterals(written)?.text ?? written;
+    known = this.#known.get(text);
     if (known !== undefined) return known;
     // Parameters count as constants, and a list of values or rows as one of them, whatever its length.
     const words = shapeOf(text)
@@ -55,7 +64,7 @@ export class Fingerprints {
       .replaceAll(/\?(?:\0,\0\?)+/g, '?')
       .replaceAll(/(\0\([^()]*\))(?:\0,\1)+/g, '$1');
     const id = md5Hex(Buffer.from(words, 'utf8')).slice(0, 10);
-    const fingerprint = { id, isExempt: /\0(?:nowait|skip\0locked)(?:\0|$)/.test(words) };
+    const fingerprint = { id, isExempt: EXEMPT.test(words), isLocking: LOCKING.test(words) };
     this.#known.set(text, fingerprint);
     return fingerprint;
   }
@@ -113,6 +122,14 @@ export class StatementAdvisor implements ReadAdvisor {
     this.#previous = previous;
   }
 
+  noteStart(tableId: number): Promise<void> | undefined {
+    const ctx = this.#ctx;
+    if (this.#ownFingerprint().isLocking || this.adviceFor(tableId) !== undefined) return undefined;
+    if (ctx.block?.isReadOnly !== false) return undefined;
+    const { reservationTimeoutMs } = ctx.settings.config;
+    return ctx.shared.firstRuns.enter(this.#siteOf(tableId), ctx, reservationTimeoutMs);
+  }
+
   adviceFor(tableId: number): ReservationAdvice | undefined {
     const { shared, settings, block } = this.#ctx;
     if (!shared.learnedReads.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
@@ -135,9 +152,16 @@ export class StatementAdvisor implements ReadAdvisor {
     recordReservationWait(this.#ctx, this.#statement, tableId);
   }
 
-  noteEnd(tableId: number, outcome: ReadOutcome): void {
-    const { learnedReads } = this.#ctx.shared;
-    if (learnedReads.hasTable(tableId)) learnedReads.noteEnd(this.#idInContext(), tableId, outcome);
+  noteEnd(tableId: number, outcome: ReadOutcome | undefined): void {
+    const { learnedReads, firstRuns } = this.#ctx.shared;
+    if (outcome !== undefined && learnedReads.hasTable(tableId)) {
+      learnedReads.noteEnd(this.#idInContext(), tableId, outcome);
+    }
+    if (!this.#ownFingerprint().isLocking) firstRuns.leave(this.#siteOf(tableId), this.#ctx);
+  }
+
+  #siteOf(tableId: number): string {
+    return `${tableId} ${this.#idInContext()}`;
   }
 
   #learn(tableId: number, evidence: 'write' | ConflictRole): void {

@@ -1,0 +1,82 @@
+/**
+ * Lets the first execution of a read site (learned-reads.ts) finish before other sessions of the node run that site.
+ * Nothing is known about a new statement, so a burst of clients would all read before any of them writes, and all but
+ * one would abort. After the wait, the others know whether they need a reservation.
+ *
+ * This happens once for each site, and the wait is short and never ends with an error.
+ */
+import { LruCache } from '../lru-cache.ts';
+import type { SessionEnv, SessionTimer } from '../session-env.ts';
+
+const SITES_MAX = 16_384;
+/** The wait ends if the first session is idle or blocked for this part of the timeout. */
+const IDLE_SHARE = 0.25;
+
+/** The parts of a session that matter here. */
+export interface Runner {
+  readonly time: { readonly statementMs: number };
+  readonly signal: AbortSignal;
+}
+
+interface Run {
+  readonly runner: Runner;
+  readonly waiters: Set<() => void>;
+  /** Set once there is a waiter. */
+  timer: SessionTimer | undefined;
+}
+
+export class FirstRuns {
+  readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
+  readonly #sites = new LruCache<string, Run | 'done'>(SITES_MAX);
+
+  constructor(env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
+    this.#env = env;
+  }
+
+  /** Returns a promise if another session is running the site for the first time. It resolves on cancellation too. */
+  enter(site: string, runner: Runner, timeoutMs: number): Promise<void> | undefined {
+    const run = this.#sites.get(site);
+    if (run === undefined) this.#sites.set(site, { runner, waiters: new Set(), timer: undefined });
+    if (run === undefined || run === 'done' || run.runner === runner) return undefined;
+    if (run.timer === undefined) {
+      const deadlineMs = this.#env.clock.monotonicMs() + timeoutMs;
+      if (!this.#keepWaiting(site, run, timeoutMs * IDLE_SHARE, deadlineMs)) return undefined;
+    }
+    const { signal } = runner;
+    if (signal.aborted) return undefined;
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        run.waiters.delete(wake);
+        signal.removeEventListener('abort', wake);
+        resolve();
+      };
+      run.waiters.add(wake);
+      signal.addEventListener('abort', wake);
+    });
+  }
+
+  /** Called when a transaction that has entered the site ends. */
+  leave(site: string, runner: Runner): void {
+    const run = this.#sites.get(site);
+    if (run !== undefined && run !== 'done' && run.runner === runner) this.#finish(site, run);
+  }
+
+  /** Schedules the next check, or ends the wait and returns false. */
+  #keepWaiting(site: string, run: Run, idleMaxMs: number, deadlineMs: number): boolean {
+    const { clock, scheduler } = this.#env;
+    const idleMs = clock.wallMs() - run.runner.time.statementMs;
+    const leftMs = Math.min(idleMaxMs - idleMs, deadlineMs - clock.monotonicMs());
+    if (leftMs < 1) {
+      this.#finish(site, run);
+      return false;
+    }
+    run.timer = scheduler.after(leftMs, () => this.#keepWaiting(site, run, idleMaxMs, deadlineMs));
+    return true;
+  }
+
+  #finish(site: string, run: Run): void {
+    this.#sites.set(site, 'done');
+    run.timer?.cancel();
+    for (const wake of run.waiters) wake();
+  }
+}
