@@ -46,6 +46,7 @@ const parts = [
   'cluster',
   'bench',
   'test/chaos',
+  'test/clients/applications',
   'test/clients/run',
   'test/fuzz',
   'test/screens',

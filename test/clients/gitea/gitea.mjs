@@ -14,7 +14,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 
 const { host, username, pathname } = new URL(process.argv[2]);
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'gitea-'));
-const programs = path.resolve('node_modules/.programs/gitea/bin');
+const programs = path.resolve('../../node_modules/.cache/clients/gitea/bin');
 const env = {
   ...process.env,
   PATH: `${programs}:${process.env.PATH}`,

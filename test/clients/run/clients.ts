@@ -1,15 +1,10 @@
 /** The drivers and ORMs that `npm run clients` tests, each with the command that runs its sample application. */
 import process from 'node:process';
+import type { Requirements } from './packages.ts';
 
-export interface Client {
-  readonly name: string;
+export interface Client extends Requirements {
   readonly title: string;
   readonly language: string;
-  readonly from: 'npm' | 'debian' | 'conda-forge';
-  /** For an npm client that is too large to install with the others: the folder that has its own `package.json`. */
-  readonly folder?: string;
-  /** Packages to install. The version of the first one is reported as the client's version. */
-  readonly packages: readonly string[];
   /** The program and its arguments, with paths relative to `test/clients`. The database URL is appended. */
   readonly command: readonly string[];
   readonly runs: string;

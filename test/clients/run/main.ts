@@ -3,6 +3,8 @@
  * runs the Node.js clients, and `--all` adds those of other languages. The results are written to the manual's table of
  * clients. The exit code is 1 if a client failed.
  *
+ * `--applications` drives complete applications with concurrent users instead, `--count` times per operation.
+ *
  * `--url` runs the applications against another server, which shows whether a failure is the fault of the application
  * or of Quorate.
  */
@@ -11,29 +13,42 @@ import process from 'node:process';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
 import { ProcessCluster } from '../../support/process-cluster.ts';
+import { APPLICATIONS, driveApplication, startBalancer } from '../applications/applications.ts';
+import type { Application } from '../applications/harness.ts';
+import { CLIENT_COUNT } from '../applications/harness.ts';
 import type { Client } from './clients.ts';
 import { CLIENTS, NODE_CLIENTS } from './clients.ts';
+import type { Requirements } from './packages.ts';
 import { FOLDER, installPackages, installedVersion } from './packages.ts';
 import type { Result } from './results.ts';
 import { writeResults } from './results.ts';
 
 const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
-  options: { all: { type: 'boolean' }, url: { type: 'string' } },
+  options: {
+ all: { type: 'boolean' }, applications: { type: 'boolean' }, count: { type: 'string', default: '100' }, url: { type: 'string' } },
 });
 
 function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-function chosenClients(): readonly Client[] {
-  if (names.length === 0) return options.all === true ? CLIENTS : NODE_CLIENTS;
-  return names.map((name) => {
-    const found = CLIENTS.find((client) => client.name === name);
-    if (found !== undefined) return found;
-    const known = CLIENTS.map((client) => client.name).join(', ');
-    throw new Error(`there is no client "${name}"; there are ${known}`);
-  });
+function choose(): { clients: readonly Client[]; applications: readonly Application[] } {
+  const known = [...CLIENTS, ...APPLICATIONS].map(({ name }) => name);
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    throw new Error(`there is no client "${unknown}"; there are ${known.join(', ')}`);
+  }
+  const { all = false, applications = false } = options;
+  if (names.length === 0 && !all && !applications) return { clients: NODE_CLIENTS, applications: [] };
+  return {
+    clients: CLIENTS.filter(({ name }) => all || names.includes(name)),
+    applications: APPLICATIONS.filter(({ name }) => applications || names.includes(name)),
+  };
+}
+
+function requirementsOf(application: Application): Requirements[] {
+  return application.alsoNeeds === undefined ? [application] : [application, application.alsoNeeds];
 }
 
 /** Recreates the `public` schema, so that each client starts with an empty one. */
@@ -71,20 +86,30 @@ async function runClients(clients: readonly Client[], url: string): Promise<Resu
   return results;
 }
 
-const chosen = chosenClients();
-const missing = await installPackages(chosen);
+const count = Number(options.count);
+if (!Number.isInteger(count) || count < CLIENT_COUNT) throw new Error(`--count must be an integer of at least ${CLIENT_COUNT}`);
+const chosen = choose();
+const missing = await installPackages([...chosen.clients, ...chosen.applications.flatMap(requirementsOf)]);
 for (const [{ name, from }, packages] of missing) {
   const source = from === 'debian' ? 'Debian' : from;
   print(`${name}: left out, because ${source}'s ${packages.join(', ')} must be installed`);
 }
-const clients = chosen.filter((client) => !missing.has(client));
+const clients = chosen.clients.filter((client) => !missing.has(client));
+const applications = chosen.applications.filter((application) => !requirementsOf(application).some((each) => missing.has(each)));
 const cluster = options.url === undefined ? await ProcessCluster.start() : undefined;
 try {
   const node = cluster?.node(2);
   const url = options.url ?? `postgres://postgres@${node?.host}:${node?.sqlPort}/postgres`;
   const results = await runClients(clients, url);
-  if (cluster !== undefined) await writeResults(results);
+  if (cluster !== undefined && results.length > 0) await writeResults(results);
   process.exitCode = results.every(({ isPassed }) => isPassed) ? 0 : 1;
+  for (const application of applications) {
+    const serverUrl = cluster === undefined ? url : await startBalancer(cluster.nodes);
+    print(`${application.name} ${await installedVersion(application, application.packages[0] ?? '') ?? ''}`);
+    const isPassed = await driveApplication(application, { serverUrl, count });
+    print(`${application.name}: ${isPassed ? 'passes' : 'fails'}`);
+    if (!isPassed) process.exitCode = 1;
+  }
 } finally {
   await cluster?.stop();
 }

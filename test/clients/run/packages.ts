@@ -9,10 +9,25 @@ import process from 'node:process';
 import { promisify } from 'node:util';
 import { must } from '../../../src/base/assert.ts';
 import { ROOT } from '../../support/project-root.ts';
-import type { Client } from './clients.ts';
 
 export const FOLDER = path.join(ROOT, 'test/clients');
+const NPM_FLAGS = ['--no-audit', '--no-fund', '--ignore-scripts', '--loglevel=error'];
 const run = promisify(execFile);
+
+export interface Requirements {
+  readonly name: string;
+  /** `npm` packages come from a lock file in `test/clients`. `npm-prefix` packages have no lock file. */
+  readonly from: 'npm' | 'npm-prefix' | 'debian' | 'conda-forge';
+  /** For an `npm` client that is too large to install with the others: the folder that has its own `package.json`. */
+  readonly folder?: string;
+  /**
+   * Packages to install, optionally with a version in the syntax of their package manager. The version of the first
+   * one is reported.
+   */
+  readonly packages: readonly string[];
+  /** Indirect `npm-prefix` dependencies that are replaced by an empty module. */
+  readonly emptied?: readonly string[];
+}
 
 /** Installs the npm dependencies of a folder in `test/clients` if they are missing or the lock file has changed. */
 export async function installNodePackages(folder = ''): Promise<void> {
@@ -20,22 +35,30 @@ export async function installNodePackages(folder = ''): Promise<void> {
     (file) => fs.statSync(path.join(FOLDER, folder, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
   );
   if (must(wanted) <= must(installed)) return;
-  const quiet = ['--no-audit', '--no-fund', '--ignore-scripts', '--loglevel=error'];
-  await run('npm', ['ci', ...quiet], { cwd: path.join(FOLDER, folder) });
+  await run('npm', ['ci', ...NPM_FLAGS], { cwd: path.join(FOLDER, folder) });
 }
 
-function condaPrefixOf({ name }: Client): string {
-  return path.join(FOLDER, 'node_modules/.programs', name);
+/** The directory of `npm-prefix` and conda-forge packages. */
+export function prefixOf({ name }: Requirements): string {
+  return path.join(ROOT, 'node_modules/.cache/clients', name);
 }
 
-/** Returns undefined if a Debian or conda-forge package is not installed. An npm package must already be installed. */
-export async function installedVersion(client: Client, name: string): Promise<string | undefined> {
-  if (client.from === 'npm') {
-    const file = path.join(FOLDER, client.folder ?? '', 'node_modules', name, 'package.json');
+/** Splits `pg@8.23.0` or `prefect=3.6.15` into the name and the version. */
+function splitVersion(wanted: string): string[] {
+  return wanted.split(/(?<!^)[@=]/u);
+}
+
+/** Returns undefined if the package is not installed. */
+export async function installedVersion(client: Requirements, wanted: string): Promise<string | undefined> {
+  const [name = ''] = splitVersion(wanted);
+  if (client.from === 'npm' || client.from === 'npm-prefix') {
+    const folder = client.from === 'npm' ? path.join(FOLDER, client.folder ?? '') : prefixOf(client);
+    const file = path.join(folder, 'node_modules', name, 'package.json');
+    if (!fs.existsSync(file)) return undefined;
     return (JSON.parse(fs.readFileSync(file, 'utf8')) as { version: string }).version;
   }
   if (client.from === 'conda-forge') {
-    const installed = path.join(condaPrefixOf(client), 'conda-meta');
+    const installed = path.join(prefixOf(client), 'conda-meta');
     const files = fs.existsSync(installed) ? fs.readdirSync(installed) : [];
     const file = files.find((each) => each.startsWith(`${name}-`));
     return file?.slice(name.length + 1).split('-')[0];
@@ -49,10 +72,12 @@ export async function installedVersion(client: Client, name: string): Promise<st
   }
 }
 
-async function missingPackages(client: Client): Promise<string[]> {
+async function missingPackages(client: Requirements): Promise<string[]> {
   const missing: string[] = [];
   for (const name of client.packages) {
-    if ((await installedVersion(client, name)) === undefined) missing.push(name);
+    const installed = await installedVersion(client, name);
+    const [, pinned = installed] = splitVersion(name);
+    if (installed === undefined || installed !== pinned) missing.push(name);
   }
   return missing;
 }
@@ -62,10 +87,10 @@ async function missingPackages(client: Client): Promise<string[]> {
  * names of those packages.
  */
 export async function installPackages(
-  clients: readonly Client[],
-): Promise<ReadonlyMap<Client, readonly string[]>> {
+  clients: readonly Requirements[],
+): Promise<ReadonlyMap<Requirements, readonly string[]>> {
   for (const { from, folder } of clients) if (from === 'npm') await installNodePackages(folder);
-  const missing = new Map<Client, readonly string[]>();
+  const missing = new Map<Requirements, readonly string[]>();
   for (const client of clients.filter(({ from }) => from !== 'npm')) {
     const names = await missingPackages(client);
     if (names.length > 0) missing.set(client, names);
@@ -76,24 +101,52 @@ export async function installPackages(
     await installFromDebian([...new Set(ofDebian.flatMap(([, names]) => names))]);
     for (const [client] of ofDebian) missing.delete(client);
   }
-  for (const [client, names] of wanted.filter(([{ from }]) => from === 'conda-forge')) {
-    if (await installFromCondaForge(client, names)) missing.delete(client);
+  for (const [client] of wanted.filter(([{ from }]) => from === 'conda-forge')) {
+    if (await installFromCondaForge(client)) missing.delete(client);
+  }
+  for (const [client] of wanted.filter(([{ from }]) => from === 'npm-prefix')) {
+    await installFromNpm(client);
+    missing.delete(client);
   }
   return missing;
+}
+
+async function installFromNpm(client: Requirements): Promise<void> {
+  const { packages, emptied = [] } = client;
+  process.stdout.write(`installing ${packages.join(' ')}\n`);
+  const cwd = prefixOf(client);
+  fs.mkdirSync(cwd, { recursive: true });
+  fs.writeFileSync(path.join(cwd, 'package.json'), '{ "private": true }');
+  await run('npm', ['install', ...NPM_FLAGS, ...packages], { cwd });
+  for (const name of emptied) {
+    const folder = path.join(cwd, 'node_modules', name);
+    fs.rmSync(folder, { recursive: true });
+    fs.mkdirSync(folder);
+    fs.writeFileSync(path.join(folder, 'index.js'), '');
+  }
 }
 
 async function installFromDebian(names: readonly string[]): Promise<void> {
   process.stdout.write(`installing ${names.join(' ')}\n`);
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   await run('apt-get', ['update'], { env });
-  await run('apt-get', ['install', '-y', '--no-install-recommends', ...names], { env });
+  // Debian starts the service of a package that it installs, unless this script refuses. An existing policy is kept.
+  const policy = '/usr/sbin/policy-rc.d';
+  const hasPolicy = fs.existsSync(policy);
+  if (!hasPolicy) fs.writeFileSync(policy, '#!/bin/sh\nexit 101\n', { mode: 0o755 });
+  try {
+    await run('apt-get', ['install', '-y', '--no-install-recommends', ...names], { env });
+  } finally {
+    if (!hasPolicy) fs.rmSync(policy);
+  }
 }
 
 /** Returns false if micromamba is not installed. */
-async function installFromCondaForge(client: Client, names: readonly string[]): Promise<boolean> {
-  const prefix = condaPrefixOf(client);
+async function installFromCondaForge(client: Requirements): Promise<boolean> {
+  const prefix = prefixOf(client);
   try {
-    await run('micromamba', ['create', '-y', '-p', prefix, '-c', 'conda-forge', ...names]);
+    const channel = ['--override-channels', '-c', 'conda-forge'];
+    await run('micromamba', ['create', '-y', '-p', prefix, ...channel, ...client.packages]);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
