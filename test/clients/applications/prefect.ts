@@ -11,7 +11,7 @@ import { jsonApi } from './harness.ts';
 export const prefect: Application = {
   name: 'prefect',
   from: 'conda-forge',
-  packages: ['prefect=3.6.15'],
+  packages: ['prefect=3.6.15', 'sqlalchemy=2.0.51', 'greenlet'],
   alsoNeeds: { name: 'redis', from: 'debian', packages: ['redis-server'] },
   drive,
 };

@@ -21,11 +21,11 @@ interface Issue {
 
 async function drive(harness: Harness): Promise<void> {
   const api = await start(harness);
-  const createProject = (name: string): Promise<unknown> =>
+  const createProject = (name: string): Promise<{ project: { id: number } }> =>
     api('POST', 'projects.json', { project: { name, identifier: name } });
+  const main = await createProject('main');
   const createIssue = (fields: object): Promise<Issue> =>
-    api('POST', 'issues.json', { issue: { project_id: 'main', subject: 'a bug', ...fields } });
-  await createProject('main');
+    api('POST', 'issues.json', { issue: { project_id: main.project.id, subject: 'a bug', ...fields } });
 
   const issues = await harness.measure('create an issue', () => createIssue({}));
   const issueOf = (i: number): number | undefined => issues[i % issues.length]?.issue.id;
@@ -74,18 +74,18 @@ async function start(harness: Harness): Promise<Api> {
     DATABASE_URL: harness.url,
     RAILS_ENV: 'production',
     RAILS_LOG_TO_STDOUT: 'true',
-    REDMINE_LANG: 'en',
   };
   const run = (title: string, ...command: string[]): Promise<void> =>
     harness.run(title, { command, env, cwd });
   await run('bundle', 'bundle', 'install', '--local');
-  await run('migrations', 'bin/rake', 'db:migrate', 'redmine:load_default_data');
-  const enableApi = `
+  await run('migrations', 'bin/rake', 'db:migrate');
+  const setUp = `
+    Redmine::DefaultData::Loader.load('en')
     Setting.rest_api_enabled = '1'
     admin = User.find_by_login('admin')
     admin.update_column(:must_change_passwd, false)
     Token.create!(user: admin, action: 'api').update_column(:value, '${API_KEY}')`;
-  await run('API key', 'bin/rails', 'runner', enableApi);
+  await run('default data', 'bin/rails', 'runner', setUp);
   const address = `127.0.0.1:${await freePort()}`;
   const command = ['puma', '--bind', `tcp://${address}`, '--threads', String(CLIENT_COUNT)];
   await harness.serve({ command, env, cwd }, `http://${address}/robots.txt`);
