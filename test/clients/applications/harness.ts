@@ -119,7 +119,11 @@ export class Harness {
   }
 
   /** Resolves with the exit code, or with null if the program was killed or could not start. */
-  #spawn({ command: [program = '', ...args], env, cwd = this.dir }: Program): Promise<number | null> {
+  #spawn({
+    command: [program = '', ...args],
+    env,
+    cwd = this.dir,
+  }: Program): Promise<number | null> {
     const output = fs.openSync(this.#log, 'a');
     const child = spawn(program, args, {
       cwd,

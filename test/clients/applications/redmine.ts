@@ -25,7 +25,9 @@ async function drive(harness: Harness): Promise<void> {
     api('POST', 'projects.json', { project: { name, identifier: name } });
   const main = await createProject('main');
   const createIssue = (fields: object): Promise<Issue> =>
-    api('POST', 'issues.json', { issue: { project_id: main.project.id, subject: 'a bug', ...fields } });
+    api('POST', 'issues.json', {
+      issue: { project_id: main.project.id, subject: 'a bug', ...fields },
+    });
 
   const issues = await harness.measure('create an issue', () => createIssue({}));
   const issueOf = (i: number): number | undefined => issues[i % issues.length]?.issue.id;
@@ -36,7 +38,9 @@ async function drive(harness: Harness): Promise<void> {
     api('PUT', `issues/${issueOf(i)}.json`, { issue: { notes: `note ${i}` } }),
   );
   await harness.measure('log time', (i) =>
-    api('POST', 'time_entries.json', { time_entry: { issue_id: issueOf(i), hours: 1, activity_id: 9 } }),
+    api('POST', 'time_entries.json', {
+      time_entry: { issue_id: issueOf(i), hours: 1, activity_id: 9 },
+    }),
   );
   await harness.measure('create a wiki page', (i) =>
     api('PUT', `projects/main/wiki/Page${i}.json`, { wiki_page: { text: `text ${i}` } }),
@@ -45,7 +49,11 @@ async function drive(harness: Harness): Promise<void> {
 
   const count = async (place: string): Promise<number> =>
     (await api<{ total_count: number }>('GET', place)).total_count;
-  harness.check('every created project is listed', await count('projects.json'), projects.length + 1);
+  harness.check(
+    'every created project is listed',
+    await count('projects.json'),
+    projects.length + 1,
+  );
   // This filter reads the nested set, in which each new subtask moves the bounds of its ancestors.
   let descendants = 0;
   for (let i = 0; i < CLIENT_COUNT; i++) {

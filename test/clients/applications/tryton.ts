@@ -43,7 +43,9 @@ async function drive(harness: Harness): Promise<void> {
     model('party.party.search_read', [['rec_name', 'ilike', `%${i}%`]], 0, 10, null, ['name']),
   );
 
-  const rows = await model<{ code: string }[]>('party.party.search_read', [], 0, null, null, ['code']);
+  const rows = await model<{ code: string }[]>('party.party.search_read', [], 0, null, null, [
+    'code',
+  ]);
   const codes = new Set(rows.map(({ code }) => code));
   harness.check('every party has its own code', codes.size, parties.length);
   const variants = await model('product.product.search_count', []);

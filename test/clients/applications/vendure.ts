@@ -86,7 +86,9 @@ function named(name: string, more = ''): string {
 }
 
 function operation(code: string, values: Record<string, string>): string {
-  const pairs = Object.entries(values).map(([name, value]) => `{ name: "${name}", value: "${value}" }`);
+  const pairs = Object.entries(values).map(
+    ([name, value]) => `{ name: "${name}", value: "${value}" }`,
+  );
   return `{ code: "${code}", arguments: [${pairs.join(', ')}] }`;
 }
 

@@ -26,7 +26,11 @@ import { writeResults } from './results.ts';
 const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
   options: {
- all: { type: 'boolean' }, applications: { type: 'boolean' }, count: { type: 'string', default: '100' }, url: { type: 'string' } },
+    all: { type: 'boolean' },
+    applications: { type: 'boolean' },
+    count: { type: 'string', default: '100' },
+    url: { type: 'string' },
+  },
 });
 
 function print(text: string): void {
@@ -40,7 +44,8 @@ function choose(): { clients: readonly Client[]; applications: readonly Applicat
     throw new Error(`there is no client "${unknown}"; there are ${known.join(', ')}`);
   }
   const { all = false, applications = false } = options;
-  if (names.length === 0 && !all && !applications) return { clients: NODE_CLIENTS, applications: [] };
+  if (names.length === 0 && !all && !applications)
+    return { clients: NODE_CLIENTS, applications: [] };
   return {
     clients: CLIENTS.filter(({ name }) => all || names.includes(name)),
     applications: APPLICATIONS.filter(({ name }) => applications || names.includes(name)),
@@ -87,15 +92,21 @@ async function runClients(clients: readonly Client[], url: string): Promise<Resu
 }
 
 const count = Number(options.count);
-if (!Number.isInteger(count) || count < CLIENT_COUNT) throw new Error(`--count must be an integer of at least ${CLIENT_COUNT}`);
+if (!Number.isInteger(count) || count < CLIENT_COUNT)
+  throw new Error(`--count must be an integer of at least ${CLIENT_COUNT}`);
 const chosen = choose();
-const missing = await installPackages([...chosen.clients, ...chosen.applications.flatMap(requirementsOf)]);
+const missing = await installPackages([
+  ...chosen.clients,
+  ...chosen.applications.flatMap(requirementsOf),
+]);
 for (const [{ name, from }, packages] of missing) {
   const source = from === 'debian' ? 'Debian' : from;
   print(`${name}: left out, because ${source}'s ${packages.join(', ')} must be installed`);
 }
 const clients = chosen.clients.filter((client) => !missing.has(client));
-const applications = chosen.applications.filter((application) => !requirementsOf(application).some((each) => missing.has(each)));
+const applications = chosen.applications.filter(
+  (application) => !requirementsOf(application).some((each) => missing.has(each)),
+);
 const cluster = options.url === undefined ? await ProcessCluster.start() : undefined;
 try {
   const node = cluster?.node(2);
@@ -105,7 +116,9 @@ try {
   process.exitCode = results.every(({ isPassed }) => isPassed) ? 0 : 1;
   for (const application of applications) {
     const serverUrl = cluster === undefined ? url : await startBalancer(cluster.nodes);
-    print(`${application.name} ${await installedVersion(application, application.packages[0] ?? '') ?? ''}`);
+    print(
+      `${application.name} ${(await installedVersion(application, application.packages[0] ?? '')) ?? ''}`,
+    );
     const isPassed = await driveApplication(application, { serverUrl, count });
     print(`${application.name}: ${isPassed ? 'passes' : 'fails'}`);
     if (!isPassed) process.exitCode = 1;

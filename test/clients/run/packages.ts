@@ -49,10 +49,14 @@ function splitVersion(wanted: string): string[] {
 }
 
 /** Returns undefined if the package is not installed. */
-export async function installedVersion(client: Requirements, wanted: string): Promise<string | undefined> {
+export async function installedVersion(
+  client: Requirements,
+  wanted: string,
+): Promise<string | undefined> {
   const [name = ''] = splitVersion(wanted);
   if (client.from === 'npm' || client.from === 'npm-prefix') {
-    const folder = client.from === 'npm' ? path.join(FOLDER, client.folder ?? '') : prefixOf(client);
+    const folder =
+      client.from === 'npm' ? path.join(FOLDER, client.folder ?? '') : prefixOf(client);
     const file = path.join(folder, 'node_modules', name, 'package.json');
     if (!fs.existsSync(file)) return undefined;
     return (JSON.parse(fs.readFileSync(file, 'utf8')) as { version: string }).version;
