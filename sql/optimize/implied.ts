@@ -1,7 +1,12 @@
 /** Infers transitive equalities. For example, `a = b AND a = 7` implies `b = 7`, which lets an index on `b` be used. */
 import type { BinaryScalar, ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
+import type { Rel } from '../algebra/rel.ts';
+import { outputIds } from '../algebra/rel.ts';
 import { columnsIn, isVolatile, mayWait, rewriteScalar } from '../algebra/walk.ts';
-import { isEquality } from './conditions.ts';
+import { conditionsOf, isEquality } from './conditions.ts';
+
+/** How many left joins `impliedUnlessNull` follows. It is called for each join of a chain. */
+const LEFT_JOINS_MAX = 8;
 
 /**
  * Returns the new equalities that the given conditions imply. `own` holds the relation's own columns. Any other column
@@ -30,6 +35,25 @@ export function impliedBy(conjuncts: readonly Scalar[], own: ReadonlySet<ColumnI
     }
   }
   return implied;
+}
+
+/**
+ * Returns equalities for the null-extended columns of a chain of left joins, given conditions on its result. Each is
+ * true unless its column is NULL. For example, `a LEFT JOIN b ON a.x = b.y WHERE a.x = 7` gives `b.y = 7`. A further
+ * join on `b.y = c.z` can use it, because that equality rejects NULL.
+ */
+export function impliedUnlessNull(
+  rel: Rel,
+  conjuncts: readonly Scalar[],
+  own: ReadonlySet<ColumnId>,
+  depth = 0,
+): Scalar[] {
+  if (rel.kind !== 'join' || rel.joinKind !== 'left') return [];
+  if (conjuncts.length === 0 || depth === LEFT_JOINS_MAX) return [];
+  const below = impliedUnlessNull(rel.left, conjuncts, own, depth + 1);
+  const right = outputIds(rel.right);
+  const implied = impliedBy([...conditionsOf(rel.condition), ...conjuncts, ...below], own);
+  return [...below, ...implied.filter((c) => [...columnsIn(c)].some((id) => right.has(id)))];
 }
 
 type Pair = readonly [ColumnScalar, ColumnScalar];

@@ -20,9 +20,10 @@ import {
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/predicates.ts';
+import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { unreachable } from '../../src/base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
-import { impliedBy } from './implied.ts';
+import { impliedBy, impliedUnlessNull } from './implied.ts';
 
 /**
  * Maximum size, in terms, to which pushdown may grow a condition. Nested subqueries that each select `a + a` would
@@ -102,8 +103,11 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
       return filtered({ ...rel, input: push(rel.input, yes) }, no);
     }
     case 'distinct': {
-      if (rel.on !== undefined) return filtered({ ...rel, input: push(rel.input, []) }, conjuncts);
-      const { yes, no } = split(conjuncts, (c) => !isVolatile(c));
+      const keys = rel.on && columnsEqualInGroups(rel.on);
+      const { yes, no } = split(
+        conjuncts,
+        (c) => !isVolatile(c) && (keys === undefined || (!mayWait(c) && isWithin(columnsIn(c), keys))),
+      );
       return filtered({ ...rel, input: push(rel.input, yes) }, no);
     }
     case 'set operation':
@@ -121,6 +125,15 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
     default:
       return unreachable(rel);
   }
+}
+
+/**
+ * Returns the DISTINCT ON columns whose value is the same in all rows of a group. A condition on them keeps or drops
+ * whole groups. That excludes `numeric`, for example, because `n::text = '1.0'` tells the equal values 1.0 and 1.00
+ * apart.
+ */
+function columnsEqualInGroups(on: readonly Scalar[]): ReadonlySet<ColumnId> {
+  return new Set(on.flatMap((key) => (key.kind === 'column' && keyKeepsValue(key.type) ? [key.id] : [])));
 }
 
 function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel {
@@ -185,7 +198,9 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
   const right = outputIds(rel.right);
   const own = conditionsOf(rel.condition);
   const given = [...own, ...conjuncts];
-  const implied = impliedBy(given, new Set([...left, ...right]));
+  const columns = new Set([...left, ...right]);
+  const fromBelow = rel.joinKind === 'left' ? impliedUnlessNull(rel.left, conjuncts, columns) : [];
+  const implied = impliedBy([...given, ...fromBelow], columns);
   // Implied conditions hold only for matched pairs. Those on left columns are left out, because they need not hold for
   // unmatched left rows.
   const ofPairs = [...own, ...implied.filter((c) => !uses(c, left))];
