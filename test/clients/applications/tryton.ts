@@ -64,7 +64,7 @@ async function start(harness: Harness): Promise<Rpc> {
   };
   fs.writeFileSync(env.TRYTONPASSFILE, PASSWORD);
   const install = ['--email', 'admin@example.com', '--activate-dependencies', '-u', ...MODULES];
-  const command = ['trytond-admin', '-v', '-d', database, ...install];
+  const command = ['trytond-admin', '-vv', '-d', database, ...install];
   await harness.run('installation', { command, env });
   const base = `http://127.0.0.1:${port}`;
   await harness.serve({ command: ['trytond', '-d', database], env }, base);
