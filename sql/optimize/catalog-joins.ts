@@ -6,6 +6,7 @@
 import type { JoinRel, ProjectItem, Rel } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import {
+  columnsIn,
   freeColumns,
   hasSubquery,
   isVolatile,
@@ -39,8 +40,8 @@ function belowProjections(rel: JoinRel): Rel {
   if (rel.condition !== undefined && hasSubquery(rel.condition)) return rel;
   // A lateral right side refers to the columns of the left projection. The right projection of a left join must stay
   // below it, because its expressions need not be NULL for an unmatched row.
-  const left = freeColumns(rel.right).size === 0 ? movable(rel.left) : undefined;
-  const right = rel.joinKind === 'inner' ? movable(rel.right) : undefined;
+  const left = freeColumns(rel.right).size === 0 ? movable(rel.left, rel) : undefined;
+  const right = rel.joinKind === 'inner' ? movable(rel.right, rel) : undefined;
   if (left === undefined && right === undefined) return rel;
   const items = [
     ...(left?.items ?? passedThrough(rel.left)),
@@ -55,10 +56,16 @@ function belowProjections(rel: JoinRel): Rel {
   return { kind: 'project', input: belowProjections(input), items };
 }
 
-/** Returns the relation if it is a projection that can be evaluated later, and any number of times. */
-function movable(rel: Rel): Extract<Rel, { kind: 'project' }> | undefined {
+/**
+ * Returns the input of a join if it is a projection that can be evaluated later, and any number of times. A subquery
+ * can move unless the join's condition needs its value. It then runs only for the rows that the join keeps.
+ */
+function movable(rel: Rel, { condition }: JoinRel): Extract<Rel, { kind: 'project' }> | undefined {
   if (rel.kind !== 'project' || rel.isBarrier === true) return undefined;
-  return rel.items.some(({ expr }) => isVolatile(expr) || mayWait(expr)) ? undefined : rel;
+  const used = condition && columnsIn(condition);
+  const isFixed = ({ column, expr }: ProjectItem): boolean =>
+    isVolatile(expr) || (mayWait(expr) && used?.has(column.id) === true);
+  return rel.items.some(isFixed) ? undefined : rel;
 }
 
 function passedThrough(rel: Rel): ProjectItem[] {

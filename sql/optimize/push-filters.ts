@@ -106,7 +106,8 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
       const keys = rel.on && columnsEqualInGroups(rel.on);
       const { yes, no } = split(
         conjuncts,
-        (c) => !isVolatile(c) && (keys === undefined || (!mayWait(c) && isWithin(columnsIn(c), keys))),
+        (c) =>
+          !isVolatile(c) && (keys === undefined || (!mayWait(c) && isWithin(columnsIn(c), keys))),
       );
       return filtered({ ...rel, input: push(rel.input, yes) }, no);
     }
@@ -133,7 +134,9 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
  * apart.
  */
 function columnsEqualInGroups(on: readonly Scalar[]): ReadonlySet<ColumnId> {
-  return new Set(on.flatMap((key) => (key.kind === 'column' && keyKeepsValue(key.type) ? [key.id] : [])));
+  return new Set(
+    on.flatMap((key) => (key.kind === 'column' && keyKeepsValue(key.type) ? [key.id] : [])),
+  );
 }
 
 function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel {
