@@ -32,6 +32,7 @@ import { Notifications } from './notifications.ts';
 import { SessionPortals } from './session-portals.ts';
 import type { PlanCache } from './run/plan-cache.ts';
 import type { PointTexts } from './run/point-texts.ts';
+import type { UnnamedStatements } from './run/unnamed-statements.ts';
 import { relatedTables } from './run/related-tables.ts';
 import type { SequenceAllocator } from './sequence-allocator.ts';
 import type { SequenceReserves } from './sequence-reserves.ts';
@@ -107,6 +108,7 @@ export interface SharedState {
   readonly conflictCounts: ConflictStats;
   readonly plans: PlanCache;
   readonly pointTexts: PointTexts;
+  readonly unnamed: UnnamedStatements;
   readonly learnedReads: LearnedReads;
   readonly fingerprints: Fingerprints;
   readonly firstRuns: FirstRuns;

@@ -27,6 +27,7 @@ import { scanRunner } from './run/scan-runner.ts';
 import { answerPeer } from './peer-sessions.ts';
 import { PlanCache } from './run/plan-cache.ts';
 import { PointTexts } from './run/point-texts.ts';
+import { UnnamedStatements } from './run/unnamed-statements.ts';
 import { SequenceAllocator } from './sequence-allocator.ts';
 import { SequenceReserves } from './sequence-reserves.ts';
 import type {
@@ -120,6 +121,7 @@ export class SqlSessionFactory implements SessionFactory {
       catalogCache,
       plans: new PlanCache(catalogCache, cacheMemory),
       pointTexts: new PointTexts(),
+      unnamed: new UnnamedStatements(),
       sequences: new SequenceAllocator({ kv, env, keys: catalogCache.keys, reserves }),
       systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache, env.counters),
       ...ofNode,

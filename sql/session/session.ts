@@ -157,7 +157,15 @@ export class QuorateSession implements Session {
     sink?: ResultSink,
   ): MaybePromise<void> {
     this.#ctx.time.received();
-    return this.#enter(prepareStatement(this.#ctx, this.#runner, { name, text, typeOids, sink }));
+    const ctx = this.#ctx;
+    const known = name === '' ? ctx.kept.unnamed.find(text, typeOids, ctx) : undefined;
+    if (known === undefined) {
+      return this.#enter(prepareStatement(ctx, this.#runner, { name, text, typeOids, sink }));
+    }
+    this.#begin();
+    ctx.prepared.add('', known, 0);
+    this.#end();
+    return undefined;
   }
 
   describeStatement(name: string): MaybePromise<PreparedDescription> {

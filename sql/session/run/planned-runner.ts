@@ -18,8 +18,9 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { sameType } from '../../types/sql-type.ts';
 import type { CursorRows } from './cursor-rows.ts';
 import type { PlanKey, ReadyPlan } from './plan-cache.ts';
-import { planKey } from './plan-cache.ts';
+import { isReady, planKey } from './plan-cache.ts';
 import { HistoricalReads, planForHistoricalSchema } from './historical-reads.ts';
+import type { PreparedStatement } from './prepared-statement.ts';
 import type { Portal, RowStream } from './portal.ts';
 import type { PreparedDescription, ResultColumn } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -154,6 +155,22 @@ export class PlannedRunner {
     statement: PlannedStatement,
     past: HistoricalReads | undefined,
   ): Steps<Plan> {
+    const { ready } = prepared;
+    const isShared = past === undefined && this.#ctx.block?.catalog.isPrivate !== true;
+    const plan =
+      isShared && ready !== undefined && isReady(ready, this.#ctx)
+        ? ready.known.plan
+        : yield* this.#planAgain(prepared, statement, past);
+    const isQuery = statement.kind === 'query' && past === undefined;
+    const isForThese = isQuery && plan.prefersCustomPlan && parameters.length > 0;
+    return isForThese ? yield* this.plan(prepared, statement, past, { values: parameters }) : plan;
+  }
+
+  *#planAgain(
+    prepared: PreparedStatement,
+    statement: PlannedStatement,
+    past: HistoricalReads | undefined,
+  ): Steps<Plan> {
     const plan = yield* this.plan(prepared, statement, past);
     const { description } = prepared;
     if (description !== undefined && !hasSameColumns(description, plan)) {
@@ -163,10 +180,11 @@ export class PlannedRunner {
         { routine: 'RevalidateCachedQuery' },
       );
     }
-    prepared.ready = this.#readyPlanOf(prepared) ?? prepared.ready;
-    const isQuery = statement.kind === 'query' && past === undefined;
-    const isForThese = isQuery && plan.prefersCustomPlan && parameters.length > 0;
-    return isForThese ? yield* this.plan(prepared, statement, past, { values: parameters }) : plan;
+    const ready = this.#readyPlanOf(prepared);
+    if (ready?.known.plan !== plan) return plan;
+    prepared.ready = ready;
+    this.#ctx.kept.unnamed.note(prepared);
+    return plan;
   }
 
   /** Returns the cache entry of a statement that has just been planned, or undefined if its plan was not cached. */

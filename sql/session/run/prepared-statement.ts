@@ -31,6 +31,8 @@ export interface PreparedStatement {
   readonly source?: string;
   /** Undefined if the text is empty. */
   readonly parsed: ParsedStatement | undefined;
+  /** The parameter types in the Parse message. Set only for the unnamed statement. */
+  readonly typeOids?: readonly number[] | undefined;
   readonly declaredTypes: readonly (SqlType | undefined)[];
   /** Parameter types and result columns, cached when the statement is first described. */
   description: PreparedDescription | undefined;
@@ -112,7 +114,15 @@ function* preparedOf(
     }
     declaredTypes.push(type);
   }
-  const prepared = { text, parsed: statements[0], declaredTypes, description: undefined };
+  const prepared: PreparedStatement = {
+    text,
+    parsed: statements[0],
+    typeOids: source.name === '' ? source.typeOids : undefined,
+    declaredTypes,
+    description: undefined,
+    ready: undefined,
+    key: undefined,
+  };
   // Nothing is planned in a failed transaction block, since only COMMIT and ROLLBACK can run there.
   if (ctx.block?.isFailed !== true) yield* describer.describe(prepared);
   return prepared;

@@ -11,6 +11,7 @@ import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts'
 import type { PlanBasis } from './plan-cache.ts';
 import { PlanCache } from './plan-cache.ts';
 import { PointTexts } from './point-texts.ts';
+import { UnnamedStatements } from './unnamed-statements.ts';
 import { sharedTypeIds, withCurrentTypes } from '../../catalog/temporary/type-refresh.ts';
 import type { CacheMemory } from './cache-memory.ts';
 
@@ -19,6 +20,7 @@ const PLANS_MAX = 256;
 export interface PlanCaches {
   readonly plans: PlanCache;
   readonly pointTexts: PointTexts;
+  readonly unnamed: UnnamedStatements;
 }
 
 export function temporaryPlans(
@@ -40,7 +42,7 @@ export function temporaryPlans(
       return known === undefined || store.byName(keyNameOf(known)) ? undefined : known;
     },
   };
-  return { plans: new PlanCache(basis, memory, PLANS_MAX), pointTexts: new PointTexts(PLANS_MAX) };
+  return { plans: new PlanCache(basis, memory, PLANS_MAX), pointTexts: new PointTexts(PLANS_MAX), unnamed: new UnnamedStatements(PLANS_MAX) };
 }
 
 /** Returns the temporary descriptor, or undefined for a table whose embedded types another session may have changed. */

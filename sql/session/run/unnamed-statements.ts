@@ -1,0 +1,52 @@
+/**
+ * Remembers unnamed prepared statements by their text. Most drivers send Parse again for every execution, and the
+ * statement then starts with its description and plan, as a named one does. The cache is shared by the sessions of a
+ * node, and is bounded by count.
+ */
+import { LruCache } from '../lru-cache.ts';
+import type { SessionContext } from '../session-context.ts';
+import { isReady } from './plan-cache.ts';
+import { PLAN_BYTES_MAX } from './point-texts.ts';
+import type { PreparedStatement } from './prepared-statement.ts';
+
+const TEXTS_MAX = 1024;
+/** ORMs name every column, so their statements are long. */
+const TEXT_LENGTH_MAX = 16 << 10;
+
+type Session = Pick<SessionContext, 'settings' | 'block'>;
+
+export class UnnamedStatements {
+  readonly #byText: LruCache<string, PreparedStatement>;
+
+  constructor(textsMax = TEXTS_MAX) {
+    this.#byText = new LruCache(textsMax);
+  }
+
+  /** Returns a new statement for a Parse message, if an earlier one's plan is valid for this session. */
+  find(text: string, typeOids: readonly number[], session: Session): PreparedStatement | undefined {
+    const { block } = session;
+    if (block !== undefined && (block.isFailed || block.catalog.isPrivate)) return undefined;
+    const known = text.length > TEXT_LENGTH_MAX ? undefined : this.#byText.get(text);
+    if (known?.ready === undefined || !isReady(known.ready, session)) return undefined;
+    const isSame =
+      known.typeOids?.length === typeOids.length &&
+      known.typeOids.every((oid, i) => oid === typeOids[i]);
+    return isSame ? copyOf(known) : undefined;
+  }
+
+  /** Called when a statement is about to run with its `ready` plan. */
+  note(prepared: PreparedStatement): void {
+    const { text, parsed, typeOids, description, ready } = prepared;
+    if (typeOids === undefined || ready === undefined || text.length > TEXT_LENGTH_MAX) return;
+    if (parsed?.cutNames !== undefined || parsed?.asOf !== undefined) return;
+    // The description is older than the plan if the schema has changed since Parse.
+    const { plan, bytes } = ready.known;
+    if (description?.parameterTypes !== plan.parameterTypes || bytes > PLAN_BYTES_MAX) return;
+    this.#byText.set(text, copyOf(prepared));
+  }
+}
+
+function copyOf(prepared: PreparedStatement): PreparedStatement {
+  const { text, parsed, typeOids, declaredTypes, description, ready, key } = prepared;
+  return { text, parsed, typeOids, declaredTypes, description, ready, key };
+}
