@@ -182,11 +182,17 @@ export class ReservationTable {
       if (this.#isBlocked(waiter, now)) {
         if (now - waiter.sinceMs < claim.waitMaxMs) continue;
         this.#env.counters.reservationTimeouts++;
+        // The write invalidates what the holders have read, so later writers need not wait for them.
+        if (claim.mode === 'write') this.#dropConflicting(claim);
       }
       this.#queue.splice(this.#queue.indexOf(waiter), 1);
       this.#grant(claim, now);
       waiter.wake();
     }
+  }
+
+  #dropConflicting(claim: Claim): void {
+    this.#granted = this.#granted.filter((held) => !claimsConflict(claim, held));
   }
 
   #grant(claim: Claim, now: number): void {

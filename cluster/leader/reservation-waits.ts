@@ -9,7 +9,9 @@ import type { LeaderState } from './leader-state.ts';
 import type { Claim } from './reservation-claims.ts';
 import { claimedKeys } from './reservation-claims.ts';
 
-/** How long a writer waits. The limit leaves room for its other waits within the gateway's request timeout. */
+/** How long a lock request waits behind holders that make progress. */
+const LOCK_WAIT_MAX_MS = 10_000;
+/** How long a commit waits. The limit leaves room for its other waits within the gateway's request timeout. */
 const WRITE_WAIT_MAX_MS = 2500;
 /** How long a request with a `lock_timeout` waits. The gateway allows two seconds on top of that timeout. */
 const TIMED_LOCK_WAIT_MAX_MS = 1500;
@@ -34,7 +36,7 @@ export function lockAfterReservations(
   const keys = request.keys.filter((key) => !locks.holdsKey(key, txnId));
   const claim = writeClaim(new Map(keys.map((key) => [key, undefined])), {
     txnId,
-    waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : WRITE_WAIT_MAX_MS,
+    waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : LOCK_WAIT_MAX_MS,
     holdsElsewhere: !request.isOpening,
   });
   return reservations

@@ -8,7 +8,7 @@
  *   large. The last numbers of the previous generation still identify their rows, but can no longer be ordered.
  */
 import type { Key } from '../../src/base/span.ts';
-import type { Random } from '../../src/env/env.ts';
+import type { SessionEnv } from './session-env.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { CtidHooks } from '../functions/eval-context.ts';
@@ -41,7 +41,7 @@ export class CtidNumbers implements CtidHooks {
   #previous: readonly Key[] = [];
   #previousBytes = 0;
 
-  constructor(memory: SessionMemory, random: Pick<Random, 'bytes'>) {
+  constructor(memory: SessionMemory, random: SessionEnv['random']) {
     this.#memory = memory;
     this.#first = FIRST_MIN + (Buffer.from(random.bytes(6)).readUIntBE(0, 6) % FIRST_RANGE);
   }

@@ -291,6 +291,31 @@ describe('a reservation', () => {
     expect(shop.count('reservationWaits')).toBe(1);
   });
 
+  it('is shared for any read of a table in which a transaction has waited', async () => {
+    const shop = await reserved();
+    const waiting = await shop.start(1, read(1));
+    await shop.run(0, 'rollback');
+    expect(await shop.after(100, waiting)).toBe('SELECT 1 0');
+    await shop.run(2, 'select k, v from t where k = 2', 'insert into log values (1)');
+    const writer = await shop.start(0, write(2, 2));
+    expect([writer.said, await shop.run(2, 'commit')]).toEqual([undefined, 'COMMIT']);
+    expect(await shop.after(100, writer)).toBe('UPDATE 1');
+  });
+
+  it('holds up only one writer for the longest wait, if its holder stays busy', async () => {
+    const shop = await reserved();
+    const first = await shop.start(1, write(1, 1));
+    let waitedMs = 0;
+    for (; first.said === undefined; waitedMs += 500) {
+      await shop.run(0, 'select 1');
+      await shop.at.world.run(500);
+    }
+    expect(waitedMs).toBe(10_000);
+    await shop.run(1, 'commit');
+    await shop.run(0, 'select 1');
+    expect((await shop.start(2, write(1, 2))).said).toBe('UPDATE 1');
+  });
+
   it('covers the table after rows were read in opposite orders, in all its ranges', async () => {
     const shop = await Shop.open(3, true);
     await shop.teach(read(0), read(1), write(0, 1), write(1, 1));

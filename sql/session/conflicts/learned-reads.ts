@@ -6,10 +6,14 @@
  * expires. From then on the node also tracks how the site's transactions end, so that a read that is seldom followed by
  * a write stops reserving. New evidence is sent to the other nodes at once, and each node keeps its own scores.
  *
+ * A table is *contended* once a read of it has conflicted or waited. Its other plain reads then take shared
+ * reservations while their transactions usually write something. Otherwise each of an ORM's many statements would have
+ * to fail once.
+ *
  * Only the number of conflicts and waits depends on this table. The least recently used site is evicted.
  */
 import type { KvClient } from '../../../src/kv/kv-client.ts';
-import type { ConflictRole, ReadOutcome, ReservationMode } from '../../../src/kv/read-advisor.ts';
+import type { ReadOutcome, ReservationMode } from '../../../src/kv/read-advisor.ts';
 import type { SessionEnv } from '../session-env.ts';
 
 export const SITES_MAX = 4096;
@@ -18,8 +22,9 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
 /** How long each kind of evidence lasts. `write` is a write to a key that the site has read. */
 const LASTS_MS = {
   write: 7 * DAY_MS,
-  writer: 60 * MINUTE_MS,
-  reader: 60 * MINUTE_MS,
+  writer: DAY_MS,
+  reader: DAY_MS,
+  contention: 60 * MINUTE_MS,
   order: 2 * MINUTE_MS,
 };
 /** The shares are averages over about this many executions. */
@@ -32,6 +37,9 @@ const CONFLICTED_SHARE = 0.02;
  * executions, or one within the first so many.
  */
 const ORDER_RUNS = 100;
+
+/** The statement of the site that holds a table's `contention` evidence. */
+const ANY_STATEMENT = '*';
 
 type Evidence = keyof typeof LASTS_MS;
 
@@ -79,25 +87,41 @@ export class LearnedReads {
   }
 
   /** Returns how the site reserves, where `table` stands for an exclusive reservation of the whole table. */
-  modeOf(statement: string, table: number): ReservationMode | 'table' | undefined {
+  modeOf(
+    statement: string,
+    table: number,
+    isLocking = false,
+  ): ReservationMode | 'table' | undefined {
     const site = this.#sites.get(keyOf({ statement, table }))?.site;
-    if (site === undefined) return undefined;
     const now = this.#env.clock.wallMs();
-    const has = (evidence: Evidence): boolean => (site.until[evidence] ?? 0) > now;
-    if (has('order') && site.writing >= USUAL_SHARE) return 'table';
-    if (has('write') && site.written >= USUAL_SHARE) return 'exclusive';
-    if (has('writer') && site.written >= CONFLICTED_SHARE) return 'exclusive';
-    return has('reader') && site.writing >= CONFLICTED_SHARE ? 'shared' : undefined;
+    if (site !== undefined) {
+      const has = (evidence: Evidence): boolean => (site.until[evidence] ?? 0) > now;
+      if (has('order') && site.writing >= USUAL_SHARE) return 'table';
+      if (has('write') && site.written >= USUAL_SHARE) return 'exclusive';
+      if (has('writer') && site.written >= CONFLICTED_SHARE) return 'exclusive';
+      if (has('reader') && site.writing >= CONFLICTED_SHARE) return 'shared';
+      if (site.writing < USUAL_SHARE) return undefined;
+    }
+    return !isLocking && this.#isContended(table, now) ? 'shared' : undefined;
   }
 
-  learn(statement: string, table: number, evidence: 'write' | ConflictRole): void {
+  #isContended(table: number, now: number): boolean {
+    const site = this.#sites.get(keyOf({ statement: ANY_STATEMENT, table }))?.site;
+    return (site?.until.contention ?? 0) > now;
+  }
+
+  noteContention(table: number): void {
+    this.learn(ANY_STATEMENT, table, 'contention');
+  }
+
+  learn(statement: string, table: number, evidence: Evidence): void {
     const written = evidence === 'reader' ? 0 : 1;
-    const scored =
-      this.#sites.get(keyOf({ statement, table })) ??
-      this.#add({ statement, table, until: {}, written, writing: 1 });
+    const scored = this.#use({ statement, table, until: {}, written, writing: 1 });
     if (evidence === 'order' && !isFrequent(scored)) return;
     const { site } = scored;
     const now = this.#env.clock.wallMs();
+    // A site that was only being scored starts afresh, like a new one.
+    if (Object.keys(site.until).length === 0) site.written = written;
     // Evidence is renewed only when half of its time has passed, so a steady workload causes no messages.
     if ((site.until[evidence] ?? 0) - now > LASTS_MS[evidence] / 2) return;
     site.until[evidence] = Math.round(now + LASTS_MS[evidence]);
@@ -106,23 +130,33 @@ export class LearnedReads {
   }
 
   noteEnd(statement: string, table: number, outcome: ReadOutcome): void {
-    const key = keyOf({ statement, table });
-    const scored = this.#sites.get(key);
-    if (scored === undefined) return;
+    const isKnown = this.#sites.has(keyOf({ statement, table }));
+    if (!isKnown && !this.#isContended(table, this.#env.clock.wallMs())) return;
+    const scored = this.#use({ statement, table, until: {}, written: 0, writing: 1 });
     const { site } = scored;
     // The evidence that created the site counts as an execution.
     const weight = 1 / Math.min(++scored.runs + 1, AVERAGED_RUNS);
     site.written += weight * ((outcome === 'written' ? 1 : 0) - site.written);
     site.writing += weight * ((outcome === 'read only' ? 0 : 1) - site.writing);
-    if (2 * this.#sites.size <= SITES_MAX) return;
-    this.#sites.delete(key);
-    this.#sites.set(key, scored);
+  }
+
+  /** Returns the record of a site, which is `initial` if there is none, and marks it as recently used. */
+  #use(initial: ReadSite): Scored {
+    const key = keyOf(initial);
+    const scored = this.#sites.get(key);
+    if (scored === undefined) return this.#add(initial);
+    if (2 * this.#sites.size > SITES_MAX) {
+      this.#sites.delete(key);
+      this.#sites.set(key, scored);
+    }
+    return scored;
   }
 
   /** Adds the evidence of another node, or that which was stored. Known sites keep this node's scores. */
   merge(sites: readonly ReadSite[]): void {
     for (const other of sites) {
       const { site } = this.#sites.get(keyOf(other)) ?? this.#add({ ...other, until: {} });
+      if (Object.keys(site.until).length === 0) site.written = other.written;
       for (const evidence of Object.keys(LASTS_MS) as Evidence[]) {
         const until = other.until[evidence] ?? 0;
         if (until > (site.until[evidence] ?? 0)) site.until[evidence] = until;

@@ -30,7 +30,10 @@ import { ReplayStopped, noteReplayFailure } from './replay-failure.ts';
 import { hasSameContents } from './response.ts';
 import { INTERRUPTED } from './statement-recorder.ts';
 
-/** Limits on all replays of one block together. The time is checked between statements. */
+/**
+ * Limits on all replays of one block together. The time is checked between statements. A block that has
+ * been open for longer gets as much time again.
+ */
 const REPLAYS_MAX = 10;
 const REPLAY_MS = 5000;
 
@@ -107,8 +110,9 @@ export class Replayer {
       counters.txnReplays++;
       recordConflict(this.#ctx, 'replays', cause);
       const startMs = clock.monotonicMs();
+      const allowedMs = Math.max(REPLAY_MS, clock.wallMs() - block.startMs - log.replayMs);
       try {
-        yield* this.#attempt(block, log, startMs + REPLAY_MS - log.replayMs);
+        yield* this.#attempt(block, log, startMs + allowedMs - log.replayMs);
         reached('replay: every response was identical');
         return;
       } catch (error) {

@@ -124,8 +124,8 @@ export class StatementAdvisor implements ReadAdvisor {
 
   noteStart(tableId: number): Promise<void> | undefined {
     const ctx = this.#ctx;
-    if (this.#ownFingerprint().isLocking || this.adviceFor(tableId) !== undefined) return undefined;
-    if (ctx.block?.isReadOnly !== false) return undefined;
+    if (this.#ownFingerprint().isLocking || ctx.block?.isReadOnly !== false) return undefined;
+    if (this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
     const { reservationTimeoutMs } = ctx.settings.config;
     return ctx.shared.firstRuns.enter(this.#siteOf(tableId), ctx, reservationTimeoutMs);
   }
@@ -133,7 +133,8 @@ export class StatementAdvisor implements ReadAdvisor {
   adviceFor(tableId: number): ReservationAdvice | undefined {
     const { shared, settings, block } = this.#ctx;
     if (!shared.learnedReads.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
-    const mode = shared.learnedReads.modeOf(this.#idInContext(), tableId);
+    const { isLocking } = this.#ownFingerprint();
+    const mode = shared.learnedReads.modeOf(this.#idInContext(), tableId, isLocking);
     if (mode === undefined) return undefined;
     const isWholeTable = mode === 'table';
     const timeoutMs = settings.config.reservationTimeoutMs;
@@ -146,9 +147,11 @@ export class StatementAdvisor implements ReadAdvisor {
 
   noteConflict(tableId: number, role: ConflictRole): void {
     this.#learn(tableId, role);
+    this.#ctx.shared.learnedReads.noteContention(tableId);
   }
 
   noteWait(tableId: number): void {
+    this.#ctx.shared.learnedReads.noteContention(tableId);
     recordReservationWait(this.#ctx, this.#statement, tableId);
   }
 

@@ -42,7 +42,11 @@ export function temporaryPlans(
       return known === undefined || store.byName(keyNameOf(known)) ? undefined : known;
     },
   };
-  return { plans: new PlanCache(basis, memory, PLANS_MAX), pointTexts: new PointTexts(PLANS_MAX), unnamed: new UnnamedStatements(PLANS_MAX) };
+  return {
+    plans: new PlanCache(basis, memory, PLANS_MAX),
+    pointTexts: new PointTexts(PLANS_MAX),
+    unnamed: new UnnamedStatements(PLANS_MAX),
+  };
 }
 
 /** Returns the temporary descriptor, or undefined for a table whose embedded types another session may have changed. */

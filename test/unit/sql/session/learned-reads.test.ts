@@ -24,7 +24,7 @@ describe('learned reads', () => {
     const { reads, time } = learner();
     reads.learn('s', 1, 'reader');
     expect(reads.modeOf('s', 1)).toBe('shared');
-    time.ms += 2 * 3_600_000;
+    time.ms += 25 * 3_600_000;
     expect([reads.modeOf('s', 1), reads.all()]).toEqual([undefined, []]);
   });
 
@@ -35,6 +35,18 @@ describe('learned reads', () => {
     expect(reads.modeOf('s', 1)).toBeUndefined();
     reads.learn('s', 1, 'writer');
     expect(reads.modeOf('s', 1)).toBe('exclusive');
+  });
+
+  it('reserve other reads of a contended table, until they turn out to be read-only', () => {
+    const { reads, time } = learner();
+    reads.noteContention(1);
+    expect([reads.modeOf('s', 1), reads.modeOf('s', 2)]).toEqual(['shared', undefined]);
+    for (let i = 0; i < 2; i++) reads.noteEnd('s', 1, 'read only');
+    for (let i = 0; i < 9; i++) reads.noteEnd('t', 1, 'unwritten');
+    expect([reads.modeOf('s', 1), reads.modeOf('t', 1)]).toEqual([undefined, 'shared']);
+    reads.learn('t', 1, 'write');
+    time.ms += 2 * 3_600_000;
+    expect([reads.modeOf('t', 1), reads.modeOf('u', 1)]).toEqual(['exclusive', undefined]);
   });
 
   it('are bounded', () => {
