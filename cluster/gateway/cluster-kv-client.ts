@@ -105,6 +105,18 @@ export class ClusterKvClient implements KvClient {
     return this.#services.questions.ask(question, only);
   }
 
+  askPeer(node: NodeId, question: unknown, timeoutMs?: number): Promise<unknown> {
+    return this.#services.questions.askOne(node, question, timeoutMs);
+  }
+
+  leaderOf(k: Key): NodeId | undefined {
+    const { router, replicas } = this.#services;
+    const range = router.find(k).rangeId;
+    // The router learns from replies, so it may not know yet that this node has become the leader.
+    if (replicas.leads(range)) router.noteLeader(range, this.nodeId);
+    return router.leaderOf(range);
+  }
+
   onQuestion(answerer: (question: unknown) => unknown): void {
     this.#services.questions.answerWith(answerer);
   }
@@ -157,13 +169,14 @@ export class ClusterKvClient implements KvClient {
   latestGets(
     gets: readonly LatestGet[],
     signal: AbortSignal,
+    isNonTransactional?: boolean,
   ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined> {
     const keys = gets.map(({ key }) => key);
     const at = keys[0] ?? KEY_MIN;
     const descriptor = this.#services.router.find(at);
     if (!keys.every((key) => spanContains(descriptor, key))) return undefined;
     const fences = distinctFences(gets);
-    const request = { kind: 'get', keys, ts: TS_ZERO, fences } as const;
+    const request = { kind: 'get', keys, ts: TS_ZERO, fences, isNonTransactional } as const;
     return thenMaybe(this.#latest(at, request, signal), (reply) =>
       reply?.kind === 'values' ? reply.values : undefined,
     );

@@ -25,6 +25,11 @@ export class PeerQuestions {
     this.#answerer = answerer;
   }
 
+  /** Returns the node's reply, or undefined if none arrives in time. Never rejects. */
+  askOne(node: NodeId, question: unknown, timeoutMs = ANSWER_MAX_MS): Promise<unknown> {
+    return this.#transport.call(node, METHOD, question, { timeoutMs }).catch(() => undefined);
+  }
+
   /** Asks all peers, or just `only`, and returns the replies that arrive in time. Never rejects. */
   async ask(question: unknown, only?: NodeId): Promise<readonly unknown[]> {
     const peers = this.#peers().filter((peer) => peer === (only ?? peer));

@@ -70,6 +70,7 @@ export function readKeys(
   const blocked = admitRead(replica, leader, request.ts, fences, {
     pending: (upTo) => firstWriter(leader, keys, upTo),
     isGuarded: () => keys.some((key) => leader.guard.blocksKey(key)),
+    isNonTransactional: request.isNonTransactional,
   });
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
   return keysAt(replica, request, readAt(replica, leader, request.ts));
@@ -280,6 +281,7 @@ function rowExists(mvcc: Mvcc, { start }: Span): boolean {
 interface ReadTarget {
   readonly pending: (upTo: Timestamp) => PendingCommit | undefined;
   readonly isGuarded: () => boolean;
+  readonly isNonTransactional?: boolean | undefined;
 }
 
 /**
@@ -331,7 +333,7 @@ function admitLatest(
   if (target.isGuarded()) return leader.guard.whenUnguarded();
   const holder = target.pending(TS_MAX) ?? fenceWriter(replica, leader, fences, TS_MAX);
   if (holder !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(holder);
-  leader.guard.noteRead();
+  if (target.isNonTransactional !== true) leader.guard.noteRead();
   return undefined;
 }
 

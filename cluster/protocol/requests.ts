@@ -57,6 +57,8 @@ export interface GetRequest extends Routed {
    */
   readonly openedBy?: NodeId | undefined;
   readonly reservation?: Reservation | undefined;
+  /** See `KvClient.latestGets`. It is not encoded, so a leader on another node serves an ordinary latest read. */
+  readonly isNonTransactional?: boolean | undefined;
 }
 
 /**

@@ -267,6 +267,10 @@ export class Store {
     return true;
   }
 
+  leads(range: RangeId): boolean {
+    return this.#groups.get(range)?.raft.isLeader === true;
+  }
+
   group(range: RangeId): RaftGroup | undefined {
     return this.#groups.get(range);
   }

@@ -8,6 +8,7 @@ import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-descriptor.ts';
 import type { BackendSignal } from '../functions/eval-context.ts';
 import type { LearnedQuestion } from './conflicts/learned-reads.ts';
+import type { NumbersQuestion, UnusedQuestion } from './sequence-questions.ts';
 import type { ReserveQuestion } from './sequence-reserves.ts';
 import type { SessionEncryption } from './session-api.ts';
 import type { KnownSession, SessionActivity, SharedState } from './session-context.ts';
@@ -42,6 +43,8 @@ interface SignalRequest {
 
 type Question =
   | ReserveQuestion
+  | NumbersQuestion
+  | UnusedQuestion
   | { readonly kind: 'sessions' | 'statements' | 'conflicts' | 'reset conflicts' }
   | LearnedQuestion
   | { readonly kind: 'reset statements'; readonly place: StatementStatsFilter }
@@ -50,7 +53,7 @@ type Question =
 export type SignalResult = 'sent' | 'refused' | 'superuser' | 'nobody';
 
 /**
- * Answers a peer's request for this node's sessions, statistics or sequence reserves, or to signal a session.
+ * Answers a peer's request for this node's sessions, statistics or sequence values, or to signal a session.
  */
 export function answerPeer(shared: SharedState, question: unknown): unknown {
   const asked = question as Question;
@@ -69,6 +72,10 @@ export function answerPeer(shared: SharedState, question: unknown): unknown {
       return true;
     case 'reserve':
       return shared.reserves.answer(asked);
+    case 'numbers':
+      return shared.databases.stateOf(asked.database).sequences.answerNumbers(asked);
+    case 'unused numbers':
+      return shared.databases.stateOf(asked.database).sequences.answerUnused(asked);
     case 'read sites':
       shared.learnedReads.merge(asked.sites);
       return true;

@@ -2,14 +2,17 @@
  * Allocates sequence values for a node's sessions in one database.
  *
  * As in PostgreSQL, allocation is not transactional: it runs in its own small transactions, and a rollback does not
- * return values. Requests for one sequence are batched if they arrive during an increment or in the same event-loop
- * iteration. Each sequence has one queue, whose length is bounded by the number of sessions.
+ * return values. The leader of the sequence's range serves the values from its reserve (sequence-reserves.ts), and the
+ * other nodes ask it (sequence-questions.ts). Any node can allocate with a transaction instead, so correctness does not
+ * depend on knowing the leader.
  *
- * Each increment also reads the sequence's descriptor, because the cached one may be stale. Values must not be handed
- * out for a sequence that was dropped, restarted or altered on another node (`SequenceChanged`). If the node has a
- * reserve (sequence-reserves.ts), a read of the state and the descriptor replaces the transaction.
+ * Each allocation also reads the sequence's descriptor, because the cached one may be stale. Values must not be handed
+ * out for a sequence that was dropped, restarted or altered on another node (`SequenceChanged`).
  */
 import { must } from '../../src/base/assert.ts';
+import type { NodeId } from '../../src/base/ids.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { KvClient, LockOptions } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
 import type { DatabaseKeys } from '../catalog/catalog-keys.ts';
@@ -17,20 +20,20 @@ import { decodeDescriptor } from '../catalog/descriptor-codec.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { State } from './sequence-numbers.ts';
-import { decodeState, encodeState, exhausted, numbersAfter, stateOf } from './sequence-numbers.ts';
+import { SequenceBatches } from './sequence-batches.ts';
+import type { KnownSequence, State, TakenNumbers } from './sequence-numbers.ts';
+import {
+  decodeState,
+  encodeState,
+  exhausted,
+  numbersAfter,
+  stateOf,
+  withoutUnused,
+} from './sequence-numbers.ts';
+import type { NumbersAnswer, NumbersQuestion, UnusedQuestion } from './sequence-questions.ts';
+import { SequenceQuestions } from './sequence-questions.ts';
 import type { SequenceReserves } from './sequence-reserves.ts';
-import { hasLeft } from './sequence-reserves.ts';
 import type { SessionEnv } from './session-env.ts';
-
-export interface KnownSequence {
-  readonly descriptor: SequenceDescriptor;
-  /**
-   * True if the session's own transaction created or altered the sequence, so the committed catalog does not have this
-   * version yet.
-   */
-  readonly isOwn: boolean;
-}
 
 /** Thrown when a cached sequence descriptor is stale. The caller must look the sequence up again. */
 export class SequenceChanged extends Error {
@@ -43,22 +46,11 @@ export class SequenceChanged extends Error {
   }
 }
 
-/** Allocated sequence values, in the order in which they must be used. */
-export interface TakenNumbers {
-  readonly values: readonly bigint[];
-  readonly takeId: string;
-}
-
-interface Request {
-  readonly sequence: KnownSequence;
-  readonly count: number;
-  readonly resolve: (taken: TakenNumbers) => void;
-  readonly reject: (error: unknown) => void;
-}
-
 interface Parts {
   readonly kv: KvClient;
   readonly env: SessionEnv;
+  /** OID of the database. */
+  readonly database: number;
   readonly keys: DatabaseKeys;
   readonly reserves: SequenceReserves;
 }
@@ -69,7 +61,10 @@ const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10000 
 
 export class SequenceAllocator {
   readonly #parts: Parts;
-  readonly #queues = new Map<string, Request[]>();
+  readonly #questions: SequenceQuestions;
+  /** Requests that this node serves. They never wait for `#forwarded`, so two nodes cannot wait for each other. */
+  readonly #local: SequenceBatches;
+  readonly #forwarded: SequenceBatches;
   readonly #signal = new AbortController().signal;
 
   /** States of temporary sequences by `stateId`. Undefined if the states are stored in the cluster. */
@@ -78,6 +73,16 @@ export class SequenceAllocator {
   constructor(parts: Parts, states?: Map<string, Uint8Array>) {
     this.#parts = parts;
     this.#states = states;
+    this.#questions = new SequenceQuestions(parts.kv, parts.database);
+    this.#local = new SequenceBatches(parts.env, (sequence, count) =>
+      thenMaybe(
+        this.#takeReserved(sequence, count),
+        (taken) => taken ?? this.#take(sequence, count),
+      ),
+    );
+    this.#forwarded = new SequenceBatches(parts.env, (sequence, count) =>
+      this.#forward(sequence, count),
+    );
   }
 
   /** Returns an allocator that keeps its states in `states`, for a session's temporary sequences. */
@@ -86,21 +91,35 @@ export class SequenceAllocator {
   }
 
   /** Allocates between 1 and `count` values. Rejects with 2200H if the sequence is exhausted. */
-  allocate(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
-    return new Promise((resolve, reject) => {
-      const request = { sequence, count, resolve, reject };
-      const { stateId, version } = sequence.descriptor;
-      // Requests for different descriptor versions are not batched together, because one of the versions will turn out
-      // to be stale.
-      const key = `${stateId} ${version}`;
-      const queue = this.#queues.get(key);
-      if (queue !== undefined) {
-        queue.push(request);
-        return;
-      }
-      this.#queues.set(key, [request]);
-      this.#parts.env.scheduler.defer(() => void this.#pump(key));
-    });
+  allocate(sequence: KnownSequence, count: number): MaybePromise<TakenNumbers> {
+    if (this.#states !== undefined) return this.#take(sequence, count);
+    if (sequence.isOwn || this.#otherLeader(sequence.descriptor) === undefined)
+      return this.#allocateHere(sequence, count);
+    return this.#forwarded.add(sequence, count);
+  }
+
+  /** Allocates values for another node. */
+  answerNumbers(question: NumbersQuestion): MaybePromise<NumbersAnswer> {
+    const { keys, reserves } = this.#parts;
+    if (this.#otherLeader(question) !== undefined) return 'declined';
+    const known = reserves.descriptorOf(keys.sequence(question.stateId));
+    const answer = thenMaybe(
+      known?.version === question.version ? known : this.#readDescriptor(question),
+      (descriptor): MaybePromise<NumbersAnswer> => {
+        if (descriptor === undefined) return 'declined';
+        return thenMaybe(
+          this.#allocateHere({ descriptor, isOwn: false }, question.count),
+          answerOf,
+        );
+      },
+    );
+    return isPromise(answer) ? answer.catch(refusalOf) : answer;
+  }
+
+  /** Takes back values that another node did not use. Returns false if there is no open reserve. */
+  answerUnused(question: UnusedQuestion): boolean {
+    const { keys, reserves } = this.#parts;
+    return reserves.takeBack(keys.sequence(question.stateId), question);
   }
 
   async setValue(sequence: KnownSequence, value: bigint, isCalled: boolean): Promise<void> {
@@ -144,95 +163,91 @@ export class SequenceAllocator {
    */
   async giveBack(sequence: KnownSequence, taken: TakenNumbers, lastUsed: bigint): Promise<void> {
     const { keys, reserves } = this.#parts;
-    const without = (state: State): State => {
-      const isUntouched = state.takeId === taken.takeId && state.last === taken.values.at(-1);
-      return isUntouched ? { last: lastUsed, isCalled: true, takeId: state.takeId } : state;
-    };
-    const reserve = reserves.open(keys.sequence(sequence.descriptor.stateId));
-    if (reserve === undefined) await this.#change(sequence, without);
-    else reserve.state = without(reserve.state);
+    const { stateId } = sequence.descriptor;
+    const unused = { takeId: taken.takeId, lastUsed, lastTaken: must(taken.values.at(-1)) };
+    const isDone =
+      taken.from === undefined
+        ? reserves.takeBack(keys.sequence(stateId), unused)
+        : await this.#questions.giveBack(taken.from, stateId, unused);
+    if (!isDone) await this.#change(sequence, (state) => withoutUnused(state, unused));
   }
 
-  async #pump(key: string): Promise<void> {
-    for (;;) {
-      const requests = this.#queues.get(key) ?? [];
-      const first = requests[0];
-      if (first === undefined) break;
-      this.#queues.set(key, []);
-      try {
-        await this.#serve(first.sequence, requests);
-      } catch (error) {
-        for (const request of requests) request.reject(error);
-      }
-    }
-    this.#queues.delete(key);
+  /** Returns the presumed leader of the sequence's range, unless it is this node or unknown. */
+  #otherLeader({ stateId }: Pick<SequenceDescriptor, 'stateId'>): NodeId | undefined {
+    const { kv, keys } = this.#parts;
+    const leader = kv.leaderOf(keys.sequence(stateId));
+    return leader === kv.nodeId ? undefined : leader;
   }
 
-  async #serve(sequence: KnownSequence, requests: readonly Request[]): Promise<void> {
+  async #forward(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
     const { descriptor } = sequence;
-    const count = requests.reduce((sum, request) => sum + request.count, 0);
-    const { values, takeId } =
-      (await this.#takeReserved(sequence, count)) ?? (await this.#take(sequence, count));
-    let at = 0;
-    for (const [i, request] of requests.entries()) {
-      // Near the end of the sequence there may be too few values. Each request then gets one before any gets more.
-      const others = requests.length - i - 1;
-      const share = Math.min(request.count, values.length - at - others);
-      if (share > 0) request.resolve({ values: values.slice(at, at + share), takeId });
-      else request.reject(exhausted(descriptor));
-      at += Math.max(share, 0);
-    }
+    const leader = this.#otherLeader(descriptor);
+    const taken =
+      leader === undefined ? undefined : await this.#questions.take(leader, descriptor, count);
+    return taken ?? this.#allocateHere(sequence, count);
   }
 
-  /**
-   * Allocates from this node's reserve. Returns undefined if there is none, if it has too few values left, or if it is
-   * no longer valid.
-   */
-  async #takeReserved(
-    { descriptor }: KnownSequence,
+  /** Returns the committed descriptor, or undefined if it cannot be read at once or has another version. */
+  async #readDescriptor({ id, version }: NumbersQuestion): Promise<SequenceDescriptor | undefined> {
+    const { kv, keys } = this.#parts;
+    const [bytes] = (await kv.latestGets([{ key: keys.descriptor(id) }], this.#signal)) ?? [];
+    const found = bytes === undefined ? undefined : decodeDescriptor(bytes);
+    return found?.kind === 'sequence' && found.version === version ? found : undefined;
+  }
+
+  #allocateHere(sequence: KnownSequence, count: number): MaybePromise<TakenNumbers> {
+    const reserved = this.#local.isServing(sequence)
+      ? undefined
+      : this.#takeReserved(sequence, count);
+    return thenMaybe(reserved, (taken) => taken ?? this.#local.add(sequence, count));
+  }
+
+  #takeReserved(
+    { descriptor, isOwn }: KnownSequence,
     count: number,
-  ): Promise<TakenNumbers | undefined> {
-    const { kv, keys, reserves } = this.#parts;
-    const key = keys.sequence(descriptor.stateId);
-    const reserve = reserves.open(key);
-    if (reserve === undefined || !hasLeft(reserve, descriptor, count)) return undefined;
-    const gets = [{ key }, { key: keys.descriptor(descriptor.id) }];
-    const [row, known] = (await kv.latestGets(gets, this.#signal)) ?? [];
-    const { takeId } = reserve.stored;
-    if (row === undefined || takeId === undefined || decodeState(row).takeId !== takeId) {
-      return undefined;
-    }
-    if (!isCurrentVersion(descriptor, known) || !hasLeft(reserve, descriptor, count))
-      return undefined;
-    const values = numbersAfter(descriptor, reserve.state, count);
-    reserve.state = { last: must(values.at(-1)), isCalled: true, takeId };
-    return { values, takeId };
+  ): MaybePromise<TakenNumbers | undefined> {
+    const { keys, reserves } = this.#parts;
+    return isOwn ? undefined : reserves.take(keys.sequence(descriptor.stateId), descriptor, count);
   }
 
   async #take(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
     const { kv, keys, reserves } = this.#parts;
     const { descriptor, isOwn } = sequence;
-    // `isOwn` skips the descriptor check, so the reserve is released even if the sequence has been altered.
-    const giveBack = (): Promise<void> => this.#change({ descriptor, isOwn: true }, (s) => s);
+    const key = keys.sequence(descriptor.stateId);
+    const release = (): Promise<void> => this.#release(descriptor);
     let taken: TakenNumbers | undefined;
-    await this.#change(sequence, (before) => {
+    await this.#change(sequence, (before, encoded) => {
       const values = numbersAfter(descriptor, before, count);
       const last = values.at(-1);
       if (last === undefined) throw exhausted(descriptor);
       // Each attempt needs its own id, because the previous attempt may have committed.
       const takeId = kv.uniqueInt().toString(36);
-      taken = { values, takeId };
+      taken = { values, takeId, from: undefined };
       const after = { last, isCalled: true, takeId };
-      if (isOwn || this.#states !== undefined) return after;
-      const key = keys.sequence(descriptor.stateId);
-      return reserves.toStore(key, { sequence: descriptor, before, after, giveBack });
+      // Unused values are recognized by their allocation id and their last value, so these must not repeat together.
+      const hasWrapped =
+        must(values[0]) + BigInt(values.length - 1) * descriptor.increment !== last;
+      if (isOwn || hasWrapped || encoded === undefined || kv.leaderOf(key) !== kv.nodeId)
+        return after;
+      const descriptorRow = { key: keys.descriptor(descriptor.id), value: encoded };
+      return reserves.toStore(key, { sequence: descriptor, descriptorRow, before, after, release });
     });
     return must(taken);
   }
 
+  /** Rewrites the sequence's row without this node's reserve. Another node's reserve is left open. */
+  async #release(descriptor: SequenceDescriptor): Promise<void> {
+    const { kv, keys } = this.#parts;
+    const [row] =
+      (await kv.latestGets([{ key: keys.sequence(descriptor.stateId) }], this.#signal)) ?? [];
+    if (row !== undefined && decodeState(row).keeper !== kv.nodeId) return;
+    // `isOwn` skips the descriptor check, so the reserve is released even if the sequence has been altered.
+    await this.#change({ descriptor, isOwn: true }, (state) => state);
+  }
+
   async #change(
     { descriptor, isOwn }: KnownSequence,
-    change: (state: State) => State,
+    change: (state: State, encodedDescriptor?: Uint8Array) => State,
   ): Promise<void> {
     if (this.#states !== undefined) {
       const next = change(stateOf(descriptor, this.#states.get(descriptor.stateId)));
@@ -250,7 +265,7 @@ export class SequenceAllocator {
         if (!isOwn && !isCurrentVersion(descriptor, known?.value))
           throw new SequenceChanged(descriptor.id);
         const stored = stateOf(descriptor, row?.value);
-        const next = change(await reserves.exact(stored, true));
+        const next = change(await reserves.exact(stored, true), known?.value);
         if (next === stored) {
           txn.rollback();
           return;
@@ -264,6 +279,16 @@ export class SequenceAllocator {
       }
     }
   }
+}
+
+function answerOf({ values, takeId }: TakenNumbers): NumbersAnswer {
+  return { first: must(values[0]), count: values.length, takeId };
+}
+
+function refusalOf(error: unknown): NumbersAnswer {
+  if (error instanceof KvError) return error.code === 'lock_timeout' ? 'locked' : 'declined';
+  if (error instanceof SequenceChanged || error instanceof SqlError) return 'declined';
+  throw error;
 }
 
 function isCurrentVersion({ version }: SequenceDescriptor, bytes: Uint8Array | undefined): boolean {

@@ -21,6 +21,36 @@ export interface State extends SequenceValue {
   readonly keeper?: NodeId | undefined;
 }
 
+export interface KnownSequence {
+  readonly descriptor: SequenceDescriptor;
+  /**
+   * True if the session's own transaction created or altered the sequence, so the committed catalog does not have this
+   * version yet.
+   */
+  readonly isOwn: boolean;
+}
+
+/** Allocated sequence values, in the order in which they must be used. */
+export interface TakenNumbers {
+  readonly values: readonly bigint[];
+  readonly takeId: string;
+  /** The node that allocated the values. Undefined for this node. */
+  readonly from: NodeId | undefined;
+}
+
+/** The unused end of an allocation: the values after `lastUsed`, up to and including `lastTaken`. */
+export interface UnusedNumbers {
+  readonly takeId: string;
+  readonly lastUsed: bigint;
+  readonly lastTaken: bigint;
+}
+
+/** Returns the state with the unused values taken back, or `state` itself if it has been advanced or set since. */
+export function withoutUnused(state: State, { takeId, lastUsed, lastTaken }: UnusedNumbers): State {
+  const isUntouched = state.takeId === takeId && state.last === lastTaken;
+  return isUntouched ? { last: lastUsed, isCalled: true, takeId } : state;
+}
+
 /** Returns the next `count` values after `state`, or fewer if the sequence ends first. */
 export function numbersAfter(
   { increment, min, max, cycles }: SequenceDescriptor,

@@ -1,7 +1,7 @@
 /**
- * Preallocates sequence values so that `nextval` does not cost a commit each time. A node that is the only one using a
- * busy sequence writes a later value than it needs into the sequence's row, along with its node id. The extra values
- * are its reserve.
+ * Preallocates sequence values so that `nextval` does not cost a commit each time. When a sequence is used repeatedly,
+ * the leader of its range writes a later value than it needs into the sequence's row, along with its node id. The extra
+ * values are its reserve.
  *
  * - Reserved values are handed out only while the reserve is open, and only after a read confirms that the row and the
  *   descriptor are unchanged. Values are therefore ordered across all nodes, and `setval` and `ALTER SEQUENCE` take
@@ -9,48 +9,49 @@
  * - Any other writer of the row asks the owner to close the reserve, and continues after the last used value, which
  *   leaves no gap. If the owner does not respond or no longer knows the reserve, the writer continues after the whole
  *   reserve.
- * - A reserve that stays idle is released.
+ * - A reserve that stays idle is released, and so are the reserves of a node that shuts down.
  */
+import { must } from '../../src/base/assert.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvRow } from '../../src/kv/kv-client.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
-import type { State } from './sequence-numbers.ts';
-import { decodeState, encodeState, numbersAfter } from './sequence-numbers.ts';
+import type { State, TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
+import { decodeState, encodeState, numbersAfter, withoutUnused } from './sequence-numbers.ts';
 import type { SessionEnv } from './session-env.ts';
 
-/**
- * Number of consecutive commits by this node before it takes a reserve. The reserve's size doubles with each further
- * commit.
- */
-const STREAK_MIN = 8;
+/** Size of the first reserve. When a reserve is used up, the next one is `AHEAD_GROWTH` times as large. */
 const AHEAD_MIN = 32;
+const AHEAD_GROWTH = 4;
 const AHEAD_MAX = 1024;
-/** Interval between sweeps. A sequence that was not used between two sweeps is idle. */
 const SWEEP_MS = 1000;
+/** How long a sequence must be unused before its reserve is released. */
+const IDLE_MS = 30_000;
+/** How long a shutdown waits for its reserves to be released. The other nodes may have stopped already. */
+const STOP_MAX_MS = 500;
 /** Maximum number of sequences tracked. Any others get no reserve. */
 const BUSY_MAX = 1024;
 
 interface Reserve {
-  /** The state in the sequence's row for as long as this reserve is valid. */
-  readonly stored: State;
-  /** Version of the sequence's descriptor. */
-  readonly version: number;
+  readonly sequence: SequenceDescriptor;
+  readonly takeId: string;
+  /** The last reserved value. */
+  readonly end: bigint;
+  /** The sequence's row and its descriptor's row. The reserve is valid for as long as both are unchanged. */
+  readonly rows: readonly KvRow[];
   /** The state after the last value handed out. It no longer changes once the reserve is closed. */
   state: State;
   isOpen: boolean;
 }
 
 interface Busy {
-  /**
-   * Id of this node's last allocation. `streak` counts the consecutive allocations before it with no other writer in
-   * between.
-   */
-  takeId: string | undefined;
-  streak: number;
+  /** Size of the newest reserve. */
+  ahead: number;
   /** The last two reserves, newest first. If the newest fails to commit, the row still refers to the previous one. */
   reserves: readonly Reserve[];
-  idleSweeps: number;
-  readonly giveBack: () => Promise<unknown>;
+  idleMs: number;
+  readonly release: () => Promise<unknown>;
 }
 
 export interface ReserveQuestion {
@@ -62,10 +63,11 @@ export interface ReserveQuestion {
 /** An allocation that is about to be committed. */
 interface Allocation {
   readonly sequence: SequenceDescriptor;
+  readonly descriptorRow: KvRow;
   readonly before: State;
   readonly after: State;
   /** Rewrites the sequence's row without the reserve. */
-  readonly giveBack: () => Promise<unknown>;
+  readonly release: () => Promise<unknown>;
 }
 
 export class SequenceReserves {
@@ -73,39 +75,83 @@ export class SequenceReserves {
   readonly #env: SessionEnv;
   /** Recently used sequences, by the key of their row. */
   readonly #busy = new Map<Key, Busy>();
+  readonly #signal = new AbortController().signal;
+  #isStopped = false;
 
   constructor(kv: KvClient, env: SessionEnv) {
     this.#kv = kv;
     this.#env = env;
   }
 
-  /** Returns the sequence's open reserve, if any. The caller must still check against the row that it is valid. */
-  open(key: Key): Reserve | undefined {
-    const busy = this.#busy.get(key);
-    const reserve = busy?.reserves[0];
-    if (busy === undefined || reserve?.isOpen !== true) return undefined;
-    busy.idleSweeps = 0;
-    return reserve;
+  /** Returns the descriptor that the sequence's newest reserve was made for. It may be stale. */
+  descriptorOf(key: Key): SequenceDescriptor | undefined {
+    return this.#busy.get(key)?.reserves[0]?.sequence;
   }
 
   /**
-   * Returns the state to write for an allocation, extended by a reserve if the sequence is busy. The caller must have
-   * locked the row.
+   * Allocates `count` values from the sequence's reserve. Returns undefined if there is none, if it has too few values
+   * left, or if it is no longer valid. At the leader, the check normally needs no message and no promise.
    */
-  toStore(key: Key, { sequence, before, after, giveBack }: Allocation): State {
-    const busy = this.#busy.get(key) ?? this.#add(key, giveBack);
-    if (busy === undefined) return after;
+  take(
+    key: Key,
+    sequence: SequenceDescriptor,
+    count: number,
+  ): MaybePromise<TakenNumbers | undefined> {
+    const busy = this.#busy.get(key);
+    const reserve = busy?.reserves[0];
+    if (busy === undefined || reserve?.sequence.version !== sequence.version) return undefined;
+    if (!hasLeft(reserve, count)) return undefined;
+    busy.idleMs = 0;
+    return thenMaybe(this.#kv.latestGets(reserve.rows, this.#signal, true), (found) => {
+      const isValid = reserve.rows.every(({ value }, i) => {
+        const now = found?.[i];
+        return now !== undefined && Buffer.compare(now, value) === 0;
+      });
+      if (!isValid || !hasLeft(reserve, count)) return undefined;
+      const { takeId } = reserve;
+      const values = numbersAfter(sequence, reserve.state, count);
+      reserve.state = { last: must(values.at(-1)), isCalled: true, takeId };
+      return { values, takeId, from: undefined };
+    });
+  }
+
+  /** Puts unused values back, unless later ones have been handed out. Returns false if there is no open reserve. */
+  takeBack(key: Key, unused: UnusedNumbers): boolean {
+    const reserve = this.#busy.get(key)?.reserves[0];
+    if (reserve?.isOpen !== true) return false;
+    reserve.state = withoutUnused(reserve.state, unused);
+    return true;
+  }
+
+  /**
+   * Returns the state to write for an allocation, extended by a reserve if the sequence was used recently. The caller
+   * must have locked the row.
+   */
+  toStore(key: Key, { sequence, descriptorRow, before, after, release }: Allocation): State {
+    if (this.#isStopped) return after;
+    const busy = this.#busy.get(key);
+    if (busy === undefined) {
+      this.#add(key, release);
+      return after;
+    }
     for (const reserve of busy.reserves) reserve.isOpen = false;
-    busy.streak = busy.takeId !== undefined && busy.takeId === before.takeId ? busy.streak + 1 : 0;
-    busy.takeId = after.takeId;
-    busy.idleSweeps = 0;
-    if (busy.streak < STREAK_MIN || sequence.cycles) return after;
-    const ahead = Math.min(AHEAD_MIN * 2 ** (busy.streak - STREAK_MIN), AHEAD_MAX);
-    const last = numbersAfter(sequence, after, ahead).at(-1);
-    if (last === undefined) return after;
-    const stored = { last, isCalled: true, takeId: after.takeId, keeper: this.#kv.nodeId };
+    const isRefill = before.takeId !== undefined && busy.reserves[0]?.takeId === before.takeId;
+    busy.ahead = isRefill ? Math.min(busy.ahead * AHEAD_GROWTH, AHEAD_MAX) : AHEAD_MIN;
+    const wasIdle = busy.idleMs >= IDLE_MS;
+    busy.idleMs = 0;
+    if (wasIdle) return after;
+    // A reserve ends at the sequence's bound, even with CYCLE.
+    const end = numbersAfter({ ...sequence, cycles: false }, after, busy.ahead).at(-1);
+    if (end === undefined) return after;
+    const takeId = must(after.takeId);
+    const stored = { last: end, isCalled: true, takeId, keeper: this.#kv.nodeId };
+    // Copy the descriptor, which may be a slice of a much larger buffer.
+    const rows = [
+      { key, value: encodeState(stored) },
+      { key: descriptorRow.key, value: new Uint8Array(descriptorRow.value) },
+    ];
     // Register the reserve before the commit, because other nodes may see the commit before this node does.
-    const reserve = { stored, version: sequence.version, state: after, isOpen: true };
+    const reserve = { sequence, takeId, end, rows, state: after, isOpen: true };
     busy.reserves = [reserve, ...busy.reserves.slice(0, 1)];
     return stored;
   }
@@ -129,7 +175,7 @@ export class SequenceReserves {
    */
   answer({ takeId, closes }: ReserveQuestion): Uint8Array | undefined {
     for (const { reserves } of this.#busy.values()) {
-      const reserve = reserves.find(({ stored }) => stored.takeId === takeId);
+      const reserve = reserves.find((each) => each.takeId === takeId);
       if (reserve === undefined) continue;
       if (closes) reserve.isOpen = false;
       return encodeState(reserve.state);
@@ -138,44 +184,49 @@ export class SequenceReserves {
   }
 
   /** Releases all open reserves now, without waiting for them to become idle. */
-  async giveBackAll(): Promise<void> {
-    for (const { reserves, giveBack } of [...this.#busy.values()]) {
-      if (reserves[0]?.isOpen === true) await giveBack();
-    }
+  async releaseAll(): Promise<void> {
+    const open = [...this.#busy.values()].filter(({ reserves }) => reserves[0]?.isOpen === true);
+    await Promise.all(open.map(({ release }) => release()));
   }
 
-  #add(key: Key, giveBack: Busy['giveBack']): Busy | undefined {
-    if (this.#busy.size >= BUSY_MAX) return undefined;
+  /** Releases all reserves, and takes no new ones. Never rejects, because a failure only leaves a gap. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return new Promise((resolve) => {
+      const timer = this.#env.scheduler.after(STOP_MAX_MS, resolve);
+      const finish = (): void => {
+        timer.cancel();
+        resolve();
+      };
+      this.releaseAll().then(finish, finish);
+    });
+  }
+
+  #add(key: Key, release: Busy['release']): void {
+    if (this.#busy.size >= BUSY_MAX) return;
     if (this.#busy.size === 0) this.#sweepLater();
-    const busy = { takeId: undefined, streak: 0, reserves: [], idleSweeps: 0, giveBack };
-    this.#busy.set(key, busy);
-    return busy;
+    this.#busy.set(key, { ahead: AHEAD_MIN, reserves: [], idleMs: 0, release });
   }
 
   #sweepLater(): void {
     this.#env.scheduler.after(SWEEP_MS, () => {
+      if (this.#isStopped) return;
       for (const [key, busy] of this.#busy) this.#sweep(key, busy);
       if (this.#busy.size > 0) this.#sweepLater();
     });
   }
 
   #sweep(key: Key, busy: Busy): void {
-    const idleSweeps = busy.idleSweeps++;
-    if (idleSweeps === 0) return;
-    busy.takeId = undefined;
+    busy.idleMs += SWEEP_MS;
+    // The reserve is forgotten well after its release, which may have to wait for the row lock. A node that read the
+    // row earlier may also still ask about it.
+    if (busy.idleMs >= 2 * IDLE_MS) this.#busy.delete(key);
     // A failure to release the reserve only leaves a gap in the sequence.
-    if (idleSweeps === 1 && busy.reserves.length > 0) busy.giveBack().catch(() => undefined);
-    // The reserve is forgotten one sweep after its release, because a node that read the row earlier may still ask
-    // about it.
-    else this.#busy.delete(key);
+    else if (busy.idleMs === IDLE_MS && busy.reserves.length > 0)
+      busy.release().catch(() => undefined);
   }
 }
 
-export function hasLeft(
-  { stored, state, version, isOpen }: Reserve,
-  sequence: SequenceDescriptor,
-  count: number,
-): boolean {
-  if (!isOpen || version !== sequence.version) return false;
-  return (stored.last - state.last) / sequence.increment >= BigInt(count);
+function hasLeft({ sequence, end, state, isOpen }: Reserve, count: number): boolean {
+  return isOpen && (end - state.last) / sequence.increment >= count;
 }

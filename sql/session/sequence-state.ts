@@ -4,6 +4,7 @@
  * doubles its total each time. Unused values are returned when it ends.
  */
 import { EvaluationWait, evaluationRecord, firstResult } from '../exec/evaluation-wait.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
@@ -14,8 +15,9 @@ import type { SequenceHooks } from '../functions/eval-context.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { StatementRecorder } from './conflicts/statement-recorder.ts';
-import type { KnownSequence, SequenceAllocator, TakenNumbers } from './sequence-allocator.ts';
+import type { SequenceAllocator } from './sequence-allocator.ts';
 import { SequenceChanged } from './sequence-allocator.ts';
+import type { KnownSequence, TakenNumbers } from './sequence-numbers.ts';
 
 /**
  * Resolves sequence names for the running statement. Fails with 42P01 for a missing relation, and 42809 for one that is
@@ -281,7 +283,7 @@ export class SequenceState implements SequenceHooks {
   }
 
   /** Runs `work`. Whenever the sequence turns out to have changed, looks it up again and retries. */
-  *#retryIfChanged<T>(name: string, pool: Pool, work: () => Promise<T>): Steps<T> {
+  *#retryIfChanged<T>(name: string, pool: Pool, work: () => MaybePromise<T>): Steps<T> {
     for (let lookups = 0; ; lookups++) {
       try {
         return yield* wait(work());

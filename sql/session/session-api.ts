@@ -325,4 +325,6 @@ export interface SessionFactory {
   applicant(user: string): MaybePromise<Applicant>;
   /** Opens a session. Fails with 3D000 for an unknown database, and with 57P03 while the cluster is not ready. */
   open(options: SessionOptions): Promise<Session>;
+  /** Called at shutdown, after the clients are disconnected and while the node can still commit. Never rejects. */
+  stop?(): Promise<void>;
 }

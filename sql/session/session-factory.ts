@@ -122,7 +122,13 @@ export class SqlSessionFactory implements SessionFactory {
       plans: new PlanCache(catalogCache, cacheMemory),
       pointTexts: new PointTexts(),
       unnamed: new UnnamedStatements(),
-      sequences: new SequenceAllocator({ kv, env, keys: catalogCache.keys, reserves }),
+      sequences: new SequenceAllocator({
+        kv,
+        env,
+        database: catalogCache.database,
+        keys: catalogCache.keys,
+        reserves,
+      }),
       systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache, env.counters),
       ...ofNode,
     }));
@@ -149,7 +155,11 @@ export class SqlSessionFactory implements SessionFactory {
 
   /** Releases all preallocated sequence values, so that a restart from the stored state leaves no gaps. */
   releaseSequenceReserves(): Promise<void> {
-    return this.#shared.reserves.giveBackAll();
+    return this.#shared.reserves.releaseAll();
+  }
+
+  stop(): Promise<void> {
+    return this.#shared.reserves.stop();
   }
 
   inspector(): SqlInspector {

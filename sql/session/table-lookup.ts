@@ -31,7 +31,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
 import type { QualifiedName, TypeName } from '../parser/ast.ts';
 import type { MaintenanceTarget } from '../parser/ast-statement.ts';
-import type { KnownSequence } from './sequence-allocator.ts';
+import type { KnownSequence } from './sequence-numbers.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SequenceNames } from './sequence-state.ts';
 import { fullName, plainName, relationOfText } from '../parser/relation-names.ts';

@@ -469,10 +469,14 @@ export interface KvClient {
   /**
    * Performs several latest reads atomically, in one request. Returns undefined if that is not possible, and the caller
    * must then read the keys one by one.
+   *
+   * With `isNonTransactional` the values are still the newest, but the read has no place in the serial order of
+   * transactions. It then does not make the range's next write wait for the quorum clock.
    */
   latestGets(
     gets: readonly LatestGet[],
     signal: AbortSignal,
+    isNonTransactional?: boolean,
   ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined>;
   /**
    * Performs a latest read of a span (TXN-3). If one request to one leader is not enough, the result's `isComplete` is
@@ -529,7 +533,11 @@ export interface KvClient {
    * Requests and replies are plain data.
    */
   askPeers(question: unknown, only?: NodeId): Promise<readonly unknown[]>;
-  /** Registers the handler for the `askPeers` requests of other nodes. */
+  /** Like `askPeers` for one node. Returns undefined if no reply arrives. The node handles the request at most once. */
+  askPeer(node: NodeId, question: unknown, timeoutMs?: number): Promise<unknown>;
+  /** Returns the presumed leader of the key's range, if one is known. It is only a hint, and may be stale. */
+  leaderOf(k: Key): NodeId | undefined;
+  /** Registers the handler for the requests of other nodes. It may return a promise. */
   onQuestion(answerer: (question: unknown) => unknown): void;
 
   /** Creates a handle for the advisory lock `name`, without acquiring the lock. See `KvAdvisoryLock`. */

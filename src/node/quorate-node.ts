@@ -10,6 +10,7 @@
  * At shutdown, it stops clients, then ranges, takes a checkpoint, and closes the log. Any failure that puts a guarantee
  * in doubt terminates the node.
  */
+import type { SessionFactory } from '../../sql/session/session-api.ts';
 import type { NodeId, RangeId } from '../base/ids.ts';
 import { nodeId, rangeId } from '../base/ids.ts';
 import { isBroken } from '../base/mutant.ts';
@@ -117,6 +118,7 @@ export class QuorateNode {
   readonly kv: ClusterKvClient;
   readonly #mvcc: MvccStore;
   readonly #log: RaftLogStore;
+  readonly #sessions: SessionFactory;
   readonly #sql: SqlServer;
   readonly #snapshots = new OpenSnapshots();
   readonly #floor: SnapshotFloor;
@@ -250,19 +252,13 @@ export class QuorateNode {
     });
     this.#applyMembership(membership);
     this.membership.onChange((changed) => this.#applyMembership(changed));
-    this.#sql = new SqlServer(
-      env,
-      withDefaults(
-        ports.makeSessions(this.kv, () => this.isReady),
-        limitsOf(config.settings),
-      ),
-      {
-        listen: listenAddressesOf(config),
-        connectionsMax: config.settings.connectionsMax,
-        rules: ports.rules,
-        nodeId: config.nodeId,
-      },
-    );
+    this.#sessions = ports.makeSessions(this.kv, () => this.isReady);
+    this.#sql = new SqlServer(env, withDefaults(this.#sessions, limitsOf(config.settings)), {
+      listen: listenAddressesOf(config),
+      connectionsMax: config.settings.connectionsMax,
+      rules: ports.rules,
+      nodeId: config.nodeId,
+    });
   }
 
   #makeMembership(membership: MembershipRecord): MembershipManager {
@@ -665,6 +661,7 @@ export class QuorateNode {
     this.#disks.stop();
     const reclaimed = this.#space.reclaimer.stop();
     await this.#sql.close();
+    await this.#sessions.stop?.();
     await this.store.stop();
     await reclaimed;
     await this.transport.stop();

@@ -161,6 +161,14 @@ export class LocalKv implements KvClient, LocalStore {
     return Promise.resolve([]);
   }
 
+  askPeer(): Promise<unknown> {
+    return Promise.resolve(undefined);
+  }
+
+  leaderOf(): NodeId {
+    return this.nodeId;
+  }
+
   onQuestion(): void {
     // There are no other nodes that could ask.
   }

@@ -36,6 +36,7 @@ export interface LocalReplicas {
    * there is no such row or no local replica.
    */
   newestLocal(range: RangeId, key: Key): Uint8Array | undefined;
+  leads(range: RangeId): boolean;
   /** Returns the lock queues of the ranges that this node leads. */
   lockQueues(): readonly LockQueue[];
 }

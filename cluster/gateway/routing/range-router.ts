@@ -342,8 +342,18 @@ export class RangeRouter {
 function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): RangeRequest {
   switch (request.kind) {
     case 'get': {
-      const { kind, keys, ts, fences, openedBy, reservation } = request;
-      return { kind, rangeId, generation, ts, keys, fences, openedBy, reservation };
+      const { kind, keys, ts, fences, openedBy, reservation, isNonTransactional } = request;
+      return {
+        kind,
+        rangeId,
+        generation,
+        ts,
+        keys,
+        fences,
+        openedBy,
+        reservation,
+        isNonTransactional,
+      };
     }
     case 'scan':
       return {

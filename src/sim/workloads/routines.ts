@@ -14,8 +14,11 @@ import type { Workload, WorkloadContext } from '../workload.ts';
 
 const SHELVES = 6;
 const EACH = 10;
-/** Number of `nextval` calls in a burst. It is enough to make a node reserve sequence values in advance. */
+/** Number of `nextval` calls in a burst. A few bursts use up a reserve of sequence values. */
 const BURST = 30;
+/** Uses three values of the eight that it allocates, and gives the others back. */
+const SOME_TICKETS =
+  "SELECT CASE WHEN g <= 3 THEN nextval('tickets') END FROM generate_series(1, 8) g";
 const RAISED = 'P0001';
 
 const SCHEMA = [
@@ -131,14 +134,19 @@ async function takeTickets(
 ): Promise<void> {
   for (let left = BURST; left > 0 && !client.isLost; left--) {
     const before = tickets.highest;
-    const outcome = await client.single("SELECT nextval('tickets')");
+    const outcome = await client.single(
+      left % 5 === 0 ? SOME_TICKETS : "SELECT nextval('tickets')",
+    );
     if (outcome.kind !== 'ok') return;
-    const ticket = Number(outcome.value.rows[0]?.[0]);
-    if (tickets.given.has(ticket)) fail(`routines: nextval returned ${ticket} twice`);
-    if (!(ticket > before))
-      fail(`routines: nextval returned ${ticket} after it had returned ${before}`);
-    tickets.given.add(ticket);
-    tickets.highest = Math.max(tickets.highest, ticket);
+    for (const [value] of outcome.value.rows) {
+      if (value === null) continue;
+      const ticket = Number(value);
+      if (tickets.given.has(ticket)) fail(`routines: nextval returned ${ticket} twice`);
+      if (!(ticket > before))
+        fail(`routines: nextval returned ${ticket} after it had returned ${before}`);
+      tickets.given.add(ticket);
+      tickets.highest = Math.max(tickets.highest, ticket);
+    }
   }
 }
 
