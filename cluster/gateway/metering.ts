@@ -22,7 +22,7 @@ export function meterRequest(
   clock: Clock,
   { kind, rangeId, isRemote }: Sent,
 ): (reply: RangeReply) => void {
-  const { charged } = meter;
+  const charged = [meter.total, ...meter.charged];
   const sentMs = clock.monotonicMs();
   for (const usage of charged) {
     usage.requests++;
@@ -33,6 +33,7 @@ export function meterRequest(
     const bytes = bytesOf(reply);
     for (const usage of charged) {
       usage.ranges.add(rangeId);
+      usage.readRows += rowsOf(reply);
       usage.readBytes += bytes;
       if (isRemote) usage.movedBytes += bytes;
     }
@@ -53,7 +54,7 @@ export async function meterStep<T extends { bytes: Uint8Array; readBytes: number
   asked: Promise<T | null>,
 ): Promise<T | null> {
   const answer = await (isRemote ? meterRound(meter, asked) : asked);
-  for (const usage of charged) {
+  for (const usage of meter === undefined ? charged : [meter.total, ...charged]) {
     usage.ranges.add(rangeId);
     usage.requests++;
     usage.readBytes += answer?.readBytes ?? 0;
@@ -67,6 +68,21 @@ export async function meterStep<T extends { bytes: Uint8Array; readBytes: number
 /** Counts a network round trip if `answer` is not available synchronously. */
 export function meterRound<T>(meter: Meter | undefined, answer: MaybePromise<T>): MaybePromise<T> {
   return meter !== undefined && isPromise(answer) ? meter.roundTrip(answer) : answer;
+}
+
+function rowsOf(reply: RangeReply): number {
+  switch (reply.kind) {
+    case 'values':
+      return reply.values.filter((value) => value !== undefined).length;
+    case 'locked':
+      return reply.rows.filter(({ value }) => value !== undefined).length;
+    case 'rows':
+      return reply.rows.length;
+    case 'packed':
+      return reply.parts.reduce((sum, { from, to }) => sum + to - from, 0);
+    default:
+      return 0;
+  }
 }
 
 function bytesOf(reply: RangeReply): number {

@@ -68,6 +68,7 @@ export function usageFacts(usage: Usage): readonly Fact[] {
       ['requests', 'Range Requests', usage.requests],
       ['remote', 'Remote Requests', usage.remoteRequests],
     ]),
+    countsFact('Rows:', [['read', 'Read Rows', usage.readRows]]),
     countsFact('Bytes:', [
       ['read', 'Read Bytes', usage.readBytes],
       ['moved', 'Moved Bytes', usage.movedBytes],
@@ -96,6 +97,12 @@ export function summaryFacts(
   ]);
   const facts: Fact[] = how.hasBuffers === true ? [{ text, fields: { Transaction: fields } }] : [];
   if (how.hasSummary === false) return facts;
+  const total = countsFact('  Total:', [
+    ['rows_read', 'Read Rows', meter.total.readRows],
+    ['requests', 'Range Requests', meter.total.requests],
+    ['messages', 'Remote Requests', meter.total.remoteRequests],
+  ]);
+  if (meter.total.requests > 0) facts.push({ text: total.text, fields: { Total: total.fields } });
   if (meter.lockWaits > 0) facts.push(timeFact('Lock Wait Time', meter.lockWaitMs, '  '));
   if (commitMs !== undefined) facts.push(timeFact('Commit Time', commitMs, '  '));
   return [...facts, timeFact('Planning Time', planningMs), timeFact('Execution Time', executionMs)];

@@ -97,6 +97,7 @@ export const COUNTER_DESCRIPTIONS = {
   'SQL clients': {
     sqlMessages: 'Protocol messages received from SQL clients.',
     sqlStatements: 'Statements executed, including retries.',
+    sqlPlans: 'Plans built. A statement that finds its plan in the cache builds none.',
     sqlPipelined:
       'Statements executed in one batch with an earlier pipelined statement of the same client.',
     sqlAnswers: 'Responses sent to SQL clients.',

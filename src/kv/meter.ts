@@ -12,6 +12,8 @@ export class Usage {
   requests = 0;
   /** The subset of `requests` that went to another node. */
   remoteRequests = 0;
+  /** Table rows and index entries received. A plan fragment at a leader adds none. */
+  readRows = 0;
   readBytes = 0;
   /** The subset of `readBytes` that came from another node. */
   movedBytes = 0;
@@ -23,6 +25,8 @@ export class Usage {
 export class Meter {
   /** Usage counters of the operators that are currently running. Each request is charged to all of them. */
   charged: readonly Usage[] = [];
+  /** All range requests of the statement, including its restarts and its commit. */
+  readonly total = new Usage();
   /** Number of sequential round trips to other nodes. */
   rounds = 0;
   /** Number of Raft log entries that a quorum had to sync to disk. */

@@ -237,6 +237,7 @@ export class PlannedRunner {
     };
     const planned = yield* sizedSteps(withNames(ctx, planning, then));
     const { value: plan, names } = planned.value;
+    shared.env.counters.sqlPlans++;
     if (names.areBuiltIn) BUILT_IN_PLANS.add(plan);
     if (!isPrivate(names.areBuiltIn) && names.isCurrent)
       ctx.kept.plans.set(key, plan, names.others, planned.bytes);

@@ -20,6 +20,8 @@ import { ONLY_STATEMENT, routeOf } from '../run/statement-route.ts';
 import type { ResultColumn } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { textColumn } from './setting-statements.ts';
+import type { Runner } from './sql-prepared.ts';
+import { executedJob } from './sql-prepared.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 import { commitBlock } from './transaction-statements.ts';
 
@@ -37,10 +39,16 @@ interface Analyzed {
 export function* explain(
   ctx: SessionContext,
   planned: PlannedRunner,
-  { job, statement: whole, mode }: Call<Explain>,
+  runner: Pick<Runner, 'describe'>,
+  { job: own, statement: whole, mode }: Call<Explain>,
 ): Steps<string> {
-  const options = explainOptions(job.text, whole.options);
-  const statement = explainedPart(whole);
+  const options = explainOptions(own.text, whole.options);
+  const inner = whole.statement;
+  const job =
+    inner.kind === 'execute'
+      ? ((yield* executedJob(ctx, runner, { job: own, statement: inner })) ?? own)
+      : own;
+  const statement = job === own ? explainedPart(whole) : plannedOf(job.parsed.statement);
   if (statement === undefined) throw notSupported('EXPLAIN of this statement is not supported');
   if (options.isAnalyzed && whole.statement.kind === 'create table as') {
     throw notSupported(
@@ -48,12 +56,17 @@ export function* explain(
     );
   }
   const source = job.prepared ?? sourceOf(job);
-  const route = routeOf(ctx, yield* planned.planNow(job, statement, source), ONLY_STATEMENT);
-  const instruments = { clock: ctx.shared.env.clock, meter: meterFor(job) };
-  const run = (): Steps<Analyzed> => analyze(planned, { job, statement, mode }, instruments);
+  const generic = yield* planned.planNow(job, statement, source);
+  const route = routeOf(ctx, generic, ONLY_STATEMENT);
+  const instruments = { clock: ctx.shared.env.clock, meter: meterFor(own) };
+  // Show the plan that an execution would use.
+  const isCustom =
+    statement.kind === 'query' && job.parsed.asOf === undefined && generic.prefersCustomPlan;
+  const once = { instruments, values: isCustom ? job.parameters : undefined };
+  const run = (): Steps<Analyzed> => analyze(planned, { job, statement, mode }, once);
   const { plan, analysis } = !options.isAnalyzed
-    ? { plan: yield* planned.planNow(job, statement, source, { instruments }) }
-    : yield* options.hasBuffers ? metered(ctx, mode, instruments, run) : run();
+    ? { plan: yield* planned.planNow(job, statement, source, once) }
+    : yield* metered(ctx, options.hasBuffers && mode.isLast, instruments, run);
   mode.sink.columns(explainColumns(options));
   for (const line of plan.explain({ ...options, route, analysis }))
     yield* wait(mode.sink.row([line]));
@@ -84,12 +97,12 @@ function meterFor(job: Job): Meter {
 }
 
 /**
- * Runs EXPLAIN ANALYZE with the meter attached. A transaction that ends with this statement is committed here, so that
- * the commit is measured too.
+ * Runs EXPLAIN ANALYZE with the meter attached. With `commits`, an implicit transaction is committed here, so that the
+ * commit is measured too.
  */
 function* metered(
   ctx: SessionContext,
-  mode: RunMode,
+  commits: boolean,
   { meter, clock }: Instruments,
   run: () => Steps<Analyzed>,
 ): Steps<Analyzed> {
@@ -98,7 +111,7 @@ function* metered(
   ctx.scratch = scratch && meteredScratch(scratch, meter);
   try {
     const { plan, analysis } = yield* run();
-    if (!mode.isLast || ctx.block?.isExplicit !== false) return { plan, analysis };
+    if (!commits || ctx.block?.isExplicit !== false) return { plan, analysis };
     if (sequences.isInUse) yield* sequences.end();
     const begin = clock.monotonicMs();
     yield* commitBlock(ctx);
@@ -112,20 +125,19 @@ function* metered(
 function* analyze(
   planned: PlannedRunner,
   { job, statement, mode }: Call<PlannedStatement>,
-  instruments: Instruments,
+  once: { readonly instruments: Instruments; readonly values: Job['parameters'] | undefined },
 ): Steps<Analyzed> {
-  const { clock, meter } = instruments;
+  const { clock, meter } = once.instruments;
   const { parameters } = job;
   const source = job.prepared ?? sourceOf(job);
   const past = planned.historicalReadsOf(job);
-  const values = statement.kind === 'query' && past === undefined ? parameters : undefined;
   const begin = clock.monotonicMs();
   let planningMs = 0;
   let usage = new Usage();
   // This is called again each time the statement restarts.
   const make = function* (): Steps<Plan> {
     const from = clock.monotonicMs();
-    const plan = yield* planned.plan(source, statement, past, { instruments, values });
+    const plan = yield* planned.plan(source, statement, past, once);
     planningMs += clock.monotonicMs() - from;
     usage = new Usage();
     meter.charged = [usage];

@@ -108,7 +108,7 @@ export class StatementRunner {
       case 'merge':
         return yield* this.#planned.run(job, statement, mode);
       case 'explain':
-        return yield* explain(this.#ctx, this.#planned, { job, statement, mode });
+        return yield* explain(this.#ctx, this.#planned, this, { job, statement, mode });
       case 'prepare':
         mode.pin();
         return yield* prepareFromSql(this.#ctx, this, job, statement);
