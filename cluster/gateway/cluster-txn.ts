@@ -43,6 +43,7 @@ import type {
   TableFence,
 } from '../../src/kv/kv-client.ts';
 import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/kv/kv-errors.ts';
+import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import type { ReadAdvisor, TxnStatement } from '../../src/kv/read-advisor.ts';
 import type { ReadFilter } from '../../src/kv/read-filter.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
@@ -51,6 +52,7 @@ import type { SendOptions } from './routing/range-router.ts';
 import { commitDeferred, commitTxn } from './commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
 import { DeferredPrograms } from './deferred-programs.ts';
+import { LockedRows } from './locks/locked-rows.ts';
 import { Grants } from './locks/grants.ts';
 import type { FenceLockPorts } from './locks/range-locks.ts';
 import { lockFences, lockKeys, clockReadingForLocks } from './locks/range-locks.ts';
@@ -100,6 +102,7 @@ export class ClusterTxn implements SessionTxn {
   readonly #grants: Grants;
   /** Created on the first lock request, because many transactions lock nothing. */
   #lockClient: LockClient | undefined;
+  #lockedRows: LockedRows | undefined;
   #advisor: ReadAdvisor | undefined;
   /** Created on the first read of a statement that has an advisor. */
   #reservations: TxnReservations | undefined;
@@ -313,6 +316,8 @@ export class ClusterTxn implements SessionTxn {
     keys: readonly Key[],
     table: TableFence | undefined,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    const known = table && this.#lockedRows?.find(keys, table, 'key share', this.#snapshot.ts);
+    if (known !== undefined) return known;
     const fences = this.#fences.fencesToCheck(table);
     const byRead = (): MaybePromise<Timestamp | undefined> =>
       this.#takeSnapshotByRead(keys, fences);
@@ -375,7 +380,8 @@ export class ClusterTxn implements SessionTxn {
       reached('lock: the reply served as the gather');
       this.#keepGrant(answer.grant, descriptor);
       this.#snapshot.open(answer.hlc);
-      return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]));
+      this.#keepRows(keys, answer, table, options.strength);
+      return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
     });
   }
 
@@ -394,6 +400,11 @@ export class ClusterTxn implements SessionTxn {
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
     if (keys.length > 0) {
+      const isPlain = table !== undefined && options.alsoRead === undefined;
+      const known = isPlain
+        ? this.#lockedRows?.find(keys, table, options.strength, this.#snapshot.ts)
+        : undefined;
+      if (known !== undefined) return keys.map((key, i) => this.#lockedRow(key, known[i]));
       const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
       if (spanHasAll(descriptor, keys) && spanHasAll(descriptor, options.alsoRead ?? [])) {
         return this.#lockInRange(descriptor, keys, table, options);
@@ -432,16 +443,38 @@ export class ClusterTxn implements SessionTxn {
         return this.#pause().then(() => this.#lockSlow(keys, table, options));
       }
       const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-      return thenMaybe(this.#onLocked(descriptor, answer), () =>
-        wanted.map((key, i) => this.#lockedRow(key, answer.rows[i])),
-      );
+      return thenMaybe(this.#onLocked(descriptor, answer), () => {
+        this.#keepRows(keys, answer, table, options.strength);
+        return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
+      });
     });
   }
 
-  #lockedRow(key: Key, row: LockedReply['rows'][number] | undefined): LockedRow {
+  #keepRows(
+    keys: readonly Key[],
+    { rows }: LockedReply,
+    table: TableFence | undefined,
+    strength: LockStrength,
+  ): void {
+    keys.forEach((key, i) => this.#keepRow(key, rows[i]?.value, table, strength));
+  }
+
+  /** Keeps the value of a locked row. The snapshot must already include that value. */
+  #keepRow(
+    key: Key,
+    value: Uint8Array | undefined,
+    table: TableFence | undefined,
+    strength: LockStrength,
+  ): void {
+    const { ts } = this.#snapshot;
+    if (table === undefined || ts === undefined) return;
+    (this.#lockedRows ??= new LockedRows()).add({ key, value, strength, table }, ts);
+  }
+
+  #lockedRow(key: Key, value: Uint8Array | undefined): LockedRow {
     if (!isBroken('TXN-6')) this.#reads.addPoint(key);
     const own = this.#writes.isEmpty ? undefined : this.#writes.get(key);
-    return { key, value: own === undefined ? row?.value : (own ?? undefined) };
+    return { key, value: own === undefined ? value : (own ?? undefined) };
   }
 
   #requestLocks(
@@ -486,7 +519,10 @@ export class ClusterTxn implements SessionTxn {
       moveSnapshot: (descriptor, reply) => this.#onLocked(descriptor, reply),
       giveBack: (unwanted) => this.#grants.giveBack(unwanted, this.#services.router, this.txnId),
       ownValue: (key) => (this.#writes.isEmpty ? undefined : this.#writes.get(key)),
-      onRow: (key) => this.#reads.addPoint(key),
+      onRow: (key, value) => {
+        this.#reads.addPoint(key);
+        this.#keepRow(key, value, table, options.strength);
+      },
       pause: () => this.#pause(),
     };
     return thenMaybe(this.#readTs(), () => lockFreeRows(ports, keys, options));
@@ -679,6 +715,7 @@ export class ClusterTxn implements SessionTxn {
   rollbackTo(mark: KvMark): void {
     this.#dropWrites(mark);
     this.#reads.dropFiltersSince(mark.readCount);
+    this.#lockedRows = undefined;
     this.#grants.releaseSince(mark.lockCount, this.#services.router, this.txnId);
   }
 

@@ -48,6 +48,8 @@ import { keyUnderRowKey } from '../algebra/ctid.ts';
 export interface Bound {
   readonly expr: Scalar;
   readonly isInclusive: boolean;
+  /** Bounds on the following index column, for the rows that are equal to `expr`. They come from a row comparison. */
+  readonly within?: { readonly low: Bound | undefined; readonly high: Bound | undefined };
 }
 
 /**
@@ -97,7 +99,7 @@ export interface AccessPath {
 
 export interface RequestedOrder {
   readonly keys: readonly SortKeyRel[];
-  /** Number of rows that the consumer needs, if known. */
+  /** Number of rows that the consumer is expected to read, if it may stop early. */
   readonly limit: number | undefined;
 }
 
@@ -175,8 +177,12 @@ function cheapestAccess(
   const byRowKey = pathByRowKey(scan, conditions, wish);
   if (byRowKey !== undefined) return byRowKey;
   let best = must(paths[0]);
+  const filtering = (path: AccessPath): number =>
+    path.covered.size < conjuncts.length ? ROWS_PER_MATCH : 1;
+  // No more rows match than the narrowest path finds. A wider path has to read past all the others.
+  const narrowest = paths.reduce((one, other) => (other.rows < one.rows ? other : one));
   const cost = (path: AccessPath): number => {
-    return costOf(path, wish, path.covered.size < conjuncts.length ? ROWS_PER_MATCH : 1);
+    return costOf(path, wish, Math.max(filtering(path), path.rows / narrowest.rows));
   };
   for (const path of paths) if (cost(path) < cost(best)) best = path;
   const stopsEarly = wish !== undefined && wish.keys.length > 0 && wish.limit !== undefined;
@@ -307,6 +313,8 @@ interface Condition extends KeyPart {
   readonly isInclusive: boolean;
   /** False if the index bounds only approximate the condition, so it must be rechecked on each row. */
   readonly isExact: boolean;
+  /** For an inclusive bound, further conditions that hold for the rows that are equal to it. */
+  readonly atBound?: readonly Found[] | undefined;
 }
 
 function conditionsByColumn(
@@ -373,12 +381,15 @@ function conditionsOf(conjunct: Scalar, own: ReadonlySet<ColumnId>): Found[] {
 
 /**
  * Derives index conditions from an OR whose branches all constrain the same column. `a = 1 OR a = 2` gives a list of
- * two values. `a > 1 OR (a = 1 AND b > 2)`, the expansion of `(a, b) > (1, 2)`, gives `a >= 1`.
+ * two values. `a > 1 OR (a = 1 AND b > 2)`, the expansion of `(a, b) > (1, 2)`, gives `a >= 1`, and `b > 2`
+ * where `a = 1`.
  */
 function ofAlternatives(conjunct: LogicalScalar, own: ReadonlySet<ColumnId>): Found[] {
   let together: Either[] = [];
+  const branches: Found[][] = [];
   for (const [i, operand] of conjunct.operands.entries()) {
     const found = conjunctsOf(operand).flatMap((each) => conditionsOf(each, own));
+    branches.push(found);
     if (i === 0) together = found.map((each) => ({ ...each, values: [...each.condition.values] }));
     else together = together.flatMap((one) => orAnyOf(one, found) ?? []);
     if (together.length === 0) return [];
@@ -386,8 +397,22 @@ function ofAlternatives(conjunct: LogicalScalar, own: ReadonlySet<ColumnId>): Fo
   const isExact = conjunct.operands.every((operand) => operand.kind !== 'and');
   return together.map(({ column, condition, values }) => {
     const all = { ...condition, conjunct, values, isExact: isExact && condition.isExact };
-    return { column, condition: all };
+    return { column, condition: { ...all, atBound: branchAtBound(column, all, branches) } };
   });
+}
+
+/** Returns the conditions of the only OR branch that admits rows equal to the bound, if there is just one. */
+function branchAtBound(
+  { id }: ColumnScalar,
+  { kind, values: [value] }: Condition,
+  branches: readonly Found[][],
+): readonly Found[] | undefined {
+  if ((kind !== 'low' && kind !== 'high') || value === undefined) return undefined;
+  const key = scalarKey(value);
+  const excludesBound = ({ column, condition }: Found): boolean =>
+    column.id === id && condition.kind === kind && !condition.isInclusive && scalarKey(must(condition.values[0])) === key;
+  const admitting = branches.filter((branch) => !branch.some(excludesBound));
+  return admitting.length === 1 ? admitting[0] : undefined;
 }
 
 interface Either extends Found {
@@ -640,6 +665,7 @@ function pathOf(
     rows *= fractionOf(scan, [...new Set(range)]);
   } else if (low !== undefined && high !== undefined) rows *= RANGE_FRACTION;
   else if (low !== undefined || high !== undefined) rows *= OPEN_RANGE_FRACTION;
+  const following = index.columns[equal.length + 1];
   const order = wish === undefined ? undefined : orderOf(scan, index, equal, wish.keys);
   return {
     index,
@@ -648,8 +674,8 @@ function pathOf(
     isPoint,
     covered,
     rows: Math.max(1, rows),
-    low: boundOf(low),
-    high: boundOf(high),
+    low: boundOf(low, following && idOf(scan, following)),
+    high: boundOf(high, following && idOf(scan, following)),
     isPresent: present !== undefined,
     isTentative: false,
     isIndexOnly: false,
@@ -681,11 +707,16 @@ function combinationsOf({ values, isArray }: KeyPart): number {
   return isArray ? ARRAY_COMBINATIONS : values.length;
 }
 
-function boundOf(condition: Condition | undefined): Bound | undefined {
+function boundOf(condition: Condition | undefined, following?: ColumnId): Bound | undefined {
   const expr = condition?.values[0];
-  return condition === undefined || expr === undefined
-    ? undefined
-    : { expr, isInclusive: condition.isInclusive };
+  if (condition === undefined || expr === undefined) return undefined;
+  const { isInclusive, atBound } = condition;
+  if (!isInclusive || atBound === undefined || following === undefined) return { expr, isInclusive };
+  const [low, high] = ['low', 'high'].map((kind) => {
+    const found = atBound.find((each) => each.column.id === following && each.condition.kind === kind);
+    return boundOf(found?.condition);
+  });
+  return { expr, isInclusive, within: { low, high } };
 }
 
 export function idOf(scan: ScanRel, column: IndexColumn): ColumnId {

@@ -21,8 +21,8 @@ const DEFAULT_ROWS = 10_000;
 const DEFAULT_DISTINCT = 200;
 const SYSTEM_DISTINCT = 10_000;
 const FUNCTION_ROWS = 1000;
-/** Assumed value of a LIMIT that is not a constant. */
-const DEFAULT_LIMIT = 1000;
+/** Assumed value of a LIMIT that is not a constant. It is about one page of an application's list. */
+export const DEFAULT_LIMIT = 50;
 const GROUP_FRACTION = 0.1;
 /** Minimum fraction of the left rows that a semi-join or anti-join is assumed to keep. */
 const MIN_KEPT_FRACTION = 0.1;

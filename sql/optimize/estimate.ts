@@ -167,12 +167,39 @@ function statisticsOf(
   return column === undefined ? undefined : statistics?.columns[column.id];
 }
 
+/** Returns true if the estimate for a condition comes from statistics, and is not just a default. */
+export function hasEstimate(scan: ScanRel, conjunct: Scalar): boolean {
+  switch (conjunct.kind) {
+    case 'and':
+    case 'or':
+      return conjunct.operands.every((each) => hasEstimate(scan, each));
+    case 'not':
+      return hasEstimate(scan, conjunct.operand);
+    case 'is null':
+    case 'in':
+      return knownIn(scan, conjunct.operand) !== undefined;
+    case 'binary': {
+      const { operator, left, right } = conjunct;
+      if (!['=', '<>'].includes(operator.symbol))
+        return boundIn(scan, conjunct)?.below !== undefined;
+      return (knownIn(scan, left) === undefined) !== (knownIn(scan, right) === undefined);
+    }
+    default:
+      return knownIn(scan, conjunct) !== undefined;
+  }
+}
+
 function single(scan: ScanRel, conjunct: Scalar): number {
   switch (conjunct.kind) {
     case 'and':
       return fractionOf(scan, conjunct.operands);
     case 'or':
       return 1 - conjunct.operands.reduce((none, each) => none * (1 - fractionOf(scan, [each])), 1);
+    case 'column': {
+      const column = knownIn(scan, conjunct);
+      if (column === undefined) return FILTER_FRACTION;
+      return fractionEqualTo(column, { kind: 'constant', type: conjunct.type, value: true });
+    }
     case 'not':
       return 1 - fractionOf(scan, [conjunct.operand]);
     case 'is null': {

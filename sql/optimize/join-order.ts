@@ -21,7 +21,7 @@ import { FILTER_FRACTION } from './estimate.ts';
 import type { JoinGraph, JoinNode, JoinPredicate, JoinTree, NodeLookUp } from './join-search.ts';
 import { searchOrder, leftDeepTreeFrom } from './join-search.ts';
 import { lookUpCost, pathByKey, scanOf } from './join-look-ups.ts';
-import { keepsOrder } from './order-preservation.ts';
+import { expectedRows, keepsOrder } from './order-preservation.ts';
 import { filtered } from './push-filters.ts';
 
 interface Leaf {
@@ -69,7 +69,7 @@ function requestedInputOrder(
 ): RequestedOrder | undefined {
   switch (rel.kind) {
     case 'limit':
-      return rel.limit === undefined ? undefined : { keys: [], limit: 1 };
+      return rel.limit === undefined ? undefined : { keys: [], limit: expectedRows(rel) };
     case 'sort':
       return wish && { ...wish, keys: rel.keys };
     case 'project':

@@ -36,6 +36,8 @@ import type { PlanNode } from './plan-node.ts';
 import type { Pruning } from './prune-partitions.ts';
 import { pruning } from './prune-partitions.ts';
 import { formatScalar, formatSortKey } from './format-scalar.ts';
+import { FILTER_FRACTION } from '../optimize/estimate.ts';
+import { goalBelow } from './row-goal.ts';
 import { compileSortKeys } from './sort-keys.ts';
 
 export interface InheritanceBuilder {
@@ -81,7 +83,12 @@ export function buildInheritanceScan(
     ...builder,
     root: { ...scan, guard: guard.no.length === 0 ? undefined : and(guard.no) },
     conjuncts: rest.no,
-    needs: { ...needs, columns: wanted, limit: above.length === 0 ? needs.limit : Infinity },
+    needs: {
+      ...needs,
+      columns: wanted,
+      limit: above.length === 0 ? needs.limit : Infinity,
+      goal: above.length === 0 ? needs.goal : goalBelow(needs.goal, FILTER_FRACTION),
+    },
     columns: outputColumns(scan).flatMap(({ id }) => (wanted.has(id) ? id : [])),
   });
   return above.reduce((input, condition) => filterOver(input, condition, builder), node);

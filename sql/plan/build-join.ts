@@ -22,7 +22,7 @@ import type { Row } from '../types/datum.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
 import { canLookUp } from '../optimize/join-look-ups.ts';
-import { keepsOrder } from '../optimize/order-preservation.ts';
+import { joinForFirstRows, joinInOrder } from '../optimize/order-preservation.ts';
 import { filtered, split } from '../optimize/push-filters.ts';
 import type { RequestedOrder } from '../optimize/access-path.ts';
 import { buildInput } from './build-keyed.ts';
@@ -34,6 +34,8 @@ import { lookUpIn } from './look-up.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import { asKeyedLookupJoin, unfiltered } from './repeated-joins.ts';
+import type { RowGoal } from './row-goal.ts';
+import { FIRST_ROW, goalBelow } from './row-goal.ts';
 import { predicateIn } from '../compile/row-env.ts';
 import { formatScalar } from './format-scalar.ts';
 import { hashJoinCost, lookupJoinCost, loopJoinCost } from './explain-costs.ts';
@@ -44,6 +46,7 @@ export function buildJoin(
   join: JoinRel,
   needs: ReadonlySet<ColumnId>,
   order?: RequestedOrder,
+  goal?: RowGoal,
 ): PlanNode {
   const wanted = new Set(needs);
   if (join.condition !== undefined) columnsIn(join.condition, wanted);
@@ -51,28 +54,30 @@ export function buildJoin(
   const leftIds = outputIds(join.left);
   const isLateral = [...free].some((id) => leftIds.has(id));
   for (const id of free) wanted.add(id);
-  const kept = order !== undefined && keepsOrder(join, order) ? order : undefined;
-  if (!isLateral && kept === undefined) {
-    const repeated = asKeyedLookupJoin(builder, join);
-    if (repeated !== undefined) {
-      const left = builder.build(repeated.left, wanted);
-      return lookupJoin(builder, repeated, left, { needs, wanted, isLateral });
-    }
+  const inOrder = order && joinInOrder(join, order);
+  const repeated =
+    isLateral || inOrder !== undefined ? undefined : asKeyedLookupJoin(builder, join);
+  if (repeated !== undefined) {
+    const left = builder.build(repeated.left, wanted);
+    return lookupJoin(builder, repeated, left, { needs, wanted, isLateral });
+  }
+  const early = order === undefined ? goal && joinForFirstRows(join, goal.rows) : inOrder;
+  if (early !== undefined) {
+    const leftGoal = goalBelow(goal, early.matching);
+    const leftOrder = order && { keys: order.keys, limit: leftGoal?.rows ?? order.limit };
+    const left = builder.build(early.join.left, wanted, leftOrder, Infinity, leftGoal);
+    return lookupJoin(builder, early.join, left, { needs, wanted, isLateral, goal });
+  }
+  if (!isLateral) {
     const better =
       lookUpLeft(builder, join, { needs, wanted }) ?? mergeJoin(builder, join, { needs, wanted });
     if (better !== undefined) return better;
   }
-  const left =
-    kept === undefined
-      ? buildInput(builder, { whole: join, input: join.left }, wanted)
-      : builder.build(join.left, wanted, kept);
-  if (isLateral) return lookupJoin(builder, join, left, { needs, wanted, isLateral });
-  if (kept !== undefined && left.isOrdered) {
-    return lookupJoin(builder, join, left, { needs, wanted, isLateral, limit: kept.limit });
-  }
+  const left = buildInput(builder, { whole: join, input: join.left }, wanted);
+  const looking = { needs, wanted, isLateral, goal };
+  if (isLateral) return lookupJoin(builder, join, left, looking);
   const rows = { left: rowsOf(join.left), right: rowsOf(join.right) };
   const canLook = canLookUp(join, rows.left);
-  const looking = { needs, wanted, isLateral };
   if (join.joinKind !== 'inner' && canLook) return lookupJoin(builder, join, left, looking);
   // Plan each side only once, whichever algorithm is chosen. A side can itself be a join, so planning it twice would
   // take exponential time.
@@ -150,14 +155,16 @@ function lookupJoin(
   builder: PlanBuilder,
   rel: JoinRel,
   left: PlanNode,
-  facts: Wanted & { readonly isLateral: boolean; readonly limit?: number | undefined },
+  facts: Wanted & { readonly isLateral: boolean; readonly goal?: RowGoal | undefined },
 ): PlanNode {
   const { joinKind } = rel;
   const found = facts.isLateral ? { input: rel.right, conjuncts: [] } : unfiltered(rel.right);
   // The condition goes into the right side, where an index can serve it.
   const { yes: inside, no: outside } = split(conjunctsOf(rel.condition), (c) => !mayWait(c));
   const right = filtered(found.input, [...found.conjuncts, ...inside]);
-  const subplan = builder.subplan(right, facts.wanted);
+  const isKept = joinKind === 'semi' || joinKind === 'anti';
+  const isFirstOnly = isKept && outside.length === 0;
+  const subplan = builder.subplan(right, facts.wanted, isFirstOnly ? FIRST_ROW : undefined);
   const env = builder.env(left.columns);
   const frames = subplanFrames(subplan, env);
   const ofLeft = joinKind === 'inner' ? [] : inside.filter((c) => isOfLeft(c, left.columns));
@@ -165,9 +172,8 @@ function lookupJoin(
   const slots = slotsOf(left, subplan.node, wantedAbove(facts.needs, outside));
   const condition =
     outside.length === 0 ? undefined : builder.env(slots.columns).compileOffloading(and(outside));
-  const isKept = joinKind === 'semi' || joinKind === 'anti';
-  const { limit } = facts;
-  const shape = { kind: joinKind, slots, condition, mayWait: true, limit };
+  const { goal } = facts;
+  const shape = { kind: joinKind, slots, condition, mayWait: true, goal };
   const name = facts.isLateral ? 'Lateral' : 'Lookup';
   return {
     columns: isKept ? left.columns : slots.columns,
@@ -183,6 +189,7 @@ function lookupJoin(
         lookUpIn(subplan.node, frame, {
           frameOf: (row) => frames(row, frame),
           isAsked: isAsked === undefined ? undefined : predicateIn(isAsked, frame),
+          isFirstOnly,
         }),
         shapeIn(shape, frame),
         frame.execution,
@@ -416,7 +423,7 @@ interface Shape {
   readonly condition: Compiled | undefined;
   readonly mayWait: boolean;
   readonly onlyOffloads?: boolean;
-  readonly limit?: number | undefined;
+  readonly goal?: RowGoal | undefined;
 }
 
 function opened(
@@ -427,14 +434,14 @@ function opened(
 }
 
 function shapeIn(
-  { kind, slots, condition, mayWait: waits, onlyOffloads, limit }: Shape,
+  { kind, slots, condition, mayWait: waits, onlyOffloads, goal }: Shape,
   frame: Frame,
 ): JoinShape {
   return {
     kind,
     mayWait: waits,
     onlyOffloads,
-    limit,
+    limit: goal?.at(frame),
     leftSlots: slots.left,
     rightSlots: slots.right,
     condition: condition === undefined ? undefined : predicateIn(condition, frame),

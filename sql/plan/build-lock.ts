@@ -12,7 +12,7 @@ import { columnsIn, freeColumns, mayWait, relsIn, someInRel, someScalar } from '
 import { must } from '../../src/base/assert.ts';
 import { and } from '../binder/predicates.ts';
 import { LockOperator } from '../exec/operators/scan-operators.ts';
-import type { SkipLockedTarget } from '../exec/operators/skip-locked-operator.ts';
+import type { Contention, SkipLockedTarget } from '../exec/operators/skip-locked-operator.ts';
 import { SkipLockedOperator } from '../exec/operators/skip-locked-operator.ts';
 import { codecsOf, decodeInParentLayout } from '../exec/partition-routes.ts';
 import { isParent, tablesOf } from '../catalog/inheritance-tree.ts';
@@ -21,6 +21,7 @@ import { split } from '../optimize/push-filters.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { lockOptionsOf, txnOf } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
+import type { RowGoal } from './row-goal.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { predicateIn } from '../compile/row-env.ts';
 import { isIdentical } from '../types/identity.ts';
@@ -37,15 +38,30 @@ export function addLockColumns(rel: LockRel, columns: Set<ColumnId>): void {
   for (const id of given) columns.add(id);
 }
 
+/** Candidates that SKIP LOCKED reads beyond those that it wants, even if it has recently skipped none. */
+const SPARE_CANDIDATES = 2;
+
+/** Returns the goal for the input of SKIP LOCKED, which has to supply the skipped rows too. */
+export function candidatesGoal(
+  goal: RowGoal | undefined,
+  contention: Contention,
+): RowGoal | undefined {
+  if (goal === undefined) return undefined;
+  const at = (frame: Frame): number =>
+    goal.at(frame) + SPARE_CANDIDATES + Math.round(1.5 * contention.skipped);
+  return { rows: goal.rows + SPARE_CANDIDATES, at, isExact: false };
+}
+
 /** Builds the Lock Rows node. `limitOf` returns how many rows the statement will consume. */
 export function buildLock(
   rel: LockRel,
   input: PlanNode,
   env: RowEnv,
   limitOf: (frame: Frame) => number,
+  contention: Contention,
 ): PlanNode {
   const open = isSkipping(rel)
-    ? openSkipping(rel, input, env, limitOf)
+    ? openSkipping(rel, input, env, limitOf, contention)
     : openWaiting(rel, input, env, limitOf);
   return {
     columns: input.columns,
@@ -86,6 +102,7 @@ function openSkipping(
   input: PlanNode,
   env: RowEnv,
   limitOf: (frame: Frame) => number,
+  contention: Contention,
 ): PlanNode['open'] {
   const conditions = conditionsOf(rel.input);
   const { again = [], given = [] } = conditions ?? {};
@@ -106,6 +123,7 @@ function openSkipping(
     return new SkipLockedOperator(input.open(frame), targets, {
       txn: txnOf(frame),
       proposed,
+      contention,
       limit: () => limitOf(frame),
     });
   };

@@ -31,7 +31,7 @@ import { TentativeScan } from '../exec/operators/tentative-scan.ts';
 import type { RowReader } from '../exec/table-codec.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
-import { fractionOf, isLarge } from '../optimize/estimate.ts';
+import { FILTER_FRACTION, fractionOf, isLarge } from '../optimize/estimate.ts';
 import { split } from '../optimize/push-filters.ts';
 import type { Row } from '../types/datum.ts';
 import type { AccessPath, RequestedOrder } from '../optimize/access-path.ts';
@@ -41,6 +41,7 @@ import { compileAccess } from './compile-access.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { lockOptionsOf, txnOf } from '../compile/frame.ts';
 import { planDistributedScan } from './fragments/distribute-scan.ts';
+import type { Reduction } from './fragments/fragment.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { pointScan } from './point-plan.ts';
@@ -56,12 +57,15 @@ import { mayOffload } from '../compile/costly-calls.ts';
 import type { CutoffRequest } from './filters/cutoff.ts';
 import type { ScanFilters } from './filters/scan-filter.ts';
 import { NO_FILTERS, planScanFilters } from './filters/scan-filter.ts';
+import type { RowGoal } from './row-goal.ts';
+import { MANY_ROWS, goalBelow, mayUseIndexLater } from './row-goal.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
   readonly order: RequestedOrder | undefined;
   /** Number of rows needed, or Infinity for all. */
   readonly limit: number;
+  readonly goal?: RowGoal | undefined;
   /** The lock to take. If the scan is a point read of the primary index, rows are locked before they are read. */
   readonly lock: LockTarget | undefined;
   readonly cutoff?: CutoffRequest | undefined;
@@ -74,6 +78,8 @@ export interface ScanNode extends PlanNode {
   readonly isSingleRequest: boolean;
   /** True if the statistics predict that the scan reads many rows. */
   readonly readsMany: boolean;
+  /** True if the consumer is expected to stop after a few of those rows, whatever the values of the parameters. */
+  readonly stopsEarly: boolean;
 }
 
 interface ScanBuilder {
@@ -82,8 +88,8 @@ interface ScanBuilder {
   readonly watched: (node: PlanNode) => PlanNode;
 }
 
-/** Above this many rows, reading takes longer than planning. */
-const MANY_ROWS = 1000;
+/** A latest read cannot stop early, so it serves a scan that may do so only up to this many expected rows. */
+const LATEST_SPARE_ROWS_MAX = 100;
 /** Maximum expected number of rows for which a latest read is attempted. */
 const LATEST_ROWS_MAX = 5000;
 
@@ -98,9 +104,12 @@ export function buildScan(
   const { lock } = needs;
   const path = chooseAccess(scan, conjuncts, needs.order, needs.columns);
   const limit = needs.order === undefined || path.isOrdered ? needs.limit : Infinity;
+  const goal = needs.order === undefined || path.isOrdered ? needs.goal : undefined;
   const inverted = path.isPoint ? undefined : chooseInverted(scan, all);
   const isSettled = inverted !== undefined || (path.isIndexOnly && isBounded(path));
-  const bitmap = isSettled ? undefined : chooseBitmap(scan, all, path, limit);
+  const bitmap = isSettled
+    ? undefined
+    : chooseBitmap(scan, all, path, goal?.isExact === true ? goal.rows : limit);
   // Rows that a bitmap finds are rechecked against all conditions.
   const mayCoverNone = path.isTentative || (bitmap ?? inverted) !== undefined;
   const rest = all.filter((c) => !path.covered.has(c));
@@ -128,7 +137,18 @@ export function buildScan(
   const isPlain = isPoint && !isWaiting;
   const isBatched = path.isPoint && waiting.length === 0 && !isRowWise && !isWaiting;
   const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS;
-  const mayFit = !readsMany || isBounded(path);
+  const passing = fractionOf(scan, rest);
+  const stopsEarly =
+    goal !== undefined &&
+    goal.rows / passing <= MANY_ROWS &&
+    !rest.some((each) => mayUseIndexLater(scan, path.index, each));
+  const isLimited = compiled.goal?.isExact === true;
+  const readsTooMuch =
+    goal !== undefined &&
+    !isLimited &&
+    goal.rows / passing < path.rows &&
+    path.rows > LATEST_SPARE_ROWS_MAX;
+  const mayFit = (!readsMany || isBounded(path) || stopsEarly) && !readsTooMuch;
   const isPlainScan = path.isPrimary && !path.isPoint && !path.isReverse && !mayCoverNone;
   const isOfRowsAlone = !isSystem && isNow && !compiled.spec.withKey && !all.some(mayWait);
   const spread =
@@ -143,8 +163,11 @@ export function buildScan(
           readRows: isLarge(scan) ? path.rows : 0,
         })
       : undefined;
-  const rows = Math.max(1, path.rows * fractionOf(scan, rest));
-  const reduction = { kind: 'rows', limit: limit < Infinity ? limit : undefined } as const;
+  const rows = Math.max(1, path.rows * passing);
+  const reductionIn = (frame: Frame): Reduction => {
+    const most = goal?.isExact === true ? goal.at(frame) : limit;
+    return { kind: 'rows', limit: most < Infinity ? most : undefined };
+  };
   const node: ScanNode = {
     columns,
     path,
@@ -158,11 +181,12 @@ export function buildScan(
     spread,
     isSingleRequest: path.isPrimary && isOne && lock === undefined && !isSystem && isNow && mayFit,
     readsMany,
+    stopsEarly,
     title: titleOf(scan, path, isRowWise),
     details: detailsOf(scan, path, { rest, needs }),
     cost: () => ({ startup: 0, total: path.rows * path.rowCost }),
     open: (frame, sieve) =>
-      spread?.(frame, { reduction, env, rows }) ??
+      spread?.(frame, { reduction: reductionIn(frame), env, rows }) ??
       openScan(compiled, frame, path.isTentative ? whole : undefined, sieve),
   };
   if (bitmap === undefined && inverted === undefined) return node;
@@ -232,6 +256,8 @@ interface CompiledScan {
   readonly length: ScanLength;
   readonly time: ScanTime;
   readonly limit: number;
+  /** The goal for the rows read, before any filter. */
+  readonly goal: RowGoal | undefined;
   readonly lock: LockTarget | undefined;
 }
 
@@ -269,9 +295,11 @@ function compileScan(
   const offloads = mayOffload([...guard.no, ...early]);
   const predicate = guardedPredicate(guard.no, early, env, offloads);
   const limit = rest.length === 0 ? needs.limit : Infinity;
+  const goal = rest.length === 0 ? needs.goal : goalBelow(needs.goal, FILTER_FRACTION);
   const isStored = !isSystemRelation(scan.table) && scan.asOf === undefined;
   // A scan that stops at its limit reads nothing beyond the cutoff.
-  const cutoff = isStored && limit === Infinity ? needs.cutoff : undefined;
+  const cutoff =
+    isStored && limit === Infinity && goal?.isExact !== true ? needs.cutoff : undefined;
   if (cutoff !== undefined) cutoff.sort.isUsed = true;
   const filtered = {
     table: scan.table,
@@ -297,6 +325,7 @@ function compileScan(
     length: { rows: isLong ? path.rows : 0 },
     time: { asOf: scan.asOf, isInPolicy: scan.isInPolicy },
     limit,
+    goal,
     lock: needs.lock,
   };
 }
@@ -323,13 +352,15 @@ function openScan(
   sieve?: RuntimeFilter,
 ): Operator {
   const { execution } = frame;
-  const { spec, limit, lock, length, conditions } = scan;
+  const { spec, goal, lock, length, conditions } = scan;
+  const expectedRows = goal?.at(frame);
+  const limit = goal?.isExact === true ? must(expectedRows) : scan.limit;
   const access = (): Access | PendingAccess => (scan.access.yielding ?? scan.access)(frame);
   const predicate = scan.predicate === undefined ? undefined : predicateIn(scan.predicate, frame);
   let operator: Operator;
   if (lock === undefined) {
     const source = sourceOf(scan, frame);
-    if (source instanceof LatestSource && length.rows > LATEST_ROWS_MAX) {
+    if (source instanceof LatestSource && Math.min(length.rows, limit) > LATEST_ROWS_MAX) {
       throw new NeedsSnapshot('the last span was too long for one request');
     }
     const input = {
@@ -337,12 +368,14 @@ function openScan(
       predicate,
       source,
       limit,
+      expectedRows,
+      txn: execution.txn,
       length,
       filter: scan.filters.ofRows(frame),
       conditions: conditions && (() => conditions(frame, sieve)),
     };
     operator =
-      whole === undefined
+      whole === undefined || (expectedRows !== undefined && expectedRows <= MANY_ROWS)
         ? new ScanOperator(spec, input, execution)
         : new TentativeScan(spec, input, execution, () => openScan(whole, frame));
   } else {

@@ -31,6 +31,7 @@ import type { ScanNode } from './build-scan.ts';
 import type { Gather, HashedPlan, ResultOf } from './hashed-subquery.ts';
 import { hashedResults, breakEvenRuns } from './hashed-subquery.ts';
 import type { PlanBuilder } from './plan-builder.ts';
+import { FIRST_ROW } from './row-goal.ts';
 import type { IdentityKey } from '../types/identity.ts';
 import { identityKey } from '../types/identity.ts';
 
@@ -85,7 +86,11 @@ export function planSubquery(builder: PlanBuilder, scalar: SubqueryScalar): Subq
   const { found } = builder;
   const columns = subqueryColumns(scalar);
   const first = found.scans.length;
-  const subplan = builder.subplan(scalar.query, columns);
+  const subplan = builder.subplan(
+    scalar.query,
+    columns,
+    scalar.mode === 'exists' ? FIRST_ROW : undefined,
+  );
   const own = found.scans.slice(first);
   const whole = decorrelate(scalar.query, () => -++found.made);
   const keys = (whole?.ties ?? []).flatMap(({ outer, inner }) => {

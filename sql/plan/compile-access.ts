@@ -271,8 +271,9 @@ function spansOf(
       spans: texts.map((text) => indexSpan((prefix + text) as Key, [], undefined, undefined)),
     });
   }
-  const low = endOf(next, path.low, 'low', env);
-  const high = endOf(next, path.high, 'high', env);
+  const bounded = columns.slice(path.equal.length, path.equal.length + 2);
+  const low = refinedEndOf(bounded, path.low, 'low', env);
+  const high = refinedEndOf(bounded, path.high, 'high', env);
   const descriptor = must(path.index.columns[path.equal.length]);
   const { columnId, expression } = descriptor;
   const isNullable = expression !== undefined || !columnById(facts.table, columnId).isNotNull;
@@ -288,8 +289,29 @@ function spansOf(
     let end = next.isDescending ? lowEnd : highEnd;
     if (next.isNullsFirst) start ??= nullBound;
     else end ??= nullBound;
-    const spans = texts.map((text) => indexSpan((prefix + text) as Key, [next], start, end));
+    const spans = texts.map((text) => indexSpan((prefix + text) as Key, bounded, start, end));
     return { kind: 'spans', spans: spans.filter((span) => span.start < span.end) };
+  };
+}
+
+/** Compiles a bound on the first of `columns`, and extends it to the second if that narrows the same end of the span. */
+function refinedEndOf(
+  [first, second]: readonly KeyColumn[],
+  bound: Bound | undefined,
+  side: 'low' | 'high',
+  env: CompileEnv,
+): EndOf {
+  const end = endOf(must(first), bound, side, env);
+  if (second === undefined || bound?.within === undefined) return end;
+  const opposite = side === 'low' ? 'high' : 'low';
+  const innerSide = second.isDescending === must(first).isDescending ? side : opposite;
+  const innerEnd = endOf(second, bound.within[innerSide], innerSide, env);
+  return (frame) => {
+    const outer = end(frame);
+    if (typeof outer !== 'object') return outer;
+    const inner = innerEnd(frame);
+    if (typeof inner !== 'object') return outer;
+    return { values: [...outer.values, ...inner.values], isInclusive: inner.isInclusive };
   };
 }
 

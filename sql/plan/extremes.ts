@@ -9,6 +9,11 @@ import { conjunctsOf } from '../optimize/conditions.ts';
 import { filtered } from '../optimize/push-filters.ts';
 import { BOOL, INT8 } from '../types/sql-type.ts';
 import { chooseAccess } from '../optimize/access-path.ts';
+import { isVolatile, mayWait } from '../algebra/walk.ts';
+import { fractionOf, hasEstimate } from '../optimize/estimate.ts';
+
+/** Conditions that the index does not serve must be expected to pass at least this fraction of the rows. */
+const PASSING_MIN = 0.1;
 
 /**
  * Rewrites the aggregation so that each call reads a single row. Returns undefined unless every call can use an index
@@ -55,7 +60,11 @@ function firstRow(
   const wanted = [...conditions, isNotNull(column)];
   const path = chooseAccess(scan, wanted, { keys: [key], limit: 1 });
   const all = [...conjunctsOf(scan.guard), ...wanted];
-  if (!path.isOrdered || !all.every((each) => path.covered.has(each))) return undefined;
+  const rest = all.filter((each) => !path.covered.has(each));
+  const isFoundSoon =
+    rest.every((each) => hasEstimate(scan, each) && !mayWait(each) && !isVolatile(each)) &&
+    fractionOf(scan, rest) >= PASSING_MIN;
+  if (!path.isOrdered || !isFoundSoon) return undefined;
   return {
     kind: 'limit',
     input: {

@@ -19,16 +19,18 @@ interface LookUpOptions {
   readonly frameOf: (row: Row) => Frame;
   /** Selects the left rows that need a lookup. If undefined, all rows do. */
   readonly isAsked: Predicate | undefined;
+  /** True if one match is enough, as in a semi-join. */
+  readonly isFirstOnly: boolean;
 }
 
 export function lookUpIn(node: PlanNode, { execution }: Frame, asking: LookUpOptions): LookUp {
-  const { frameOf, isAsked = () => true } = asking;
+  const { frameOf, isFirstOnly, isAsked = () => true } = asking;
   const { lookUps } = node;
   if (lookUps === undefined || execution.txn === undefined) {
     return {
       kind: 'each',
       *find(row) {
-        return isAsked(row) ? yield* lookUp(node, frameOf(row)) : NONE;
+        return isAsked(row) ? yield* lookUp(node, frameOf(row), isFirstOnly) : NONE;
       },
     };
   }
@@ -75,13 +77,14 @@ function budgeted(rows: readonly Row[], ports: MemoryPorts): readonly Row[] {
   return rows;
 }
 
-function* lookUp(node: PlanNode, frame: Frame): Steps<readonly Row[]> {
+function* lookUp(node: PlanNode, frame: Frame, isFirstOnly: boolean): Steps<readonly Row[]> {
   const operator = node.open(frame);
   const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
   const rows: Row[] = [];
   let counted = 0;
   try {
     for (let b = yield* operator.next(); b !== undefined; b = yield* operator.next()) {
+      if (isFirstOnly) return b;
       // The newest batch is counted by the operator that made it.
       for (; counted < rows.length; counted++) budget.addRow(must(rows[counted]));
       for (const row of b) rows.push(row);

@@ -40,6 +40,7 @@ import {
   IterableOperator,
   OneByOneOperator,
   ProjectOperator,
+  SlowStartOperator,
 } from '../exec/operators/row-operators.ts';
 import { SortOperator } from '../exec/operators/sort-operator.ts';
 import { rowKeyFor } from '../exec/row-keys.ts';
@@ -56,7 +57,7 @@ import { buildAggregate, precomputed } from './build-aggregate.ts';
 import { buildJoin } from './build-join.ts';
 import { buildChangeNode } from './change-plan.ts';
 import type { TableCheck } from './change-writing.ts';
-import { addLockColumns, buildLock, isSkipping } from './build-lock.ts';
+import { addLockColumns, buildLock, candidatesGoal, isSkipping } from './build-lock.ts';
 import { oneTimeFilter } from './one-time-filter.ts';
 import { buildProjectSet } from './build-project-set.ts';
 import { buildInput, buildKeyed } from './build-keyed.ts';
@@ -97,6 +98,9 @@ import { mayOffload } from '../compile/costly-calls.ts';
 import { withCostlyColumns } from './costly-columns.ts';
 import type { CutoffRequest } from './filters/cutoff.ts';
 import { cutoffBelow, requestCutoff, withCutoff } from './filters/cutoff.ts';
+import type { RowGoal } from './row-goal.ts';
+import { countParametersOf, goalBelow, goalOfLimit } from './row-goal.ts';
+import { FILTER_FRACTION } from '../optimize/estimate.ts';
 
 /**
  * Counts, for each sort, how often its input was planned in the hope of getting ordered rows and turned out unordered.
@@ -114,8 +118,7 @@ interface Needs {
   readonly limit: number;
   /** Computes the row limit at run time, for example for `LIMIT $1`. */
   readonly limitOf?: ((frame: Frame) => number) | undefined;
-  /** True if `limitOf` never waits, always gives the same result, and the parent reads no more rows than that. */
-  readonly isLimitExact?: boolean | undefined;
+  readonly goal?: RowGoal | undefined;
   readonly cutoff?: CutoffRequest | undefined;
 }
 
@@ -124,6 +127,8 @@ interface PlanSummary {
   /** Plans of the CTEs that are not inlined, by CTE id. */
   readonly shared: Map<number, SharedPlan>;
   readonly working: Map<number, object>;
+  /** Positions of the parameters in LIMIT and OFFSET clauses. */
+  readonly countParameters: number[];
   subplans: number;
   /** Number of relations whose rows are cached during an execution (see build-keyed.ts). */
   keyed: number;
@@ -160,6 +165,7 @@ export class PlanBuilder {
       scans: [],
       shared: new Map(),
       working: new Map(),
+      countParameters: [],
       subplans: 0,
       keyed: 0,
       made: 0,
@@ -187,8 +193,9 @@ export class PlanBuilder {
     columns: ReadonlySet<ColumnId> = outputIds(rel),
     order?: RequestedOrder,
     limit = Infinity,
+    goal?: RowGoal,
   ): PlanNode {
-    return this.#build(rel, { columns, order, limit });
+    return this.#build(rel, { columns, order, limit, goal });
   }
 
   /**
@@ -208,11 +215,11 @@ export class PlanBuilder {
     });
   }
 
-  subplan(rel: Rel, columns: ReadonlySet<ColumnId>): Subplan {
+  subplan(rel: Rel, columns: ReadonlySet<ColumnId>, goal?: RowGoal): Subplan {
     this.found.subplans++;
     const outer = new OuterColumns();
     const builder = new PlanBuilder(this.#parts, outer, this.found);
-    const node = builder.build(rel, columns);
+    const node = builder.build(rel, columns, undefined, Infinity, goal);
     const env = builder.env(node.columns);
     return { node, outer, env, isVolatile: isVolatileRel(rel) };
   }
@@ -293,7 +300,7 @@ export class PlanBuilder {
       const input = this.#scan(rest, conjuncts, needs, lock);
       return oneTimeFilter(input, and(oneTime), this.env([]));
     }
-    const { columns, limit, order } = needs;
+    const { columns, limit, order, goal } = needs;
     const planned = rel.tree && new Map<Scalar, Compiled>();
     const makeEnv = (ids: readonly ColumnId[]): RowEnv => this.env(ids, planned);
     const first = this.subqueries.length;
@@ -304,7 +311,7 @@ export class PlanBuilder {
       return node;
     };
     const isPure = ![...guard, ...conjuncts].some(isVolatile);
-    const wanted = { columns, limit, order, lock, cutoff: isPure ? needs.cutoff : undefined };
+    const wanted = { columns, limit, order, goal, lock, cutoff: isPure ? needs.cutoff : undefined };
     const node =
       rel.tree === undefined
         ? scanOne(rel, conjuncts, wanted)
@@ -335,7 +342,12 @@ export class PlanBuilder {
     const tied = withSubqueryKey(rel, this.#newId);
     if (tied !== undefined) return this.#build(tied, needs);
     const columns = columnsIn(rel.condition, new Set(needs.columns));
-    const all = { limit: Infinity, limitOf: undefined, cutoff: undefined };
+    const all = {
+      limit: Infinity,
+      limitOf: undefined,
+      cutoff: undefined,
+      goal: goalBelow(needs.goal, FILTER_FRACTION),
+    };
     const input = this.#build(rel.input, { ...needs, columns, ...all });
     const compiled = this.env(input.columns).compileOffloading(rel.condition);
     const how = { mayWait: mayWait(rel.condition), withSideEffects: hasSideEffects(rel.condition) };
@@ -356,7 +368,7 @@ export class PlanBuilder {
   #join(rel: JoinRel, needs: Needs): PlanNode {
     const tied = withSubqueryKey(rel, this.#newId);
     if (tied !== undefined) return this.#build(tied, needs);
-    return buildJoin(this, deferSubqueryFilters(rel), needs.columns, needs.order);
+    return buildJoin(this, deferSubqueryFilters(rel), needs.columns, needs.order, needs.goal);
   }
 
   #project(rel: ProjectRel, needs: Needs): PlanNode {
@@ -367,9 +379,9 @@ export class PlanBuilder {
     const columns = new Set<ColumnId>();
     for (const { expr } of items) columnsIn(expr, columns);
     const order = orderBelow(rel, needs.order);
-    const { limit, limitOf, isLimitExact } = needs;
+    const { limit, limitOf, goal } = needs;
     const cutoff = cutoffBelow(items, needs.cutoff);
-    const input = this.#build(rel.input, { columns, order, limit, limitOf, isLimitExact, cutoff });
+    const input = this.#build(rel.input, { columns, order, limit, limitOf, goal, cutoff });
     const ids = items.map((item) => item.column.id);
     const env = this.env(input.columns);
     const facts = {
@@ -404,7 +416,9 @@ export class PlanBuilder {
           frame,
           sieve && isPure ? pushFilterBelowProjection(sieve, picked) : undefined,
         );
-        const paced = isOneByOne ? new OneByOneOperator(rows) : rows;
+        const gradual =
+          waits && goal !== undefined ? new SlowStartOperator(rows, goal.at(frame)) : rows;
+        const paced = isOneByOne ? new OneByOneOperator(rows) : gradual;
         return new ProjectOperator(paced, expressions, when, frame.execution);
       },
     };
@@ -544,7 +558,7 @@ export class PlanBuilder {
   // -- order and limits -------------------------------------------------------------------------------------------
 
   #sort(rel: SortRel, needs: Needs): PlanNode {
-    const ofRun = needs.isLimitExact === true ? needs.limitOf : undefined;
+    const ofRun = needs.goal?.isExact === true ? needs.goal.at : undefined;
     const limitOf = Number.isFinite(needs.limit) ? () => needs.limit : ofRun;
     const cutoff = limitOf && requestCutoff(rel.keys);
     const node = this.#sorted(rel, needs, cutoff);
@@ -556,13 +570,14 @@ export class PlanBuilder {
     const columns = new Set(needs.columns);
     for (const key of rel.keys) columnsIn(key.expr, columns);
     const limit = Number.isFinite(needs.limit) ? needs.limit : undefined;
-    const order = { keys: rel.keys, limit };
+    const { goal } = needs;
+    const order = { keys: rel.keys, limit: limit ?? goal?.rows };
     const isGiven = comesInOrder(rel.input, order);
     const failures = failedOrders.get(rel) ?? 0;
     const mayBeOrdered = isGiven || isOverScan(rel.input) || keepsOrder(rel.input, order);
     if (mayBeOrdered && failures < ORDER_ATTEMPTS_MAX) {
       const known = this.found.scans.length;
-      const input = this.#build(rel.input, { columns, order, limit: needs.limit, cutoff });
+      const input = this.#build(rel.input, { columns, order, limit: needs.limit, goal, cutoff });
       if (input.isOrdered) return input;
       this.found.scans.length = known;
       failedOrders.set(rel, failures + 1);
@@ -580,10 +595,6 @@ export class PlanBuilder {
     const env = this.env(sortedColumns);
     const extend = withCostlyColumns(all.columns, made, env);
     const keys = compileSortKeys(localKeys, env);
-    const pushed: PushedReduction | undefined =
-      limit === undefined
-        ? undefined
-        : { reduction: { kind: 'first', keys: rel.keys, limit }, env, rows: limit };
     return {
       columns: sortedColumns,
       rows: all.rows,
@@ -597,8 +608,13 @@ export class PlanBuilder {
       children: [all],
       open: (frame) => {
         const sortKeys = keys.map((key) => key(frame));
+        const most = goal?.isExact === true ? goal.at(frame) : needs.limit;
+        const pushed: PushedReduction | undefined =
+          most === Infinity
+            ? undefined
+            : { reduction: { kind: 'first', keys: rel.keys, limit: most }, env, rows: most };
         const rows = (pushed && all.spread?.(frame, pushed)) ?? all.open(frame);
-        return new SortOperator(extend(rows, frame), sortKeys, frame.execution, limit);
+        return new SortOperator(extend(rows, frame), sortKeys, frame.execution, most);
       },
     };
   }
@@ -623,10 +639,9 @@ export class PlanBuilder {
       order: needs.order,
       limit: isKnown ? limit + offset : Infinity,
       limitOf: rel.ties === undefined ? limitOf : undefined,
-      isLimitExact: ![rel.limit, rel.offset].some(
-        (each) => each && (isVolatile(each) || mayWait(each)),
-      ),
+      goal: goalOfLimit(rel, limitOf),
     });
+    this.found.countParameters.push(...countParametersOf(rel));
     const ties = rel.ties && compileSortKeys(rel.ties, this.env(input.columns));
     const shown = [
       ...(rel.limit === undefined ? [] : [formatScalar(rel.limit)]),
@@ -658,16 +673,17 @@ export class PlanBuilder {
     const locked = this.#lockedPoints(rel, { ...needs, columns, cutoff: undefined });
     if (locked !== undefined) return locked;
     const limit = isSkipping(rel) ? Infinity : needs.limit;
-    const isLimitExact = needs.isLimitExact === true && !isSkipping(rel);
+    const contention = { skipped: 0 };
+    const goal = isSkipping(rel) ? candidatesGoal(needs.goal, contention) : needs.goal;
     const input = this.#build(rel.input, {
       ...needs,
       columns,
       limit,
-      isLimitExact,
+      goal,
       cutoff: undefined,
     });
     const { limitOf = () => needs.limit } = needs;
-    return buildLock(rel, input, this.env(input.columns), limitOf);
+    return buildLock(rel, input, this.env(input.columns), limitOf, contention);
   }
 
   /**

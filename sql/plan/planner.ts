@@ -72,6 +72,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isTableOfView } from '../catalog/triggered-views.ts';
 import { checksNewRows } from '../exec/referential-work.ts';
 import { runStoredRoutinesIn } from '../compile/stored-context.ts';
+import { MANY_ROWS } from './row-goal.ts';
 import { StoredCalls } from './stored-calls.ts';
 import { checkStoredCalls } from './write-calls.ts';
 import { bindInsert } from '../binder/insert.ts';
@@ -200,6 +201,9 @@ function* planQuery(
     asksForNames: needsNames,
     changesSettings: someInRel(rel, isSettingChange),
     prefersCustomPlan: benefitsFromCustomPlan(scans),
+    countParameters: scans.some(({ path }) => path.rows > MANY_ROWS)
+      ? builder.found.countParameters
+      : [],
     pointRead: isPlain ? pointReadOf(node.point, project, subplans) : undefined,
     rowProgram: undefined,
     open: (execution) =>
@@ -222,10 +226,13 @@ function readsLate(rel: Rel): boolean {
 
 /**
  * Returns true if planning with the actual parameter values may give a better plan. The values matter little if the
- * only table is read through an index anyway.
+ * only table is read through an index anyway, or if a scan stops after a few rows.
  */
 function benefitsFromCustomPlan(scans: readonly ScanNode[]): boolean {
-  return scans.some(({ readsMany, path }) => readsMany && (scans.length > 1 || !isBounded(path)));
+  return scans.some(
+    ({ readsMany, stopsEarly, path }) =>
+      readsMany && !stopsEarly && (scans.length > 1 || !isBounded(path)),
+  );
 }
 
 /**
@@ -446,6 +453,7 @@ function* planChange(
     asksForNames: needsNames,
     changesSettings: someInRel(rel, isSettingChange),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
+    countParameters: [],
     rowProgram: isPlain ? rowProgramOf(node.point, table, change.kind) : undefined,
     open: (execution) =>
       checkingViews(ctx, execution, () =>

@@ -181,6 +181,8 @@ export interface Plan {
   readonly past: readonly HistoricalRelation[];
   /** True if the plan reads many rows, so that a custom plan for the actual parameter values may be better. */
   readonly prefersCustomPlan: boolean;
+  /** Positions of the LIMIT and OFFSET parameters that the plan assumes to be small. */
+  readonly countParameters: readonly number[];
   /**
    * True if expressions look up the names of catalog objects. The session must load these names before it opens the
    * plan.

@@ -61,6 +61,8 @@ export interface ScanOptions {
   readonly reverse?: boolean;
   /** Maximum number of rows that the caller needs. No batch is larger than this. */
   readonly limit?: number;
+  /** The rows that the caller will probably need. The first batch is no larger, and later batches grow. */
+  readonly expectedRows?: number | undefined;
   /** The rows and columns that the caller depends on (TXN-20). The scan still returns every row. */
   readonly filter?: ReadFilter | undefined;
 }
@@ -198,6 +200,8 @@ export interface LeaderReads {
 }
 
 export interface KvTxn {
+  /** Absent for the restricted transactions that run row programs. */
+  readonly snapshotTs?: Timestamp | undefined;
   /**
    * Reads a key at the snapshot, overlaid with the transaction's own writes. The key is added to the read set whether
    * or not it has a value. `filter` has the same meaning as in `ScanOptions`.

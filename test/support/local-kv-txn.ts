@@ -208,16 +208,18 @@ export class LocalTxn implements SessionTxn, LockOwner {
     const { filter } = options;
     let from = reverse ? span.end : span.start;
     let left = options.limit ?? Infinity;
+    let batchRows = Math.max(1, Math.min(options.expectedRows ?? Infinity, this.#kv.batchRows));
     let isDone = false;
     const next = (): readonly KvRow[] | undefined => {
       this.#checkLive();
       if (isDone || left <= 0) return undefined;
       this.#touch(table, this.#snapshot());
       const rest = reverse ? { start: span.start, end: from } : { start: from, end: span.end };
-      const rows = this.#merged(rest, reverse, Math.min(left, this.#kv.batchRows));
+      const rows = this.#merged(rest, reverse, Math.min(left, batchRows));
       left -= rows.length;
       const last = rows.at(-1);
-      isDone = rows.length < this.#kv.batchRows && left > 0;
+      isDone = rows.length < batchRows && left > 0;
+      batchRows = Math.min(batchRows * 4, this.#kv.batchRows);
       if (last === undefined || isDone) this.#reads.push({ ...rest, filter });
       else if (reverse) this.#reads.push({ start: last.key, end: rest.end, filter });
       else this.#reads.push({ start: rest.start, end: keyAfter(last.key), filter });

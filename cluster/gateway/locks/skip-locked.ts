@@ -30,8 +30,8 @@ export interface SkipLockedPorts {
   giveBack(keys: readonly Key[]): void;
   /** Returns the transaction's own write of the key: null for a deletion, undefined if there is none. */
   ownValue(key: Key): Uint8Array | null | undefined;
-  /** Called for each row that was locked and accepted, to add it to the read set. */
-  onRow(key: Key): void;
+  /** Called for each row that was locked and accepted, to add it to the read set. `value` is its committed value. */
+  onRow(key: Key, value: Uint8Array | undefined): void;
   pause(): Promise<void>;
 }
 
@@ -56,7 +56,7 @@ export async function lockFreeRows(
     const chosen = choose(ports, here, reply, (i, value) => accepts?.(from + i, value) ?? true);
     ports.giveBack(chosen.unwanted);
     for (const i of chosen.taken) {
-      ports.onRow(here[i] as Key);
+      ports.onRow(here[i] as Key, reply.rows[i]?.value);
       taken.push(from + i);
     }
     tried += chosen.tried;

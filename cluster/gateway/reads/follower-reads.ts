@@ -43,6 +43,8 @@ export interface LocalReplicas {
 
 interface ClosedPosition extends ClosedAt, LogPosition {
   readonly ts: Timestamp;
+  /** Whether a read has already waited for the local replica to reach this position. */
+  isAwaited: boolean;
 }
 
 const FIRST_BYTES = 16 << 10;
@@ -53,7 +55,7 @@ export class FollowerReads {
   readonly #services: Services;
   /** For each range, the log position at which its leader closed the snapshot. Created on first use. */
   #closedPositions: Map<RangeId, ClosedPosition> | undefined;
-  /** The ranges whose remote leader has already received a packed scan from this transaction. */
+  /** The ranges whose remote leader has already received a scan from this transaction. */
   #scanned: Set<RangeId> | undefined;
   /**
    * The read that took the snapshot or a reservation, and its reply. The reply is reused when the caller repeats that
@@ -139,7 +141,12 @@ export class FollowerReads {
     const here = isPast
       ? replicas.readClosed(descriptor.rangeId, request, { ...descriptor, index: 0 })
       : this.#readLocally(descriptor, request);
-    if (here === undefined) return this.#sendToLeader(descriptor, request, options);
+    if (here === undefined) {
+      const applying = isPast ? undefined : this.#letReplicaApply(descriptor, request);
+      return applying === undefined
+        ? this.#sendToLeader(descriptor, request, options)
+        : applying.then(() => this.send(descriptor, request, options));
+    }
     const meter = meterOf(options.cancellation);
     const onReply =
       meter &&
@@ -173,6 +180,17 @@ export class FollowerReads {
     return reply;
   }
 
+  /**
+   * Waits for one iteration of the event loop, once for each range and snapshot. The local replica usually has the entries
+   * already, and has only just learned that they are committed. Applying them is faster than asking the leader.
+   */
+  #letReplicaApply({ rangeId }: RangeDescriptor, { ts }: SnapshotRead): Promise<void> | undefined {
+    const mark = this.#closedPositions?.get(rangeId);
+    if (mark?.ts !== ts || mark.isAwaited) return undefined;
+    mark.isAwaited = true;
+    return new Promise((resolve) => this.#services.env.scheduler.defer(resolve));
+  }
+
   #sendToLeader(
     descriptor: RangeDescriptor,
     request: SnapshotRead,
@@ -190,12 +208,12 @@ export class FollowerReads {
   }
 
   /**
-   * Limits the first packed scan of a remotely led range to a small batch. The local replica can probably serve the
+   * Limits the first scan of a remotely led range to a small batch. The local replica can probably serve the
    * rest.
    */
   #limitFirstBatch({ rangeId }: RangeDescriptor, request: SnapshotRead): SnapshotRead {
     const { self, router } = this.#services;
-    if (request.kind === 'get' || request.isPacked !== true) return request;
+    if (request.kind === 'get') return request;
     if (router.leaderOf(rangeId) === self || this.#scanned?.has(rangeId) === true) return request;
     (this.#scanned ??= new Set()).add(rangeId);
     return { ...request, limitBytes: FIRST_BYTES };
@@ -209,7 +227,10 @@ export class FollowerReads {
     if (closedBehind === undefined) return;
     const { index, term } = closedBehind;
     this.#closedPositions ??= new Map();
-    this.#closedPositions.set(rangeId, { generation, ts, index, term });
+    // A replica that was too far behind for this snapshot once is not awaited again.
+    const known = this.#closedPositions.get(rangeId);
+    const isAwaited = known?.ts === ts && known.isAwaited;
+    this.#closedPositions.set(rangeId, { generation, ts, index, term, isAwaited });
     this.#services.replicas.learnCommitted(rangeId, closedBehind);
   }
 }

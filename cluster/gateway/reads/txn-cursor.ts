@@ -26,6 +26,8 @@ import type { WriteBuffer } from '../write-buffer.ts';
 
 const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;
+/** After a small first batch, each batch may be this many times as large as the one before. */
+const BATCH_GROWTH = 4;
 const MOVES_MAX = 200;
 
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
@@ -56,6 +58,7 @@ export class TxnCursor implements KvCursor {
   /** The span that remains to be read. */
   #remaining: Span;
   #limit: number;
+  #batchRows: number;
   /** Whether further batches are requested as packed rows. */
   #isPacked = false;
   readonly #ahead = new ReadAhead();
@@ -66,6 +69,7 @@ export class TxnCursor implements KvCursor {
     this.#remaining = span;
     this.#isReverse = options.reverse ?? false;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
+    this.#batchRows = Math.max(1, Math.min(BATCH_ROWS, options.expectedRows ?? BATCH_ROWS));
   }
 
   next(): MaybePromise<readonly KvRow[] | undefined> {
@@ -75,6 +79,7 @@ export class TxnCursor implements KvCursor {
   }
 
   nextPacked(): MaybePromise<readonly PackedPart[] | undefined> {
+    this.#batchRows = BATCH_ROWS;
     this.#isPacked = !this.#isReverse && this.#limit === Number.POSITIVE_INFINITY;
     return thenMaybe(this.#next(), (batch) => {
       if (batch === undefined || 'parts' in batch) return batch?.parts;
@@ -111,8 +116,8 @@ export class TxnCursor implements KvCursor {
     if (span === undefined)
       throw new KvError('unavailable', 'no known range contains the keys to scan');
     const reply = this.#ahead.take(span, ts) ?? this.#send(span, ts);
-    // Read ahead only without a row limit, because a limited scan may never reach the next ranges.
-    if (this.#limit === Number.POSITIVE_INFINITY) {
+    // Read ahead only in a long scan, because a short one may never reach the next ranges.
+    if (this.#limit === Number.POSITIVE_INFINITY && this.#batchRows === BATCH_ROWS) {
       const partAfter = (part: Span): Span | undefined => this.#partOf(this.#remainderAfter(part));
       this.#ahead.prefetch(span, ts, partAfter, (part) => this.#send(part, ts));
     }
@@ -154,7 +159,7 @@ export class TxnCursor implements KvCursor {
       ts,
       reverse: this.#isReverse,
       // The transaction's own deletions may hide some rows, so request a few extra.
-      limitRows: Math.min(BATCH_ROWS, this.#limit + (hasWrites ? 16 : 0)),
+      limitRows: Math.min(this.#batchRows, this.#limit + (hasWrites ? 16 : 0)),
       limitBytes: BATCH_BYTES,
       fences: this.#ports.fences(),
       isPacked: this.#isPacked,
@@ -189,6 +194,7 @@ export class TxnCursor implements KvCursor {
     const isEnded = this.#limit <= 0 && !('parts' in batch);
     this.#ports.onRead(isEnded ? upTo(covered, batch, this.#isReverse) : covered);
     this.#remaining = this.#remainderAfter(covered);
+    this.#batchRows = Math.min(BATCH_ROWS, this.#batchRows * BATCH_GROWTH);
     this.#ahead.note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;
     if (!isEmpty) return batch;

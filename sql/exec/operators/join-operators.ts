@@ -65,6 +65,7 @@ export abstract class JoinBase implements Operator {
   readonly #needsRight: boolean;
   readonly #marksRight: boolean;
   #pending: Batch = [];
+  #batchRows: number;
   #at = 0;
   #isLeftDone = false;
   #probe: Probe | undefined;
@@ -75,6 +76,7 @@ export abstract class JoinBase implements Operator {
     this.shape = shape;
     this.yielder = new Yielder(ports);
     this.#meter = new BatchMeter(ports);
+    this.#batchRows = Math.max(1, Math.min(shape.limit ?? BATCH_ROWS, BATCH_ROWS));
     this.#needsRight = NEEDS_RIGHT.has(shape.kind);
     this.#marksRight = shape.kind === 'full' || shape.kind.startsWith('right');
     this.#pair = nulls(shape.leftSlots.length + shape.rightSlots.length);
@@ -103,7 +105,8 @@ export abstract class JoinBase implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    const { limit = BATCH_ROWS } = this.shape;
+    const limit = this.#batchRows;
+    this.#batchRows = Math.min(2 * limit, BATCH_ROWS);
     const out: Batch = [];
     const meter = this.#meter;
     meter.reset();

@@ -208,6 +208,29 @@ export class ProjectOperator implements Operator {
   }
 }
 
+/** Splits its input into batches that start small and double, so that expensive work above it can stop early. */
+export class SlowStartOperator implements Operator {
+  readonly #input: Operator;
+  #batchRows: number;
+  #pending: Batch = [];
+
+  constructor(input: Operator, firstRows: number) {
+    this.#input = input;
+    this.#batchRows = Math.max(1, firstRows);
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#pending.length === 0) this.#pending = (yield* this.#input.next()) ?? [];
+    const batch = this.#pending.splice(0, this.#batchRows);
+    if (batch.length === this.#batchRows) this.#batchRows *= 2;
+    return batch.length === 0 ? undefined : batch;
+  }
+
+  close(): void {
+    this.#input.close();
+  }
+}
+
 /** Returns its input in batches of one row, so that the operators above process no more rows than are requested. */
 export class OneByOneOperator implements Operator {
   readonly #input: Operator;

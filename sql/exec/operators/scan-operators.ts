@@ -79,6 +79,10 @@ export interface ScanInput {
   readonly filter?: ReadFilter | undefined;
   /** The most rows that the consumer needs, or Infinity. */
   readonly limit: number;
+  /** The rows that the scan will probably have to read, if the consumer may stop early. */
+  readonly expectedRows?: number | undefined;
+  /** The statement's transaction, if its snapshot may advance during the scan. */
+  readonly txn?: Pick<KvTxn, 'snapshotTs'> | undefined;
 }
 
 /**
@@ -103,6 +107,8 @@ export class ScanOperator implements Operator {
   #nextEntry = 0;
   /** Entries of a secondary index whose rows are still to be fetched. */
   #unfetched: readonly KvRow[] | undefined;
+  /** The snapshot at which those entries were read. */
+  #entriesTs: KvTxn['snapshotTs'];
   #cursor: KvCursor | undefined;
   /** Whether to read the rest of the current span in packed form, because it may have many rows. */
   #isLong = false;
@@ -180,6 +186,7 @@ export class ScanOperator implements Operator {
   *#nextRows(): Steps<readonly KvRow[] | undefined> {
     const entries = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#entries());
     if (entries === undefined || this.#spec.isPrimary) return entries;
+    if (this.#unfetched === undefined) this.#entriesTs = this.#input.txn?.snapshotTs;
     const count = keysPerRequest(this.#spec.codec, entries.length);
     this.#unfetched = entries.length > count ? entries.slice(count) : undefined;
     return yield* this.#rowsOf(entries.length > count ? entries.slice(0, count) : entries);
@@ -225,9 +232,10 @@ export class ScanOperator implements Operator {
 
   *#nextOfSpans(spans: readonly Span[]): Steps<readonly KvRow[] | undefined> {
     const { isReverse, codec } = this.#spec;
-    const { source, limit, predicate, length, filter } = this.#input;
+    const { source, limit, predicate, length, filter, expectedRows } = this.#input;
     const isBounded = predicate === undefined && limit < Infinity;
     const mayPack = this.#spec.isPrimary && !isReverse && !isBounded;
+    const isShort = expectedRows !== undefined && expectedRows < PACKED_ROWS_MIN;
     for (;;) {
       if (this.#cursor === undefined) {
         const at = isReverse ? spans.length - 1 - this.#nextSpan : this.#nextSpan;
@@ -239,15 +247,16 @@ export class ScanOperator implements Operator {
         this.#nextSpan++;
         const options = isBounded
           ? { reverse: isReverse, limit, filter }
-          : { reverse: isReverse, filter };
+          : { reverse: isReverse, expectedRows, filter };
         this.#cursor = source.scan(span, codec.fence, options);
         this.#spanRows = 0;
-        this.#isLong = mayPack && (length?.rows ?? 0) >= PACKED_ROWS_MIN;
+        this.#isLong = mayPack && !isShort && (length?.rows ?? 0) >= PACKED_ROWS_MIN;
         if (this.#isLong) return [];
       }
       const rows = yield* wait(this.#cursor.next());
-      this.#isLong = rows !== undefined && mayPack;
       this.#spanRows += rows?.length ?? 0;
+      this.#isLong =
+        rows !== undefined && mayPack && (!isShort || this.#spanRows >= PACKED_ROWS_MIN);
       if (rows !== undefined) return rows;
       if (length !== undefined) length.rows = this.#spanRows;
       this.#cursor.close();
@@ -262,7 +271,10 @@ export class ScanOperator implements Operator {
     const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
     const values = yield* wait(this.#input.source.getMany(keys, codec.fence, this.#input.filter));
     const rows = presentRows(keys, values);
-    if (rows.length < keys.length) throw internalError('an index entry has no row');
+    // SKIP LOCKED may advance the snapshot without validating its scan, so a candidate may be gone by now.
+    const isSameSnapshot = this.#entriesTs === this.#input.txn?.snapshotTs;
+    if (rows.length < keys.length && isSameSnapshot)
+      throw internalError('an index entry has no row');
     noteFetchedRows(codec, rows);
     return rows;
   }

@@ -46,7 +46,19 @@ export interface SkipOptions {
   readonly limit: () => number;
   /** Ids of the tables that are read only to find candidates for locking. These reads are dropped from the read set. */
   readonly proposed: readonly number[];
+  readonly contention: Contention;
 }
+
+/**
+ * The number of candidates that recent executions of a plan had to skip. It is shared between executions, and determines
+ * only how many candidates are read at first.
+ */
+export interface Contention {
+  skipped: number;
+}
+
+/** The weight that `Contention.skipped` keeps from one execution to the next. */
+const CONTENTION_DECAY = 0.9;
 
 /**
  * Extra candidates in the first request, beyond the rows wanted. Each further request is four times as large, up to
@@ -61,6 +73,7 @@ export class SkipLockedOperator implements Operator {
   readonly #options: SkipOptions;
   #left: number | undefined;
   #requestRows = 0;
+  #skipped = 0;
   #batch: readonly Row[] = [];
   /** Position in `#batch` of the next candidate. */
   #at = 0;
@@ -69,6 +82,7 @@ export class SkipLockedOperator implements Operator {
     this.#input = input;
     this.#targets = targets;
     this.#options = options;
+    options.contention.skipped *= CONTENTION_DECAY;
   }
 
   *next(): Steps<Batch | undefined> {
@@ -112,6 +126,9 @@ export class SkipLockedOperator implements Operator {
     const asked = this.#batch.slice(this.#at, this.#at + this.#requestRows);
     const { rows, tried } = yield* this.#lock(asked, first, limit);
     this.#at += tried;
+    this.#skipped += tried - rows.length;
+    const { contention } = this.#options;
+    contention.skipped = Math.max(contention.skipped, this.#skipped);
     let taken = rows;
     for (const target of others) taken = (yield* this.#lock(taken, target, Infinity)).rows;
     return taken;

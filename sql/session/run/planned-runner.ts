@@ -3,6 +3,7 @@
  * or in the session's transaction. A statement can restart individually (statement-restart.ts) until its first row is
  * sent to the sink. After that, only a retry of the whole transaction is possible (statement-retry.ts).
  */
+import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { BUILT_IN_PLANS, sharesBuiltInPlans } from './catalog-plans.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -162,7 +163,7 @@ export class PlannedRunner {
         ? ready.known.plan
         : yield* this.#planAgain(prepared, statement, past);
     const isQuery = statement.kind === 'query' && past === undefined;
-    const isForThese = isQuery && plan.prefersCustomPlan && parameters.length > 0;
+    const isForThese = isQuery && needsCustomPlan(plan, parameters);
     return isForThese ? yield* this.plan(prepared, statement, past, { values: parameters }) : plan;
   }
 

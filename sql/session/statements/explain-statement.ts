@@ -11,6 +11,7 @@ import type { Explain } from '../../parser/ast-statement.ts';
 import type { Analysis } from '../../plan/explain-facts.ts';
 import type { Instruments } from '../../plan/measured-node.ts';
 import type { Plan, PlannedStatement } from '../../plan/statement-planner.ts';
+import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { JSON_TYPE } from '../../types/sql-type.ts';
 import type { ExplainOptions } from '../run/explain-options.ts';
 import { explainOptions } from '../run/explain-options.ts';
@@ -61,7 +62,9 @@ export function* explain(
   const instruments = { clock: ctx.shared.env.clock, meter: meterFor(own) };
   // Show the plan that an execution would use.
   const isCustom =
-    statement.kind === 'query' && job.parsed.asOf === undefined && generic.prefersCustomPlan;
+    statement.kind === 'query' &&
+    job.parsed.asOf === undefined &&
+    needsCustomPlan(generic, job.parameters);
   const once = { instruments, values: isCustom ? job.parameters : undefined };
   const run = (): Steps<Analyzed> => analyze(planned, { job, statement, mode }, once);
   const { plan, analysis } = !options.isAnalyzed

@@ -1,0 +1,89 @@
+/**
+ * Row goals. A goal tells a plan node how many rows its consumer is expected to read, for example below a LIMIT or in
+ * EXISTS. The planner then prefers plans that return their first rows early, and operators start with small batches.
+ * Unless a goal is exact, it affects only performance: the node must still return all its rows on demand.
+ */
+import { attempt } from '../../src/kv/read-filter.ts';
+import type { LimitRel, ScanRel } from '../algebra/rel.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import { columnsIn, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
+import { isPlainIndex } from '../catalog/descriptors.ts';
+import type { IndexDescriptor } from '../catalog/descriptors.ts';
+import type { Frame } from '../compile/frame.ts';
+import { idOf } from '../optimize/access-path.ts';
+import { expectedRows } from '../optimize/order-preservation.ts';
+import type { Datum } from '../types/datum.ts';
+import type { Plan } from './statement-planner.ts';
+
+export interface RowGoal {
+  /** The estimate for planning. */
+  readonly rows: number;
+  /** Returns the goal of one execution, which may be Infinity. It never waits or throws. */
+  readonly at: (frame: Frame) => number;
+  /** True if the consumer never reads more rows than `at` returns. */
+  readonly isExact: boolean;
+}
+
+export const FIRST_ROW: RowGoal = { rows: 1, at: () => 1, isExact: false };
+
+/** Above this many rows, reading takes longer than planning. */
+export const MANY_ROWS = 1000;
+
+/** Returns true if LIMIT and OFFSET can be evaluated at any time, always with the same result. */
+function hasStableCounts({ limit, offset }: LimitRel): boolean {
+  return ![limit, offset].some((each) => each && (isVolatile(each) || mayWait(each)));
+}
+
+/** Returns the goal for the input of a LIMIT. `countOf` evaluates the sum of LIMIT and OFFSET. */
+export function goalOfLimit(rel: LimitRel, countOf: (frame: Frame) => number): RowGoal | undefined {
+  const rows = expectedRows(rel);
+  if (rows === undefined) return undefined;
+  if (!hasStableCounts(rel)) return { rows, at: () => rows, isExact: false };
+  // The Limit node reports an invalid count.
+  const at = (frame: Frame): number => attempt(() => countOf(frame)) ?? Infinity;
+  return { rows, at, isExact: rel.ties === undefined };
+}
+
+/** Returns the goal for the input of a node that is expected to pass on `fraction` of its rows. */
+export function goalBelow(goal: RowGoal | undefined, fraction: number): RowGoal | undefined {
+  if (goal === undefined) return undefined;
+  // The estimate may be far too low, and a further batch costs less than many unused rows.
+  const at = fraction >= 1 ? goal.at : (frame: Frame): number => 2 * goal.at(frame) + 2;
+  return { rows: goal.rows / fraction, at, isExact: false };
+}
+
+/** Returns the positions of the parameters in LIMIT and OFFSET. */
+export function countParametersOf({ limit, offset }: LimitRel): number[] {
+  const found: number[] = [];
+  const note = (part: Scalar): boolean => {
+    if (part.kind === 'parameter') found.push(part.index);
+    return false;
+  };
+  for (const count of [limit, offset]) if (count !== undefined) someScalar(count, note);
+  return found;
+}
+
+/** Returns true if a query should be planned for these values. A generic plan assumes that a LIMIT is small. */
+export function needsCustomPlan(plan: Plan, parameters: readonly Datum[]): boolean {
+  if (plan.prefersCustomPlan) return parameters.length > 0;
+  return plan.countParameters.some((index) => {
+    const count = parameters[index];
+    return (typeof count !== 'bigint' && typeof count !== 'number') || count > MANY_ROWS;
+  });
+}
+
+/**
+ * Returns true if an index might serve a filter of a scan through `used` once its parameters are known, as for
+ * `name LIKE $1`.
+ */
+export function mayUseIndexLater(scan: ScanRel, used: IndexDescriptor, filter: Scalar): boolean {
+  if (!someScalar(filter, ({ kind }) => kind === 'parameter')) return false;
+  const tested = columnsIn(filter);
+  const { primary, indexes } = scan.table;
+  const hasAll = [...tested].every((id) => used.columns.some((each) => idOf(scan, each) === id));
+  // A row comparison expands to an OR, and already bounds the scan.
+  if (hasAll && filter.kind === 'or') return false;
+  return [primary, ...indexes].some(
+    (index) => !isPlainIndex(index) || index.columns.some((each) => tested.has(idOf(scan, each))),
+  );
+}
