@@ -30,6 +30,7 @@ import {
   distinctIn,
   fractionOf,
   fractionOfValues,
+  hasEstimate,
   isAnalyzed,
   isLarge,
   tableRows,
@@ -177,12 +178,11 @@ function cheapestAccess(
   const byRowKey = pathByRowKey(scan, conditions, wish);
   if (byRowKey !== undefined) return byRowKey;
   let best = must(paths[0]);
-  const filtering = (path: AccessPath): number =>
-    path.covered.size < conjuncts.length ? ROWS_PER_MATCH : 1;
-  // No more rows match than the narrowest path finds. A wider path has to read past all the others.
-  const narrowest = paths.reduce((one, other) => (other.rows < one.rows ? other : one));
+  const fewestRows = Math.min(...paths.map(({ rows }) => rows));
   const cost = (path: AccessPath): number => {
-    return costOf(path, wish, Math.max(filtering(path), path.rows / narrowest.rows));
+    if (wish?.limit === undefined) return costOf(path, wish, 1);
+    const rest = conjuncts.filter((each) => !path.covered.has(each));
+    return costOf(path, wish, rowsReadPerMatch(scan, rest, path.rows / fewestRows));
   };
   for (const path of paths) if (cost(path) < cost(best)) best = path;
   const stopsEarly = wish !== undefined && wish.keys.length > 0 && wish.limit !== undefined;
@@ -295,6 +295,21 @@ export function wholeTable(scan: ScanRel): AccessPath {
  * reaches its LIMIT.
  */
 const ROWS_PER_MATCH = 10;
+/** Allows for matching rows that are not spread evenly over an index, so that the first ones come late. */
+const SKEW_FACTOR = 3;
+
+/**
+ * Estimates how many rows a path reads for each one that passes `filters`. The path finds `widthRatio` times as many
+ * rows as the narrowest path, so it has to read past at least that many.
+ */
+function rowsReadPerMatch(scan: ScanRel, filters: readonly Scalar[], widthRatio: number): number {
+  if (filters.length === 0) return 1;
+  // Without statistics, an equality that another index serves may match next to nothing.
+  if (!isLarge(scan) && widthRatio > 1 / RANGE_FRACTION) return Infinity;
+  const isKnown = isLarge(scan) && filters.every((each) => hasEstimate(scan, each));
+  const byFilters = isKnown ? SKEW_FACTOR / fractionOf(scan, filters) : ROWS_PER_MATCH;
+  return Math.max(byFilters, SKEW_FACTOR * widthRatio);
+}
 
 function costOf(path: AccessPath, wish: RequestedOrder | undefined, rowsPerMatch: number): number {
   const perRow = path.rowCost;
@@ -410,7 +425,10 @@ function branchAtBound(
   if ((kind !== 'low' && kind !== 'high') || value === undefined) return undefined;
   const key = scalarKey(value);
   const excludesBound = ({ column, condition }: Found): boolean =>
-    column.id === id && condition.kind === kind && !condition.isInclusive && scalarKey(must(condition.values[0])) === key;
+    column.id === id &&
+    condition.kind === kind &&
+    !condition.isInclusive &&
+    scalarKey(must(condition.values[0])) === key;
   const admitting = branches.filter((branch) => !branch.some(excludesBound));
   return admitting.length === 1 ? admitting[0] : undefined;
 }
@@ -711,9 +729,12 @@ function boundOf(condition: Condition | undefined, following?: ColumnId): Bound 
   const expr = condition?.values[0];
   if (condition === undefined || expr === undefined) return undefined;
   const { isInclusive, atBound } = condition;
-  if (!isInclusive || atBound === undefined || following === undefined) return { expr, isInclusive };
+  if (!isInclusive || atBound === undefined || following === undefined)
+    return { expr, isInclusive };
   const [low, high] = ['low', 'high'].map((kind) => {
-    const found = atBound.find((each) => each.column.id === following && each.condition.kind === kind);
+    const found = atBound.find(
+      (each) => each.column.id === following && each.condition.kind === kind,
+    );
     return boundOf(found?.condition);
   });
   return { expr, isInclusive, within: { low, high } };

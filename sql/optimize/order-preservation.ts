@@ -44,7 +44,10 @@ export function expectedRows({ limit, offset }: LimitRel): number | undefined {
     (sum, each) => sum + (each.kind === 'constant' ? Number(each.value) : 0),
     0,
   );
-  return Math.max(1, counts.every(({ kind }) => kind === 'constant') ? known : known + DEFAULT_LIMIT);
+  return Math.max(
+    1,
+    counts.every(({ kind }) => kind === 'constant') ? known : known + DEFAULT_LIMIT,
+  );
 }
 
 /**

@@ -33,7 +33,11 @@ const STATEMENTS: readonly (readonly [string, string, string?])[] = [
   ['unique key', "SELECT * FROM member WHERE email = 'm' || $1 LIMIT 1", "'7'"],
   ['list of keys', 'SELECT * FROM member WHERE id IN ($1, $2, $3)', '1, 50, 900'],
   ['array of foreign keys', 'SELECT * FROM article WHERE author = ANY ($1)', "'{1,2,3}'"],
-  ['first by foreign key', 'SELECT * FROM article WHERE author = $1 AND NOT draft ORDER BY id LIMIT 1', '7'],
+  [
+    'first by foreign key',
+    'SELECT * FROM article WHERE author = $1 AND NOT draft ORDER BY id LIMIT 1',
+    '7',
+  ],
   ['first page by key', 'SELECT * FROM member ORDER BY id LIMIT $1', '20'],
   ['page with OFFSET', 'SELECT * FROM article ORDER BY posted DESC LIMIT $1 OFFSET $2', '20, 40'],
   ['page with a filter', 'SELECT * FROM article WHERE NOT draft ORDER BY posted DESC LIMIT 20'],

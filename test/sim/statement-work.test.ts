@@ -5,7 +5,50 @@
  */
 import { expect, it } from 'vitest';
 import { countWork } from './application-statements.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
 
 it('application statements do the recorded amount of work', async () => {
   await expect(await countWork()).toMatchFileSnapshot('statement-work.txt');
+});
+
+it('concurrent SKIP LOCKED consumers take each task once, without restarts', async () => {
+  const setting = await Setting.start(5);
+  const connect = (i: number): Promise<Client> =>
+    setting.world.settle(setting.connect(1 + (i % 3), 'quorate', 'u', i));
+  await setting.all(await connect(0), [
+    'CREATE TABLE task (id int PRIMARY KEY, due int NOT NULL, payload text)',
+    'CREATE INDEX ON task (due)',
+    "INSERT INTO task SELECT i, i, 'x' FROM generate_series(1, 120) i",
+  ]);
+  const consumers: Client[] = [];
+  for (let i = 1; i <= 12; i++) consumers.push(await connect(i));
+  const take = `DELETE FROM task WHERE id = (
+    SELECT id FROM task WHERE payload = 'x' ORDER BY due LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id`;
+  const answers: string[] = [];
+  const consume = async (client: Client): Promise<void> => {
+    for (let i = 0; i < 10; i++) answers.push(await client.run(take));
+  };
+  const counters = await setting.counted(setting.others[0], () => Promise.all(consumers.map(consume)));
+  const expected = Array.from({ length: 120 }, (_, i) => `DELETE 1 ${i + 1}`);
+  expect(answers.sort()).toEqual(expected.sort());
+  expect(counters).toMatchObject({ statementRestarts: 0, txnRetries: 0 });
+  // This node runs 40 of the statements.
+  expect(counters['rangeLocksRemote']).toBeLessThan(60);
+});
+
+it('SKIP LOCKED passes over candidates that were deleted before its snapshot advanced', async () => {
+  const setting = await Setting.start(6);
+  const connect = (i: number): Promise<Client> =>
+    setting.world.settle(setting.connect(1, 'quorate', 'u', i));
+  const [reader, writer] = [await connect(1), await connect(2)];
+  await setting.all(writer, [
+    'CREATE TABLE task (id int PRIMARY KEY, due int NOT NULL, payload text)',
+    'CREATE INDEX ON task (due)',
+    "INSERT INTO task SELECT i, i, 'x' FROM generate_series(1, 60) i",
+  ]);
+  await setting.all(reader, ['BEGIN', 'SELECT FROM task WHERE id = 0']);
+  await setting.all(writer, ["UPDATE task SET payload = 'y' WHERE id = 1", 'DELETE FROM task WHERE id = 35']);
+  const locked = 'SELECT payload FROM task ORDER BY due LIMIT 40 FOR UPDATE SKIP LOCKED';
+  expect(await setting.all(reader, [`SELECT count(*), max(payload) FROM (${locked}) s`])).toEqual(['SELECT 1 40 y']);
 });
