@@ -29,7 +29,9 @@ it('concurrent SKIP LOCKED consumers take each task once, without restarts', asy
   const consume = async (client: Client): Promise<void> => {
     for (let i = 0; i < 10; i++) answers.push(await client.run(take));
   };
-  const counters = await setting.counted(setting.others[0], () => Promise.all(consumers.map(consume)));
+  const counters = await setting.counted(setting.others[0], () =>
+    Promise.all(consumers.map(consume)),
+  );
   const expected = Array.from({ length: 120 }, (_, i) => `DELETE 1 ${i + 1}`);
   expect(answers.sort()).toEqual(expected.sort());
   expect(counters).toMatchObject({ statementRestarts: 0, txnRetries: 0 });
@@ -48,7 +50,12 @@ it('SKIP LOCKED passes over candidates that were deleted before its snapshot adv
     "INSERT INTO task SELECT i, i, 'x' FROM generate_series(1, 60) i",
   ]);
   await setting.all(reader, ['BEGIN', 'SELECT FROM task WHERE id = 0']);
-  await setting.all(writer, ["UPDATE task SET payload = 'y' WHERE id = 1", 'DELETE FROM task WHERE id = 35']);
+  await setting.all(writer, [
+    "UPDATE task SET payload = 'y' WHERE id = 1",
+    'DELETE FROM task WHERE id = 35',
+  ]);
   const locked = 'SELECT payload FROM task ORDER BY due LIMIT 40 FOR UPDATE SKIP LOCKED';
-  expect(await setting.all(reader, [`SELECT count(*), max(payload) FROM (${locked}) s`])).toEqual(['SELECT 1 40 y']);
+  expect(await setting.all(reader, [`SELECT count(*), max(payload) FROM (${locked}) s`])).toEqual([
+    'SELECT 1 40 y',
+  ]);
 });
