@@ -10,13 +10,15 @@
  * Every wait ends with a grant, and never with an error:
  * - A holder that is idle for too long loses its reservations.
  * - A cycle of waits, which may include waits for row locks, drops a reservation at once.
- * - A claim that has waited for `waitMaxMs` is granted in spite of its conflicts.
+ * - A claim that has waited for `waitMaxMs` is granted in spite of its conflicts. For a read, that time starts again
+ *   whenever its queue advances.
  */
 import type { Cancellation } from '../../src/base/cancellation.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Span } from '../../src/base/span.ts';
 import type { Env, Timer } from '../../src/env/env.ts';
+import { WAIT_MAX_MS } from '../protocol/reservations.ts';
 import type { LockTable } from './lock-table.ts';
 import type { Claim } from './reservation-claims.ts';
 import { claimsConflict, hasKey, passesFilter } from './reservation-claims.ts';
@@ -38,6 +40,8 @@ const WRITER_PRIORITY_SHARE = 0.25;
 interface Waiter {
   readonly claim: Claim;
   readonly sinceMs: number;
+  /** The time from which `waitMaxMs` counts. */
+  advancedMs: number;
   wake: () => void;
   /** The transactions whose granted claims or row locks blocked the claim at the last check. */
   holders: readonly TxnId[];
@@ -80,6 +84,7 @@ export class ReservationTable {
     const waiter: Waiter = {
       claim,
       sinceMs,
+      advancedMs: sinceMs,
       wake: () => undefined,
       holders: [],
       behind: undefined,
@@ -179,8 +184,13 @@ export class ReservationTable {
       const { claim } = waiter;
       // A transaction that waits here is not idle. Its own wait is bounded.
       this.noteProgress(claim.txnId);
+      const before = waiter.holders;
       if (this.#isBlocked(waiter, now)) {
-        if (now - waiter.sinceMs < claim.waitMaxMs) continue;
+        if (claim.mode !== 'write' && before.some((txnId) => !waiter.holders.includes(txnId))) {
+          waiter.advancedMs = now;
+        }
+        const isLate = now - waiter.sinceMs >= WAIT_MAX_MS;
+        if (!isLate && now - waiter.advancedMs < claim.waitMaxMs) continue;
         this.#env.counters.reservationTimeouts++;
         // The write invalidates what the holders have read, so later writers need not wait for them.
         if (claim.mode === 'write') this.#dropConflicting(claim);

@@ -16,9 +16,10 @@ const WHOLE_TABLE = 1;
 const HAS_SNAPSHOT = 2;
 const HOLDS_ELSEWHERE = 4;
 
-/** A read waits for this many times `reservation_timeout` behind holders that make progress, up to `WAIT_MAX_MS`. */
+/** A read waits for this many times `reservation_timeout` behind one holder that makes progress. */
 const WAIT_FACTOR = 10;
-const WAIT_MAX_MS = 60_000;
+/** The limit on a read's whole wait, in a queue that keeps advancing. */
+export const WAIT_MAX_MS = 60_000;
 
 export function readWaitMaxMs(timeoutMs: number): number {
   return Math.min(WAIT_FACTOR * timeoutMs, WAIT_MAX_MS);

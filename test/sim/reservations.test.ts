@@ -105,7 +105,7 @@ describe('a read that no transaction has run before', () => {
   it('waits only once for an idle first execution', async () => {
     const shop = await begun();
     const second = await shop.start(3, read(1));
-    expect([second.said, await shop.after(200, second)]).toEqual([undefined, 'SELECT 1 0']);
+    expect([second.said, await shop.after(450, second)]).toEqual([undefined, 'SELECT 1 0']);
     await shop.run(0, 'select 1');
     expect((await shop.start(6, read(1))).said).toBe('SELECT 1 0');
   });
@@ -113,12 +113,12 @@ describe('a read that no transaction has run before', () => {
   it('stops waiting for a busy first execution after the timeout', async () => {
     const shop = await begun();
     const second = await shop.start(3, read(1));
-    const seen = [];
-    for (let i = 0; i < 5; i++) {
+    let waitedMs = 0;
+    for (; second.said === undefined; waitedMs += 250) {
       await shop.run(0, 'select 1');
-      seen.push(await shop.after(200, second));
+      await shop.at.world.run(250);
     }
-    expect(seen).toEqual([undefined, undefined, undefined, undefined, 'SELECT 1 0']);
+    expect(waitedMs).toBe(5000);
   });
 
   it('obeys statement_timeout, and does not wait in a read-only block', async () => {
@@ -149,7 +149,7 @@ describe('a read that is followed by a write', () => {
     const increment = async (client: Client): Promise<string> => {
       await client.run('begin');
       const value = Number((await client.run(read(1))).split(' ')[2]);
-      await new Promise<void>((resolve) => shop.at.world.after(100, resolve));
+      await new Promise<void>((resolve) => shop.at.world.after(500, resolve));
       await client.run(write(1, value + 1));
       return client.run('commit');
     };

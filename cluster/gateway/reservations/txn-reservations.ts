@@ -35,7 +35,7 @@ import type { ReadFilter } from '../../../src/kv/read-filter.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { ReadReply, Reservation } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
-import { coveredPart, readWaitMaxMs } from '../../protocol/reservations.ts';
+import { WAIT_MAX_MS, coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import type { FollowerReads } from '../reads/follower-reads.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
@@ -230,7 +230,7 @@ export class TxnReservations {
     const { range, request } = next;
     const { snapshot, reads, live } = this.#txn;
     const options = {
-      timeoutMs: Math.max(REQUEST_TIMEOUT_MS, readWaitMaxMs(wanted.advice.timeoutMs) + 2000),
+      timeoutMs: WAIT_MAX_MS + REQUEST_TIMEOUT_MS,
       cancellation: this.#txn.cancellation(),
     };
     const ts = await snapshot.read(() => {

@@ -3,14 +3,16 @@
  * Nothing is known about a new statement, so a burst of clients would all read before any of them writes, and all but
  * one would abort. After the wait, the others know whether they need a reservation.
  *
- * This happens once for each site, and the wait is short and never ends with an error.
+ * This happens once for each site, and the wait is bounded and never ends with an error.
  */
 import { LruCache } from '../lru-cache.ts';
 import type { SessionEnv, SessionTimer } from '../session-env.ts';
 
 const SITES_MAX = 16_384;
 /** The wait ends if the first session is idle or blocked for this part of the timeout. */
-const IDLE_SHARE = 0.25;
+const IDLE_SHARE = 0.5;
+/** Otherwise it ends after this many times the timeout. */
+const WAIT_FACTOR = 5;
 
 /** The parts of a session that matter here. */
 export interface Runner {
@@ -39,7 +41,7 @@ export class FirstRuns {
     if (run === undefined) this.#sites.set(site, { runner, waiters: new Set(), timer: undefined });
     if (run === undefined || run === 'done' || run.runner === runner) return undefined;
     if (run.timer === undefined) {
-      const deadlineMs = this.#env.clock.monotonicMs() + timeoutMs;
+      const deadlineMs = this.#env.clock.monotonicMs() + timeoutMs * WAIT_FACTOR;
       if (!this.#keepWaiting(site, run, timeoutMs * IDLE_SHARE, deadlineMs)) return undefined;
     }
     const { signal } = runner;
