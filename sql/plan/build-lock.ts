@@ -35,7 +35,14 @@ export function addLockColumns(rel: LockRel, columns: Set<ColumnId>): void {
   if (!isSkipping(rel)) return;
   const { again = [], given = [] } = conditionsOf(rel.input) ?? {};
   for (const condition of again) columnsIn(condition, columns);
-  for (const id of given) columns.add(id);
+  for (const id of [...given, ...keyColumnsOf(rel)]) columns.add(id);
+}
+
+/** Returns the key columns that together identify an input row, or none if changed rows cannot be rechecked. */
+function keyColumnsOf(rel: LockRel): ColumnId[] {
+  if (conditionsOf(rel.input) === undefined) return [];
+  const output = outputIds(rel.input);
+  return scansOf(rel).flatMap(({ keyColumn: { id } }) => (output.has(id) ? id : []));
 }
 
 /** Candidates that SKIP LOCKED reads beyond those that it wants, even if it has recently skipped none. */
@@ -110,6 +117,7 @@ function openSkipping(
   const givenSlots = given.flatMap((id) => env.slotOf(id) ?? []);
   const slots = rel.targets.map((target) => skipSlot(rel, target, env));
   const proposed = candidateOnlyTables(rel);
+  const keySlots = keyColumnsOf(rel).map((id) => must(env.slotOf(id)));
   return (frame) => {
     const targets = slots.map(({ target, slot, columns, codecAt }): SkipLockedTarget => ({
       slot,
@@ -124,6 +132,7 @@ function openSkipping(
       txn: txnOf(frame),
       proposed,
       contention,
+      keySlots,
       limit: () => limitOf(frame),
     });
   };

@@ -59,3 +59,34 @@ it('SKIP LOCKED passes over candidates that were deleted before its snapshot adv
     'SELECT 1 40 y',
   ]);
 });
+
+it('SKIP LOCKED returns a row once if it has moved ahead of the scan', async () => {
+  const setting = await Setting.start(7);
+  const connect = (i: number): Promise<Client> =>
+    setting.world.settle(setting.connect(1, 'quorate', 'u', i));
+  const [reader, writer] = [await connect(1), await connect(2)];
+  await setting.all(writer, [
+    'CREATE TABLE task (id int PRIMARY KEY, due int NOT NULL)',
+    'CREATE INDEX ON task (due)',
+    'INSERT INTO task SELECT i, 10 * i FROM generate_series(1, 30) i',
+    'CREATE TABLE step (task int, n int, PRIMARY KEY (task, n))',
+    'INSERT INTO step SELECT id, n FROM task, generate_series(1, 2) n',
+  ]);
+  const answers: string[] = [];
+  for (const [from, limit] of [
+    ['task', 2],
+    ['task JOIN step ON step.task = id', 4],
+  ]) {
+    await setting.all(writer, ['UPDATE task SET due = 10 WHERE id = 1']);
+    await setting.all(reader, ['BEGIN', 'SELECT FROM task WHERE id = 0']);
+    await setting.all(writer, [
+      'UPDATE task SET due = 205 WHERE id = 1',
+      'BEGIN',
+      'SELECT FROM task WHERE id BETWEEN 2 AND 20 FOR UPDATE',
+    ]);
+    const locked = `SELECT id FROM ${from} ORDER BY due LIMIT ${limit} FOR UPDATE OF task SKIP LOCKED`;
+    answers.push(...(await setting.all(reader, [`SELECT array_agg(id) FROM (${locked}) s`])));
+    for (const client of [reader, writer]) await setting.all(client, ['ROLLBACK']);
+  }
+  expect(answers).toEqual(['SELECT 1 {1,21}', 'SELECT 1 {1,1,21,21}']);
+});

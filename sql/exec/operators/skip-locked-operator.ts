@@ -8,6 +8,9 @@
  *
  * Each request offers extra candidates, because some may be locked already. It locks no more rows than the statement
  * consumes.
+ *
+ * Locking a changed row advances the snapshot, and the scan continues at the new one. It can then find that row again
+ * at its new position in an index, so the operator drops candidates that it has already returned.
  */
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -18,6 +21,7 @@ import { KvError } from '../../../src/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';
+import { RowKeySet } from '../spill/row-key-set.ts';
 import type { CodecAt } from './scan-operators.ts';
 import { endOfTable, lockRowsAt } from './scan-operators.ts';
 import { must } from '../../../src/base/assert.ts';
@@ -47,6 +51,8 @@ export interface SkipOptions {
   /** Ids of the tables that are read only to find candidates for locking. These reads are dropped from the read set. */
   readonly proposed: readonly number[];
   readonly contention: Contention;
+  /** Positions of the row keys that together identify an input row. Empty if changed rows cannot be rechecked. */
+  readonly keySlots: readonly number[];
 }
 
 /**
@@ -77,6 +83,10 @@ export class SkipLockedOperator implements Operator {
   #batch: readonly Row[] = [];
   /** Position in `#batch` of the next candidate. */
   #at = 0;
+  /** The snapshot at which the first candidates were read. */
+  #firstTs: KvTxn['snapshotTs'];
+  /** The rows that were returned after the snapshot had advanced. */
+  #returned: RowKeySet | undefined;
 
   constructor(input: Operator, targets: readonly SkipLockedTarget[], options: SkipOptions) {
     this.#input = input;
@@ -99,6 +109,7 @@ export class SkipLockedOperator implements Operator {
         this.#requestRows === 0 ? FIRST_REQUEST_ROWS + left : this.#requestRows * 4,
       );
       const rows = yield* this.#take(left);
+      this.#noteReturned(rows);
       left -= rows.length;
       this.#left = left;
       if (rows.length > 0) return rows;
@@ -109,6 +120,18 @@ export class SkipLockedOperator implements Operator {
   close(): void {
     this.#input.close();
     this.#batch = [];
+    this.#returned?.close();
+  }
+
+  #noteReturned(rows: Batch): void {
+    const { txn, keySlots } = this.#options;
+    if (txn.snapshotTs === this.#firstTs || keySlots.length === 0) return;
+    this.#returned ??= new RowKeySet(txn);
+    for (const row of rows) this.#returned.add(this.#identityOf(row));
+  }
+
+  #identityOf(row: Row): Key {
+    return this.#options.keySlots.map((slot) => row[slot] as Key).join('') as Key;
   }
 
   *#readCandidates(): Steps<Batch | undefined> {
@@ -116,7 +139,10 @@ export class SkipLockedOperator implements Operator {
     const before = { readCount: txn.readCount };
     const batch = yield* this.#input.next();
     for (const tableId of proposed) txn.forgetReads(before, tableSpan(tableId));
-    return batch;
+    this.#firstTs ??= txn.snapshotTs;
+    const returned = this.#returned;
+    if (returned === undefined) return batch;
+    return batch?.filter((row) => !returned.has(this.#identityOf(row)));
   }
 
   /** Tries the next candidates, and locks at most `limit` of them. */
