@@ -105,6 +105,9 @@ function earlyJoins(rel: JoinRel, limit: number): EarlyJoin[] {
     rel.joinKind === 'inner' ? [rel, { ...rel, left: rel.right, right: rel.left }] : [rel];
   return ways.filter(isFoundByKey).flatMap((join) => {
     const { scan, conjuncts } = must(scanOf(join.right));
+    // A limit that covers the whole left side saves no lookups.
+    const readsAll = isAnalyzed(scan) && limit >= rowsOf(join.left);
+    if (readsAll && !canLookUp(join, rowsOf(join.left))) return [];
     const isOneKey = conjunctsOf(join.condition).length === 1;
     const isUnfiltered = join.joinKind === 'inner' && isOneKey && conjuncts.length === 0;
     const matching = matchingIn(join);

@@ -29,6 +29,7 @@ import {
   mayWait,
   routinesCalledBy,
   scalarsOf,
+  relsIn,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
@@ -342,11 +343,13 @@ export class PlanBuilder {
     const tied = withSubqueryKey(rel, this.#newId);
     if (tied !== undefined) return this.#build(tied, needs);
     const columns = columnsIn(rel.condition, new Set(needs.columns));
+    // A filter above a join often looks for rare rows, such as those without a match. Lookups would then be slow.
+    const hasJoin = relsIn(rel.input).some(({ kind }) => kind === 'join');
     const all = {
       limit: Infinity,
       limitOf: undefined,
       cutoff: undefined,
-      goal: goalBelow(needs.goal, FILTER_FRACTION),
+      goal: hasJoin ? undefined : goalBelow(needs.goal, FILTER_FRACTION),
     };
     const input = this.#build(rel.input, { ...needs, columns, ...all });
     const compiled = this.env(input.columns).compileOffloading(rel.condition);
