@@ -9,7 +9,7 @@ import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-
 import type { BackendSignal } from '../functions/eval-context.ts';
 import type { LearnedQuestion } from './conflicts/learned-reads.ts';
 import type { NumbersQuestion, UnusedQuestion } from './sequence-questions.ts';
-import type { ReserveQuestion } from './sequence-reserves.ts';
+import type { ReleaseQuestion, ReserveQuestion } from './sequence-reserves.ts';
 import type { SessionEncryption } from './session-api.ts';
 import type { KnownSession, SessionActivity, SharedState } from './session-context.ts';
 import type { StatementStatsFilter } from './stats/statement-stats.ts';
@@ -43,6 +43,7 @@ interface SignalRequest {
 
 type Question =
   | ReserveQuestion
+  | ReleaseQuestion
   | NumbersQuestion
   | UnusedQuestion
   | { readonly kind: 'sessions' | 'statements' | 'conflicts' | 'reset conflicts' }
@@ -72,6 +73,8 @@ export function answerPeer(shared: SharedState, question: unknown): unknown {
       return true;
     case 'reserve':
       return shared.reserves.answer(asked);
+    case 'release reserves':
+      return shared.reserves.releaseAll();
     case 'numbers':
       return shared.databases.stateOf(asked.database).sequences.answerNumbers(asked);
     case 'unused numbers':

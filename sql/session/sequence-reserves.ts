@@ -9,7 +9,8 @@
  * - Any other writer of the row asks the owner to close the reserve, and continues after the last used value, which
  *   leaves no gap. If the owner does not respond or no longer knows the reserve, the writer continues after the whole
  *   reserve.
- * - A reserve that stays idle is released, and so are the reserves of a node that shuts down.
+ * - A reserve that stays idle is released. A node that shuts down first has all nodes release theirs, because they may
+ *   have no majority afterwards.
  */
 import { must } from '../../src/base/assert.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
@@ -28,7 +29,7 @@ const AHEAD_MAX = 1024;
 const SWEEP_MS = 1000;
 /** How long a sequence must be unused before its reserve is released. */
 const IDLE_MS = 30_000;
-/** How long a shutdown waits for its reserves to be released. The other nodes may have stopped already. */
+/** How long a shutdown waits for the reserves to be released. There may be no majority already. */
 const STOP_MAX_MS = 500;
 /** Maximum number of sequences tracked. Any others get no reserve. */
 const BUSY_MAX = 1024;
@@ -60,6 +61,10 @@ export interface ReserveQuestion {
   readonly closes: boolean;
 }
 
+export interface ReleaseQuestion {
+  readonly kind: 'release reserves';
+}
+
 /** An allocation that is about to be committed. */
 interface Allocation {
   readonly sequence: SequenceDescriptor;
@@ -77,6 +82,7 @@ export class SequenceReserves {
   readonly #busy = new Map<Key, Busy>();
   readonly #signal = new AbortController().signal;
   #isStopped = false;
+  #releasing: Promise<unknown> | undefined;
 
   constructor(kv: KvClient, env: SessionEnv) {
     this.#kv = kv;
@@ -183,13 +189,18 @@ export class SequenceReserves {
     return undefined;
   }
 
-  /** Releases all open reserves now, without waiting for them to become idle. */
+  /**
+   * Releases all open reserves now, and also waits for the releases of earlier calls. Never rejects, because a failure
+   * only leaves a gap.
+   */
   async releaseAll(): Promise<void> {
     const open = [...this.#busy.values()].filter(({ reserves }) => reserves[0]?.isOpen === true);
-    await Promise.all(open.map(({ release }) => release()));
+    const releases = open.map(({ release }) => release());
+    this.#releasing = Promise.allSettled([this.#releasing, ...releases]).then(() => undefined);
+    await this.#releasing;
   }
 
-  /** Releases all reserves, and takes no new ones. Never rejects, because a failure only leaves a gap. */
+  /** Has all nodes release their reserves. This node takes no new ones. Never rejects. */
   stop(): Promise<void> {
     this.#isStopped = true;
     return new Promise((resolve) => {
@@ -198,7 +209,8 @@ export class SequenceReserves {
         timer.cancel();
         resolve();
       };
-      this.releaseAll().then(finish, finish);
+      const question: ReleaseQuestion = { kind: 'release reserves' };
+      Promise.all([this.releaseAll(), this.#kv.askPeers(question)]).then(finish, finish);
     });
   }
 

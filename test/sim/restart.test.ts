@@ -77,7 +77,7 @@ describe('all ranges have leaders soon after all nodes have started', () => {
   });
 
   it('after a graceful shutdown', async () => {
-    const restart = new Restart(2);
+    const restart = new Restart(3);
     await restart.cluster.start();
     await restart.splitInOrder(upTo(12));
     for (const { id } of restart.cluster.machines) await restart.cluster.stop(id);

@@ -202,6 +202,15 @@ describe('a sequence whose leader changes', () => {
     expect(await next(third, 'moved')).toBe('32');
   });
 
+  it('skips no value if all nodes stop, even if the followers are first', async () => {
+    await busy('stopped');
+    for (const id of setting.others) await setting.cluster.stop(id);
+    await setting.world.run(2000);
+    await setting.cluster.stop(keeperId);
+    await setting.cluster.start();
+    expect(await next(await setting.world.settle(setting.connect(keeperId)), 'stopped')).toBe('21');
+  });
+
   it('skips values but never goes back when its node is partitioned, and skips none if it was idle', async () => {
     await busy('idle');
     await setting.world.run(31_000);
