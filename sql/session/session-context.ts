@@ -286,7 +286,10 @@ export class SessionContext {
   releaseMemory(): void {
     this.prepared.clear();
     this.temporary.close();
-    if (this.kept !== this.shared) this.kept.plans.clear();
+    if (this.kept !== this.shared) {
+      this.kept.plans.clear();
+      this.kept.unnamed.clear();
+    }
     this.keptMemory.end();
   }
 

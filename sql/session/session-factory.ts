@@ -121,7 +121,7 @@ export class SqlSessionFactory implements SessionFactory {
       catalogCache,
       plans: new PlanCache(catalogCache, cacheMemory),
       pointTexts: new PointTexts(),
-      unnamed: new UnnamedStatements(),
+      unnamed: new UnnamedStatements(cacheMemory),
       sequences: new SequenceAllocator({
         kv,
         env,

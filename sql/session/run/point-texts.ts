@@ -12,7 +12,7 @@ import type { SessionContext } from '../session-context.ts';
 const TEXTS_MAX = 1024;
 const TEXT_LENGTH_MAX = 2048;
 /** Larger plans are not cached here, because an entry keeps its plan alive after the plan cache has evicted it. */
-export const PLAN_BYTES_MAX = 128 << 10;
+const PLAN_BYTES_MAX = 128 << 10;
 
 export class PointTexts {
   readonly #plans: LruCache<string, ReadyPlan>;

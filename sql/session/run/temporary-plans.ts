@@ -45,7 +45,7 @@ export function temporaryPlans(
   return {
     plans: new PlanCache(basis, memory, PLANS_MAX),
     pointTexts: new PointTexts(PLANS_MAX),
-    unnamed: new UnnamedStatements(PLANS_MAX),
+    unnamed: new UnnamedStatements(memory, PLANS_MAX),
   };
 }
 

@@ -1,12 +1,12 @@
 /**
  * Remembers unnamed prepared statements by their text. Most drivers send Parse again for every execution, and the
  * statement then starts with its description and plan, as a named one does. The cache is shared by the sessions of a
- * node, and is bounded by count.
+ * node, and is bounded by count and by bytes.
  */
-import { LruCache } from '../lru-cache.ts';
 import type { SessionContext } from '../session-context.ts';
+import type { CacheMemory } from './cache-memory.ts';
+import { SizedCache } from './cache-memory.ts';
 import { isReady } from './plan-cache.ts';
-import { PLAN_BYTES_MAX } from './point-texts.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 
 const TEXTS_MAX = 1024;
@@ -16,17 +16,18 @@ const TEXT_LENGTH_MAX = 16 << 10;
 type Session = Pick<SessionContext, 'settings' | 'block'>;
 
 export class UnnamedStatements {
-  readonly #byText: LruCache<string, PreparedStatement>;
+  /** An entry counts the bytes of its plan, which it keeps alive after the plan cache has evicted it. */
+  readonly #byText: SizedCache<{ readonly prepared: PreparedStatement; readonly bytes: number }>;
 
-  constructor(textsMax = TEXTS_MAX) {
-    this.#byText = new LruCache(textsMax);
+  constructor(memory: CacheMemory, textsMax = TEXTS_MAX) {
+    this.#byText = new SizedCache(textsMax, memory);
   }
 
   /** Returns a new statement for a Parse message, if an earlier one's plan is valid for this session. */
   find(text: string, typeOids: readonly number[], session: Session): PreparedStatement | undefined {
     const { block } = session;
     if (block !== undefined && (block.isFailed || block.catalog.isPrivate)) return undefined;
-    const known = text.length > TEXT_LENGTH_MAX ? undefined : this.#byText.get(text);
+    const known = text.length > TEXT_LENGTH_MAX ? undefined : this.#byText.get(text)?.prepared;
     if (known?.ready === undefined || !isReady(known.ready, session)) return undefined;
     const isSame =
       known.typeOids?.length === typeOids.length &&
@@ -41,8 +42,12 @@ export class UnnamedStatements {
     if (parsed?.cutNames !== undefined || parsed?.asOf !== undefined) return;
     // The description is older than the plan if the schema has changed since Parse.
     const { plan, bytes } = ready.known;
-    if (description?.parameterTypes !== plan.parameterTypes || bytes > PLAN_BYTES_MAX) return;
-    this.#byText.set(text, copyOf(prepared));
+    if (description?.parameterTypes !== plan.parameterTypes) return;
+    this.#byText.set(text, { prepared: copyOf(prepared), bytes });
+  }
+
+  clear(): void {
+    this.#byText.clear();
   }
 }
 
