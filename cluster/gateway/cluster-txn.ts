@@ -507,7 +507,6 @@ export class ClusterTxn implements SessionTxn {
       return thenMaybe(this.#flush('any'), () => this.lockSkipLocked(keys, table, options));
     }
     if (table !== undefined) this.#reads.addTable(table.tableId);
-    this.#reservations?.tracker.noteExempt(this.#advisor);
     const ports: SkipLockedPorts = {
       router: this.#services.router,
       lock: (descriptor, wanted) => {

@@ -48,10 +48,17 @@ export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | undefined>): Cla
   return { span: { start: low, end: keyAfter(high) }, keys, filter: undefined };
 }
 
-/** Writers do not conflict with each other here, because row locks and validation order them. */
-export function claimsConflict(one: Claim, other: Claim): boolean {
-  if (one.txnId === other.txnId || !spansOverlap(one.span, other.span)) return false;
+/**
+ * Returns false if two claims cannot conflict, whatever the rows contain. Writers do not conflict with each other here,
+ * because row locks and validation order them.
+ */
+export function mayConflict(one: Claim, other: Claim): boolean {
   if (one.mode === other.mode && one.mode !== 'exclusive') return false;
+  return one.txnId !== other.txnId && spansOverlap(one.span, other.span);
+}
+
+export function claimsConflict(one: Claim, other: Claim): boolean {
+  if (!mayConflict(one, other)) return false;
   const isSmaller = (one.keys?.size ?? Infinity) <= (other.keys?.size ?? Infinity);
   const [smaller, larger] = isSmaller ? [one, other] : [other, one];
   const { keys } = smaller;

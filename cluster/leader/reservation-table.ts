@@ -21,10 +21,16 @@ import type { Env, Timer } from '../../src/env/env.ts';
 import { WAIT_MAX_MS } from '../protocol/reservations.ts';
 import type { LockTable } from './lock-table.ts';
 import type { Claim } from './reservation-claims.ts';
-import { claimsConflict, hasKey, passesFilter } from './reservation-claims.ts';
+import { claimsConflict, hasKey, mayConflict, passesFilter } from './reservation-claims.ts';
+import { WaitGraph } from './wait-graph.ts';
 
 /** The limit on the granted and waiting claims of a range. Further requests proceed without one. */
 const CLAIMS_MAX = 1024;
+/**
+ * A waiter records only this many of the claims that block it, which bounds the work of a check. It has to outwait those
+ * anyway, and then finds the others.
+ */
+const HOLDERS_MAX = 8;
 /** The interval at which waiters check their timeouts. */
 const CHECK_MS = 25;
 /** A transaction that is idle for this long loses its reservations even if no other one waits for them. */
@@ -43,6 +49,8 @@ interface Waiter {
   /** The time from which `waitMaxMs` counts. */
   advancedMs: number;
   wake: () => void;
+  /** The granted claims that may conflict with the claim. Removed ones are deleted when a check reaches them. */
+  readonly rivals: Set<Claim>;
   /** The transactions whose granted claims or row locks blocked the claim at the last check. */
   holders: readonly TxnId[];
   /** The transaction of an earlier waiter that the claim was queued behind at the last check. */
@@ -56,7 +64,7 @@ export type ReservationEnv = Pick<Env, 'clock' | 'scheduler' | 'counters'>;
 export class ReservationTable {
   readonly #env: ReservationEnv;
   readonly #locks: LockTable;
-  #granted: Claim[] = [];
+  readonly #granted = new Set<Claim>();
   /** The waiters in the order in which they are served. */
   #queue: Waiter[] = [];
   /** The monotonic time of the last progress of each transaction that has a claim or has blocked one. */
@@ -69,7 +77,7 @@ export class ReservationTable {
   }
 
   get isEmpty(): boolean {
-    return this.#granted.length === 0 && this.#queue.length === 0;
+    return this.#granted.size === 0 && this.#queue.length === 0;
   }
 
   /**
@@ -77,7 +85,7 @@ export class ReservationTable {
    * it may. A writer that got a promise must call `remove` later.
    */
   acquire(claim: Claim, cancellation: Cancellation | undefined): Promise<void> | undefined {
-    if (this.#granted.length + this.#queue.length >= CLAIMS_MAX) return undefined;
+    if (this.#granted.size + this.#queue.length >= CLAIMS_MAX) return undefined;
     if (cancellation?.isCancelled === true) return undefined;
     const sinceMs = this.#env.clock.monotonicMs();
     this.noteProgress(claim.txnId);
@@ -86,10 +94,12 @@ export class ReservationTable {
       sinceMs,
       advancedMs: sinceMs,
       wake: () => undefined,
+      rivals: new Set(),
       holders: [],
       behind: undefined,
       passed: [],
     };
+    for (const held of this.#granted) if (mayConflict(claim, held)) waiter.rivals.add(held);
     if (!this.#isBlocked(waiter, sinceMs)) {
       if (claim.mode !== 'write') this.#grant(claim, sinceMs);
       return undefined;
@@ -110,7 +120,7 @@ export class ReservationTable {
 
   /** Returns whether the transaction has waited as a writer, and has not finished that write yet. */
   hasWriteClaim(txnId: TxnId): boolean {
-    return this.#granted.some((claim) => claim.txnId === txnId && claim.mode === 'write');
+    return [...this.#granted].some((claim) => claim.txnId === txnId && claim.mode === 'write');
   }
 
   /** Shrinks a reservation to the part of its span that the scan has reached. */
@@ -154,7 +164,7 @@ export class ReservationTable {
   dropAbandoned(): void {
     if (this.#activeMs.size === 0) return;
     const now = this.#env.clock.monotonicMs();
-    const holders = new Set(this.#granted.map((claim) => claim.txnId));
+    const holders = new Set(Array.from(this.#granted, (claim) => claim.txnId));
     for (const [txnId, activeMs] of this.#activeMs) {
       if (holders.has(txnId) && now - activeMs > ABANDONED_MS) this.release(txnId);
       else if (!holders.has(txnId) && this.#locks.heldCount(txnId) === 0)
@@ -193,7 +203,7 @@ export class ReservationTable {
         if (!isLate && now - waiter.advancedMs < claim.waitMaxMs) continue;
         this.#env.counters.reservationTimeouts++;
         // The write invalidates what the holders have read, so later writers need not wait for them.
-        if (claim.mode === 'write') this.#dropConflicting(claim);
+        if (claim.mode === 'write') this.#drop((held) => claimsConflict(claim, held));
       }
       this.#queue.splice(this.#queue.indexOf(waiter), 1);
       this.#grant(claim, now);
@@ -201,17 +211,19 @@ export class ReservationTable {
     }
   }
 
-  #dropConflicting(claim: Claim): void {
-    this.#granted = this.#granted.filter((held) => !claimsConflict(claim, held));
+  #drop(isDropped: (held: Claim) => boolean): void {
+    for (const held of this.#granted) if (isDropped(held)) this.#granted.delete(held);
   }
 
   #grant(claim: Claim, now: number): void {
-    this.#granted.push(claim);
+    this.#granted.add(claim);
+    for (const waiter of this.#queue)
+      if (mayConflict(waiter.claim, claim)) waiter.rivals.add(claim);
     this.#activeMs.set(claim.txnId, now);
   }
 
   #removeAll(isRemoved: (claim: Claim) => boolean): void {
-    this.#granted = this.#granted.filter((claim) => !isRemoved(claim));
+    this.#drop(isRemoved);
     if (this.#queue.length === 0) return;
     for (const waiter of this.#queue) if (isRemoved(waiter.claim)) waiter.wake();
     this.#queue = this.#queue.filter(({ claim }) => !isRemoved(claim));
@@ -227,16 +239,21 @@ export class ReservationTable {
   }
 
   /** Returns the transactions with conflicting granted claims. Those that have been idle for too long lose them. */
-  #claimHolders({ claim, passed }: Waiter, now: number): TxnId[] {
+  #claimHolders({ claim, passed, rivals }: Waiter, now: number): TxnId[] {
     const holders: TxnId[] = [];
-    for (const held of this.#granted) {
+    for (const held of rivals) {
+      if (holders.length === HOLDERS_MAX) break;
+      if (!this.#granted.has(held)) {
+        rivals.delete(held);
+        continue;
+      }
       if (!claimsConflict(claim, held) || passed.includes(held.txnId)) continue;
       const idleMs = now - (this.#activeMs.get(held.txnId) ?? now);
       if (idleMs < Math.min(claim.idleMaxMs, held.idleMaxMs)) holders.push(held.txnId);
-      else if (this.#granted.includes(held)) {
+      else {
         reached('reservation: an idle holder lost it');
         this.#env.counters.reservationTimeouts++;
-        this.#granted = this.#granted.filter(({ txnId }) => txnId !== held.txnId);
+        this.#drop(({ txnId }) => txnId === held.txnId);
       }
     }
     return holders;
@@ -267,7 +284,9 @@ export class ReservationTable {
     for (const earlier of this.#queue) {
       if (earlier === waiter) break;
       if (!claimsConflict(claim, earlier.claim) || passed.includes(earlier.claim.txnId)) continue;
-      const isAwaited = this.#queue.some(({ holders }) => holders.includes(claim.txnId));
+      const isAwaited =
+        this.#activeMs.has(claim.txnId) &&
+        this.#queue.some(({ holders }) => holders.includes(claim.txnId));
       return isAwaited ? undefined : earlier.claim.txnId;
     }
     return undefined;
@@ -281,11 +300,16 @@ export class ReservationTable {
     const holding = this.#queue.filter(({ claim: { txnId } }) => {
       return this.#activeMs.has(txnId) || this.#locks.heldCount(txnId) > 0;
     });
+    if (holding.length === 0) return false;
+    const waiters = new Map(this.#queue.map((waiter) => [waiter.claim.txnId, waiter]));
+    const graph = new WaitGraph((txnId) => {
+      const waiter = waiters.get(txnId);
+      return waiter === undefined ? this.#locks.blockersOf(txnId) : blockersOf(waiter);
+    });
     for (const isWriter of [false, true]) {
       for (const waiter of holding) {
         if ((waiter.claim.mode === 'write') !== isWriter) continue;
-        const seen = new Set<TxnId>();
-        const next = blockersOf(waiter).find((id) => this.#waitsFor(id, waiter.claim.txnId, seen));
+        const next = graph.blockerInCycle(waiter.claim.txnId, blockersOf(waiter));
         if (next === undefined) continue;
         this.#pass(waiter, next);
         return true;
@@ -294,25 +318,13 @@ export class ReservationTable {
     return false;
   }
 
-  /** Returns whether a chain of waits in this range leads from `from` to `to`. */
-  #waitsFor(from: TxnId, to: TxnId, seen: Set<TxnId>): boolean {
-    if (from === to) return true;
-    if (seen.has(from)) return false;
-    seen.add(from);
-    const waiter = this.#queue.find(({ claim }) => claim.txnId === from);
-    const blockers = waiter === undefined ? this.#locks.blockersOf(from) : blockersOf(waiter);
-    return blockers.some((next) => this.#waitsFor(next, to, seen));
-  }
-
   /** Makes the waiter stop waiting for a transaction, which loses its conflicting claims. */
   #pass(waiter: Waiter, txnId: TxnId): void {
     waiter.passed.push(txnId);
     if (waiter.behind === txnId) return;
     reached('reservation: a cycle dropped it');
     this.#env.counters.reservationCycles++;
-    this.#granted = this.#granted.filter((held) => {
-      return held.txnId !== txnId || !claimsConflict(waiter.claim, held);
-    });
+    this.#drop((held) => held.txnId === txnId && claimsConflict(waiter.claim, held));
   }
 }
 

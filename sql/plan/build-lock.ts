@@ -26,6 +26,14 @@ import type { RowEnv } from '../compile/row-env.ts';
 import { predicateIn } from '../compile/row-env.ts';
 import { isIdentical } from '../types/identity.ts';
 
+export function avoidsLockWaits(rel: Rel): boolean {
+  return relsIn(rel).some((part) => {
+    return (
+      part.kind === 'lock' && part.targets.some((each) => each.isSkipping || each.wait === 'nowait')
+    );
+  });
+}
+
 export function isSkipping({ targets }: LockRel): boolean {
   return targets.some((target) => target.isSkipping);
 }

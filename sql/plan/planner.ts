@@ -31,6 +31,7 @@ import { isBounded } from '../optimize/access-path.ts';
 import { withParameters } from '../optimize/known-parameters.ts';
 import { STAGE_ROWS, optimize } from '../optimize/optimizer.ts';
 import type { ResultColumn } from '../session/session-api.ts';
+import { avoidsLockWaits } from './build-lock.ts';
 import type { ChangeNode } from './change-plan.ts';
 import type { ScanNode } from './build-scan.ts';
 import { buildChange, returnedRows, scansIn, tableOf } from './change-plan.ts';
@@ -200,6 +201,7 @@ function* planQuery(
     cursorKeys: cursorKeys(behind, query.columns.length),
     asksForNames: needsNames,
     changesSettings: someInRel(rel, isSettingChange),
+    avoidsLockWaits: avoidsLockWaits(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans),
     countParameters: scans.some(({ path }) => path.rows > MANY_ROWS)
       ? builder.found.countParameters
@@ -452,6 +454,7 @@ function* planChange(
     pointRead: undefined,
     asksForNames: needsNames,
     changesSettings: someInRel(rel, isSettingChange),
+    avoidsLockWaits: avoidsLockWaits(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
     countParameters: [],
     rowProgram: isPlain ? rowProgramOf(node.point, table, change.kind) : undefined,

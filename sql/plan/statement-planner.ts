@@ -190,6 +190,8 @@ export interface Plan {
   readonly asksForNames: boolean;
   /** True if the statement calls `set_config`, so that a stable function may change its result while it runs. */
   readonly changesSettings: boolean;
+  /** True if the statement locks rows with NOWAIT or SKIP LOCKED. */
+  readonly avoidsLockWaits: boolean;
   /**
    * Starts the statement. All row changes are complete when this method returns. Returns undefined if the statement was
    * tried as a latest read but needs a snapshot.

@@ -121,6 +121,13 @@ describe('a read that no transaction has run before', () => {
     expect(waitedMs).toBe(5000);
   });
 
+  it("waits according to its own session's timeout, whatever other waiters have set", async () => {
+    const shop = await begun();
+    await shop.run(3, "set reservation_timeout = '1h'");
+    await shop.start(3, read(1));
+    expect(await shop.after(500, await shop.start(6, read(1)))).toBe('SELECT 1 0');
+  });
+
   it('obeys statement_timeout, and does not wait in a read-only block', async () => {
     const shop = await begun();
     await shop.run(3, 'set statement_timeout = 30');
@@ -226,6 +233,49 @@ describe('a reservation', () => {
       await shop.run(1, 'rollback');
     }
     expect(shop.count('reservationWaits') + shop.count('reservationTimeouts')).toBe(0);
+  });
+
+  it('is ignored by SKIP LOCKED and NOWAIT in a function or a long statement', async () => {
+    const shop = await reserved();
+    const contending = await shop.start(1, read(1));
+    await shop.run(0, 'rollback');
+    expect(await shop.after(100, contending)).toBe('SELECT 1 0');
+    await shop.run(1, 'rollback');
+    const first = 'select k from t order by k limit 1 for update';
+    const bodies = {
+      take: `${first} skip locked`,
+      mark: `update t set v = 1 where k = (${first} skip locked) returning k`,
+      grab: `${first} nowait`,
+    };
+    for (const [name, body] of Object.entries(bodies)) {
+      await shop.run(0, `create function ${name}() returns int language sql as '${body}'`);
+    }
+    await shop.run(2, 'rollback');
+    for (const [text, said] of [
+      ['select take()', 'SELECT 1 1'],
+      ['select mark()', 'SELECT 1 1'],
+      ['select grab()', '55P03'],
+      [`${first} ${' '.repeat(9000)} skip locked`, 'SELECT 1 1'],
+    ] as const) {
+      await shop.run(0, 'begin', write(0, 2));
+      await shop.run(1, 'begin');
+      expect((await shop.start(1, text)).said, text.slice(0, 20)).toBe(said);
+      for (const client of [0, 1]) await shop.run(client, 'rollback');
+    }
+  });
+
+  it('leaves a waiter the full time to find a new leader', async () => {
+    const shop = await reserved();
+    const { leader, others, cluster } = shop.at;
+    const client = others[1] - 1;
+    const waiting = await shop.start(client, read(1));
+    for (let i = 0; i < 9; i++) {
+      await shop.run(0, 'select 1');
+      await shop.at.world.run(400);
+    }
+    expect(waiting.said).toBeUndefined();
+    cluster.crash(leader);
+    expect(await shop.after(5000, waiting)).toBe('SELECT 1 0');
   });
 
   it('is lost by an idle holder, whose write then fails validation', async () => {

@@ -24,8 +24,6 @@ export interface TrackedRead {
   isStarted: boolean;
   /** False if the statement itself has locked or written rows of the table. Its row locks already make others queue. */
   isPlain: boolean;
-  /** True if the statement has used NOWAIT or SKIP LOCKED, and so must never learn to wait. */
-  isExempt: boolean;
   isWritten: boolean;
   /** True if the transaction had already written in a span when it scanned it. */
   wasWritten: boolean;
@@ -47,7 +45,6 @@ export class ReadTracker {
       spans: [],
       isStarted: false,
       isPlain: true,
-      isExempt: false,
       isWritten: false,
       wasWritten: false,
       hasConflict: false,
@@ -80,7 +77,7 @@ export class ReadTracker {
       if (read.advisor === advisor) read.isPlain = false;
       if (read.isWritten) continue;
       read.isWritten = read.keys.has(key) || read.spans.some((span) => spanContains(span, key));
-      if (read.isWritten && read.isPlain && !read.isExempt) read.advisor.noteWrite(tableId);
+      if (read.isWritten && read.isPlain) read.advisor.noteWrite(tableId);
     }
   }
 
@@ -88,21 +85,16 @@ export class ReadTracker {
     advisor: ReadAdvisor | undefined,
     table: TableFence | undefined,
     keys: readonly Key[],
-    { strength, wait }: LockOptions,
+    { strength }: LockOptions,
   ): void {
-    if (wait === 'nowait') this.noteExempt(advisor);
     if (table === undefined || !excludes(strength, 'share')) return;
     for (const key of keys) this.noteWrite(advisor, table.tableId, key);
-  }
-
-  noteExempt(advisor: ReadAdvisor | undefined): void {
-    for (const read of this.#reads) if (read.advisor === advisor) read.isExempt = true;
   }
 
   noteConflict({ key, statement }: ReadConflict): void {
     const { advisor } = (statement ?? {}) as TxnStatement;
     const read = key === undefined ? undefined : this.#find(advisor, tableIdOf(key));
-    if (read === undefined || read.isExempt || read.hasConflict) return;
+    if (read === undefined || read.hasConflict) return;
     read.hasConflict = true;
     const { tableId } = read;
     read.advisor.noteConflict(tableId, read.isWritten || read.wasWritten ? 'writer' : 'reader');

@@ -39,7 +39,6 @@ import { WAIT_MAX_MS, coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import type { FollowerReads } from '../reads/follower-reads.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
-import { FIND_LEADER_MS } from '../routing/range-router.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { TrackedRead } from './read-tracker.ts';
@@ -183,8 +182,6 @@ export class TxnReservations {
 
   /** Reserves what the next read covers, unless the transaction has done so already or has reached its limit. */
   async #reserve(wanted: Wanted, nextRead: () => NextRead | undefined): Promise<void> {
-    const { clock } = this.#services.env;
-    const sinceMs = clock.monotonicMs();
     try {
       if (wanted.advice.isWholeTable) await this.#reserveFirstRange(wanted, nextRead());
       for (let moves = 0; moves <= MOVES_MAX; moves++) {
@@ -194,10 +191,8 @@ export class TxnReservations {
         if (await this.#send(wanted, next)) return;
       }
     } catch (error) {
-      // The time in the queue may have used up the time for finding a leader. The ordinary read starts afresh.
-      const isLate = clock.monotonicMs() - sinceMs > FIND_LEADER_MS + BLOCKED_REPORT_MS;
-      const code = error instanceof KvError ? error.code : undefined;
-      if (code !== 'too_old' && !(code === 'unavailable' && isLate)) throw error;
+      // The ordinary read reports this error, if it applies there too.
+      if (!(error instanceof KvError) || error.code !== 'too_old') throw error;
     }
   }
 

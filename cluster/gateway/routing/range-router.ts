@@ -194,8 +194,10 @@ export class RangeRouter {
     let deadline = askedMs + FIND_LEADER_MS;
     for (let tries = 1; ; tries++) {
       const tookMs = clock.monotonicMs() - askedMs;
-      // Time spent in a lock queue does not count against the deadline for finding a leader.
-      if (request.kind === 'lock') deadline += Math.max(0, tookMs - LEADER_ANSWERS_MS);
+      // Time spent in the queue for a lock or a reservation does not count against the deadline for finding a leader.
+      const isQueued =
+        request.kind === 'lock' || ('reservation' in request && request.reservation !== undefined);
+      if (isQueued) deadline += Math.max(0, tookMs - LEADER_ANSWERS_MS);
       if (attempted.kind === 'reply' && isAnswer(attempted.reply)) {
         return attempted.reply;
       }

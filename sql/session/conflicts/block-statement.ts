@@ -3,7 +3,7 @@
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
 import type { CurrentUser } from '../session-user.ts';
-import type { ReadAdvisor } from '../../../src/kv/read-advisor.ts';
+import type { StatementAdvisor } from './statement-advisor.ts';
 
 /** Longer texts are cut, because the read set keeps the statement until the transaction ends. */
 const TEXT_MAX = 1024;
@@ -13,7 +13,7 @@ export class BlockStatement {
   /** The role that the client acted as when the statement began. */
   readonly user: CurrentUser;
   /** Decides which of the statement's reads take reservations. Undefined if none does. */
-  advisor: ReadAdvisor | undefined;
+  advisor: StatementAdvisor | undefined;
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */
   constructor(user: CurrentUser, source: string, start = 0, end = source.length) {

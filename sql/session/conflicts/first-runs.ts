@@ -23,7 +23,9 @@ export interface Runner {
 interface Run {
   readonly runner: Runner;
   readonly waiters: Set<() => void>;
-  /** Set once there is a waiter. */
+  /** The shortest timeout among the waiters so far. It applies to all, so that no session prolongs another's wait. */
+  timeoutMs: number;
+  deadlineMs: number;
   timer: SessionTimer | undefined;
 }
 
@@ -38,11 +40,17 @@ export class FirstRuns {
   /** Returns a promise if another session is running the site for the first time. It resolves on cancellation too. */
   enter(site: string, runner: Runner, timeoutMs: number): Promise<void> | undefined {
     const run = this.#sites.get(site);
-    if (run === undefined) this.#sites.set(site, { runner, waiters: new Set(), timer: undefined });
+    if (run === undefined) {
+      const limits = { timeoutMs: Infinity, deadlineMs: Infinity, timer: undefined };
+      this.#sites.set(site, { runner, waiters: new Set(), ...limits });
+    }
     if (run === undefined || run === 'done' || run.runner === runner) return undefined;
-    if (run.timer === undefined) {
+    if (timeoutMs < run.timeoutMs) {
       const deadlineMs = this.#env.clock.monotonicMs() + timeoutMs * WAIT_FACTOR;
-      if (!this.#keepWaiting(site, run, timeoutMs * IDLE_SHARE, deadlineMs)) return undefined;
+      run.timeoutMs = timeoutMs;
+      run.deadlineMs = Math.min(run.deadlineMs, deadlineMs);
+      run.timer?.cancel();
+      if (!this.#keepWaiting(site, run)) return undefined;
     }
     const { signal } = runner;
     if (signal.aborted) return undefined;
@@ -64,15 +72,18 @@ export class FirstRuns {
   }
 
   /** Schedules the next check, or ends the wait and returns false. */
-  #keepWaiting(site: string, run: Run, idleMaxMs: number, deadlineMs: number): boolean {
+  #keepWaiting(site: string, run: Run): boolean {
     const { clock, scheduler } = this.#env;
     const idleMs = clock.wallMs() - run.runner.time.statementMs;
-    const leftMs = Math.min(idleMaxMs - idleMs, deadlineMs - clock.monotonicMs());
+    const leftMs = Math.min(
+      run.timeoutMs * IDLE_SHARE - idleMs,
+      run.deadlineMs - clock.monotonicMs(),
+    );
     if (leftMs < 1) {
       this.#finish(site, run);
       return false;
     }
-    run.timer = scheduler.after(leftMs, () => this.#keepWaiting(site, run, idleMaxMs, deadlineMs));
+    run.timer = scheduler.after(leftMs, () => this.#keepWaiting(site, run));
     return true;
   }
 

@@ -27,7 +27,6 @@ const TEXT_MAX = 8192;
 const HEAD_LENGTH = 32;
 const KNOWN_TEXTS_MAX = 512;
 
-const EXEMPT = /\0(?:nowait|skip\0locked)(?:\0|$)/;
 const LOCKING = /(?:^|\0)(?:insert|update|delete|merge|share)(?:\0|$)/;
 
 const DATA_STATEMENTS = new Set<Statement['kind']>([
@@ -42,8 +41,6 @@ const DATA_STATEMENTS = new Set<Statement['kind']>([
 
 interface Fingerprint {
   readonly id: string;
-  /** True for a statement with NOWAIT or SKIP LOCKED, which never waits for a reservation. */
-  readonly isExempt: boolean;
   /** True if the statement writes or has a locking clause. Row locks then make its executions queue. */
   readonly isLocking: boolean;
 }
@@ -64,7 +61,7 @@ export class Fingerprints {
       .replaceAll(/\?(?:\0,\0\?)+/g, '?')
       .replaceAll(/(\0\([^()]*\))(?:\0,\1)+/g, '$1');
     const id = md5Hex(Buffer.from(words, 'utf8')).slice(0, 10);
-    const fingerprint = { id, isExempt: EXEMPT.test(words), isLocking: LOCKING.test(words) };
+    const fingerprint = { id, isLocking: LOCKING.test(words) };
     this.#known.set(text, fingerprint);
     return fingerprint;
   }
@@ -108,6 +105,7 @@ export class StatementAdvisor implements ReadAdvisor {
   readonly #previous: StatementAdvisor | undefined;
   #fingerprint: Fingerprint | undefined;
   #id: string | undefined;
+  #isExempt = false;
 
   constructor(
     ctx: SessionContext,
@@ -122,7 +120,16 @@ export class StatementAdvisor implements ReadAdvisor {
     this.#previous = previous;
   }
 
+  /**
+   * Called when the statement, or one in a routine that it calls, is about to run with NOWAIT or SKIP LOCKED. Its
+   * remaining reads never wait, and nothing is learned from them.
+   */
+  exempt(): void {
+    this.#isExempt = true;
+  }
+
   noteStart(tableId: number): Promise<void> | undefined {
+    if (this.#isExempt) return undefined;
     const ctx = this.#ctx;
     if (this.#ownFingerprint().isLocking || ctx.block?.isReadOnly !== false) return undefined;
     if (this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
@@ -131,6 +138,7 @@ export class StatementAdvisor implements ReadAdvisor {
   }
 
   adviceFor(tableId: number): ReservationAdvice | undefined {
+    if (this.#isExempt) return undefined;
     const { shared, settings, block } = this.#ctx;
     if (!shared.learnedReads.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
     const { isLocking } = this.#ownFingerprint();
@@ -142,10 +150,11 @@ export class StatementAdvisor implements ReadAdvisor {
   }
 
   noteWrite(tableId: number): void {
-    this.#learn(tableId, 'write');
+    if (!this.#isExempt) this.#learn(tableId, 'write');
   }
 
   noteConflict(tableId: number, role: ConflictRole): void {
+    if (this.#isExempt) return;
     this.#learn(tableId, role);
     this.#ctx.shared.learnedReads.noteContention(tableId);
   }
@@ -168,7 +177,6 @@ export class StatementAdvisor implements ReadAdvisor {
   }
 
   #learn(tableId: number, evidence: 'write' | ConflictRole): void {
-    if (this.#ownFingerprint().isExempt) return;
     this.#ctx.shared.learnedReads.learn(this.#idInContext(), tableId, evidence);
   }
 

@@ -31,6 +31,7 @@ export function openPlan(
   plan: Plan,
   opening: Opening,
 ): Steps<RowStream | undefined> {
+  if (plan.avoidsLockWaits) ctx.statement?.advisor?.exempt();
   const opened = open(ctx, plan, opening);
   // Even a write that calls no routine may reach a table with triggers through a foreign key.
   if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
