@@ -3,7 +3,7 @@
  * `currval` and `lastval`. A statement allocates one value per remaining row if it knows that count, and otherwise
  * doubles its total each time. Unused values are returned when it ends.
  */
-import { EvaluationWait, evaluationRecord, firstResult } from '../exec/evaluation-wait.ts';
+import { EvaluationWait, evaluationRecord, firstResult, waitFor } from '../exec/evaluation-wait.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
@@ -228,7 +228,10 @@ export class SequenceState implements SequenceHooks {
         this.#requireNames().requirePrivilege(pool.sequence.descriptor, letters);
       return pool;
     }
-    throw new EvaluationWait(() => this.#find(name));
+    // The lookup usually finds a cached descriptor, and an exception would cost more than it does.
+    if (evaluationRecord()?.hasDrawn !== false) throw new EvaluationWait(() => this.#find(name));
+    waitFor(this.#find(name));
+    return this.#pool(name, letters);
   }
 
   *#find(name: string): Steps<void> {
