@@ -302,11 +302,9 @@ export class ClusterTxn implements SessionTxn {
       live: () => this.#checkActive(),
       hasWritesIn: (span) => !this.#writes.isEmpty && this.#writes.touches(span),
       hasLocksOutside: (range) => this.#grants.hasOtherThan(range.rangeId),
-      isUnchanged: async (from, to) => {
+      findConflict: async (from, to) => {
         const change = await this.#revalidate(this.#reads.spans(), from, to);
-        if (change !== undefined)
-          this.#reservations?.tracker.noteConflict(this.#reads.conflictAt(change.key));
-        return change === undefined;
+        return change && this.#reads.conflictAt(change.key);
       },
     });
     return { advisor, tableId: table.tableId, filter };

@@ -2,6 +2,7 @@
  * The interface between a transaction, which takes reservations (TXN-22), and the SQL layer, which learns where they
  * pay off. The transaction asks before each read and reports what became of it.
  */
+import type { ReadConflict } from './kv-errors.ts';
 
 /** `exclusive` is for a read that is usually followed by a write, and `shared` for one that other writers invalidate. */
 export type ReservationMode = 'shared' | 'exclusive';
@@ -32,6 +33,11 @@ export interface ReadAdvisor {
   /** Called as soon as a later statement locks or writes a key that this statement has only read. */
   noteWrite(tableId: number): void;
   noteConflict(tableId: number, role: ConflictRole): void;
+  /**
+   * Called when a reserved read cannot advance the snapshot, because an earlier read has changed. Returns true if the
+   * caller should throw the conflict. The session then runs the statement again, and never reports that conflict.
+   */
+  offerReplay(conflict: ReadConflict): boolean;
   noteWait(tableId: number): void;
   /** `outcome` is undefined if the transaction has aborted before it could show one. */
   noteEnd(tableId: number, outcome: ReadOutcome | undefined): void;

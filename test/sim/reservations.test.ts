@@ -182,6 +182,27 @@ describe('a read that is followed by a write', () => {
     }
   });
 
+  it('replays the block after its wait, if an earlier read has changed but not its result', async () => {
+    const shop = await Shop.open();
+    const earlier = 'select count(*) < 5 from log';
+    await shop.teach(earlier, read(0), write(0, 1));
+    await shop.run(0, 'begin', earlier, read(1));
+    await shop.run(1, 'begin', earlier);
+    const waiting = await shop.start(1, read(1));
+    await shop.run(0, write(1, 7), 'insert into log values (1)', 'commit');
+    expect(await shop.after(200, waiting)).toBe('SELECT 1 7');
+    expect(await shop.run(1, write(1, 8), 'commit')).toBe('COMMIT');
+  });
+
+  it('does not move a snapshot that was exported', async () => {
+    const shop = await Shop.open();
+    const exporting = 'select pg_export_snapshot()';
+    await shop.teach(exporting, read(0), write(0, 1));
+    await shop.run(0, 'begin', exporting);
+    await shop.run(1, write(1, 7));
+    expect(await shop.run(0, read(1))).toBe('SELECT 1 0');
+  });
+
   it('waits for a transaction that has already locked the row', async () => {
     const shop = await reserved();
     await shop.run(1, write(2, 5));

@@ -3,8 +3,9 @@
  *
  * A reservation travels with the read that it protects. That read is sent to the leader ahead of the ordinary read path,
  * which then finds the reply in `FollowerReads`. If the leader has read at a newer timestamp, the snapshot moves there
- * first, provided that the earlier reads are still valid (TXN-13). If they are not, the ordinary path reads again at the
- * old snapshot. So a reservation never causes an error.
+ * first, provided that the earlier reads are still valid (TXN-13). If they are not, the session may replay the
+ * block (TXN-21). Failing that, the ordinary path reads again at the old snapshot. So a reservation never causes an
+ * error.
  */
 import type { Cancellation } from '../../../src/base/cancellation.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
@@ -66,8 +67,8 @@ export interface ReservingTxn {
   readonly live: () => void;
   readonly hasWritesIn: (span: Span) => boolean;
   readonly hasLocksOutside: (range: RangeDescriptor) => boolean;
-  /** Returns whether everything that the transaction has read is unchanged between the two timestamps. */
-  readonly isUnchanged: (from: Timestamp, to: Timestamp) => Promise<boolean>;
+  /** Returns undefined if everything that the transaction has read is unchanged between the two timestamps. */
+  readonly findConflict: (from: Timestamp, to: Timestamp) => Promise<ReadConflict | undefined>;
 }
 
 /** The request that the ordinary read path is about to send. Its `ts` is not set yet. */
@@ -245,10 +246,15 @@ export class TxnReservations {
     if (!isRead(reply)) return reply.kind !== 'moved';
     this.#keep(wanted, next, reply);
     const { openedAt = ts } = reply;
-    if (openedAt > ts && (await this.#txn.isUnchanged(ts, openedAt))) {
+    if (openedAt <= ts || snapshot.isPinned) return true;
+    const conflict = await this.#txn.findConflict(ts, openedAt);
+    if (conflict === undefined) {
       reached('reservation: the snapshot was advanced');
       snapshot.move(openedAt);
+      return true;
     }
+    this.tracker.noteConflict(conflict);
+    if (wanted.read.advisor.offerReplay(conflict)) throw conflict;
     return true;
   }
 

@@ -75,6 +75,8 @@ export class BlockLog {
   /** The number of replays so far, and the time that they took. */
   replays = 0;
   replayMs = 0;
+  /** True once a replay has failed. Another one is then tried only for a conflict that would otherwise be reported. */
+  hasFailedReplay = false;
   readonly #memory: SessionMemory;
   #bytes = 0;
   #keptBytes = 0;

@@ -53,6 +53,8 @@ export class Replayer {
   isFirstOfMessage = false;
   readonly #ctx: SessionContext;
   readonly #runner: ReplayRunner;
+  /** The last conflict that `acceptsOffer` has accepted. */
+  #offered: KvError | undefined;
 
   constructor(ctx: SessionContext, runner: ReplayRunner) {
     this.#ctx = ctx;
@@ -81,6 +83,22 @@ export class Replayer {
     return true;
   }
 
+  /**
+   * Decides whether to replay the block although the running statement could go on at the old snapshot. It would read
+   * outdated rows there, and a block that writes could then no longer commit. If this returns true, `accepts` does too.
+   */
+  acceptsOffer(conflict: KvError): boolean {
+    const { block, recorder, settings } = this.#ctx;
+    const log = block?.log;
+    if (log === undefined || !settings.config.isReplayOn || recorder.isReplaying) return false;
+    if (log.hasFailedReplay || 2 * log.replays >= REPLAYS_MAX) return false;
+    if (recorder.response?.isEmpty !== true || this.#refusalOf(log, undefined) !== undefined) {
+      return false;
+    }
+    this.#offered = conflict;
+    return true;
+  }
+
   #refusalOf(log: BlockLog, ending: Portal | 'all' | undefined): string | undefined {
     const { portals, recorder, sink } = this.#ctx;
     if (log.refusal !== undefined) return log.refusal;
@@ -97,7 +115,10 @@ export class Replayer {
     return undefined;
   }
 
-  /** Replays the block after `accepts` has returned true. Throws `conflict` unless a replay matches. */
+  /**
+   * Replays the block after `accepts` has returned true. Unless a replay matches, throws `conflict`, or
+   * keeps the old run if the conflict was only offered.
+   */
   *replay(conflict: KvError): Steps<void> {
     const { shared, signal } = this.#ctx;
     const { clock, counters } = shared.env;
@@ -124,6 +145,8 @@ export class Replayer {
         log.replayMs += clock.monotonicMs() - startMs;
       }
     }
+    log.hasFailedReplay = true;
+    if (conflict === this.#offered) return;
     noteReplayFailure(conflict, failure);
     throw conflict;
   }

@@ -11,6 +11,7 @@ import type {
   ReadOutcome,
   ReservationAdvice,
 } from '../../../src/kv/read-advisor.ts';
+import type { ReadConflict } from '../../../src/kv/kv-errors.ts';
 import { md5Hex } from '../../functions/md5.ts';
 import type { Statement } from '../../parser/ast-statement.ts';
 import { liftLiterals } from '../../parser/literals.ts';
@@ -89,6 +90,7 @@ export function attachAdvisor(
     text = source.length <= TEXT_MAX ? source.slice(start, end) : headOf(text);
   }
   statement.advisor = block.lastAdvisor = new StatementAdvisor(ctx, statement, text, previous);
+  if (kind !== 'query') statement.advisor.noteEffects();
 }
 
 /** Keeps only words, because the cut may fall inside a token. */
@@ -106,6 +108,7 @@ export class StatementAdvisor implements ReadAdvisor {
   #fingerprint: Fingerprint | undefined;
   #id: string | undefined;
   #isExempt = false;
+  #hasEffects = false;
 
   constructor(
     ctx: SessionContext,
@@ -126,6 +129,16 @@ export class StatementAdvisor implements ReadAdvisor {
    */
   exempt(): void {
     this.#isExempt = true;
+  }
+
+  /** Called if the statement may write or call a routine, so that it cannot simply be stopped and run again. */
+  noteEffects(): void {
+    this.#hasEffects = true;
+  }
+
+  offerReplay(conflict: ReadConflict): boolean {
+    if (this.#hasEffects || this.#ownFingerprint().isLocking) return false;
+    return this.#ctx.replayer?.acceptsOffer(conflict) === true;
   }
 
   noteStart(tableId: number): Promise<void> | undefined {

@@ -32,6 +32,7 @@ export function openPlan(
   opening: Opening,
 ): Steps<RowStream | undefined> {
   if (plan.avoidsLockWaits) ctx.statement?.advisor?.exempt();
+  if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
   const opened = open(ctx, plan, opening);
   // Even a write that calls no routine may reach a table with triggers through a foreign key.
   if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
