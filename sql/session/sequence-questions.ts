@@ -2,8 +2,8 @@
  * The requests with which a node gets sequence values from the leader of the sequence's range, and returns unused ones.
  * The asking session has already checked its privileges.
  *
- * A leader may decline, and an older release answers nothing. The asking node then runs its own transaction, which also
- * produces the right error if the sequence is exhausted or has changed.
+ * A leader may decline, and an older release answers nothing or an unrelated string. The asking node then runs its own
+ * transaction, which also produces the right error if the sequence is exhausted or has changed.
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import type { KvClient } from '../../src/kv/kv-client.ts';
@@ -60,7 +60,7 @@ export class SequenceQuestions {
       NumbersAnswer | undefined;
     if (answer === 'locked')
       throw new KvError('lock_timeout', 'another transaction is changing the sequence');
-    if (answer === undefined || answer === 'declined') return undefined;
+    if (typeof answer !== 'object') return undefined;
     const values = numbersAfter(sequence, { last: answer.first, isCalled: false }, answer.count);
     return { values, takeId: answer.takeId, from: leader };
   }

@@ -38,13 +38,13 @@ const ALL = ['bank', 'lists', 'registers'];
 const TWO = ['lists', 'registers'];
 const PREDICATES = { workloads: ['predicates'], faults: [], minutes: 0.05 };
 const ATTACKS: readonly Attack[] = [
-  { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 11 },
+  { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 26 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
   { rule: 'CLOCK-5', workloads: ['many-readers'], faults: ['suspend and isolate'], seed: 17 },
-  { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 21 },
+  { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 23 },
   { rule: 'LEASE-1', workloads: ['queues'], faults: ['crash after commit'], seed: 7 },
   { rule: 'LEASE-2', workloads: ['many-readers'], faults: ['transfer and isolate'], seed: 12 },
-  { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], seed: 17 },
+  { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], seed: 18 },
   { rule: 'LEASE-4', workloads: ['stale-reads'], faults: ['suspend and isolate'], seed: 13 },
   {
     rule: 'NODE-1',
@@ -53,8 +53,8 @@ const ATTACKS: readonly Attack[] = [
     thinkMs: SLOW,
     seed: 1,
   },
-  { rule: 'RANGE-1', workloads: ['pairs'], faults: ['isolate fast clock'], seed: 10 },
-  { rule: 'RANGE-2', workloads: ['bank'], faults: ['split', 'crash after commit'], seed: 15 },
+  { rule: 'RANGE-1', workloads: ['pairs'], faults: ['isolate fast clock'], seed: 11 },
+  { rule: 'RANGE-2', workloads: ['bank'], faults: ['split', 'crash after commit'], seed: 25 },
   {
     rule: 'RANGE-3',
     workloads: ['bank'],
@@ -69,13 +69,13 @@ const ATTACKS: readonly Attack[] = [
     workloads: TWO,
     faults: ['clock jump', 'isolation', 'transfer'],
     thinkMs: SLOW,
-    seed: 31,
+    seed: 41,
   },
   { rule: 'TXN-2', workloads: ALL, thinkMs: SLOW, seed: 13 },
   { rule: 'TXN-3', workloads: ALL, thinkMs: SLOW, seed: 29 },
   { rule: 'TXN-4', workloads: ALL, seed: 1 },
   { rule: 'TXN-5', workloads: ['reversals'], faults: ['slow inbound links', 'shuffle'], seed: 18 },
-  { rule: 'TXN-6', workloads: ['queues'], faults: ['transfer and isolate'], seed: 3 },
+  { rule: 'TXN-6', workloads: ['queues'], faults: ['transfer and isolate'], seed: 6 },
   { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, seed: 2 },
   { rule: 'TXN-8', workloads: ALL, seed: 7 },
   { rule: 'TXN-9', workloads: ['stale-reads'], faults: ['isolation'], seed: 2 },
