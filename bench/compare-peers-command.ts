@@ -7,6 +7,7 @@ import fs from 'node:fs';
 import process from 'node:process';
 import { QuorateError } from '../src/base/errors.ts';
 import { ANALYTICS_GROUPS } from './targets/analytics-targets.ts';
+import { APPLICATION_GROUPS } from './targets/application-targets.ts';
 import type { BenchmarkTargetResult, Group } from './targets/benchmark-target.ts';
 import {
   ETCD_GROUP,
@@ -22,12 +23,15 @@ import { formatBenchmarkTargets } from './targets/report.ts';
 import { Resources } from './targets/resources.ts';
 import { isNamed, runGroups } from './targets/run-groups.ts';
 import { SYSBENCH_GROUP } from './targets/sysbench-targets.ts';
+import { TPCC_GROUP } from './targets/tpcc-targets.ts';
 import { describeBuild, describeMachine } from './driver/machine.ts';
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import type { PeersFlags } from '../src/bin/cli/bench-commands.ts';
 import { UsageError } from '../src/bin/cli/flag-parser.ts';
 
 const GROUPS: readonly Group[] = [
+  ...APPLICATION_GROUPS,
+  TPCC_GROUP,
   PGBENCH_GROUP,
   ETCD_GROUP,
   SYSBENCH_GROUP,

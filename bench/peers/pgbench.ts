@@ -1,6 +1,6 @@
 /**
- * Runs PostgreSQL's pgbench with its built-in scripts. One process is started per node, and the clients are divided
- * among them. Failed transactions are counted and not retried.
+ * Runs PostgreSQL's pgbench. One process is started per node, and the clients are divided among them.
+ * Failed transactions are counted and not retried.
  *
  * Caveats: the processes end a few milliseconds apart, and clients may not divide evenly (16 on three nodes is 6 + 5 +
  * 5).
@@ -13,7 +13,8 @@ import { findProgram, runProgram } from './programs.ts';
 export interface PgbenchRun {
   /** The pgbench flags that select the script and protocol, such as `['-N', '-M', 'prepared']`. */
   readonly script: readonly string[];
-  readonly scale: number;
+  /** The scale of the built-in scripts. */
+  readonly scale?: number;
   readonly clients: number;
   readonly seconds: number;
 }
@@ -22,6 +23,10 @@ export interface ToolOutcome {
   /** Transactions per second, summed over all processes. */
   readonly throughput: number;
   readonly failed: number;
+}
+
+export interface PgbenchOutcome extends ToolOutcome {
+  readonly succeeded: number;
 }
 
 export function whyNoPgbench(): string | undefined {
@@ -34,8 +39,8 @@ export async function loadPgbench(address: Endpoint, scale: number): Promise<voi
 
 export async function runPgbench(
   nodes: readonly Endpoint[],
-  { script, scale, clients, seconds }: PgbenchRun,
-): Promise<ToolOutcome> {
+  { script, scale = 1, clients, seconds }: PgbenchRun,
+): Promise<PgbenchOutcome> {
   const outputs = await Promise.all(
     shares(clients, nodes.length).map(async (count, i) => {
       const node = nodes[i];
@@ -44,7 +49,7 @@ export async function runPgbench(
       return pgbench(node, ['-n', '-s', String(scale), ...load, ...script]);
     }),
   );
-  return sumOutcomes(outputs.filter((output) => output !== '').map(parsePgbench));
+  return sumPgbenchOutcomes(outputs.filter((output) => output !== '').map(parsePgbench));
 }
 
 /** Divides clients among nodes as evenly as possible. The first nodes get the remainder. */
@@ -62,12 +67,18 @@ export function sumOutcomes(outcomes: readonly ToolOutcome[]): ToolOutcome {
   };
 }
 
-export function parsePgbench(output: string): ToolOutcome {
+export function sumPgbenchOutcomes(outcomes: readonly PgbenchOutcome[]): PgbenchOutcome {
+  const succeeded = outcomes.reduce((sum, outcome) => sum + outcome.succeeded, 0);
+  return { ...sumOutcomes(outcomes), succeeded };
+}
+
+export function parsePgbench(output: string): PgbenchOutcome {
   const tps = /^tps = ([\d.]+)/m.exec(output)?.[1];
   if (tps === undefined)
     throw new QuorateError('bench', `pgbench did not report a transaction rate:\n${output}`);
   const failed = /^number of failed transactions: (\d+)/m.exec(output)?.[1];
-  return { throughput: Number(tps), failed: Number(failed ?? 0) };
+  const succeeded = /^number of transactions actually processed: (\d+)/m.exec(output)?.[1];
+  return { throughput: Number(tps), failed: Number(failed ?? 0), succeeded: Number(succeeded) };
 }
 
 /**

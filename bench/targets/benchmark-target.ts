@@ -25,6 +25,8 @@ export interface CellRun {
 
 export interface Cell {
   readonly name: string;
+  /** The cells of one phase finish all their repetitions before a higher phase starts. The default is 0. */
+  readonly phase?: number;
   /** Takes one sample. Any missing data is loaded first, outside the measurement window. */
   readonly measure: (resources: Resources, run: CellRun) => Promise<Sample>;
 }

@@ -1,4 +1,4 @@
-/** Helpers for single-client tasks that are timed on both Quorate and PostgreSQL with two standbys. */
+/** Helpers for tasks that are measured on both Quorate and PostgreSQL with two standbys. */
 import type { Target } from '../driver/target.ts';
 import { whyNoPostgres } from '../peers/postgres.ts';
 import type { BenchmarkTarget, Limits } from './benchmark-target.ts';
@@ -33,5 +33,14 @@ export function benchmarkTargetOf({ name, title, limits, missing }: ComparedTask
     ours: cellName(name, 'quorate'),
     theirs: cellName(name, 'postgres'),
     missing: () => missing?.() ?? whyNoPostgres(),
+  };
+}
+
+/** Returns a target that compares rates instead of times. */
+export function throughputTargetOf(task: ComparedTask): BenchmarkTarget {
+  return {
+    ...benchmarkTargetOf(task),
+    peer: 'PostgreSQL ANY 1, read committed',
+    unit: 'per second',
   };
 }

@@ -9,7 +9,7 @@ const VERDICT_LABELS: Readonly<Record<Verdict, string>> = {
   'not measured': 'not measured',
 };
 
-/** Returns the table, ending with a newline. Each side shows its median and the spread of its samples. */
+/** Returns the table, ending with a newline. Each side shows its median, its spread and any failed operations. */
 export function formatBenchmarkTargets(targets: readonly BenchmarkTargetResult[]): string {
   const header = [
     'benchmark',
@@ -43,10 +43,11 @@ function limitsOf({ limits, unit }: BenchmarkTargetResult): [string, string] {
 
 function sideOf(side: CellResult | undefined, unit: BenchmarkTargetResult['unit']): string {
   if (side === undefined) return '-';
-  const { median, samples } = side;
+  const { median, samples, failed } = side;
   const spread = ((Math.max(...samples) - Math.min(...samples)) / median) * 50;
   const figure = unit === 'microseconds' ? `${median.toFixed(0)} µs` : median.toFixed(0);
-  return samples.length === 1 ? figure : `${figure} ± ${spread.toFixed(0)} %`;
+  const measured = samples.length === 1 ? figure : `${figure} ± ${spread.toFixed(0)} %`;
+  return failed === 0 ? measured : `${measured}, ${failed} failed`;
 }
 
 export function aligned(rows: readonly (readonly string[])[]): string {

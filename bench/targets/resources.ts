@@ -22,7 +22,7 @@ export interface Ports {
 /** Selects a Quorate cluster: the default configuration, or one with Raft batching and pipelining turned off. */
 export type Settings = 'default' | 'switched off';
 
-const NODES = 3;
+export const NODES = 3;
 const SWITCHED_OFF = ['--raft-batch', 'off', '--raft-pipeline', 'off'];
 /** Offset between the ports of the first and second cluster or server of one kind. */
 const PORT_STEP = 10;

@@ -87,11 +87,13 @@ async function runGroup(
   options: RunOptions,
 ): Promise<string[]> {
   try {
-    for (let repetition = 1; repetition <= options.repeat; repetition++) {
-      for (const cell of cells) {
-        const of = noted.get(cell.name);
-        if (of === undefined || of.failure !== undefined) continue;
-        await runCell(cell, of, resources, { ...options, repetition });
+    for (const phase of phasesOf(cells)) {
+      for (let repetition = 1; repetition <= options.repeat; repetition++) {
+        for (const cell of phase) {
+          const of = must(noted.get(cell.name));
+          if (of.failure === undefined)
+            await runCell(cell, of, resources, { ...options, repetition });
+        }
       }
     }
     const samples = [...noted.values()].flatMap((each) => each.samples);
@@ -99,6 +101,11 @@ async function runGroup(
   } finally {
     await resources.stop();
   }
+}
+
+function phasesOf(cells: readonly Cell[]): Cell[][] {
+  const numbers = [...new Set(cells.map(({ phase = 0 }) => phase))].sort((a, b) => a - b);
+  return numbers.map((number) => cells.filter(({ phase = 0 }) => phase === number));
 }
 
 async function runCell(

@@ -5,6 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { ANALYTICS_GROUPS } from '../../../bench/targets/analytics-targets.ts';
+import { APPLICATION_GROUPS } from '../../../bench/targets/application-targets.ts';
 import { REPORT_INTERFERENCE_GROUP } from '../../../bench/targets/report-interference-targets.ts';
 import { LOADING_GROUP } from '../../../bench/targets/loading-targets.ts';
 import type {
@@ -20,6 +21,7 @@ import { formatBenchmarkTargets } from '../../../bench/targets/report.ts';
 import { Resources } from '../../../bench/targets/resources.ts';
 import { runGroups } from '../../../bench/targets/run-groups.ts';
 import { SYSBENCH_GROUP } from '../../../bench/targets/sysbench-targets.ts';
+import { TPCC_GROUP } from '../../../bench/targets/tpcc-targets.ts';
 
 const PORTS = { sql: 1, http: 1, peer: 1, postgres: 1, etcd: 1 };
 
@@ -95,6 +97,16 @@ describe('groups of benchmark cells', () => {
     expect(violations).toEqual(['the sums differ']);
   });
 
+  it('finish all repetitions of one phase before the next phase', async () => {
+    const journal: Journal = { runs: [], warmUps: [] };
+    const cells = [
+      { ...cellOf(journal, 'a', [1, 1, 1]), phase: 1 },
+      cellOf(journal, 'b', [1, 1, 1]),
+    ];
+    await run({ cells, targets: [targetOf('x', 'a', 'b')], check: () => Promise.resolve([]) });
+    expect(journal.runs).toEqual(['b1', 'b2', 'b3', 'a1', 'a2', 'a3']);
+  });
+
   it('measure only the cells that the selected targets compare', async () => {
     const journal: Journal = { runs: [], warmUps: [] };
     const cells = ['a', 'b', 'c'].map((name) => cellOf(journal, name, [1, 1, 1]));
@@ -154,6 +166,8 @@ describe('groups of benchmark cells', () => {
 
 describe('the benchmark targets', () => {
   const groups = [
+    ...APPLICATION_GROUPS,
+    TPCC_GROUP,
     PGBENCH_GROUP,
     ETCD_GROUP,
     SYSBENCH_GROUP,
@@ -185,8 +199,10 @@ describe('the benchmark targets', () => {
     const measured = { ...head, ours, theirs, ratio: 2, verdict: 'bar' } as const;
     const absent = { ...head, verdict: 'not measured', why: 'etcd is\nnot installed' } as const;
     const compared = { ...measured, limits: undefined, verdict: 'compared' } as const;
-    const lines = formatBenchmarkTargets([measured, absent, compared]).split('\n');
+    const failing = { ...measured, theirs: { ...theirs, failed: 7 } };
+    const lines = formatBenchmarkTargets([measured, absent, compared, failing]).split('\n');
     expect(lines[2]).toMatch(/\| writes +\| etcd +\| 200 ± 10 % \| 100 +\| 2\.00 .* target met /);
+    expect(lines[5]).toContain('| 100, 7 failed |');
     expect(lines[3]).toContain('not measured: etcd is not installed');
     expect(lines[4]).toMatch(/\| 2\.00 +\| - +\| - +\| +\|$/);
   });

@@ -6,7 +6,7 @@ import { encodeProto, fieldsOf } from '../../../bench/peers/protobuf.ts';
 import { parseSysbench } from '../../../bench/peers/sysbench.ts';
 
 describe('the output of external tools', () => {
-  it('pgbench: parses the rate and the failure count', () => {
+  it('pgbench: parses the rate and the counts', () => {
     const output = [
       'pgbench (15.18 (Debian 15.18-0+deb12u1))',
       'number of transactions actually processed: 1234',
@@ -15,7 +15,7 @@ describe('the output of external tools', () => {
       'initial connection time = 9.1 ms',
       'tps = 411.333333 (without initial connection time)',
     ].join('\n');
-    expect(parsePgbench(output)).toEqual({ throughput: 411.333333, failed: 17 });
+    expect(parsePgbench(output)).toEqual({ throughput: 411.333333, failed: 17, succeeded: 1234 });
     expect(() => parsePgbench('Run was aborted')).toThrow(
       'pgbench did not report a transaction rate',
     );

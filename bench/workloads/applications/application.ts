@@ -1,0 +1,67 @@
+/**
+ * An application workload: a schema with its data, pgbench scripts with the statements that an ORM would send, and the
+ * checks that the data must pass afterward. The same SQL runs on Quorate and on PostgreSQL.
+ */
+import type { Session } from '../../workload.ts';
+
+export interface Application {
+  readonly name: string;
+  readonly tables: readonly string[];
+  /** Statements that fill the tables and then create the secondary indexes. */
+  readonly data: readonly string[];
+  readonly scripts: readonly Script[];
+  /** Queries that count the rows that violate an invariant. */
+  readonly invariants: readonly (readonly [says: string, sql: string])[];
+}
+
+export interface Script {
+  readonly name: string;
+  /** The script in pgbench's syntax. */
+  readonly text: string;
+  readonly isReadOnly: boolean;
+  readonly total?: Total;
+}
+
+/** A number in the database that only one script changes. It reveals lost and duplicated writes. */
+interface Total {
+  readonly of: string;
+  readonly sql: string;
+  readonly loaded: number;
+  readonly perSuccess: number;
+  /** The most that a failed run adds. It is 0 if the script is a single transaction. */
+  readonly perFailureMax: number;
+}
+
+/** The runs of one script since the data was loaded, including those of warm-ups. */
+export interface Runs {
+  readonly succeeded: number;
+  readonly failed: number;
+}
+
+/** Returns one sentence per violation. A script's total is checked only if `runs` has an entry for the script. */
+export async function checkApplication(
+  session: Session,
+  { invariants }: Application,
+  runs: ReadonlyMap<Script, Runs>,
+): Promise<string[]> {
+  const violations: string[] = [];
+  for (const [says, sql] of invariants) {
+    const rows = await numberOf(session, sql);
+    if (rows !== 0) violations.push(`the check "${says}" failed for ${rows} of the rows`);
+  }
+  for (const [{ total }, { succeeded, failed }] of runs) {
+    if (total === undefined) continue;
+    const min = total.loaded + succeeded * total.perSuccess;
+    const max = min + failed * total.perFailureMax;
+    const found = await numberOf(session, total.sql);
+    if (found >= min && found <= max) continue;
+    const expected = min === max ? String(min) : `${min} to ${max}`;
+    violations.push(`the number of ${total.of} is ${found}, but should be ${expected}`);
+  }
+  return violations;
+}
+
+async function numberOf(session: Session, sql: string): Promise<number> {
+  const [result] = await session.query(sql);
+  return Number(result?.rows[0]?.[0]);
+}
