@@ -152,7 +152,7 @@ export class ClusterKvClient implements KvClient {
   }
 
   /** Runs a row program that another gateway has sent to this node as the leader of its row. */
-  runProgram(program: Uint8Array, txn: KvTxn): MaybePromise<boolean> {
+  runProgram(program: Uint8Array, txn: KvTxn): ReturnType<ProgramRunner> {
     return this.#runner?.(program, txn) ?? false;
   }
 

@@ -15,7 +15,8 @@ import { KvError } from '../../src/kv/kv-errors.ts';
 import { tableSpan } from '../../src/kv/keyspace.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { SendResult } from './routing/range-router.ts';
-import type { RunRequest, Unrouted } from '../protocol/requests.ts';
+import type { CommittedReply, RunRequest, Unrouted } from '../protocol/requests.ts';
+import { recoverResult } from './recover-result.ts';
 import { KeyProbe } from './key-probe.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
@@ -94,11 +95,12 @@ function attemptOf(
     timeoutMs: program.lockTimeoutMs,
     program: bytes === undefined ? program : { bytes },
   };
-  return { services, descriptor, request, cancellation: cancellationOf(signal) };
+  return { services, program, descriptor, request, cancellation: cancellationOf(signal) };
 }
 
 interface Attempt {
   readonly services: TxnServices;
+  readonly program: RowProgram;
   readonly descriptor: RangeDescriptor;
   readonly request: Unrouted<RunRequest>;
   readonly cancellation: Cancellation;
@@ -127,7 +129,7 @@ function outcomeOf(attempt: Attempt, attempted: SendResult): MaybePromise<boolea
   const vote = voteOf(services, attempted);
   switch (vote?.kind) {
     case 'committed':
-      return done(attempt);
+      return done(attempt, vote);
     case undefined:
       // The request was not handled. It is not resent, because the fallback transaction will find the leader.
       services.router.noteFailure(descriptor, attempted);
@@ -141,8 +143,15 @@ function outcomeOf(attempt: Attempt, attempted: SendResult): MaybePromise<boolea
   }
 }
 
-function done({ services }: Attempt): boolean {
+function done(
+  { services, program, request }: Attempt,
+  { ts, result }: Pick<CommittedReply, 'ts' | 'result'>,
+): MaybePromise<boolean> {
   services.env.counters.txnsOnePhase++;
+  // A program that ran on this node has kept its result.
+  if (program.hasResult !== true || request.program === program) return true;
+  if (result === undefined) return recoverResult(services, program, ts).then(() => true);
+  program.setResult?.(result);
   return true;
 }
 
@@ -154,7 +163,7 @@ function notDone({ cancellation }: Attempt): boolean {
 async function learn(attempt: Attempt): Promise<boolean> {
   const { attemptId, anchor } = attempt.request;
   const ts = await learnOutcome(attempt.services, attemptId, anchor);
-  return ts === undefined ? notDone(attempt) : done(attempt);
+  return ts === undefined ? notDone(attempt) : done(attempt, { ts });
 }
 
 /* ---------- choosing the range ---------- */

@@ -11,12 +11,13 @@ import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import type { CommittedReply } from '../protocol/requests.ts';
 import type { SendResult } from './routing/range-router.ts';
 import type { TxnServices } from './txn-services.ts';
 
 export type Vote =
   | { readonly kind: 'prepared'; readonly ts: Timestamp; readonly isPublished: boolean }
-  | { readonly kind: 'committed'; readonly ts: Timestamp }
+  | CommittedReply
   | {
       readonly kind: 'refused';
       readonly why: string;
@@ -47,9 +48,8 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
     case 'unavailable':
       return undefined;
     case 'prepared':
-      return reply;
     case 'committed':
-      return { kind: 'committed', ts: reply.ts };
+      return reply;
     case 'schemaMismatch': {
       const cause = new SchemaMismatch(reply.tableId, reply.foundVersion);
       return { kind: 'refused', why: cause.message, cause };

@@ -19,7 +19,7 @@ import { deletesOf, holderKeys } from './pending-writes.ts';
  * those of row programs.
  */
 export function proposeCommit(
-  { replica, leader, commit, snapshot }: CommitJob,
+  { replica, leader, commit, snapshot, result }: CommitJob,
   { reads, stagedSpans }: Footprint,
   writes: readonly Write[],
 ): Promise<RangeReply> {
@@ -62,7 +62,7 @@ export function proposeCommit(
   return new Promise((resolve) => {
     if (isBroken('TXN-9') && onePhase) resolve({ kind: 'committed', ts });
     const done = (isApplied: boolean): void => {
-      resolve(isApplied ? answerApplied(replica, attemptId) : { kind: 'lost' });
+      resolve(isApplied ? answerApplied(replica, attemptId, result) : { kind: 'lost' });
     };
     if (replica.propose(leader, command, done, holder)) return;
     resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
@@ -73,12 +73,18 @@ export function proposeCommit(
  * Builds the reply from the applied state. The attempt may have been aborted, if an abort marker preceded its entry in
  * the log.
  */
-function answerApplied(replica: Replica, attemptId: AttemptId): MaybePromise<RangeReply> {
+function answerApplied(
+  replica: Replica,
+  attemptId: AttemptId,
+  result: Uint8Array | undefined,
+): MaybePromise<RangeReply> {
   const { state, host } = replica;
   const outcome = state.outcomes.get(attemptId);
   if (outcome !== undefined) {
     if (outcome.commitTs === 0) return { kind: 'aborted' };
-    const reply: RangeReply = { kind: 'committed', ts: outcome.commitTs };
+    const ts = outcome.commitTs;
+    const reply: RangeReply =
+      result === undefined ? { kind: 'committed', ts } : { kind: 'committed', ts, result };
     if (isPublishedByAppends(replica)) return reply;
     return host.clock.publish(outcome.commitTs).then(() => reply);
   }

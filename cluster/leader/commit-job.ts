@@ -69,6 +69,8 @@ export interface CommitJob {
   turn: Key | undefined;
   /** The commit's place among the reservations of its keys, if it has had to wait for one (TXN-22). */
   claim: Claim | undefined;
+  /** The encoded result of the latest run of a row program from another node. */
+  result: Uint8Array | undefined;
 }
 
 /**

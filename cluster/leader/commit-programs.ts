@@ -29,7 +29,8 @@ type ProgramRun = readonly Write[] | Obstacle | undefined;
 
 const NO_WRITES: readonly Write[] = [];
 
-export function runPrograms({ replica, leader, commit, programs }: CommitJob): ProgramRun {
+export function runPrograms(job: CommitJob): ProgramRun {
+  const { replica, leader, commit, programs } = job;
   if (programs.length === 0) return NO_WRITES;
   const txn = new LeaderTxn(replica, leader, commit.txnId);
   for (const program of programs) {
@@ -41,7 +42,8 @@ export function runPrograms({ replica, leader, commit, programs }: CommitJob): P
     if (isBroken('TXN-17')) continue;
     if (txn.obstacle !== undefined) return txn.obstacle;
     const hasWritten = key === undefined ? txn.hasWrites : txn.hasWritten(key);
-    if (isPromise(hasRun) || !hasRun || !hasWritten) return undefined;
+    if (isPromise(hasRun) || hasRun === false || !hasWritten) return undefined;
+    if (hasRun !== true) job.result = hasRun;
   }
   const writes = txn.takeWrites();
   const isAnnounced = (write: Write): boolean =>

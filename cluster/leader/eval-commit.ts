@@ -81,6 +81,7 @@ export function prepareTxn(
     guarded: undefined,
     turn: undefined,
     claim: undefined,
+    result: undefined,
   });
 }
 

@@ -72,6 +72,7 @@ export function runAndCommit(
     guarded: undefined,
     turn: undefined,
     claim: undefined,
+    result: undefined,
   };
   // If latest reads require a gather anyway (TXN-5), the commit performs it once its keys are known. That gather also
   // serves as the transaction's initial one.

@@ -55,6 +55,7 @@ export function writeReply(out: ByteWriter, reply: RangeReply): void {
     case 'committed':
       out.u8(COMMITTED);
       out.f64(reply.ts);
+      if (reply.result !== undefined) out.bytes(reply.result);
       return;
     case 'done':
       out.u8(DONE);
@@ -100,8 +101,11 @@ export function readReply(reader: ByteReader): RangeReply {
       const ts = readTs(reader);
       return { kind: 'prepared', ts, isPublished: reader.u8() === 1 };
     }
-    case COMMITTED:
-      return { kind: 'committed', ts: readTs(reader) };
+    case COMMITTED: {
+      const ts = readTs(reader);
+      if (reader.remaining === 0) return { kind: 'committed', ts };
+      return { kind: 'committed', ts, result: reader.bytes() };
+    }
     case DONE:
       return { kind: 'done' };
     case ROWS:

@@ -463,6 +463,8 @@ export interface PreparedReply {
 export interface CommittedReply {
   readonly kind: 'committed';
   readonly ts: Timestamp;
+  /** The encoded result of a row program from another node. It is not stored, so only the first reply has it. */
+  readonly result?: Uint8Array | undefined;
 }
 export interface AbortedReply {
   readonly kind: 'aborted';

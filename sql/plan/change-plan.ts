@@ -12,7 +12,7 @@ import type {
   PolicyCheck,
   UpdateChange,
 } from '../algebra/change.ts';
-import type { ColumnId } from '../algebra/scalar.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { ChangeRel, Rel, ScanRel } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import { columnsIn, hasSubquery, mayWait, relsIn } from '../algebra/walk.ts';
@@ -218,6 +218,10 @@ function mayShareRows(a: TableDescriptor, b: TableDescriptor): boolean {
   return a.id === b.id || (a.family !== undefined && b.family !== undefined);
 }
 
+function mayWaitIn(items: readonly { readonly expr: Scalar }[] = []): boolean {
+  return items.some(({ expr }) => mayWait(expr));
+}
+
 function pointOfInsert(
   { table, values, returning, onConflict }: InsertChange,
   { point }: PlanNode,
@@ -225,7 +229,7 @@ function pointOfInsert(
   writerOf: (frame: Frame) => TableWriter,
 ): PointProgram | undefined {
   const waits = values.some((value) => value !== undefined && mayWait(value));
-  const isPlain = returning === undefined && work.policies.length === 0 && !work.isSelfReading;
+  const isPlain = !mayWaitIn(returning) && work.policies.length === 0 && !work.isSelfReading;
   if (point === undefined || !isPlain || waits) {
     return undefined;
   }
@@ -290,10 +294,7 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange, rules: RowRules
   requireKeyKnown(scan.tree, work);
   const { table } = scan;
   const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
-  const isPlain =
-    returning === undefined &&
-    work.policies.length === 0 &&
-    !change.set.some(({ expr }) => mayWait(expr));
+  const isPlain = !mayWaitIn(returning) && work.policies.length === 0 && !mayWaitIn(change.set);
   // Referenced columns always have a unique index, so an update that changes them also sets `isMoving`.
   const isMoving = assignsIndexedColumn(table, change.set);
   const isLinked = assignsForeignKey(table, change.set) || (isMoving && checksKeys(table));
@@ -333,8 +334,8 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange, rules: RowRules
     details: [],
     title: `Delete on ${table.name}`,
     point:
-      returning === undefined && source.point !== undefined && !isLinked
-        ? pointDelete(source.point, target, writerOf)
+      !mayWaitIn(returning) && source.point !== undefined && !isLinked
+        ? pointDelete(source.point, work, writerOf)
         : undefined,
     isLinked,
     write: (frame, writer) => deleteRows(source.open(frame), work, writer, frame),

@@ -408,7 +408,8 @@ export function* updateRows(
   return { count, rows: returned.rows };
 }
 
-function replaced(row: Row, target: TargetSlots, after: Row): Datum[] {
+/** Returns a source row with the new values of the target table's columns. */
+export function replaced(row: Row, target: TargetSlots, after: Row): Datum[] {
   const out: Datum[] = [...row];
   target.columns.forEach((slot, ordinal) => {
     out[slot] = after[ordinal] ?? null;

@@ -80,7 +80,7 @@ import { measured } from './measured-node.ts';
 import type { PlanNode } from './plan-node.ts';
 import { readExtremes } from './extremes.ts';
 import { OuterColumns, RowEnv, evaluateIn, predicateIn } from '../compile/row-env.ts';
-import { pointProject, pointValues } from './point-plan.ts';
+import { pointLimit, pointProject, pointValues } from './point-plan.ts';
 import {
   compileRows,
   LateLimitOperator,
@@ -659,6 +659,10 @@ export class PlanBuilder {
       rows: Math.min(input.rows, limit ?? input.rows),
       title: 'Limit',
       cost: limitCost(offset),
+      point:
+        input.point === undefined || ties !== undefined || scalarsOf(rel).some(mayWait)
+          ? undefined
+          : pointLimit(input.point, (frame) => rowCounts(counts, frame, undefined)),
       open: (frame) => {
         const order = ties?.map((key) => key(frame));
         return new LateLimitOperator(

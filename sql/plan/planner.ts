@@ -428,6 +428,7 @@ function* planChange(
     !tables.some(isTemporary);
   const { shared } = builder.found;
   const { subqueries: subplans } = builder;
+  const changesSettings = someInRel(rel, isSettingChange);
   const rows = returning === undefined ? 0 : node.source.rows;
   return {
     columns: returning === undefined ? undefined : returningColumns(returning),
@@ -453,11 +454,12 @@ function* planChange(
     cursorKeys: [],
     pointRead: undefined,
     asksForNames: needsNames,
-    changesSettings: someInRel(rel, isSettingChange),
+    changesSettings,
     avoidsLockWaits: avoidsLockWaits(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
     countParameters: [],
-    rowProgram: isPlain ? rowProgramOf(node.point, table, change.kind) : undefined,
+    rowProgram:
+      isPlain && !changesSettings ? rowProgramOf(node.point, table, change.kind) : undefined,
     open: (execution) =>
       checkingViews(ctx, execution, () =>
         openChange(node, change.kind, execution, changes ? shared.values() : undefined),

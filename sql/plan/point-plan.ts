@@ -4,8 +4,8 @@
  * they have to wait.
  *
  * A point plan must behave exactly like the operators: the same locks, reads, checks and errors, in the same order. A
- * statement has no point plan if it has a subquery, a function that may wait (`nextval`) or RETURNING, or if it updates
- * the primary key or an index entry.
+ * statement has no point plan if it has a subquery or a function that may wait (`nextval`), or if it updates the
+ * primary key or an index entry.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
@@ -17,8 +17,14 @@ import type { ScanSpec } from '../exec/operators/scan-operators.ts';
 import type { TableWriter } from '../exec/table-writer.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { CompiledAccess } from './compile-access.ts';
-import type { ConflictWork, InsertWork, TargetSlots, UpdateWork } from './change-rows.ts';
-import { assigned } from './change-rows.ts';
+import type {
+  ConflictWork,
+  DeleteWork,
+  InsertWork,
+  TargetSlots,
+  UpdateWork,
+} from './change-rows.ts';
+import { assigned, replaced } from './change-rows.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW, lockOptionsOf, txnOf } from '../compile/frame.ts';
 import { evaluatedOrOffloaded } from '../exec/evaluation-wait.ts';
@@ -27,8 +33,11 @@ import type { ScanFilters } from './filters/scan-filter.ts';
 /** Produces the single row, or undefined if there is none. Read and evaluation errors are passed on to the caller. */
 export type PointSource = (frame: Frame) => MaybePromise<Datum[] | undefined>;
 
-/** Runs a single-row change and returns the number of changed rows: 0 or 1. */
-export type PointProgram = (frame: Frame) => MaybePromise<number>;
+/**
+ * Runs a single-row change. Returns undefined if no row was changed, and otherwise the RETURNING row, which is empty
+ * without that clause.
+ */
+export type PointProgram = (frame: Frame) => MaybePromise<Row | undefined>;
 
 export interface PointScan {
   /** Yields at most one key of the clustered index. */
@@ -99,13 +108,31 @@ function keyOf(access: CompiledAccess, frame: Frame): Key | undefined {
 }
 
 export function pointProject(source: PointSource, items: readonly Compiled[]): PointSource {
+  const project = projectionOf(items);
+  return (frame) => thenMaybe(source(frame), (row) => row && project(row, frame));
+}
+
+function projectionOf(
+  items: readonly Compiled[],
+): (row: Row, frame: Frame) => MaybePromise<Datum[]> {
   const project = (row: Row, frame: Frame): Datum[] => {
     const out: Datum[] = [];
     for (const item of items) out.push(item(row, frame));
     return out;
   };
-  return (frame) =>
-    thenMaybe(source(frame), (row) => row && evaluatedOrOffloaded(project, row, frame));
+  return (row, frame) => evaluatedOrOffloaded(project, row, frame);
+}
+
+/** Applies LIMIT and OFFSET. A row that OFFSET skips is still read and locked. */
+export function pointLimit(
+  source: PointSource,
+  countsOf: (frame: Frame) => { readonly limit: number; readonly offset: number },
+): PointSource {
+  return (frame) => {
+    const { limit, offset } = countsOf(frame);
+    if (limit === 0) return undefined;
+    return offset === 0 ? source(frame) : thenMaybe(source(frame), () => undefined);
+  };
 }
 
 export function pointValues(values: readonly Compiled[]): PointSource {
@@ -115,46 +142,61 @@ export function pointValues(values: readonly Compiled[]): PointSource {
 
 type WriterOf = (frame: Frame) => TableWriter;
 
+/** Waits for the write of `row`, and then evaluates RETURNING. */
+type Returning = (written: MaybePromise<void>, row: Row, frame: Frame) => MaybePromise<Row>;
+
+function returningOf(items: readonly Compiled[] | undefined): Returning {
+  if (items === undefined) return (written) => thenMaybe(written, noColumns);
+  const project = projectionOf(items);
+  return (written, row, frame) => thenMaybe(written, () => project(row, frame));
+}
+
 /** Builds a single-row UPDATE. The update must not change the primary key or any index entry. */
 export function pointUpdate(
   source: PointSource,
-  { target, set }: UpdateWork,
+  { target, set, returning }: UpdateWork,
   writerOf: WriterOf,
 ): PointProgram {
   const assign = (row: Row, frame: Frame): Row => assigned(tableRow(row, target), set, row, frame);
+  const returned = returningOf(returning);
   return (frame) =>
     thenMaybe(source(frame), (row) => {
-      if (row === undefined) return 0;
+      if (row === undefined) return undefined;
       const writer = writerOf(frame);
-      return thenMaybe(evaluatedOrOffloaded(assign, row, frame), (after) =>
-        thenMaybe(writer.replace(row[target.key] as Key, writer.completed(after)), one),
-      );
+      return thenMaybe(evaluatedOrOffloaded(assign, row, frame), (given) => {
+        const after = writer.completed(given);
+        const seen = returning === undefined ? row : replaced(row, target, after);
+        return returned(writer.replace(row[target.key] as Key, after), seen, frame);
+      });
     });
 }
 
 export function pointDelete(
   source: PointSource,
-  target: TargetSlots,
+  { target, returning }: DeleteWork,
   writerOf: WriterOf,
 ): PointProgram {
+  const returned = returningOf(returning);
   return (frame) =>
     thenMaybe(source(frame), (row) => {
-      if (row === undefined) return 0;
+      if (row === undefined) return undefined;
       const key = row[target.key] as Key;
-      return thenMaybe(writerOf(frame).remove(key, tableRow(row, target)), one);
+      return returned(writerOf(frame).remove(key, tableRow(row, target)), row, frame);
     });
 }
 
 export function pointInsert(
   source: PointSource,
-  { values }: InsertWork,
+  { values, returning }: InsertWork,
   writerOf: WriterOf,
 ): PointProgram {
+  const returned = returningOf(returning);
   return (frame) =>
     thenMaybe(source(frame), (given) => {
-      if (given === undefined) return 0;
+      if (given === undefined) return undefined;
       const writer = writerOf(frame);
-      return thenMaybe(writer.insertOne(writer.completed(valuesOf(values, given, frame))), one);
+      const row = writer.completed(valuesOf(values, given, frame));
+      return returned(writer.insertOne(row), row, frame);
     });
 }
 
@@ -164,26 +206,28 @@ export function pointInsert(
  */
 export function pointUpsert(
   source: PointSource,
-  { values }: InsertWork,
+  { values, returning }: InsertWork,
   { update }: ConflictWork,
   writerOf: WriterOf,
 ): PointProgram {
+  const returned = returningOf(returning);
   return (frame) =>
     thenMaybe(source(frame), (given) => {
-      if (given === undefined) return 0;
+      if (given === undefined) return undefined;
       const writer = writerOf(frame);
       const row = writer.completed(valuesOf(values, given, frame));
       return thenMaybe(writer.insertUnless(row), (there) => {
-        if (there === undefined) return 1;
-        if (update === undefined) return 0;
+        if (there === undefined) return returned(undefined, row, frame);
+        if (update === undefined) return undefined;
         const before = writer.codec.readRow(there);
         const both = [...before, ...row];
         const { where } = update;
-        if (where !== undefined && where(both, frame) !== true) return 0;
+        if (where !== undefined && where(both, frame) !== true) return undefined;
         const assign = (): Row => assigned(before, update.set, both, frame);
-        return thenMaybe(evaluatedOrOffloaded(assign, both, frame), (after) =>
-          thenMaybe(writer.replace(there.key, writer.completed(after)), one),
-        );
+        return thenMaybe(evaluatedOrOffloaded(assign, both, frame), (changed) => {
+          const after = writer.completed(changed);
+          return returned(writer.replace(there.key, after), after, frame);
+        });
       });
     });
 }
@@ -196,7 +240,7 @@ function valuesOf(values: InsertWork['values'], given: Row, frame: Frame): Datum
   return row;
 }
 
-const one = (): number => 1;
+const noColumns = (): Row => NO_ROW;
 
 function tableRow(row: Row, { columns }: TargetSlots): Datum[] {
   const out: Datum[] = [];

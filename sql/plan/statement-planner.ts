@@ -136,8 +136,11 @@ export interface PlannedProgram {
    * versions cannot read its descriptor and would exit when planning the program.
    */
   readonly mayLeave: boolean;
-  /** Runs the change and returns the number of changed rows. */
-  run(execution: Execution): MaybePromise<number>;
+  /**
+   * Runs the change. Returns undefined if no row was changed, and otherwise the RETURNING row, which is empty without
+   * that clause.
+   */
+  run(execution: Execution): MaybePromise<Row | undefined>;
   tag(count: number): string;
 }
 
@@ -201,7 +204,7 @@ export interface Plan {
    * Fast alternative to `open` for a query that reads at most one row by key. Without `txn` it performs a latest read.
    */
   readonly pointRead: ((execution: Execution) => MaybePromise<Row | undefined>) | undefined;
-  /** Fast alternative to `open` for a change of at most one row without RETURNING. */
+  /** Fast alternative to `open` for a change of at most one row. */
   readonly rowProgram: PlannedProgram | undefined;
   /** Returns the EXPLAIN output, one string per result row. */
   explain(how: ExplainRenderOptions): readonly string[];

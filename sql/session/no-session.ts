@@ -1,6 +1,7 @@
 /**
  * The evaluation context of a statement that runs without its session, on another node or at a later time
- * (row-program.ts, TXN-17). Such a statement may use only its parameters, so any access to session state throws.
+ * (row-program.ts, TXN-17). Such a statement may use only its parameters and its `ProgramClock`, so any access to other
+ * session state throws.
  */
 import type { Addresses } from '../functions/socket-address.ts';
 import { internalError } from '../errors/sql-error.ts';
@@ -141,4 +142,28 @@ export function leaderContext(pace?: Pick<Offloader, 'yieldIfDue'>): EvalContext
     call: noSession,
   };
   return Object.create(NO_SESSION, { offloader: { value: offloader } }) as EvalContext;
+}
+
+/** The session state that a row program takes along, for `now()` and the other date and time functions. */
+export type ProgramClock = Pick<EvalContext, 'transactionMicros' | 'statementMicros' | 'timeZone'>;
+
+class ClockContext implements ProgramClock {
+  // Class fields are own properties, so they hide the getters of `NO_SESSION`.
+  readonly transactionMicros: bigint;
+  readonly statementMicros: bigint;
+  readonly timeZone: TimeZone;
+  readonly offloader: Offloader | undefined;
+
+  constructor(clock: ProgramClock, offloader: Offloader | undefined) {
+    this.transactionMicros = clock.transactionMicros;
+    this.statementMicros = clock.statementMicros;
+    this.timeZone = clock.timeZone;
+    this.offloader = offloader;
+  }
+}
+Object.setPrototypeOf(ClockContext.prototype, NO_SESSION);
+
+/** Returns the evaluation context of a row program, with a copy of `clock`. */
+export function programContext(clock: ProgramClock, offloader?: Offloader): EvalContext {
+  return new ClockContext(clock, offloader) as ProgramClock as EvalContext;
 }

@@ -82,6 +82,8 @@ export class QuorateSession implements Session {
   #isRunning = false;
   #isClosed = false;
   #idleTimer: SessionTimer | undefined;
+  /** The statement timeout of a single-row route. It keeps running if the statement starts over on another route. */
+  #pointTimer: SessionTimer | undefined;
 
   constructor(ctx: SessionContext) {
     this.#ctx = ctx;
@@ -200,8 +202,7 @@ export class QuorateSession implements Session {
     this.#ctx.time.received();
     const found = requirePortal(this.#ctx, portal);
     this.#ctx.query = found.prepared.text;
-    const surroundings = { isAlone: isLastBeforeSync, isSuspending: maxRows > 0 };
-    const call = this.#points.callOf(found, surroundings);
+    const call = this.#points.callOf(found, isLastBeforeSync, maxRows);
     if (call === undefined) {
       return this.#enter(this.#execute(found, maxRows, isLastBeforeSync, sink));
     }
@@ -226,6 +227,7 @@ export class QuorateSession implements Session {
         await this.bind('', statement, parameters);
         await this.execute('', 0, true, sink);
       } finally {
+        this.#stopPointTimer();
         await this.sync();
       }
     },
@@ -233,14 +235,20 @@ export class QuorateSession implements Session {
 
   async #runBatched(statements: readonly BoundStatement[]): Promise<readonly PipelineOutcome[]> {
     this.#begin();
+    // The statements of a batch start together, so they share one timer.
+    const timer = this.#startTimer();
+    let isStartingOver = false;
     try {
       const outcomes = await this.#pipelined.runBatched(statements);
+      isStartingOver = outcomes[0] === undefined && !this.#ctx.signal.aborted;
       return outcomes.map((outcome) => {
         if (outcome === undefined || !('error' in outcome)) return outcome;
         return { error: this.#failureOf(outcome.error) };
       });
     } finally {
       this.#end();
+      if (isStartingOver) this.#pointTimer = timer;
+      else timer?.cancel();
     }
   }
 
@@ -319,6 +327,7 @@ export class QuorateSession implements Session {
   }
 
   #end(): void {
+    this.#stopPointTimer();
     this.#isRunning = false;
     this.#replayer.unit = undefined;
     this.#replayer.isFirstOfMessage = false;
@@ -350,7 +359,7 @@ export class QuorateSession implements Session {
     const lastAdvisor = block?.lastAdvisor;
     let source: StatementSource | undefined;
     if (block !== undefined) {
-      source = sourceOf(statement, query, undefined, portal, 0);
+      source = sourceOf(statement, query, undefined, portal, call.maxRows);
       attachAdvisor(this.#ctx, statement, 'query', query);
       block.txn.beginStatement(statement);
       sink = recorder.begin('query', sink);
@@ -364,6 +373,7 @@ export class QuorateSession implements Session {
       if (portal !== undefined) {
         portal.isRunning = false;
         portal.isDone = isDone;
+        if (isDone) portal.pointPlan = call.plan;
       }
       if (!isDone && block !== undefined) block.lastAdvisor = lastAdvisor;
       // Do not call `#end` first. The statement continues, so a cancel request that arrived in the meantime must still
@@ -389,7 +399,9 @@ export class QuorateSession implements Session {
     } catch (error) {
       return fail(error);
     }
-    return done instanceof Promise ? done.then(finish, fail) : finish(done);
+    if (!(done instanceof Promise)) return finish(done);
+    this.#pointTimer ??= this.#startTimer();
+    return done.then(finish, fail);
   }
 
   *#replayed(conflict: KvError, statement: () => Steps<void>): Steps<void> {
@@ -578,6 +590,11 @@ export class QuorateSession implements Session {
     return this.#ctx.shared.env.scheduler.after(statementTimeoutMs, () => {
       this.#ctx.abort(queryCanceled('canceling statement due to statement timeout'));
     });
+  }
+
+  #stopPointTimer(): void {
+    this.#pointTimer?.cancel();
+    this.#pointTimer = undefined;
   }
 
   #armIdleTimer(): void {

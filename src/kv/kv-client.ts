@@ -403,12 +403,24 @@ export interface RowProgram {
    * state.
    */
   encode(): Uint8Array | undefined;
+  /**
+   * True if the statement returns a row. The program keeps the result of its latest run. After a commit, that is the
+   * result of the run that committed.
+   */
+  readonly hasResult?: boolean;
+  /** Takes over the result of a run on another node. */
+  setResult?(bytes: Uint8Array): void;
+  /** Like `run`, but uses only what `encode` sends, and cannot be canceled. It recovers a result that was lost. */
+  repeat?(txn: KvTxn): MaybePromise<boolean>;
 }
 
 export type SchemaListener = (table: TableFence | undefined) => Promise<void>;
 
-/** Runs a row program that another node has encoded, with the same contract as `RowProgram.run`. */
-export type ProgramRunner = (program: Uint8Array, txn: KvTxn) => MaybePromise<boolean>;
+/**
+ * Runs a row program that another node has encoded, with the same contract as `RowProgram.run`. A program that has a
+ * result returns it, encoded, instead of true.
+ */
+export type ProgramRunner = (program: Uint8Array, txn: KvTxn) => MaybePromise<boolean | Uint8Array>;
 
 /**
  * Runs an encoded scan program over a cursor and returns its encoded result, or undefined if it cannot run the program.

@@ -51,6 +51,25 @@ describe('a deferred update of a contended row', () => {
     expect(await at.all(two, ['COMMIT', read(1)])).toEqual(['COMMIT', 'SELECT 1 3']);
   });
 
+  it("uses its transaction's start time, and is not deferred with RETURNING", async () => {
+    const { at, clients } = await start(20);
+    const [, one] = clients;
+    const stamp = 'UPDATE s SET at = now() WHERE k = 1';
+    const returning = `${add(1, 1)} RETURNING v`;
+    await at.all(one, [
+      'CREATE TABLE s (k int PRIMARY KEY, at timestamptz)',
+      'INSERT INTO s VALUES (1)',
+    ]);
+    await at.all(one, [stamp, stamp, stamp, returning]);
+    let said: string[] = [];
+    const counted = await at.counted(at.others[0], async () => {
+      said = await at.all(one, ['BEGIN', returning, stamp, 'SELECT now()', 'COMMIT']);
+    });
+    expect(counted).toMatchObject({ changesDeferred: 1, deferralsUndone: 0 });
+    expect(said[1]).toBe('UPDATE 1 2');
+    expect(await at.all(one, ['SELECT at FROM s'])).toEqual([said[3]]);
+  });
+
   it('is visible to later statements in its transaction', async () => {
     const { at, clients } = await start(2);
     for (const client of clients) {

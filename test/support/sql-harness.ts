@@ -71,20 +71,24 @@ export interface Harness {
   readonly fatal: SqlError[];
 }
 
-export function makeHarness(options: LocalKvOptions = {}): Harness {
+export function makeHarness(options: LocalKvOptions = {}, planner?: Planner): Harness {
   const time = new VirtualTime();
   const kv = new LocalKv({
     after: (delayMs, fn) => time.after(delayMs, fn),
     wallMs: () => START_UNIX_MS + time.nowMs,
     ...options,
   });
-  return harnessOver(kv, time);
+  return harnessOver(kv, time, undefined, planner);
 }
 
 /** Returns a harness on an existing store, with empty caches, like a node that has just started. */
-export function harnessOver(kv: LocalKv, time: VirtualTime, memory = new NodeMemory()): Harness {
+export function harnessOver(
+  kv: LocalKv,
+  time: VirtualTime,
+  memory = new NodeMemory(),
+  planner = new Planner(),
+): Harness {
   const counters = new Counters();
-  const planner = new Planner();
   const factory = new SqlSessionFactory(kv, virtualEnv(time, counters), { planner, memory });
   const fatal: SqlError[] = [];
   let processId = 100;

@@ -96,9 +96,10 @@ function* onOneRow(
     return new FewRows(columns, row === undefined ? [] : [row], undefined);
   }
   if (rowProgram === undefined) return undefined;
-  const count = yield* wait(rowProgram.run(executionOf(ctx, { parameters, evalContext })));
+  const row = yield* wait(rowProgram.run(executionOf(ctx, { parameters, evalContext })));
+  const count = row === undefined ? 0 : 1;
   ctx.related.countChanges(rowProgram.table.tableId, count);
-  return new FewRows(undefined, [], count);
+  return new FewRows(columns, row === undefined || columns === undefined ? [] : [row], count);
 }
 
 function* byOperators(

@@ -4,7 +4,6 @@ import type { KvTxn, LockOptions } from '../../../src/kv/kv-client.ts';
 import type { ExecPorts } from '../../exec/operator.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
-import { NO_SESSION } from '../no-session.ts';
 import type { SessionContext } from '../session-context.ts';
 import { openSystemRows } from '../system-rows.ts';
 import type { Execution, HistoricalSource } from '../../plan/statement-planner.ts';
@@ -56,18 +55,6 @@ function presentOf(ctx: SessionContext): Execution['present'] {
       source = { reads: txn, openSystemRows: () => openSystemRows(ctx, catalog) };
     return source;
   };
-}
-
-/**
- * Returns the execution context for a deferred statement, which runs after its session has moved on and may use only
- * its parameters.
- */
-export function executionWithoutSession(
-  ctx: SessionContext,
-  parameters: readonly Datum[],
-  txn: KvTxn,
-): Execution {
-  return executionOf(ctx, { parameters, evalContext: NO_SESSION }, txn);
 }
 
 export function execPorts(ctx: SessionContext): ExecPorts {

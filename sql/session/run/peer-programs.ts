@@ -3,16 +3,17 @@
  * carries only its plan key, which is looked up in this node's plan cache, and runs without a session.
  *
  * A program whose plan is not cached is refused, and planned in the background for next time. A program is also refused
- * if its plan is for another version of the table, or if it needs session state.
+ * if its plan is for another version of the table, or if it needs session state other than the clock.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import { run } from '../../../src/base/steps.ts';
-import type { KvTxn, LockOptions, TableFence } from '../../../src/kv/kv-client.ts';
+import type { KvTxn, LockOptions, ProgramRunner, TableFence } from '../../../src/kv/kv-client.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
-import { ReceivedProgram, runProgram } from './row-program.ts';
+import { ReceivedProgram, encodeResult, runProgram } from './row-program.ts';
 import { LruCache } from '../lru-cache.ts';
-import { NO_RELATED, NO_SESSION, leaderContext } from '../no-session.ts';
+import { NO_RELATED, NO_SESSION, leaderContext, programContext } from '../no-session.ts';
+import type { ProgramClock } from '../no-session.ts';
 import { sourceOfKey } from './plan-cache.ts';
 import { PlannedRunner, plannedOf } from './planned-runner.ts';
 import { SessionContext } from '../session-context.ts';
@@ -39,7 +40,7 @@ export class PeerPrograms {
   }
 
   /** Implements `ProgramRunner`. Returns false if the program was refused or did not change its row. */
-  run(bytes: Uint8Array, txn: KvTxn): MaybePromise<boolean> {
+  run(bytes: Uint8Array, txn: KvTxn): ReturnType<ProgramRunner> {
     const received = new ReceivedProgram(bytes);
     const { planKey, table } = received;
     const plan = this.#shared.databases.cachedStateWith(table.tableId)?.plans.get(planKey)?.plan;
@@ -50,12 +51,12 @@ export class PeerPrograms {
     const program = plan.rowProgram;
     if (program === undefined || !isSame(program.table, table)) return false;
     const { kv } = this.#shared;
-    return runProgram(program, () => ({
+    const done = runProgram(program, () => ({
       signal: this.#signal,
       workMemBytes: WORK_MEM_BYTES,
       pause: () => Promise.resolve(),
       parameters: received.parameters(plan.parameterTypes),
-      evalContext: this.#evalContext,
+      evalContext: this.#contextWith(received.clock()),
       kv,
       txn,
       openSystemRows: () => {
@@ -66,6 +67,16 @@ export class PeerPrograms {
       isOneOfMany: false,
       related: NO_RELATED,
     }));
+    return thenMaybe(
+      done,
+      (row) => row !== undefined && (plan.columns === undefined || encodeResult(row)),
+    );
+  }
+
+  #contextWith(clock: ProgramClock | undefined): EvalContext {
+    return clock === undefined
+      ? this.#evalContext
+      : programContext(clock, this.#evalContext.offloader);
   }
 
   #plan(planKey: string, table: TableFence): void {

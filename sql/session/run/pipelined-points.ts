@@ -41,7 +41,7 @@ export class PipelinedPoints {
     const ctx = this.#ctx;
     const prepared = ctx.prepared.get(statement);
     if (prepared?.description === undefined || ctx.block !== undefined) return undefined;
-    return pointCallOf(ctx, prepared, parameters, ONLY_STATEMENT);
+    return pointCallOf(ctx, { prepared, parameters }, ONLY_STATEMENT, 0);
   }
 
   /** Runs a batch of statements of one kind. Never rejects. */
@@ -118,8 +118,10 @@ export class PipelinedPoints {
       // A later program may have been refused only because an earlier one was waiting, so only a refusal of the first
       // counts.
       if (each.value || i === 0) leaderRuns.note(program, each.value);
-      if (each.value) ctx.shared.changes.add(program.table.tableId, 1);
-      return each.value ? { tag: program.tag(1) } : undefined;
+      if (!each.value) return undefined;
+      ctx.shared.changes.add(program.table.tableId, 1);
+      const isReturning = calls[i]?.plan.columns !== undefined;
+      return { tag: program.tag(1), row: isReturning ? sent[i]?.row : undefined };
     });
   }
 

@@ -22,7 +22,10 @@ import type { PlanKey, ReadyPlan } from './plan-cache.ts';
 import { isReady, planKey } from './plan-cache.ts';
 import { HistoricalReads, planForHistoricalSchema } from './historical-reads.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
-import type { Portal, RowStream } from './portal.ts';
+import type { Portal } from './portal.ts';
+import { RowStream } from './portal.ts';
+import { Yielder } from '../../exec/operator.ts';
+import { RowsOperator } from '../../exec/operators/row-operators.ts';
 import type { PreparedDescription, ResultColumn } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
@@ -94,7 +97,12 @@ export class PlannedRunner {
     if (portal.isDone) return finishedPortal(portal);
     portal.isRunning = true;
     try {
-      if (portal.rows === undefined) portal.open(yield* this.#openPortal(portal, statement, mode));
+      if (portal.rows === undefined) {
+        // Outside a transaction block, the Sync that follows closes the portal. No rows are fetched later.
+        const isLastFetch = mode.maxRows > 0 && mode.isAlone && this.#ctx.block === undefined;
+        const opening = isLastFetch ? { ...mode, maxRows: 0 } : mode;
+        portal.open(yield* this.#openPortal(portal, statement, opening));
+      }
       const rows = must(portal.rows);
       if (portal.columns !== undefined) mode.sink.columns(portal.columns);
       if (portal.cursor !== undefined) return yield* runCursor(rows, portal.cursor, mode);
@@ -112,6 +120,7 @@ export class PlannedRunner {
 
   /** Starts the query of a portal that was bound but not executed, for FETCH. */
   *openPortal(portal: Portal, mode: RunMode): Steps<Opened> {
+    if (portal.pointPlan !== undefined) return exhausted(this.#ctx, portal.pointPlan);
     const { parsed } = portal.prepared;
     const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);
     if (statement?.kind !== 'query') throw notRunnable(portal.name);
@@ -424,11 +433,22 @@ function notRunnable(name: string): SqlError {
 }
 
 /** Returns the command tag for a portal that is executed again after it has completed. It returns no rows. */
-function finishedPortal({ name, prepared, rows }: Portal): string {
+function finishedPortal({ name, prepared, rows, pointPlan }: Portal): string {
   if (prepared.description?.columns === undefined) {
     throw notRunnable(name);
   }
-  return rows?.tag().replace(/\d+$/, '0') ?? 'SELECT 0';
+  return rows?.tag().replace(/\d+$/, '0') ?? emptyTag(pointPlan);
+}
+
+function emptyTag(plan: Plan | undefined): string {
+  return plan?.rowProgram?.tag(0) ?? 'SELECT 0';
+}
+
+/** Returns the remaining rows of a statement that has run on a single-row route. There are none. */
+function exhausted(ctx: SessionContext, plan: Plan): Opened {
+  const running = { rows: new RowsOperator([]), tag: () => emptyTag(plan) };
+  const rows = new RowStream(running, ctx.shared.memory.share(), new Yielder(ctx));
+  return { rows, columns: plan.columns, plan };
 }
 
 /**

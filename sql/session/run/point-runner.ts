@@ -8,19 +8,20 @@
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { RowProgram } from '../../../src/kv/kv-client.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import type { Execution, Plan, PlannedProgram } from '../../plan/statement-planner.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
-import { programOf } from './row-program.ts';
-import { executionOf, executionWithoutSession } from './execution.ts';
+import { SentProgram } from './row-program.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import { must } from '../../../src/base/assert.ts';
+import { programContext } from '../no-session.ts';
+import { executionOf } from './execution.ts';
 import { liftedValues } from './lifted-literals.ts';
 import type { Portal } from './portal.ts';
 import { isReady } from './plan-cache.ts';
-import type { PreparedStatement } from './prepared-statement.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
@@ -41,6 +42,8 @@ export interface PointCall {
   readonly parameters: readonly Datum[];
   /** True in the simple query protocol, where the row description is sent before the rows. */
   readonly isDescribed: boolean;
+  /** The row limit of the Execute message, or 0. */
+  readonly maxRows: number;
 }
 
 export class PointRunner {
@@ -56,9 +59,10 @@ export class PointRunner {
   }
 
   /** Returns the portal's statement if it can take the fast path. */
-  callOf(portal: Portal, surroundings: MessageContext): PointCall | undefined {
+  callOf(portal: Portal, isAlone: boolean, maxRows: number): PointCall | undefined {
     if (portal.isDone || portal.isRunning || portal.rows !== undefined) return undefined;
-    return pointCallOf(this.#ctx, portal.prepared, portal.parameters, surroundings);
+    const surroundings = { isAlone, isSuspending: maxRows > 0 };
+    return pointCallOf(this.#ctx, portal, surroundings, maxRows);
   }
 
   /**
@@ -76,7 +80,7 @@ export class PointRunner {
     if (route === undefined) return undefined;
     try {
       const parameters = liftedValues(lifted, plan.parameterTypes, this.evalContext());
-      return { plan, planKey, route, parameters, isDescribed: true };
+      return { plan, planKey, route, parameters, isDescribed: true, maxRows: 0 };
     } catch (error) {
       // The general path reports the error, with its position.
       if (error instanceof SqlError) return undefined;
@@ -128,12 +132,12 @@ export class PointRunner {
     return thenMaybe(kv.runAtLeader(sent, ctx.signal), (isDone) => {
       leaderRuns.note(program, isDone);
       if (!isDone) return this.#runAsTransaction(call, program, sink);
-      return this.#changed('row at its leader', program, 1, sink);
+      return this.#changed('row at its leader', call, sent.row, sink);
     });
   }
 
   #runAsTransaction(
-    { parameters }: PointCall,
+    call: PointCall,
     program: PlannedProgram,
     sink: ResultSink,
   ): MaybePromise<boolean> {
@@ -147,10 +151,10 @@ export class PointRunner {
     };
     return attempt(() => {
       block.txn.mark();
-      return thenMaybe(program.run(this.#execution(parameters)), (count) =>
+      return thenMaybe(program.run(this.#execution(call.parameters)), (row) =>
         thenMaybe(block.txn.commit(), () => {
           endCommitted(ctx, block);
-          return this.#changed('row in its own transaction', program, count, sink);
+          return this.#changed('row in its own transaction', call, row, sink);
         }),
       );
     }, failed);
@@ -160,44 +164,49 @@ export class PointRunner {
   #defer(call: PointCall, program: PlannedProgram, sink: ResultSink): MaybePromise<boolean> {
     const ctx = this.#ctx;
     const { plan, planKey, parameters } = call;
-    const deferred = programOf({
+    // The statement runs after its session has moved on.
+    const clock = programContext(this.evalContext());
+    const deferred = new SentProgram({
       plan,
       program,
       planKey,
       parameters,
-      executionIn: (txn) => executionWithoutSession(ctx, parameters, txn),
+      clock,
+      executionIn: (txn) => executionOf(ctx, { parameters, evalContext: clock }, txn),
       lockTimeoutMs: ctx.settings.config.lockTimeoutMs,
     });
     if (ctx.block?.txn.tryDefer(deferred) !== true) return this.#runInBlock(call, program, sink);
-    return this.#changed('row with the commit', program, 1, sink);
+    return this.#changed('row with the commit', call, NO_ROW, sink);
   }
 
-  #runInBlock(
-    { parameters }: PointCall,
-    program: PlannedProgram,
-    sink: ResultSink,
-  ): MaybePromise<boolean> {
-    return thenMaybe(program.run(this.#execution(parameters)), (count) => {
-      return this.#changed('row in the block', program, count, sink);
+  #runInBlock(call: PointCall, program: PlannedProgram, sink: ResultSink): MaybePromise<boolean> {
+    return thenMaybe(program.run(this.#execution(call.parameters)), (row) => {
+      return this.#changed('row in the block', call, row, sink);
     });
   }
 
   /**
    * Counts the changed rows and completes the statement. Outside a transaction block, the write has already committed.
    */
-  #changed(route: RowRoute, program: PlannedProgram, count: number, sink: ResultSink): true {
+  #changed(
+    route: RowRoute,
+    call: PointCall,
+    row: Row | undefined,
+    sink: ResultSink,
+  ): MaybePromise<true> {
     const { block, shared } = this.#ctx;
+    const program = must(call.plan.rowProgram);
+    const count = row === undefined ? 0 : 1;
     (block ?? shared).changes.add(program.table.tableId, count);
-    return this.#complete(route, program.tag(count), sink);
+    this.#count(route, program.tag(count));
+    return respond(call, row, program.tag(count), sink);
   }
 
-  #complete(route: RowRoute, tag: string, sink: ResultSink): true {
+  #count(route: RowRoute, tag: string): void {
     const ctx = this.#ctx;
     countRoute(ctx, route);
     if (this.#startMs !== undefined)
       recordPointStatement(ctx, ctx.query, tag, msSince(ctx, this.#startMs));
-    sink.complete(tag);
-    return true;
   }
 
   /**
@@ -228,17 +237,15 @@ export class PointRunner {
 
   /* ---------- helpers ---------- */
 
-  #read(
-    { plan, route, parameters, isDescribed }: PointCall,
-    sink: ResultSink,
-  ): MaybePromise<boolean> {
-    return thenMaybe(plan.pointRead?.(this.#execution(parameters)), (row: Row | undefined) => {
-      if (isDescribed && plan.columns !== undefined) sink.columns(plan.columns);
-      if (row === undefined) {
-        return this.#complete(route, 'SELECT 0', sink);
-      }
-      return thenMaybe(sink.row(row), () => this.#complete(route, 'SELECT 1', sink));
-    });
+  #read(call: PointCall, sink: ResultSink): MaybePromise<boolean> {
+    return thenMaybe(
+      call.plan.pointRead?.(this.#execution(call.parameters)),
+      (row: Row | undefined) => {
+        const tag = row === undefined ? 'SELECT 0' : 'SELECT 1';
+        this.#count(call.route, tag);
+        return respond(call, row, tag, sink);
+      },
+    );
   }
 
   #execution(parameters: readonly Datum[]): Execution {
@@ -259,6 +266,26 @@ export class PointRunner {
   }
 }
 
+/** Sends the statement's row, if it has result columns, and its command tag. */
+function respond(
+  { plan: { columns }, isDescribed, maxRows }: PointCall,
+  row: Row | undefined,
+  tag: string,
+  sink: ResultSink,
+): MaybePromise<true> {
+  if (isDescribed && columns !== undefined) sink.columns(columns);
+  if (row === undefined || columns === undefined) {
+    sink.complete(tag);
+    return true;
+  }
+  return thenMaybe(sink.row(row), () => {
+    // As in PostgreSQL, a portal that reaches its row limit is suspended even if no rows remain.
+    if (maxRows === 1) sink.suspended();
+    else sink.complete(tag);
+    return true;
+  });
+}
+
 function attempt(
   run: () => MaybePromise<boolean>,
   failed: (error: unknown) => MaybePromise<boolean>,
@@ -277,15 +304,15 @@ function attempt(
  */
 export function pointCallOf(
   ctx: SessionContext,
-  { ready }: PreparedStatement,
-  parameters: readonly Datum[],
+  { prepared: { ready }, parameters }: Pick<Portal, 'prepared' | 'parameters'>,
   surroundings: MessageContext,
+  maxRows: number,
 ): PointCall | undefined {
   if (ready === undefined || !isReady(ready, ctx)) return undefined;
   const { planKey, known } = ready;
   const { plan } = known;
   const route = rowRouteOf(ctx, plan, surroundings);
-  return route && { plan, planKey, route, parameters, isDescribed: false };
+  return route && { plan, planKey, route, parameters, isDescribed: false, maxRows };
 }
 
 /** Builds the row program to send to the row's leader. */
@@ -294,12 +321,13 @@ export function pointProgramOf(
   { plan, planKey, parameters }: PointCall,
   program: PlannedProgram,
   evalContext: SessionEvalContext,
-): RowProgram {
-  return programOf({
+): SentProgram {
+  return new SentProgram({
     plan,
     program,
     planKey,
     parameters,
+    clock: evalContext,
     executionIn: (txn) => executionOf(ctx, { parameters, evalContext }, txn),
     lockTimeoutMs: ctx.settings.config.lockTimeoutMs,
   });

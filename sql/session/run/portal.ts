@@ -10,7 +10,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import type { CursorRows } from './cursor-rows.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import type { ResultColumn, ResultSink } from '../session-api.ts';
-import type { CursorKey, Running } from '../../plan/statement-planner.ts';
+import type { CursorKey, Plan, Running } from '../../plan/statement-planner.ts';
 
 /** The text and options of a DECLARE statement. */
 export interface Declared {
@@ -37,6 +37,8 @@ export class Portal {
   cursor: CursorRows | undefined;
   /** True once all rows have been returned. Executing the portal again returns none. */
   isDone = false;
+  /** The plan, if the portal has run to completion on a single-row route. */
+  pointPlan: Plan | undefined;
 
   constructor(
     name: string,
@@ -63,6 +65,7 @@ export class Portal {
   restart(): void {
     this.close();
     this.isDone = false;
+    this.pointPlan = undefined;
   }
 
   close(): void {

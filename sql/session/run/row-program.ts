@@ -2,7 +2,12 @@
  * Wraps a single-row statement as a `RowProgram`, which the key-value layer runs at the row's leader or at commit. For
  * another node, the program is encoded as:
  *
- *   plan key, table id and version, then each parameter: 0 for NULL, or 1 and its binary format
+ *   plan key, table id and version
+ *   each parameter: 0 for NULL, or 1 and its binary format
+ *   start times of the transaction and the statement, name of the time zone
+ *
+ * Older releases neither send nor read the last line. Their leaders refuse a program that uses the clock, and one with
+ * RETURNING, for which they plan no row program.
  *
  * A program that the leader refuses is not sent there again for a number of executions, which doubles with each
  * refusal. Most refusals are caused by the statement itself and would recur.
@@ -11,10 +16,17 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import type { KvTxn, RowProgram, TableFence } from '../../../src/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
+import { NO_ROW } from '../../compile/frame.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Execution, Plan, PlannedProgram } from '../../plan/statement-planner.ts';
 import { decodeBinary, encodeBinary } from '../../types/binary-format.ts';
-import type { Datum } from '../../types/datum.ts';
+import { programContext } from '../no-session.ts';
+import type { ProgramClock } from '../no-session.ts';
+import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
+import { resolveTimeZone } from '../../types/zone-names.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { rowBytes } from '../../types/datum-size.ts';
+import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 
 const SKIPPED_MAX = 1024;
@@ -23,6 +35,8 @@ const SKIPPED_MAX = 1024;
  * cached there.
  */
 const PLAN_KEY_MAX = 4096;
+/** A leader refuses a program from another node whose RETURNING row is larger. */
+const RESULT_BYTES_MAX = 1 << 20;
 
 /** Tracks which row programs are worth sending to the leader, with exponential backoff after a refusal. */
 export class LeaderRunBackoff {
@@ -58,59 +72,98 @@ export interface ProgramParts {
   /** The key of the plan in any node's plan cache. Undefined if the program must not leave this session. */
   readonly planKey: string | undefined;
   readonly parameters: readonly Datum[];
+  readonly clock: ProgramClock;
   /** Builds the execution context for the transaction in which the program runs. */
   readonly executionIn: (txn: KvTxn) => Execution;
   readonly lockTimeoutMs: number;
 }
 
-export function programOf(statement: ProgramParts): RowProgram {
-  const { plan, program, planKey, parameters, executionIn, lockTimeoutMs } = statement;
-  return {
-    table: program.table,
-    lockTimeoutMs,
-    run: (txn) => runProgram(program, () => executionIn(txn)),
-    encode: () =>
-      planKey === undefined || !program.mayLeave || planKey.length > PLAN_KEY_MAX
-        ? undefined
-        : encodeProgram({ planKey, table: program.table, parameters }, plan.parameterTypes),
-  };
+export class SentProgram implements RowProgram {
+  readonly table: TableFence;
+  readonly lockTimeoutMs: number;
+  readonly hasResult: boolean;
+  /** The RETURNING row of the latest run, here or at the leader. Only the latest run can commit. */
+  row: Row = NO_ROW;
+  readonly #parts: ProgramParts;
+  #runs = 0;
+
+  constructor(parts: ProgramParts) {
+    this.table = parts.program.table;
+    this.lockTimeoutMs = parts.lockTimeoutMs;
+    this.hasResult = parts.plan.columns !== undefined;
+    this.#parts = parts;
+  }
+
+  run(txn: KvTxn): MaybePromise<boolean> {
+    return this.#run(() => this.#parts.executionIn(txn));
+  }
+
+  repeat(txn: KvTxn): MaybePromise<boolean> {
+    const { executionIn, clock } = this.#parts;
+    const { signal } = new AbortController();
+    return this.#run(() => ({ ...executionIn(txn), signal, evalContext: programContext(clock) }));
+  }
+
+  #run(execution: () => Execution): MaybePromise<boolean> {
+    const run = ++this.#runs;
+    return thenMaybe(runProgram(this.#parts.program, execution), (row) => {
+      // An abandoned run may still finish, if it was waiting for a worker process.
+      if (run === this.#runs) this.row = row ?? NO_ROW;
+      return row !== undefined;
+    });
+  }
+
+  encode(): Uint8Array | undefined {
+    const { planKey, program } = this.#parts;
+    if (planKey === undefined || !program.mayLeave || planKey.length > PLAN_KEY_MAX)
+      return undefined;
+    return encodeProgram(planKey, this.#parts);
+  }
+
+  setResult(bytes: Uint8Array): void {
+    this.#runs++;
+    this.row = readRow(new ByteReader(bytes));
+  }
 }
 
 /**
- * Runs a row program, and returns true if it changed its row. An expected error gives false, and is raised again when
- * the gateway runs the statement as a transaction.
+ * Runs a row program, and returns its RETURNING row if it changed a row. An expected error gives undefined, and is
+ * raised again when the gateway runs the statement as a transaction.
  */
 export function runProgram(
   program: PlannedProgram,
   execution: () => Execution,
-): MaybePromise<boolean> {
+): MaybePromise<Row | undefined> {
   try {
-    const count = program.run(execution());
-    return count instanceof Promise ? count.then(isOne, failed) : count === 1;
+    const row = program.run(execution());
+    return row instanceof Promise ? row.catch(failed) : row;
   } catch (error) {
     return failed(error);
   }
 }
 
-const isOne = (count: number): boolean => count === 1;
-
-function failed(error: unknown): false {
-  if (error instanceof SqlError || error instanceof KvError) return false;
-  if (error instanceof SchemaMismatch || error instanceof ByteDecodeError) return false;
+function failed(error: unknown): Row | undefined {
+  if (error instanceof SqlError || error instanceof KvError) return undefined;
+  if (error instanceof SchemaMismatch || error instanceof ByteDecodeError) return undefined;
   throw error;
 }
 
 /* ---------- encoding ---------- */
 
-export interface Program {
-  readonly planKey: string;
-  /** The table version that the program was planned with. */
-  readonly table: TableFence;
-  readonly parameters: readonly Datum[];
+/** Encodes a RETURNING row for `SentProgram.setResult`. Returns false if it is too large. */
+export function encodeResult(row: Row): Uint8Array | false {
+  if (rowBytes(row) > RESULT_BYTES_MAX) return false;
+  const out = new ByteWriter(64);
+  writeRow(out, row);
+  return out.copy();
 }
 
-function encodeProgram(program: Program, types: readonly SqlType[]): Uint8Array {
-  const { planKey, table, parameters } = program;
+function encodeProgram(
+  planKey: string,
+  { plan, program, parameters, clock }: ProgramParts,
+): Uint8Array {
+  const { table } = program;
+  const types = plan.parameterTypes;
   const out = new ByteWriter(256);
   out.text(planKey);
   out.varint(table.tableId);
@@ -125,6 +178,9 @@ function encodeProgram(program: Program, types: readonly SqlType[]): Uint8Array 
     encodeBinary(type, datum, out);
     out.endSized(start);
   }
+  out.f64(Number(clock.transactionMicros));
+  out.f64(Number(clock.statementMicros));
+  out.text(clock.timeZone.name);
   return out.copy();
 }
 
@@ -161,5 +217,15 @@ export class ReceivedProgram {
       }
     }
     return values;
+  }
+
+  /** Decodes the clock, which follows the parameters. Returns undefined if there is none, or its zone is unknown. */
+  clock(): ProgramClock | undefined {
+    const reader = this.#reader;
+    if (reader.remaining === 0) return undefined;
+    const transactionMicros = BigInt(Math.trunc(reader.f64()));
+    const statementMicros = BigInt(Math.trunc(reader.f64()));
+    const timeZone = resolveTimeZone(reader.text());
+    return timeZone && { transactionMicros, statementMicros, timeZone };
   }
 }

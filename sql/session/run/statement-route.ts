@@ -8,6 +8,7 @@
  */
 import type { Counters } from '../../../src/base/counters.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
+import { UTF8 } from '../../types/encoding.ts';
 import type { SessionContext } from '../session-context.ts';
 
 /** The fast paths for a single-row statement. */
@@ -53,16 +54,17 @@ export function routeOf(ctx: SessionContext, plan: Plan, surroundings: MessageCo
 export function rowRouteOf(
   { block, settings, shared }: SessionContext,
   plan: Plan,
-  { isAlone, isSuspending }: MessageContext,
+  { isAlone }: MessageContext,
 ): RowRoute | undefined {
-  const { pointRead, rowProgram, isLatestRead, isReadOnly } = plan;
+  const { pointRead, rowProgram, isLatestRead, isReadOnly, columns } = plan;
   if (pointRead === undefined && rowProgram === undefined) return undefined;
-  const { statementTimeoutMs, isDefaultReadOnly } = settings.config;
-  if (isSuspending || statementTimeoutMs !== 0) return undefined;
+  const { isDefaultReadOnly, encoding } = settings.config;
   if (block === undefined) {
     if (!isAlone) return undefined;
     if (rowProgram === undefined) return isLatestRead ? 'latest row' : undefined;
     if (isDefaultReadOnly) return undefined;
+    // These routes commit before they send the row, so converting it to the client's encoding must not fail.
+    if (columns !== undefined && encoding !== UTF8) return undefined;
     const isTried = shared.leaderRuns.isWorthTrying(rowProgram);
     return isTried ? 'row at its leader' : 'row in its own transaction';
   }
@@ -70,7 +72,10 @@ export function rowRouteOf(
   if ((block.isReadOnly && !isReadOnly) || isPartOfLoad(block, plan)) return undefined;
   // A rollback to a savepoint would drop a deferred statement, and its predicted row count would never be checked.
   const isDeferred =
-    rowProgram !== undefined && !block.hasSavepoints && block.txn.mayDefer(rowProgram.table);
+    rowProgram !== undefined &&
+    columns === undefined &&
+    !block.hasSavepoints &&
+    block.txn.mayDefer(rowProgram.table);
   return isDeferred ? 'row with the commit' : 'row in the block';
 }
 

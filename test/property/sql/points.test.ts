@@ -2,13 +2,22 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
+import { Planner } from '../../../sql/plan/planner.ts';
+import type { Plan, PlanRequest } from '../../../sql/plan/statement-planner.ts';
+import type { Work } from '../../../src/base/work.ts';
 import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
 /**
- * Tests the fast path for single-row statements, which a statement timeout disables. A session with a timeout and one
- * without must return the same results and errors.
+ * Tests the fast path for single-row statements. A session whose plans have no fast path must return the same results
+ * and errors.
  */
+class OperatorPlanner extends Planner {
+  override *plan(request: PlanRequest): Work<Plan> {
+    return { ...(yield* super.plan(request)), pointRead: undefined, rowProgram: undefined };
+  }
+}
+
 const SCHEMA =
   'CREATE TABLE t (id int PRIMARY KEY, a int NOT NULL, b text, CHECK (a < 90));' +
   'CREATE TABLE u (id int PRIMARY KEY, a int, b text);' +
@@ -23,7 +32,7 @@ const id = fc.oneof(fc.integer({ min: 1, max: 5 }).map(String), fc.constantFrom(
 const text = fc.constantFrom("'p'", "'q'", 'NULL', "'it''s'");
 const table = fc.constantFrom('t', 'u');
 
-const statement = fc.oneof(
+const plain = fc.oneof(
   fc.tuple(table, id).map(([t, i]) => `SELECT a, b FROM ${t} WHERE id = ${i}`),
   fc.tuple(table, id).map(([t, i]) => `SELECT b, id + a AS s FROM ${t} WHERE id = ${i} AND a > 3`),
   fc.tuple(table, id).map(([t, i]) => `SELECT a FROM ${t} WHERE id = ${i} FOR UPDATE`),
@@ -49,6 +58,13 @@ const statement = fc.oneof(
     'SELECT * FROM w ORDER BY a',
   ),
 );
+
+const returning = fc.constantFrom('', '', ' RETURNING *', ' RETURNING b, 10 / (a - 3)');
+const limit = fc.constantFrom('', '', ' LIMIT 1', ' LIMIT 0', ' LIMIT -1', ' LIMIT 2 OFFSET 1');
+const statement = fc.tuple(plain, returning, limit).map(([sql, afterChange, afterQuery]) => {
+  if (/^(INSERT|UPDATE|DELETE)/.test(sql)) return sql + afterChange;
+  return sql.startsWith('SELECT') ? sql + afterQuery : sql;
+});
 
 async function answer(session: Session, sql: string): Promise<unknown> {
   const sink = new CollectingSink(() => session.format());
@@ -91,15 +107,13 @@ describe('a statement on one row', () => {
       await fc.assert(
         fc.asyncProperty(script, async (steps) => {
           const sessions = await Promise.all(
-            [undefined, '1h'].map(async (timeout) => {
-              const session = await makeHarness({ isAsync }).open();
+            [new Planner(), new OperatorPlanner()].map(async (planner) => {
+              const session = await makeHarness({ isAsync }, planner).open();
               await answer(session, SCHEMA);
-              if (timeout !== undefined)
-                await answer(session, `SET statement_timeout = '${timeout}'`);
               return session;
             }),
           );
-          for (const [sql, isPrepared] of steps) {
+          for (const [sql, isPrepared] of [...steps, ...steps]) {
             const [fast, general] = await Promise.all(
               sessions.map((session) => (isPrepared ? prepared : answer)(session, sql)),
             );
@@ -107,7 +121,7 @@ describe('a statement on one row', () => {
           }
           for (const session of sessions) session.close();
         }),
-        { numRuns: 150 },
+        { numRuns: 100 },
       );
     });
   }

@@ -59,10 +59,10 @@ const UPSERT = 'INSERT INTO t VALUES (1, 1) ON CONFLICT (k) DO UPDATE SET v = t.
  * Sets up a gateway and a receiving node. `run` executes the gateway's row program at the receiver, and returns whether
  * it ran.
  */
-async function setUp(): Promise<{
+async function setUp(statement = UPSERT): Promise<{
   kv: PairKv;
   planner: WatchedPlanner;
-  run: () => Promise<boolean>;
+  run: (bytesLeftOut?: number) => Promise<boolean>;
 }> {
   const env = {
     clock: nodeClock,
@@ -82,17 +82,20 @@ async function setUp(): Promise<{
     onFatal: () => undefined,
     parameters: new Map(),
   });
-  for (const text of [CREATE, UPSERT, UPSERT]) {
+  for (const text of [CREATE, statement, statement]) {
     await session.simpleQuery(text, new CollectingSink(() => session.format()));
   }
   const program = must(kv.programs.at(-1));
-  const run = async (): Promise<boolean> => {
+  const run = async (bytesLeftOut = 0): Promise<boolean> => {
     const txn = kv.begin({ txnMaxBytes: 1000, signal: new AbortController().signal });
-    const hasRun = await must(kv.runners[1])(program, txn);
+    const hasRun = await must(kv.runners[1])(
+      program.subarray(0, program.length - bytesLeftOut),
+      txn,
+    );
     txn.rollback();
     // Background planning does no I/O, so a few event-loop iterations are enough to finish it.
     for (let turns = 0; turns < 10; turns++) await nextTurn();
-    return hasRun;
+    return hasRun !== false;
   };
   return { kv, planner, run };
 }
@@ -102,6 +105,18 @@ describe('a statement from another node', () => {
     const { run } = await setUp();
     expect([await run(), await run(), await run()]).toEqual([false, true, true]);
   });
+
+  it.each([
+    ['2', true],
+    ['extract(year FROM now())', false],
+  ])(
+    'runs without the clock, which older releases do not send, unless it needs it: %s',
+    async (value, runs) => {
+      const { run } = await setUp(`${UPSERT} + ${value}`);
+      const clockBytes = 8 + 8 + 1 + 'UTC'.length;
+      expect([await run(), await run(), await run(clockBytes)]).toEqual([false, true, runs]);
+    },
+  );
 
   it('is planned again if its plan was invalidated before its first use', async () => {
     const { kv, planner, run } = await setUp();

@@ -18,7 +18,16 @@ async function routeOf(session: Session, sql: string): Promise<string | null | u
 const ROUTES = [
   ['SELECT v FROM t WHERE k = 1', 'latest row', 'row in the block'],
   ['UPDATE t SET v = 2 WHERE k = 1', 'row at its leader', 'row in the block'],
-  ['UPDATE t SET v = 2 WHERE k = 1 RETURNING v', 'implicit transaction', 'block'],
+  ['UPDATE t SET v = 2 WHERE k = 1 RETURNING v', 'row at its leader', 'row in the block'],
+  ['DELETE FROM t WHERE k = 1 RETURNING (SELECT max(v) FROM t)', 'implicit transaction', 'block'],
+  [
+    "DELETE FROM t WHERE k = 1 RETURNING set_config('a.b', 'c', true)",
+    'implicit transaction',
+    'block',
+  ],
+  ['SELECT v FROM t WHERE k = 1 LIMIT 1', 'latest row', 'row in the block'],
+  ['SELECT v FROM t WHERE k = 1 ORDER BY k LIMIT 1 OFFSET 0', 'latest row', 'row in the block'],
+  ['SELECT v FROM t WHERE k = 1 LIMIT 1 FOR UPDATE', 'implicit transaction', 'row in the block'],
   ['SELECT v FROM t WHERE k > 1', 'latest read', 'block'],
   ['SELECT a.v FROM t a, t b', 'implicit transaction', 'block'],
 ] as const;
@@ -28,8 +37,10 @@ it('is shown by EXPLAIN, in autocommit mode and in a transaction block', async (
   await execute(session, 'CREATE TABLE t (k int PRIMARY KEY, v int)');
   for (const [sql, alone] of ROUTES) expect(await routeOf(session, sql)).toBe(`Route: ${alone}`);
   await execute(session, 'SET statement_timeout = 1000');
-  expect(await routeOf(session, ROUTES[0][0])).toBe('Route: latest read');
-  await execute(session, 'RESET statement_timeout; BEGIN');
+  expect(await routeOf(session, ROUTES[0][0])).toBe('Route: latest row');
+  await execute(session, "SET client_encoding = 'LATIN1'");
+  expect(await routeOf(session, ROUTES[2][0])).toBe('Route: implicit transaction');
+  await execute(session, 'BEGIN');
   for (const [sql, , block] of ROUTES) expect(await routeOf(session, sql)).toBe(`Route: ${block}`);
 });
 
@@ -59,4 +70,64 @@ it("is counted in the node's metrics", async () => {
     'routeLatestRead 1',
     'routeImplicitTxn 1',
   ]);
+});
+
+it('applies LIMIT and OFFSET parameters to a read by key', async () => {
+  const harness = makeHarness();
+  const session = await harness.open();
+  await execute(session, 'CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 7)');
+  await session.parse('s', 'SELECT v FROM t WHERE k = 1 LIMIT $1 OFFSET $2', []);
+  const tagOf = async (limit: bigint | null, offset: bigint): Promise<string | undefined> => {
+    const sink = new CollectingSink(() => session.format());
+    await session.bind('', 's', [limit, offset]);
+    await session.execute('', 0, true, sink);
+    return sink.results[0]?.tag;
+  };
+  await tagOf(1n, 0n);
+  const tags = [
+    await tagOf(5n, 0n),
+    await tagOf(null, 0n),
+    await tagOf(0n, 0n),
+    await tagOf(1n, 1n),
+  ];
+  expect(tags).toEqual(['SELECT 1', 'SELECT 1', 'SELECT 0', 'SELECT 0']);
+  expect(harness.counters.routeLatestRow).toBeGreaterThanOrEqual(4);
+  await expect(tagOf(-1n, 0n)).rejects.toMatchObject({ sqlState: '2201W' });
+});
+
+it.each([
+  ['SELECT v FROM t WHERE k = 1', 'SELECT'],
+  ['UPDATE t SET v = v WHERE k = 1 RETURNING v', 'UPDATE'],
+])('gives the same responses under a row limit on every route: %s', async (text, word) => {
+  const harness = makeHarness();
+  const session = await harness.open();
+  await execute(session, 'CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 7)');
+  await session.parse('s', text, []);
+  const sink = new CollectingSink(() => session.format());
+  await execute(session, 'BEGIN');
+  for (const portal of ['operators', 'point']) {
+    await session.bind(portal, 's', []);
+    await session.execute(portal, 1, true, sink);
+    await session.execute(portal, 1, true, sink);
+    await session.simpleQuery(`FETCH 1 FROM ${portal}`, sink);
+  }
+  await session.bind('', 's', []);
+  await session.execute('', 2, true, sink);
+  const inParts = ['(suspended) 1', `${word} 0 0`, 'FETCH 0 0'];
+  const responses = sink.results.map(({ tag, rows }) => `${tag} ${rows.length}`);
+  expect(responses).toEqual([...inParts, ...inParts, `${word} 1 1`]);
+  expect(harness.counters.routeRowInBlock).toBe(2);
+});
+
+it('is a latest read under a row limit, if a Sync follows', async () => {
+  const harness = makeHarness();
+  const session = await harness.open();
+  await execute(session, 'CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)');
+  await session.parse('s', 'SELECT k FROM t WHERE k > 0', []);
+  const sink = new CollectingSink(() => session.format());
+  await session.bind('', 's', []);
+  await session.execute('', 2, true, sink);
+  await session.sync();
+  expect(sink.results).toMatchObject([{ tag: '(suspended)', rows: [['1'], ['2']] }]);
+  expect(harness.counters.routeLatestRead).toBe(1);
 });
