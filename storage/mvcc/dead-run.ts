@@ -27,6 +27,8 @@ export class DeadRun {
   #isAfterRow = false;
   #steps = 0;
   #hasSkipped = false;
+  /** Whether the last try to skip succeeded. It has probably stopped at a recent write, and the dead span continues. */
+  #isInDeadSpan = false;
 
   constructor(spans: DeadSpans, origin: Key, isReverse: boolean, recordTs: Timestamp) {
     this.#spans = spans;
@@ -45,7 +47,7 @@ export class DeadRun {
   step(): boolean {
     this.#spans.steppedCount++;
     this.total++;
-    return ++this.#steps % bulkSizes.deadRunKeys === 0 || this.isExhausted;
+    return ++this.#steps % bulkSizes.deadRunKeys === 0 || this.#isInDeadSpan || this.isExhausted;
   }
 
   /**
@@ -56,7 +58,8 @@ export class DeadRun {
     const next = this.#isReverse
       ? this.#spans.skipBackward({ start: bound, end: position }, ts)
       : this.#spans.skipForward({ start: position, end: bound }, ts);
-    this.#hasSkipped ||= next !== position;
+    this.#isInDeadSpan = next !== position;
+    this.#hasSkipped ||= this.#isInDeadSpan;
     return next;
   }
 
