@@ -10,17 +10,19 @@ import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 const VALIDATION_MS = 45_000;
 
 /**
- * Delays each validation of a multi-key span at node 2 by `VALIDATION_MS`. Returns a function that counts the delayed
- * validations.
+ * Delays each validation of the first multi-key span that node 2 validates by `VALIDATION_MS`. Returns a function that
+ * counts the delayed validations.
  */
 function slowDownValidation(test: Reshaping): () => number {
   const slow = test.replica(2, RIGHT)?.replica.host;
   const hasNewer = Reflect.get(MvccStore.prototype, 'hasNewer');
   let count = 0;
+  let first: string | undefined;
   const spy = vi.spyOn(MvccStore.prototype, 'hasNewer');
   spy.mockImplementation(function (this: MvccStore, span, ts): MaybePromise<boolean> {
     const check = (): MaybePromise<boolean> => hasNewer.call(this, span, ts);
     if (this !== slow?.mvcc || span.end.startsWith(span.start)) return check();
+    if (span.start !== (first ??= span.start)) return check();
     count++;
     return slow.env.scheduler.sleep(VALIDATION_MS).then(check);
   });
