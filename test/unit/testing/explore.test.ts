@@ -83,7 +83,12 @@ describe('strict serializability', () => {
       undecided: [],
     });
     expect(ends).toEqual(ends.toReversed());
-    const error = await withBroken('TXN-7', () => found(crosswise, CALM));
+    // Reservations would run the two clients in turn, and leave nothing for validation to catch.
+    const unreserved = async (db: Queryable): Promise<void> => {
+      await setup(db);
+      await db.query('ALTER ROLE ALL SET read_reservations = off');
+    };
+    const error = await withBroken('TXN-7', () => found({ ...crosswise, setup: unreserved }, CALM));
     expect(error.kind).toBe('serializability');
   });
 
