@@ -5,7 +5,7 @@ import pg from 'pg';
 import { freePort } from '../../support/free-ports.ts';
 import type { ClusterNode } from '../../support/process-cluster.ts';
 import { directus } from './directus.ts';
-import type { Application } from './harness.ts';
+import type { Application, Runs } from './harness.ts';
 import { Harness } from './harness.ts';
 import { prefect } from './prefect.ts';
 import { redmine } from './redmine.ts';
@@ -17,14 +17,14 @@ export const APPLICATIONS: readonly Application[] = [directus, prefect, redmine,
 /** Runs the application in a new database of the server at `serverUrl`, and returns whether it passed. */
 export async function driveApplication(
   { name, drive }: Application,
-  { serverUrl, count }: { serverUrl: string; count: number },
+  { serverUrl, ...runs }: Runs & { serverUrl: string },
 ): Promise<boolean> {
   const database = `clients_${name}`;
   await query(serverUrl, `DROP DATABASE IF EXISTS ${database}`);
   await query(serverUrl, `CREATE DATABASE ${database}`);
   const url = new URL(serverUrl);
   url.pathname = database;
-  const harness = new Harness(url.href, count);
+  const harness = new Harness(url.href, runs);
   try {
     await drive(harness);
   } catch (error) {

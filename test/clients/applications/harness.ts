@@ -32,11 +32,16 @@ interface Program {
   readonly cwd?: string;
 }
 
+export interface Runs {
+  /** How often `measure` runs each operation whose title contains `only`. The others run once per client. */
+  readonly count: number;
+  readonly only: string;
+}
+
 export class Harness {
   /** The URL of an empty database. */
   readonly url: string;
-  /** How often `measure` runs each operation. */
-  readonly count: number;
+  readonly #runs: Runs;
   /** A temporary directory, which also holds the output of the programs. */
   readonly dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-application-'));
   readonly #log = path.join(this.dir, 'output');
@@ -44,9 +49,9 @@ export class Harness {
   readonly #running = new Map<number, Promise<unknown>>();
   isPassed = true;
 
-  constructor(url: string, count: number) {
+  constructor(url: string, runs: Runs) {
     this.url = url;
-    this.count = count;
+    this.#runs = runs;
   }
 
   /** Runs a program to its end, and prints how long it took. */
@@ -72,7 +77,7 @@ export class Harness {
   }
 
   /**
-   * Runs `operation` `count` times from concurrent clients without pauses, and prints the failures by reason. Returns
+   * Runs `operation` repeatedly from concurrent clients without pauses, and prints the failures by reason. Returns
    * the results of the runs that succeeded.
    */
   async measure<T>(
@@ -82,9 +87,10 @@ export class Harness {
     const results: T[] = [];
     const reasons = new Map<string, number>();
     const start = performance.now();
+    const count = title.includes(this.#runs.only) ? this.#runs.count : CLIENT_COUNT;
     let next = 0;
     const runClient = async (client: number): Promise<void> => {
-      while (next < this.count) {
+      while (next < count) {
         try {
           results.push(await operation(next++, client));
         } catch (error) {
@@ -94,10 +100,10 @@ export class Harness {
       }
     };
     await Promise.all(Array.from({ length: CLIENT_COUNT }, (_, client) => runClient(client)));
-    const failed = this.count - results.length;
-    console.log(`  ${title}: ${failed} of ${this.count} failed, ${secondsSince(start)} s`);
+    const failed = count - results.length;
+    console.log(`  ${title}: ${failed} of ${count} failed, ${secondsSince(start)} s`);
     for (const [reason, times] of reasons) console.log(`    ${times} times: ${reason}`);
-    if (failed > this.count * FAILED_SHARE_MAX) this.isPassed = false;
+    if (failed > count * FAILED_SHARE_MAX) this.isPassed = false;
     return results;
   }
 

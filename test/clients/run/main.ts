@@ -3,7 +3,8 @@
  * runs the Node.js clients, and `--all` adds those of other languages. The results are written to the manual's table of
  * clients. The exit code is 1 if a client failed.
  *
- * `--applications` drives complete applications with concurrent users instead, `--count` times per operation.
+ * `--applications` drives complete applications with concurrent users instead, `--count` times per operation. With
+ * `--only TEXT`, an operation whose title lacks that text runs once per client, to create what later ones need.
  *
  * `--url` runs the applications against another server, which shows whether a failure is the fault of the application
  * or of Quorate.
@@ -29,6 +30,7 @@ const { values: options, positionals: names } = parseArgs({
     all: { type: 'boolean' },
     applications: { type: 'boolean' },
     count: { type: 'string', default: '100' },
+    only: { type: 'string', default: '' },
     url: { type: 'string' },
   },
 });
@@ -119,7 +121,7 @@ try {
     print(
       `${application.name} ${(await installedVersion(application, application.packages[0] ?? '')) ?? ''}`,
     );
-    const isPassed = await driveApplication(application, { serverUrl, count });
+    const isPassed = await driveApplication(application, { serverUrl, count, only: options.only });
     print(`${application.name}: ${isPassed ? 'passes' : 'fails'}`);
     if (!isPassed) process.exitCode = 1;
   }
