@@ -52,7 +52,7 @@ import type { SendOptions } from './routing/range-router.ts';
 import { commitDeferred, commitTxn } from './commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
 import { DeferredPrograms } from './deferred-programs.ts';
-import { LockedRows } from './locks/locked-rows.ts';
+import { KnownRows } from './known-rows.ts';
 import { Grants } from './locks/grants.ts';
 import type { FenceLockPorts } from './locks/range-locks.ts';
 import { lockFences, lockKeys, clockReadingForLocks } from './locks/range-locks.ts';
@@ -102,7 +102,7 @@ export class ClusterTxn implements SessionTxn {
   readonly #grants: Grants;
   /** Created on the first lock request, because many transactions lock nothing. */
   #lockClient: LockClient | undefined;
-  #lockedRows: LockedRows | undefined;
+  #knownRows: KnownRows | undefined;
   #advisor: ReadAdvisor | undefined;
   /** Created on the first read of a statement that has an advisor. */
   #reservations: TxnReservations | undefined;
@@ -314,7 +314,7 @@ export class ClusterTxn implements SessionTxn {
     keys: readonly Key[],
     table: TableFence | undefined,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
-    const known = table && this.#lockedRows?.find(keys, table, 'key share', this.#snapshot.ts);
+    const known = table && this.#knownRows?.find(keys, table, this.#snapshot.ts);
     if (known !== undefined) return known;
     const fences = this.#fences.fencesToCheck(table);
     const byRead = (): MaybePromise<Timestamp | undefined> =>
@@ -323,7 +323,14 @@ export class ClusterTxn implements SessionTxn {
       const ts = isBroken('TXN-2') ? this.#services.hlc.read() : readTs;
       const ports = { options: this.#sendOptions(), reads: this.#followerReads };
       const check = (reply: RangeReply): void => this.#check(reply);
-      return getKeys(this.#services, keys, { ...ports, ts, fences, check });
+      const values = getKeys(this.#services, keys, { ...ports, ts, fences, check });
+      // Only statements in a block have an advisor. Reads of several keys are seldom repeated.
+      const key = keys.length === 1 && this.#advisor !== undefined ? keys[0] : undefined;
+      if (key === undefined) return values;
+      return thenMaybe(values, (found) => {
+        this.#keepRow(key, found[0], table, undefined);
+        return found;
+      });
     });
   }
 
@@ -400,7 +407,7 @@ export class ClusterTxn implements SessionTxn {
     if (keys.length > 0) {
       const isPlain = table !== undefined && options.alsoRead === undefined;
       const known = isPlain
-        ? this.#lockedRows?.find(keys, table, options.strength, this.#snapshot.ts)
+        ? this.#knownRows?.find(keys, table, this.#snapshot.ts, options.strength)
         : undefined;
       if (known !== undefined) return keys.map((key, i) => this.#lockedRow(key, known[i]));
       const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
@@ -457,16 +464,16 @@ export class ClusterTxn implements SessionTxn {
     keys.forEach((key, i) => this.#keepRow(key, rows[i]?.value, table, strength));
   }
 
-  /** Keeps the value of a locked row. The snapshot must already include that value. */
+  /** Keeps the value of a row that was locked or read. The snapshot must already include that value. */
   #keepRow(
     key: Key,
     value: Uint8Array | undefined,
     table: TableFence | undefined,
-    strength: LockStrength,
+    strength: LockStrength | undefined,
   ): void {
     const { ts } = this.#snapshot;
     if (table === undefined || ts === undefined) return;
-    (this.#lockedRows ??= new LockedRows()).add({ key, value, strength, table }, ts);
+    (this.#knownRows ??= new KnownRows()).add({ key, value, strength, table }, ts);
   }
 
   #lockedRow(key: Key, value: Uint8Array | undefined): LockedRow {
@@ -712,7 +719,7 @@ export class ClusterTxn implements SessionTxn {
   rollbackTo(mark: KvMark): void {
     this.#dropWrites(mark);
     this.#reads.dropFiltersSince(mark.readCount);
-    this.#lockedRows = undefined;
+    this.#knownRows = undefined;
     this.#grants.releaseSince(mark.lockCount, this.#services.router, this.txnId);
   }
 

@@ -12,6 +12,30 @@ it('application statements do the recorded amount of work', async () => {
   await expect(await countWork()).toMatchFileSnapshot('statement-work.txt');
 });
 
+it('a foreign key check reuses a row that the block has read, and COMMIT still validates it', async () => {
+  const setting = await Setting.start(4);
+  const [gateway] = setting.others;
+  const connect = (i: number): Promise<Client> =>
+    setting.world.settle(setting.connect(gateway, 'quorate', 'u', i));
+  const [client, other] = [await connect(1), await connect(2)];
+  await setting.all(client, [
+    'CREATE TABLE parent (id int PRIMARY KEY)',
+    'CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent)',
+    'INSERT INTO parent VALUES (1), (2), (3)',
+    'INSERT INTO child VALUES (0, 1)',
+    'BEGIN',
+    'SELECT FROM parent WHERE id = 2',
+  ]);
+  const readsOf = async (id: number): Promise<number> => {
+    const insert = `INSERT INTO child VALUES (${id}, ${id})`;
+    const counted = await setting.counted(gateway, () => setting.all(client, [insert]));
+    return counted['rangeReadsRemote']! + counted['rangeReadsSettled']!;
+  };
+  expect([await readsOf(2), await readsOf(3)]).toEqual([0, 1]);
+  await setting.all(other, ['DELETE FROM parent WHERE id = 2']);
+  expect(await setting.world.settle(client.run('COMMIT'))).toBe('40001');
+});
+
 it('concurrent SKIP LOCKED consumers take each task once, without restarts', async () => {
   const setting = await Setting.start(5);
   const connect = (i: number): Promise<Client> =>
