@@ -321,9 +321,10 @@ export class ClusterTxn implements SessionTxn {
       this.#takeSnapshotByRead(keys, fences);
     return thenMaybe(this.#readTs(byRead), (readTs) => {
       const ts = isBroken('TXN-2') ? this.#services.hlc.read() : readTs;
-      const ports = { options: this.#sendOptions(), reads: this.#followerReads };
+      const options = this.#sendOptions();
       const check = (reply: RangeReply): void => this.#check(reply);
-      const values = getKeys(this.#services, keys, { ...ports, ts, fences, check });
+      const reads = this.#followerReads;
+      const values = getKeys(this.#services, keys, { options, reads, ts, fences, check });
       // Only statements in a block have an advisor. Reads of several keys are seldom repeated.
       const key = keys.length === 1 && this.#advisor !== undefined ? keys[0] : undefined;
       if (key === undefined) return values;
@@ -346,7 +347,7 @@ export class ClusterTxn implements SessionTxn {
     if (first === undefined) return undefined;
     const range = this.#services.router.find(first);
     if (!spanHasAll(range, keys)) return undefined;
-    const request = { kind: 'get', keys, ts: TS_ZERO, fences } as const;
+    const request = { kind: 'get', keys, ts: TS_ZERO, fences, openedBy: undefined } as const;
     return this.#followerReads.open(range, request, this.#sendOptions());
   }
 

@@ -61,5 +61,6 @@ export function currentType(catalog: CatalogNames, oid: number): SqlType | undef
 
 /** Converts a table row to a value of the table's row type. */
 export function recordOf({ columns }: TableDescriptor, row: Row): Datum {
+  if (!columns.some(({ isHidden }) => isHidden)) return listArray(row);
   return listArray(row.filter((_value, i) => columns[i]?.isHidden !== true));
 }

@@ -41,12 +41,10 @@ export function compileCall(
     const orderBy = keys.map((key) => key(frame));
     const compare = (a: Row, b: Row): number => compareKeys(orderBy, a, b);
     return {
-      ...(ofSorted && {
-        ofSorted: {
-          direct: direct.map((each) => each(frame)),
-          start: (count, values) => ofSorted.result({ count, direct: values, compare }),
-        },
-      }),
+      ofSorted: ofSorted && {
+        direct: direct.map((each) => each(frame)),
+        start: (count, values) => ofSorted.result({ count, direct: values, compare }),
+      },
       aggregate: { ...aggregate, final: (state) => aggregate.final(state, frame.ctx) },
       finish: finish && ((state) => finish(state, frame.ctx)),
       args: args.map((arg) => evaluateIn(arg, frame)),

@@ -24,60 +24,55 @@ interface LookUpOptions {
 }
 
 export function lookUpIn(node: PlanNode, { execution }: Frame, asking: LookUpOptions): LookUp {
-  const { frameOf, isFirstOnly, isAsked = () => true } = asking;
   const { lookUps } = node;
   if (lookUps === undefined || execution.txn === undefined) {
-    return {
-      kind: 'each',
-      *find(row) {
-        return isAsked(row) ? yield* lookUp(node, frameOf(row), isFirstOnly) : NONE;
-      },
-    };
+    return { kind: 'each', find: (row) => lookUp(node, row, asking) };
   }
-  return {
-    kind: 'batch',
-    *find(rows) {
-      const asked = rows.map(isAsked);
-      const frames = rows.filter((_, i) => asked[i]).map(frameOf);
-      return answers(asked, yield* lookUpSome(lookUps, frames, execution));
-    },
-  };
+  return { kind: 'batch', find: (rows) => lookUpSome(lookUps, rows, asking, execution) };
 }
 
 const NONE: readonly Row[] = [];
+const noMatch: Answer = () => NONE;
 
 /**
- * Aligns the lookup results with the left rows. The batch may be incomplete, so the list ends before the first row that
- * was requested but not fetched.
+ * Returns one answer per left row. The batch may be incomplete, so the list ends before the first row that was
+ * requested but not fetched.
  */
-function answers(asked: readonly boolean[], found: readonly Answer[]): readonly Answer[] {
-  const all: Answer[] = [];
-  let at = 0;
-  for (const isAsked of asked) {
-    const answer = isAsked ? found[at++] : () => NONE;
-    if (answer === undefined) break;
-    all.push(answer);
-  }
-  return all;
-}
-
 function* lookUpSome(
   lookUps: LookUps,
-  frames: readonly Frame[],
+  rows: readonly Row[],
+  { frameOf, isAsked }: LookUpOptions,
   ports: MemoryPorts,
 ): Steps<readonly Answer[]> {
+  const asked = isAsked && rows.map(isAsked);
+  const frames: Frame[] = [];
+  for (let i = 0; i < rows.length; i++) {
+    if (asked?.[i] !== false) frames.push(frameOf(must(rows[i])));
+  }
   const found = yield* lookUps(frames);
-  return found.map((make) => () => budgeted(make(), ports));
+  const budget = MemoryBudget.forUnspillable('lookup join', ports);
+  const answers: Answer[] = [];
+  for (let i = 0, at = 0; i < rows.length; i++) {
+    const make = asked?.[i] === false ? noMatch : found[at++];
+    if (make === undefined) break;
+    answers.push(() => budgeted(make(), budget));
+  }
+  return answers;
 }
 
-function budgeted(rows: readonly Row[], ports: MemoryPorts): readonly Row[] {
-  const budget = MemoryBudget.forUnspillable('lookup join', ports);
+function budgeted(rows: readonly Row[], budget: MemoryBudget): readonly Row[] {
   for (const row of rows) budget.addRow(row);
   budget.reset();
   return rows;
 }
 
-function* lookUp(node: PlanNode, frame: Frame, isFirstOnly: boolean): Steps<readonly Row[]> {
+function* lookUp(
+  node: PlanNode,
+  left: Row,
+  { frameOf, isAsked, isFirstOnly }: LookUpOptions,
+): Steps<readonly Row[]> {
+  if (isAsked?.(left) === false) return NONE;
+  const frame = frameOf(left);
   const operator = node.open(frame);
   const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
   const rows: Row[] = [];

@@ -87,7 +87,7 @@ import {
   constantCount,
   functionRows,
   rowCounts,
-  valueRows,
+  ValueRows,
   compileSetCalls,
 } from './row-sources.ts';
 import { setAsJoin } from './repeated-joins.ts';
@@ -452,7 +452,7 @@ export class PlanBuilder {
       title: rel.columns.length === 0 ? 'Result' : 'Values Scan',
       details: [],
       point: single === undefined || waits ? undefined : pointValues(single),
-      open: (frame) => new IterableOperator(valueRows(rows, frame), frame.execution, batchRows),
+      open: (frame) => new IterableOperator(new ValueRows(rows, frame), frame.execution, batchRows),
     };
   }
 

@@ -38,20 +38,28 @@ export function compileRows({ rows, samples }: ValuesRel, env: RowEnv): Compiled
   return (index) => (kept[index] ??= rows[index]?.map(compile));
 }
 
-export function valueRows(rows: CompiledRows, frame: Frame): Iterable<Row> {
-  // This iterator cannot be a generator: `next` must be callable again after a row throws `EvaluationWait`.
-  let at = 0;
-  return {
-    [Symbol.iterator]: () => ({
-      next: () => {
-        const row = rows(at);
-        if (row === undefined) return { done: true, value: undefined };
-        const value = row.map((compiled) => compiled(NO_ROW, frame));
-        at++;
-        return { done: false, value };
-      },
-    }),
-  };
+/** The rows of a VALUES list. It cannot be a generator: `next` must be callable again after an `EvaluationWait`. */
+export class ValueRows implements IterableIterator<Row> {
+  readonly #rows: CompiledRows;
+  readonly #frame: Frame;
+  #at = 0;
+
+  constructor(rows: CompiledRows, frame: Frame) {
+    this.#rows = rows;
+    this.#frame = frame;
+  }
+
+  [Symbol.iterator](): this {
+    return this;
+  }
+
+  next(): IteratorResult<Row> {
+    const row = this.#rows(this.#at);
+    if (row === undefined) return { done: true, value: undefined };
+    const value = row.map((compiled) => compiled(NO_ROW, this.#frame));
+    this.#at++;
+    return { done: false, value };
+  }
 }
 
 interface SetCall {

@@ -352,11 +352,11 @@ export class SessionContext {
 
   newBlock(
     isExplicit: boolean,
-    { isQuery = false, asOf, insteadOf, ...modes }: NewBlock = {},
+    { isQuery = false, asOf, insteadOf, isReadOnly: isAskedReadOnly }: NewBlock = {},
   ): TransactionBlock {
     const { kv, catalogCache } = this.shared;
     const { txnMaxBytes, isDefaultReadOnly } = this.settings.config;
-    const isReadOnly = asOf !== undefined || (modes.isReadOnly ?? isDefaultReadOnly);
+    const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
     const hasLostLately = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
     const { group } = this.advisory;
     const txn = kv.begin({ txnMaxBytes, signal: this.signal, hasLostLately, group, asOf });

@@ -81,11 +81,11 @@ export class SessionEvalContext implements EvalContext {
   #transactionMicros: bigint | undefined;
   #hasSlept = false;
   /** Whether each schema that this statement has asked about exists. */
-  readonly #schemas = new Map<string, boolean>();
+  #schemas: Map<string, boolean> | undefined;
   /** Sizes of spans in bytes, by start key. */
-  readonly #sizes = new Map<Key, number>();
+  #sizes: Map<Key, number> | undefined;
   /** Cached results of the set-returning system functions, by function name and arguments. */
-  readonly #serverRows = new Map<string, readonly ArrayValue[]>();
+  #serverRows: Map<string, readonly ArrayValue[]> | undefined;
   /** Cached results of `inSteps`. `COMPUTED_MAX` is meant to be large enough for all calls in one expression. */
   #computed: LruCache<string, string> | undefined;
   /** The last result of each invariant call of the statement. */
@@ -116,9 +116,9 @@ export class SessionEvalContext implements EvalContext {
     this.#transactionMs = block?.startMs ?? time.transactionMs;
     this.#transactionMicros = undefined;
     this.#hasSlept = false;
-    if (this.#schemas.size > 0) this.#schemas.clear();
-    if (this.#sizes.size > 0) this.#sizes.clear();
-    if (this.#serverRows.size > 0) this.#serverRows.clear();
+    this.#schemas = undefined;
+    this.#sizes = undefined;
+    this.#serverRows = undefined;
     this.#objectNames = undefined;
     this.#locks = undefined;
     this.#computed = undefined;
@@ -213,7 +213,7 @@ export class SessionEvalContext implements EvalContext {
 
   get currentSchemas(): readonly string[] {
     return this.#ctx.settings.config.namedPath.filter((name) => {
-      const isThere = this.#schemas.get(name);
+      const isThere = this.#schemas?.get(name);
       if (isThere === undefined) throw new EvaluationWait(() => this.#findSchema(name));
       return isThere;
     });
@@ -221,7 +221,7 @@ export class SessionEvalContext implements EvalContext {
 
   *#findSchema(name: string): Steps<void> {
     const isThere = yield* withCatalog(this.#ctx, (catalog) => catalog.hasSchema(name));
-    this.#schemas.set(name, isThere);
+    (this.#schemas ??= new Map()).set(name, isThere);
   }
 
   get objectNames(): CatalogObjectNames {
@@ -242,7 +242,7 @@ export class SessionEvalContext implements EvalContext {
   bytesIn(spans: readonly Span[]): number {
     let bytes = 0;
     for (const span of spans) {
-      const known = this.#sizes.get(span.start);
+      const known = this.#sizes?.get(span.start);
       if (known === undefined) throw new EvaluationWait(() => this.#measure(spans));
       bytes += known;
     }
@@ -256,12 +256,12 @@ export class SessionEvalContext implements EvalContext {
         ? Promise.resolve(bytesIn(temporary.rows.state(), span))
         : shared.kv.sizeOf(span);
     const sizes = yield* wait(Promise.all(spans.map(sizeOf)));
-    spans.forEach(({ start }, i) => this.#sizes.set(start, sizes[i] ?? 0));
+    spans.forEach(({ start }, i) => (this.#sizes ??= new Map()).set(start, sizes[i] ?? 0));
   }
 
   serverRows(name: string, args: readonly Datum[] = []): readonly ArrayValue[] {
     const key = `${name} ${args.map(String).join()}`;
-    const known = this.#serverRows.get(key);
+    const known = this.#serverRows?.get(key);
     if (known === undefined) throw new EvaluationWait(() => this.#findServerRows(key, name, args));
     return known;
   }
@@ -276,7 +276,8 @@ export class SessionEvalContext implements EvalContext {
   }
 
   *#findServerRows(key: string, name: string, args: readonly Datum[]): Steps<void> {
-    this.#serverRows.set(key, yield* wait(serverRows(this.#ctx, name, args)));
+    const rows = yield* wait(serverRows(this.#ctx, name, args));
+    (this.#serverRows ??= new Map()).set(key, rows);
   }
 
   inSteps(key: string, work: () => Generator<undefined, string>): string {

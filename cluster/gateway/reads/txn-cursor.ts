@@ -163,6 +163,8 @@ export class TxnCursor implements KvCursor {
       limitBytes: BATCH_BYTES,
       fences: this.#ports.fences(),
       isPacked: this.#isPacked,
+      // A first read overwrites this field in a copy, which is much faster than adding it.
+      openedBy: undefined,
     };
   }
 

@@ -52,10 +52,12 @@ export interface AggregateCall {
    * Set for an ordered-set aggregate, which processes a group once it is sorted. The `direct` arguments are evaluated
    * over the group's key values.
    */
-  readonly ofSorted?: {
-    readonly direct: readonly Evaluate[];
-    start(count: number, direct: readonly Datum[]): SortedSteps;
-  };
+  readonly ofSorted?:
+    | {
+        readonly direct: readonly Evaluate[];
+        start(count: number, direct: readonly Datum[]): SortedSteps;
+      }
+    | undefined;
 }
 
 interface CallState {

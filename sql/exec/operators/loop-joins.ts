@@ -2,7 +2,7 @@
  * Nested loop joins. For each left row they iterate over a list of right rows, which is either materialized once or
  * looked up for that left row.
  */
-import { must } from '../../../src/base/assert.ts';
+import { assert, must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
@@ -93,8 +93,9 @@ const LOOKUPS_MAX = 128;
  */
 export class LookupJoinOperator extends JoinBase {
   readonly #lookUp: LookUp;
-  /** Prefetched results for the upcoming left rows, in reverse order, so that `pop` returns the next one. */
-  #ready: (() => readonly Row[])[] = [];
+  /** Prefetched results. Those from `#nextReady` on belong to the upcoming left rows. */
+  #ready: readonly (() => readonly Row[])[] = [];
+  #nextReady = 0;
   /** The right rows found for the current left row. */
   #candidates: readonly Row[] = [];
   #at = 0;
@@ -116,15 +117,26 @@ export class LookupJoinOperator extends JoinBase {
   }
 
   protected seek(): number | undefined {
-    if (!this.#isFetched) return undefined;
+    if (!this.#isFetched) {
+      const ready = this.#ready[this.#nextReady];
+      if (ready === undefined) return undefined;
+      this.#nextReady++;
+      this.#candidates = ready();
+    }
     this.#isFetched = false;
     this.#at = 0;
     return this.#candidates.length;
   }
 
   protected override *fetch(left: Row): Steps<void> {
-    this.#candidates = yield* this.#find(left);
-    this.#isFetched = true;
+    if (this.#lookUp.kind === 'each') {
+      this.#candidates = yield* this.#lookUp.find(left);
+      this.#isFetched = true;
+      return;
+    }
+    this.#ready = yield* this.#lookUp.find(this.upcoming(LOOKUPS_MAX));
+    this.#nextReady = 0;
+    assert(this.#ready.length > 0, 'a batched lookup answered no row');
   }
 
   protected nextCandidate(): Row | undefined {
@@ -133,15 +145,5 @@ export class LookupJoinOperator extends JoinBase {
 
   protected hasNoRight(): boolean {
     return false;
-  }
-
-  *#find(left: Row): Steps<readonly Row[]> {
-    if (this.#lookUp.kind === 'each') return yield* this.#lookUp.find(left);
-    let next = this.#ready.pop();
-    if (next === undefined) {
-      this.#ready = (yield* this.#lookUp.find(this.upcoming(LOOKUPS_MAX))).toReversed();
-      next = must(this.#ready.pop());
-    }
-    return next();
   }
 }

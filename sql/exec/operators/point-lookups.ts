@@ -27,9 +27,15 @@ export function* fetchPoints(
   filter: ReadFilter | undefined,
 ): Steps<readonly (readonly KvRow[])[]> {
   const { codec, isPrimary, isReverse } = spec;
-  const entries = yield* fetchDistinct(keys.flat(), source, spec, filter);
-  const ordered = isReverse ? keys.map((each) => each.toReversed()) : keys;
-  const found = ordered.map((each) => each.flatMap((key) => entries.get(key) ?? []));
+  const entries = yield* fetchDistinct(keys, source, spec, filter);
+  const found = keys.map((each) => {
+    const rows: KvRow[] = [];
+    for (const key of each) {
+      const entry = entries.get(key);
+      if (entry !== undefined) rows.push(entry);
+    }
+    return isReverse ? rows.reverse() : rows;
+  });
   if (isPrimary) {
     noteFetchedRows(codec, entries.values());
     return found;
@@ -37,7 +43,7 @@ export function* fetchPoints(
   const primary = found.map((each) =>
     each.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry))),
   );
-  const rows = yield* fetchDistinct(primary.flat(), source, spec, filter);
+  const rows = yield* fetchDistinct(primary, source, spec, filter);
   noteFetchedRows(codec, rows.values());
   return primary.map((each) =>
     each.map((key) => {
@@ -49,14 +55,16 @@ export function* fetchPoints(
 }
 
 function* fetchDistinct(
-  keys: readonly Key[],
+  lists: readonly (readonly Key[])[],
   source: RowSource,
   { codec }: ScanSpec,
   filter: ReadFilter | undefined,
 ): Steps<ReadonlyMap<Key, KvRow>> {
   const found = new Map<Key, KvRow>();
-  const distinct = [...new Set(keys)];
-  const [only] = distinct;
+  const keys = new Set<Key>();
+  for (const list of lists) for (const key of list) keys.add(key);
+  const distinct = [...keys];
+  const only = distinct[0];
   if (only === undefined) return found;
   if (distinct.length === 1) {
     const value = yield* wait(source.get(only, codec.fence, filter));
@@ -64,10 +72,10 @@ function* fetchDistinct(
     return found;
   }
   const values = yield* wait(source.getMany(distinct, codec.fence, filter));
-  for (const [i, key] of distinct.entries()) {
+  distinct.forEach((key, i) => {
     const value = values[i];
     if (value !== undefined) found.set(key, { key, value });
-  }
+  });
   return found;
 }
 

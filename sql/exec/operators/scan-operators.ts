@@ -134,7 +134,7 @@ export class ScanOperator implements Operator {
     meter.reset();
     for (;;) {
       const batch: Batch = [];
-      const part = yield* this.#nextPacked();
+      const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return undefined;
@@ -148,7 +148,7 @@ export class ScanOperator implements Operator {
 
   *visit(visit: Visit, first?: Narrow): Steps<void> {
     for (;;) {
-      const part = yield* this.#nextPacked();
+      const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return;
@@ -166,6 +166,10 @@ export class ScanOperator implements Operator {
     this.#unfetched = undefined;
     this.#cursor?.close();
     this.#cursor = undefined;
+  }
+
+  get #mayHavePacked(): boolean {
+    return this.#isLong || this.#nextPart < this.#parts.length;
   }
 
   /**
@@ -375,10 +379,10 @@ function presentRows(
   values: readonly (Uint8Array | undefined)[],
 ): readonly KvRow[] {
   const rows: KvRow[] = [];
-  for (const [i, key] of keys.entries()) {
+  keys.forEach((key, i) => {
     const value = values[i];
     if (value !== undefined) rows.push({ key, value });
-  }
+  });
   return rows;
 }
 

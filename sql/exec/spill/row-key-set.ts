@@ -11,7 +11,7 @@ const ENTRY_BYTES = 60;
 
 export class RowKeySet {
   readonly #txn: Pick<KvTxn, 'newKeySet'>;
-  readonly #first = new Set<Key>();
+  #first: Set<Key> | undefined;
   #firstBytes = 0;
   #rest: KvKeySet | undefined;
 
@@ -20,18 +20,18 @@ export class RowKeySet {
   }
 
   get isEmpty(): boolean {
-    return this.#first.size === 0;
+    return this.#first === undefined;
   }
 
   has(key: Key): boolean {
-    return this.#first.has(key) || this.#rest?.has(key) === true;
+    return this.#first?.has(key) === true || this.#rest?.has(key) === true;
   }
 
   add(key: Key): this {
     if (this.#firstBytes > bulkSizes.runBytes) this.#rest ??= this.#txn.newKeySet?.();
     if (this.#rest !== undefined) this.#rest.add(key);
     else {
-      this.#first.add(key);
+      (this.#first ??= new Set()).add(key);
       this.#firstBytes += key.length + ENTRY_BYTES;
     }
     return this;

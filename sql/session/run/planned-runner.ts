@@ -346,9 +346,11 @@ export class PlannedRunner {
    * remaining rows are fetched.
    */
   *start(statement: Planned, mode: RunMode): Steps<Opened> {
-    const { past } = statement;
+    const { plan, parameters, past } = statement;
     const start: Start = {
-      ...statement,
+      plan,
+      parameters,
+      past,
       surroundings: { isAlone: mode.isAlone, isSuspending: mode.maxRows > 0 },
       isWriting: false,
     };
