@@ -31,13 +31,15 @@ const DATA: Data = {
   },
 };
 
-function timedQuery(name: string, title: string, sql: string): TimedQuery {
-  return { name: `routines-${name}`, title, sql, limits: { bar: 3, aim: 1.5 }, data: DATA };
+const TRIGGER_LIMITS = { bar: 2, aim: 1 };
+
+function timedQuery(name: string, title: string, sql: string, limits = TRIGGER_LIMITS): TimedQuery {
+  return { name: `routines-${name}`, title, sql, limits, data: DATA };
 }
 
 export const ROUTINE_GROUP: Group = groupOf(
   [
-    timedQuery('loop', 'PL/pgSQL loop of 1 M steps', 'select steps(1000000)'),
+    timedQuery('loop', 'PL/pgSQL loop of 1 M steps', 'select steps(1000000)', { bar: 3, aim: 1.5 }),
     timedQuery(
       'stamp',
       'BEFORE trigger that sets a column, 1 row',

@@ -93,6 +93,8 @@ interface Statement {
   /** The statement's own name resolution. The context of a view uses the names stored with the view instead. */
   readonly catalog: CatalogNames;
   calls: Calls;
+  /** True if the statement changes a table that has triggers. */
+  hasTriggers: boolean;
   /** If false, functions are always called and never inlined. */
   readonly isInlining: boolean;
   readonly inlined: Set<RoutineDescriptor>;
@@ -178,6 +180,7 @@ export class BindContext {
     const statement = within?.statement ?? {
       catalog: options.catalog,
       calls: 'nothing',
+      hasTriggers: false,
       isInlining: options.isInlining ?? options.notes === undefined,
       inlined: new Set(),
       inlinedCount: 0,
@@ -327,7 +330,11 @@ export class BindContext {
     return this.#port?.user;
   }
 
-  /** Records that the statement calls a routine or fires a trigger. */
+  noteTriggers(): void {
+    this.#statement.hasTriggers = true;
+  }
+
+  /** Records that the statement calls a routine. */
   noteRoutineCall(volatility: Volatility): void {
     const statement = this.#statement;
     if (statement.calls !== 'volatile')
@@ -343,12 +350,13 @@ export class BindContext {
     return [...this.#statement.inlined];
   }
 
+  /** True if no expression calls a routine. The statement may still fire triggers. */
   get isWithoutRoutines(): boolean {
     return this.#statement.calls === 'nothing' && this.#statement.inlined.size === 0;
   }
 
   get routineCalls(): Calls {
-    return this.#statement.calls;
+    return this.#statement.hasTriggers ? 'volatile' : this.#statement.calls;
   }
 
   #noteView(view: ViewDescriptor): void {

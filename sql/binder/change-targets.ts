@@ -99,7 +99,7 @@ function tableTarget(
   const target = bindTarget(ctx, table, alias, kind === 'insert' ? !isPartitioned(table) : only);
   const levels = [{ relation: table, columns: target.columns }];
   for (const { triggers, checks } of tablesOf(target.scan)) {
-    if (triggers !== undefined) ctx.noteRoutineCall('volatile');
+    if (triggers !== undefined) ctx.noteTriggers();
     const called = routinesAmong(checks.flatMap(({ types = [] }) => types));
     for (const { volatility } of called) ctx.noteRoutineCall(volatility);
   }

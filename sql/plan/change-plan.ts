@@ -39,12 +39,19 @@ import {
 import { buildMerge } from './build-merge.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import type { PlanNode } from './plan-node.ts';
-import type { PointProgram } from './point-plan.ts';
+import type { BufferedInsert, PointProgram } from './point-plan.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
 import type { RowRules } from './change-writing.ts';
 import { rowShapesOf } from './row-shapes.ts';
-import { pointDelete, pointInsert, pointUpdate, pointUpsert } from './point-plan.ts';
+import {
+  bufferedInsert,
+  pointDelete,
+  pointInsert,
+  pointUpdate,
+  pointUpsert,
+} from './point-plan.ts';
+import { isBeforeRow, pointTriggers, triggersOfChange } from './point-triggers.ts';
 import { RowsOperator } from '../exec/operators/row-operators.ts';
 import { createInheritanceWriter, treeOfChange } from './inheritance-writing.ts';
 import { wait } from '../../src/base/steps.ts';
@@ -61,6 +68,10 @@ export interface ChangeNode {
   run(frame: Frame): Steps<Changed>;
   /** The row program for a statement that changes at most one row, which runs without operators. */
   readonly point: PointProgram | undefined;
+  /** True if `point` fires triggers. */
+  readonly firesTriggers?: boolean;
+  /** Set for an INSERT of one row. It may be used only if the plan has `isBareInsert`. */
+  readonly buffered?: BufferedInsert | undefined;
 }
 
 /** A compiled data-modifying statement whose `RowWriter` has not been chosen yet. */
@@ -110,7 +121,13 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   const run = runWith(function* (frame, work, scope): Steps<RowWriter> {
     return writerFor(table, rules, frame, yield* work.watcherOf(scope, table));
   });
-  return { ...node, point: undefined, run: (frame) => counted(run(frame), table, frame) };
+  // The row program of an UPDATE fires its triggers itself.
+  const isPoint = change.kind === 'update' || triggersOfChange(named).length === 0;
+  return {
+    ...node,
+    point: isPoint ? node.point : undefined,
+    run: (frame) => counted(run(frame), table, frame),
+  };
 }
 
 function* counted(run: Steps<Changed>, { id }: TableDescriptor, frame: Frame): Steps<Changed> {
@@ -201,6 +218,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules
     title: `Insert on ${table.name}`,
     details: change.onConflict === undefined ? [] : ['On Conflict'],
     point: isLinked ? undefined : pointOfInsert(change, source, work, writerOf),
+    buffered: source.point && bufferedInsert(source.point, work, writerOf),
     isLinked,
     write: (frame, writer) => insertRows(source.open(frame), work, writer, frame),
   };
@@ -297,14 +315,16 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange, rules: RowRules
   const isPlain = !mayWaitIn(returning) && work.policies.length === 0 && !mayWaitIn(change.set);
   // Referenced columns always have a unique index, so an update that changes them also sets `isMoving`.
   const isMoving = assignsIndexedColumn(table, change.set);
+  const triggers = triggersOfChange(tableChangeOf(change));
   const isLinked = assignsForeignKey(table, change.set) || (isMoving && checksKeys(table));
   return {
     source,
     details: [],
     title: `Update on ${table.name}`,
+    firesTriggers: triggers.length > 0,
     point:
-      isPlain && source.point !== undefined && !isMoving && !isLinked
-        ? pointUpdate(source.point, work, writerOf)
+      isPlain && source.point !== undefined && !isMoving && !isLinked && triggers.every(isBeforeRow)
+        ? pointUpdate(source.point, work, writerOf, pointTriggers(table, triggers))
         : undefined,
     isLinked,
     write: (frame, writer) => updateRows(source.open(frame), work, writer, frame),

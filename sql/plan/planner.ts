@@ -51,7 +51,7 @@ import type { PlanNode } from './plan-node.ts';
 import { evaluateIn } from '../compile/row-env.ts';
 import { explained } from './explained.ts';
 import { PlanBuilder } from './plan-builder.ts';
-import type { PointProgram, PointSource } from './point-plan.ts';
+import type { PointSource } from './point-plan.ts';
 import { pointProject } from './point-plan.ts';
 import type {
   CursorKey,
@@ -207,6 +207,7 @@ function* planQuery(
       ? builder.found.countParameters
       : [],
     pointRead: isPlain ? pointReadOf(node.point, project, subplans) : undefined,
+    bufferRow: undefined,
     rowProgram: undefined,
     open: (execution) =>
       checkingViews({ views, viewsOfPolicies }, execution, () =>
@@ -309,7 +310,7 @@ function pointReadOf(
 }
 
 function rowProgramOf(
-  point: PointProgram | undefined,
+  { point, firesTriggers = false }: ChangeNode,
   table: TableDescriptor,
   kind: Change['kind'],
 ): PlannedProgram | undefined {
@@ -319,6 +320,7 @@ function rowProgramOf(
   return {
     table: codecOf(table).fence,
     mayLeave: table.rowSecurity === undefined,
+    firesTriggers,
     run: (execution) => point(pointFrame(execution)),
     tag: (count) => (count === 0 ? none : single),
   };
@@ -428,6 +430,14 @@ function* planChange(
     !tables.some(isTemporary);
   const { shared } = builder.found;
   const { subqueries: subplans } = builder;
+  const isBareInsert =
+    isPlain &&
+    change.kind === 'insert' &&
+    (change.onConflict ?? change.tree ?? returning) === undefined &&
+    !checksNewRows(table) &&
+    isAlone &&
+    scansIn(rel).length === 0;
+  const { buffered } = node;
   const changesSettings = someInRel(rel, isSettingChange);
   const rows = returning === undefined ? 0 : node.source.rows;
   return {
@@ -440,13 +450,7 @@ function* planChange(
     isReadOnly: false,
     hasChangesWithin: changes,
     isLatestRead: false,
-    isBareInsert:
-      isPlain &&
-      change.kind === 'insert' &&
-      (change.onConflict ?? change.tree ?? returning) === undefined &&
-      !checksNewRows(table) &&
-      isAlone &&
-      scansIn(rel).length === 0,
+    isBareInsert,
     calls: ctx.routineCalls,
     inlined: ctx.inlinedRoutines,
     command: change.kind.toUpperCase(),
@@ -458,8 +462,11 @@ function* planChange(
     avoidsLockWaits: avoidsLockWaits(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
     countParameters: [],
-    rowProgram:
-      isPlain && !changesSettings ? rowProgramOf(node.point, table, change.kind) : undefined,
+    bufferRow:
+      isBareInsert && !changesSettings && buffered
+        ? (execution) => buffered(pointFrame(execution))
+        : undefined,
+    rowProgram: isPlain && !changesSettings ? rowProgramOf(node, table, change.kind) : undefined,
     open: (execution) =>
       checkingViews(ctx, execution, () =>
         openChange(node, change.kind, execution, changes ? shared.values() : undefined),

@@ -9,6 +9,9 @@
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { LockTarget } from '../algebra/rel.ts';
 import { internalError } from '../errors/sql-error.ts';
@@ -27,7 +30,8 @@ import type {
 import { assigned, replaced } from './change-rows.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { NO_ROW, lockOptionsOf, txnOf } from '../compile/frame.ts';
-import { evaluatedOrOffloaded } from '../exec/evaluation-wait.ts';
+import { evaluatedOrOffloaded, evaluating } from '../exec/evaluation-wait.ts';
+import type { PointTriggers } from './point-triggers.ts';
 import type { ScanFilters } from './filters/scan-filter.ts';
 
 /** Produces the single row, or undefined if there is none. Read and evaluation errors are passed on to the caller. */
@@ -156,6 +160,7 @@ export function pointUpdate(
   source: PointSource,
   { target, set, returning }: UpdateWork,
   writerOf: WriterOf,
+  triggers: PointTriggers | undefined,
 ): PointProgram {
   const assign = (row: Row, frame: Frame): Row => assigned(tableRow(row, target), set, row, frame);
   const returned = returningOf(returning);
@@ -163,8 +168,13 @@ export function pointUpdate(
     thenMaybe(source(frame), (row) => {
       if (row === undefined) return undefined;
       const writer = writerOf(frame);
-      return thenMaybe(evaluatedOrOffloaded(assign, row, frame), (given) => {
-        const after = writer.completed(given);
+      const approved = thenMaybe(evaluatedOrOffloaded(assign, row, frame), (given) =>
+        triggers === undefined
+          ? writer.completed(given)
+          : triggers(tableRow(row, target), given, frame),
+      );
+      return thenMaybe(approved, (after) => {
+        if (after === undefined) return undefined;
         const seen = returning === undefined ? row : replaced(row, target, after);
         return returned(writer.replace(row[target.key] as Key, after), seen, frame);
       });
@@ -198,6 +208,32 @@ export function pointInsert(
       const row = writer.completed(valuesOf(values, given, frame));
       return returned(writer.insertOne(row), row, frame);
     });
+}
+
+/** Computes the row of a single-row INSERT, and passes it to `Execution.hold`. Its values may wait for a sequence. */
+export type BufferedInsert = (frame: Frame) => Steps<number>;
+
+export function bufferedInsert(
+  source: PointSource,
+  work: InsertWork,
+  writerOf: WriterOf,
+): BufferedInsert {
+  return (frame) => bufferRow(source, work, writerOf(frame), frame);
+}
+
+function* bufferRow(
+  source: PointSource,
+  { values }: InsertWork,
+  writer: TableWriter,
+  frame: Frame,
+): Steps<number> {
+  const given = yield* wait(source(frame));
+  if (given === undefined) return 0;
+  const row = yield* evaluating(() => valuesOf(values, given, frame));
+  const { hold, related } = frame.execution;
+  must(hold)(writer, [writer.completed(row)]);
+  related.countChanges(writer.table.id, 1);
+  return 1;
 }
 
 /**

@@ -29,6 +29,7 @@ import type { StatisticsOf } from '../optimize/optimizer.ts';
 import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { RowTriggerHost } from '../exec/triggers/trigger-host.ts';
 import type { RowWriter } from '../exec/table-writer.ts';
 
 export type PlannedStatement = Query | RowStatement;
@@ -118,6 +119,8 @@ export interface Execution extends ExecPorts {
   /** Buffers the inserted rows to write them later. Set only for a plan with `isBareInsert`. */
   hold?: ((writer: RowWriter, rows: readonly Row[]) => void) | undefined;
   readonly related: RelatedTables;
+  /** Set for a row program that fires triggers. */
+  rowTriggers?: RowTriggerHost | undefined;
 }
 
 /** A running statement: its rows, and its command tag once all rows have been fetched. */
@@ -136,6 +139,8 @@ export interface PlannedProgram {
    * versions cannot read its descriptor and would exit when planning the program.
    */
   readonly mayLeave: boolean;
+  /** True if the program fires BEFORE triggers. It then needs `Execution.rowTriggers`, and may fail where operators succeed. */
+  readonly firesTriggers: boolean;
   /**
    * Runs the change. Returns undefined if no row was changed, and otherwise the RETURNING row, which is empty without
    * that clause.
@@ -204,6 +209,8 @@ export interface Plan {
    * Fast alternative to `open` for a query that reads at most one row by key. Without `txn` it performs a latest read.
    */
   readonly pointRead: ((execution: Execution) => MaybePromise<Row | undefined>) | undefined;
+  /** Fast alternative to `open` for a bare INSERT of one row with `Execution.hold`. Returns the row count. */
+  readonly bufferRow: ((execution: Execution) => Steps<number>) | undefined;
   /** Fast alternative to `open` for a change of at most one row. */
   readonly rowProgram: PlannedProgram | undefined;
   /** Returns the EXPLAIN output, one string per result row. */

@@ -28,7 +28,7 @@ import type { EvalContext } from '../functions/eval-context.ts';
 import { parseStatements } from '../parser/parse.ts';
 import type { CachedBinding, MemoryCharge, NestedRows, NestedStatement } from '../routines/host.ts';
 import type { RoutineHost, StatementText, Subtransaction } from '../routines/host.ts';
-import type { LanguageOptions } from '../routines/language-options.ts';
+import { DEFAULT_OPTIONS } from '../routines/language-options.ts';
 import { activationOf } from '../routines/programs.ts';
 import { listArray } from '../types/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
@@ -49,12 +49,6 @@ const MEMORY = { workMemBytes: 64 << 20 };
  */
 const NOT_CAUGHT = /^(0A|42|53|54|XX)/;
 
-const OPTIONS: LanguageOptions = {
-  conflict: 'error',
-  printsStrictParameters: false,
-  checksAsserts: true,
-  extraChecks: new Map(),
-};
 const NOTHING_TO_UNDO: Subtransaction = { release: () => undefined, rollback: () => undefined };
 
 function refuse(): never {
@@ -82,7 +76,7 @@ function runSynchronously<T>(steps: Steps<T>): T {
 
 export class StoredCalls implements RoutineHost {
   readonly evalContext = contextWith((call, args) => this.#call(call, args));
-  readonly options = OPTIONS;
+  readonly options = DEFAULT_OPTIONS;
   readonly epoch = 0;
   readonly #catalog: CatalogNames;
   readonly #plan: (request: PlanRequest) => Work<Plan>;

@@ -23,6 +23,14 @@ export interface LanguageOptions {
   readonly extraChecks: ReadonlyMap<ExtraCheck, 'warning' | 'error'>;
 }
 
+/** The options of a routine that runs without a session. */
+export const DEFAULT_OPTIONS: LanguageOptions = {
+  conflict: 'error',
+  printsStrictParameters: false,
+  checksAsserts: true,
+  extraChecks: new Map(),
+};
+
 /**
  * Reports a failed extra check as an error or a warning, depending on the settings. Does nothing if the check is
  * disabled.

@@ -16,7 +16,7 @@ import type {
 } from '../functions/eval-context.ts';
 import type { TimeZone } from '../types/time-zone.ts';
 
-function noSession(): never {
+export function noSession(): never {
   throw internalError('a statement that runs without a session tried to use one');
 }
 

@@ -1,4 +1,4 @@
-/** Tests RETURNING, the clock and `statement_timeout` in statements that run at the leader of their row. */
+/** Tests RETURNING, the clock, triggers and `statement_timeout` in statements that run at the leader of their row. */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { NodeId } from '../../src/base/ids.ts';
@@ -164,6 +164,62 @@ describe('the clock at the leader', () => {
       const since = `SELECT at - '${must(now).slice('SELECT 1 '.length)}' BETWEEN '0' AND '1s' FROM t WHERE k = 1`;
       expect(await at.all(far, [since])).toEqual(['SELECT 1 t']);
     }
+  });
+});
+
+describe('a BEFORE trigger at the leader', () => {
+  const body = (text: string): string =>
+    `CREATE OR REPLACE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN ${text}; RETURN NEW; END $$`;
+
+  async function withTrigger(seed: number, text: string): Promise<Pair> {
+    const pair = await start(seed);
+    await pair.at.all(pair.far, [
+      body(text),
+      'CREATE TRIGGER f BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()',
+    ]);
+    await pair.at.all(pair.far, Array(12).fill(add(20)));
+    return pair;
+  }
+
+  it('takes one request, in the newest version of its function', async () => {
+    const pair = await withTrigger(9, 'NEW.at := now(); NEW.v := NEW.v + 10');
+    const { at, far, near } = pair;
+    expect(await inOneRequest(pair, add(1))).toBe('UPDATE 1 11 22');
+    await at.all(near, [body('NEW.v := -1')]);
+    expect(new Set(await at.all(far, Array(8).fill(add(1))))).toEqual(new Set(['UPDATE 1 -1 -2']));
+    await at.all(far, ['SET session_replication_role = replica']);
+    expect(await at.all(far, [add(1), add(1)])).toEqual(['UPDATE 1 0 0', 'UPDATE 1 1 2']);
+  });
+
+  it('runs again on the gateway if the reply is lost', async () => {
+    const { at, gateway, leader, far } = await withTrigger(
+      10,
+      'NEW.at := now(); NEW.v := NEW.v + 10',
+    );
+    at.cluster.net.cut(leader, gateway);
+    const running = far.run(add(1));
+    await at.world.run(50);
+    at.cluster.net.heal();
+    expect(await at.world.settle(running)).toBe('UPDATE 1 11 22');
+  });
+
+  it.each([
+    'INSERT INTO log VALUES (1)',
+    'FOR i IN 1..1000 LOOP NEW.at := now(); END LOOP',
+    'NEW.v := NEW.v + 0 * length(current_user)',
+    'BEGIN NEW.at := clock_timestamp(); EXCEPTION WHEN others THEN NEW.v := -1; END',
+    'NEW.at := CAST(now() AS moment)',
+  ])('leaves the statement to the gateway: %s', async (text) => {
+    const { at, leader, near } = await start(11);
+    const trigger = 'CREATE TRIGGER f BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()';
+    await at.all(near, ['CREATE DOMAIN moment AS timestamp', body(text), trigger]);
+    let said: string[] = [];
+    const counted = await at.counted(
+      leader,
+      async () => (said = await at.all(near, Array(6).fill(add(1)))),
+    );
+    expect(counted).toMatchObject({ routeRowAtLeader: 0, routeImplicitTxn: 6 });
+    expect(said.at(-1)).toBe('UPDATE 1 6 12');
   });
 });
 

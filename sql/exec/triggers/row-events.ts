@@ -117,19 +117,22 @@ export class RowEvents implements RowWatcher {
   #triggerListeners(): Listener[] {
     const [scope, table] = [this.#scope, this.#table];
     if (table.triggers === undefined) return [];
-    const each = (event: RowEvent, listen: (handler: AfterRowTrigger) => Omit<Listener, 'name'>) =>
+    const each = (event: RowEvent, listen: (name: string, handler: AfterRowTrigger) => Listener) =>
       scope.triggersOf(table, 'after', event, true).map((trigger): Listener => {
         const handler = new AfterRowTrigger(this.#context, table, trigger, event);
-        return { name: trigger.name, ...listen(handler) };
+        return listen(trigger.name, handler);
       });
     return [
-      ...each('insert', (handler) => ({
+      ...each('insert', (name, handler) => ({
+        name,
         inserted: (row) => handler.changed(scope.groupOf('insert'), undefined, row),
       })),
-      ...each('update', (handler) => ({
+      ...each('update', (name, handler) => ({
+        name,
         updated: (before, after) => handler.changed(scope.groupOf('update'), before, after),
       })),
-      ...each('delete', (handler) => ({
+      ...each('delete', (name, handler) => ({
+        name,
         removed: (row) => handler.changed(scope.groupOf('delete'), row),
       })),
     ];

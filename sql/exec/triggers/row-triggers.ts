@@ -2,6 +2,7 @@
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
+import type { KvReads } from '../../../src/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import type { Row } from '../../types/datum.ts';
@@ -10,7 +11,7 @@ import type { EventContext } from '../referential-work.ts';
 import type { RowApprover } from '../table-writer.ts';
 import type { EventHandler } from './event-queue.ts';
 import type { ChangeScope } from './statement-triggers.ts';
-import type { Firing, RowEvent, Transition } from './trigger-host.ts';
+import type { Firing, RowEvent, RowTriggerHost, Transition } from './trigger-host.ts';
 
 /** Runs the BEFORE or INSTEAD OF row triggers of a table. Each trigger gets the row that the previous one returned. */
 export class ApprovingTriggers implements RowApprover {
@@ -29,43 +30,59 @@ export class ApprovingTriggers implements RowApprover {
   }
 
   get isEmpty(): boolean {
-    return Object.values(this.#triggers).every(({ length }) => length === 0);
+    const { insert, update, delete: remove } = this.#triggers;
+    return insert.length + update.length + remove.length === 0;
   }
 
   insert(row: Row): Steps<Row | undefined> {
-    const { length } = this.#triggers.insert;
-    return this.#fireAll('insert', { new: length === 0 ? row : this.#hidingGenerated(row) });
+    return this.#fireAll('insert', undefined, row);
   }
 
   update(_key: Key, before: Row, after: Row): Steps<Row | undefined> {
-    return this.#fireAll('update', { old: before, new: after });
+    return this.#fireAll('update', before, after);
   }
 
   *remove(_key: Key, before: Row): Steps<boolean> {
-    return (yield* this.#fireAll('delete', { old: before })) !== undefined;
+    return (yield* this.#fireAll('delete', before, undefined)) !== undefined;
   }
 
-  *#fireAll(event: RowEvent, rows: Pick<Firing, 'old' | 'new'>): Steps<Row | undefined> {
+  #fireAll(event: RowEvent, old: Row | undefined, row: Row | undefined): Steps<Row | undefined> {
     const { tables, reads } = this.#scope.ports;
-    const { triggers: host } = tables;
-    let row = rows.new;
-    for (const trigger of this.#triggers[event]) {
-      const firing = { table: this.#table, event, old: rows.old, new: row };
-      if (trigger.when !== undefined && !(yield* host.evaluateWhen(trigger, firing))) continue;
-      if (event === 'update' && row && typeof trigger.routine === 'number')
-        firing.new = this.#hidingGenerated(row);
-      const given = yield* host.fire(trigger, firing, reads);
-      if (given === undefined) return undefined;
-      if (row !== undefined) row = given;
-    }
-    return row ?? rows.old;
+    const triggers = this.#triggers[event];
+    const given =
+      row && event === 'insert' && triggers.length > 0 ? hidingGenerated(this.#table, row) : row;
+    return fireInOrder(
+      tables.triggers,
+      triggers,
+      { table: this.#table, event, old, new: given },
+      reads,
+    );
   }
+}
 
-  /** Sets the generated columns to NULL, because they are computed only after all BEFORE triggers have run. */
-  #hidingGenerated(row: Row): Row {
-    const { columns } = this.#table;
-    return row.map((value, i) => (columns[i]?.generatedSql === undefined ? value : null));
+/** Fires BEFORE or INSTEAD OF row triggers. Returns the resulting row, or undefined if one of them skips it. */
+export function* fireInOrder(
+  host: RowTriggerHost,
+  triggers: readonly TriggerDescriptor[],
+  { table, event, old, new: first }: Firing,
+  reads?: KvReads,
+): Steps<Row | undefined> {
+  let row = first;
+  for (const trigger of triggers) {
+    const firing = { table, event, old, new: row };
+    if (trigger.when !== undefined && !(yield* host.evaluateWhen(trigger, firing))) continue;
+    if (event === 'update' && row && typeof trigger.routine === 'number')
+      firing.new = hidingGenerated(table, row);
+    const given = yield* host.fire(trigger, firing, reads);
+    if (given === undefined) return undefined;
+    if (row !== undefined) row = given;
   }
+  return row ?? old;
+}
+
+/** Sets the generated columns to NULL, because they are computed only after all BEFORE triggers have run. */
+function hidingGenerated({ columns }: TableDescriptor, row: Row): Row {
+  return row.map((value, i) => (columns[i]?.generatedSql === undefined ? value : null));
 }
 
 /**

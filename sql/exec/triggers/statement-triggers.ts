@@ -170,15 +170,13 @@ export class ChangeScope {
     isForEachRow: boolean,
   ): readonly TriggerDescriptor[] {
     if (table.triggers === undefined) return [];
-    const isSet = (name: string): boolean => isAssigned(table, name, this.change);
     const role = this.ports.tables.triggers.isReplica ? 'replica' : 'origin';
     return table.triggers.filter(
       (trigger) =>
         trigger.timing === timing &&
         trigger.isForEachRow === isForEachRow &&
-        trigger.events.includes(event) &&
         (trigger.firing === role || trigger.firing === 'always') &&
-        (event !== 'update' || trigger.columns.length === 0 || trigger.columns.some(isSet)),
+        isCausedBy(trigger, table, event, this.change),
     );
   }
 
@@ -222,6 +220,21 @@ class AfterStatement implements EventHandler {
     // number of groups.
     if (group.isClosed) dropTransition(group);
   }
+}
+
+/** Whether the trigger listens to this event of the change. It may still be disabled. */
+export function isCausedBy(
+  { events, columns }: TriggerDescriptor,
+  table: TableDescriptor,
+  event: TriggerEvent,
+  change: TableChange,
+): boolean {
+  if (!events.includes(event)) return false;
+  return (
+    event !== 'update' ||
+    columns.length === 0 ||
+    columns.some((name) => isAssigned(table, name, change))
+  );
 }
 
 /**

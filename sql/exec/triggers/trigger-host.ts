@@ -67,6 +67,8 @@ export interface TriggerHost {
   hasWritten(tableId: number, sinceCount: number): boolean;
 }
 
+export type RowTriggerHost = Pick<TriggerHost, 'evaluateWhen' | 'fire'>;
+
 /**
  * Runs a statement that buffers new rows. If it fails, the buffer is flushed first, so that a constraint violation in
  * an earlier row takes precedence.

@@ -111,6 +111,11 @@ function basisOf(ctx: SessionContext, names: StatementNames, read: readonly Desc
   };
 }
 
+/** Whether the binding names only built-in objects. */
+export function isBuiltIn({ basis }: CachedBinding<unknown>): boolean {
+  return (basis as Basis).madeWith.length === 0;
+}
+
 export function isBindingValid(ctx: SessionContext, held: CachedBinding<unknown>): boolean {
   const { settings, block, shared, temporary } = ctx;
   const basis = held.basis as Basis;

@@ -76,6 +76,16 @@ function* attempt(
   checkReadOnly(ctx, plan);
   const isChange = !plan.isReadOnly && plan.command !== 'nextval()';
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
+  if (how.hold !== undefined && plan.bufferRow !== undefined) {
+    const { parameters } = statement;
+    const execution = executionOf(ctx, {
+      parameters,
+      evalContext: how.evalContext,
+      isOneOfMany: true,
+    });
+    execution.hold = how.hold;
+    return new FewRows(undefined, [], yield* plan.bufferRow(execution));
+  }
   const few = how.isOneOfMany ? undefined : yield* onOneRow(ctx, plan, statement, how);
   return few ?? (yield* byOperators(ctx, plan, statement, how));
 }
@@ -95,7 +105,7 @@ function* onOneRow(
     const row = yield* wait(pointRead(executionOf(ctx, { parameters, evalContext })));
     return new FewRows(columns, row === undefined ? [] : [row], undefined);
   }
-  if (rowProgram === undefined) return undefined;
+  if (rowProgram === undefined || rowProgram.firesTriggers) return undefined;
   const row = yield* wait(rowProgram.run(executionOf(ctx, { parameters, evalContext })));
   const count = row === undefined ? 0 : 1;
   ctx.related.countChanges(rowProgram.table.tableId, count);

@@ -16,7 +16,7 @@ import { NO_RELATED, NO_SESSION, leaderContext, programContext } from '../no-ses
 import type { ProgramClock } from '../no-session.ts';
 import { sourceOfKey } from './plan-cache.ts';
 import { PlannedRunner, plannedOf } from './planned-runner.ts';
-import { SessionContext } from '../session-context.ts';
+import { contextWithPath, programTriggers } from './program-triggers.ts';
 import type { SharedState } from '../session-context.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 
@@ -43,30 +43,36 @@ export class PeerPrograms {
   run(bytes: Uint8Array, txn: KvTxn): ReturnType<ProgramRunner> {
     const received = new ReceivedProgram(bytes);
     const { planKey, table } = received;
-    const plan = this.#shared.databases.cachedStateWith(table.tableId)?.plans.get(planKey)?.plan;
-    if (plan === undefined) {
+    const shared = this.#shared.databases.cachedStateWith(table.tableId);
+    const plan = shared?.plans.get(planKey)?.plan;
+    if (shared === undefined || plan === undefined) {
       this.#plan(planKey, table);
       return false;
     }
     const program = plan.rowProgram;
     if (program === undefined || !isSame(program.table, table)) return false;
-    const { kv } = this.#shared;
-    const done = runProgram(program, () => ({
-      signal: this.#signal,
-      workMemBytes: WORK_MEM_BYTES,
-      pause: () => Promise.resolve(),
-      parameters: received.parameters(plan.parameterTypes),
-      evalContext: this.#contextWith(received.clock()),
-      kv,
-      txn,
-      openSystemRows: () => {
-        throw internalError('a row program tried to read a system table');
-      },
-      lock: LOCK,
-      isInBlock: false,
-      isOneOfMany: false,
-      related: NO_RELATED,
-    }));
+    const done = runProgram(program, () => {
+      const parameters = received.parameters(plan.parameterTypes);
+      const clock = received.clock();
+      return {
+        signal: this.#signal,
+        workMemBytes: WORK_MEM_BYTES,
+        pause: () => Promise.resolve(),
+        parameters,
+        evalContext: this.#contextWith(clock),
+        kv: this.#shared.kv,
+        txn,
+        openSystemRows: () => {
+          throw internalError('a row program tried to read a system table');
+        },
+        lock: LOCK,
+        isInBlock: false,
+        isOneOfMany: false,
+        related: NO_RELATED,
+        rowTriggers:
+          program.firesTriggers && clock ? programTriggers(shared, planKey, clock) : undefined,
+      };
+    });
     return thenMaybe(
       done,
       (row) => row !== undefined && (plan.columns === undefined || encodeResult(row)),
@@ -107,8 +113,7 @@ export class PeerPrograms {
     const source = sourceOfKey(planKey);
     const shared = await this.#shared.databases.findStateWith(tableId, this.#signal);
     if (source === undefined || shared === undefined) return false;
-    const ctx = SessionContext.withoutClient(shared);
-    ctx.settings.setDefaults(new Map([['search_path', source.searchPath.map(quoted).join(', ')]]));
+    const ctx = contextWithPath(shared, source.searchPath);
     const [parsed] = this.#shared.statements.parse(source.text);
     const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);
     if (statement === undefined) return false;
@@ -120,8 +125,4 @@ export class PeerPrograms {
 
 function isSame(one: TableFence, other: TableFence): boolean {
   return one.tableId === other.tableId && one.version === other.version;
-}
-
-function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
 }

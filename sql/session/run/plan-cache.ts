@@ -180,6 +180,12 @@ export function sourceOfKey(key: string):
   return isSame ? { searchPath, declaredTypes, text } : undefined;
 }
 
+/** Returns the comma-separated search path of a key, or undefined if the name of one of its schemas has a comma. */
+export function pathOfKey(key: string): string | undefined {
+  const end = key.indexOf('\0');
+  return key[end + 1] === ',' ? undefined : key.slice(0, end);
+}
+
 function typeOfPiece(piece: string): SqlType | undefined {
   const [oid, modifier] = piece.split('.').map(Number);
   const type = oid === undefined || oid === 0 ? undefined : typeOfOid(oid);

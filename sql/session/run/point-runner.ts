@@ -14,6 +14,7 @@ import { liftLiterals } from '../../parser/literals.ts';
 import type { Execution, Plan, PlannedProgram } from '../../plan/statement-planner.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
+import { programTriggers } from './program-triggers.ts';
 import { SentProgram } from './row-program.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { must } from '../../../src/base/assert.ts';
@@ -141,6 +142,7 @@ export class PointRunner {
     program: PlannedProgram,
     sink: ResultSink,
   ): MaybePromise<boolean> {
+    if (program.firesTriggers) return false;
     const ctx = this.#ctx;
     const block = ctx.newBlock(false);
     ctx.block = block;
@@ -328,7 +330,12 @@ export function pointProgramOf(
     planKey,
     parameters,
     clock: evalContext,
-    executionIn: (txn) => executionOf(ctx, { parameters, evalContext }, txn),
+    executionIn: (txn) => {
+      const execution = executionOf(ctx, { parameters, evalContext }, txn);
+      if (program.firesTriggers)
+        execution.rowTriggers = programTriggers(ctx.shared, planKey, evalContext);
+      return execution;
+    },
     lockTimeoutMs: ctx.settings.config.lockTimeoutMs,
   });
 }

@@ -52,13 +52,16 @@ export function routeOf(ctx: SessionContext, plan: Plan, surroundings: MessageCo
 
 /** Returns the fast path for a single-row statement, or undefined if it must run through the plan's operators. */
 export function rowRouteOf(
-  { block, settings, shared }: SessionContext,
+  { block, settings, shared, temporary }: SessionContext,
   plan: Plan,
   { isAlone }: MessageContext,
 ): RowRoute | undefined {
   const { pointRead, rowProgram, isLatestRead, isReadOnly, columns } = plan;
   if (pointRead === undefined && rowProgram === undefined) return undefined;
-  const { isDefaultReadOnly, encoding } = settings.config;
+  const { isDefaultReadOnly, encoding, isReplica } = settings.config;
+  // A row program fires its triggers without the session, and only at the leader (program-triggers.ts).
+  if (rowProgram?.firesTriggers === true && (block !== undefined || isReplica || temporary.isInUse))
+    return undefined;
   if (block === undefined) {
     if (!isAlone) return undefined;
     if (rowProgram === undefined) return isLatestRead ? 'latest row' : undefined;

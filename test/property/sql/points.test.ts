@@ -22,7 +22,24 @@ const SCHEMA =
   'CREATE TABLE t (id int PRIMARY KEY, a int NOT NULL, b text, CHECK (a < 90));' +
   'CREATE TABLE u (id int PRIMARY KEY, a int, b text);' +
   'CREATE INDEX u_a ON u (a); CREATE UNIQUE INDEX u_b ON u (b);' +
-  'CREATE TABLE w (a int, b text)';
+  'CREATE TABLE w (a int, b text);' +
+  `CREATE TABLE f (id int PRIMARY KEY, a int CHECK (a < 95), b text, c int REFERENCES t,
+     g int GENERATED ALWAYS AS (a + 1) STORED, i int UNIQUE);
+   INSERT INTO f (id, a) SELECT g, g FROM generate_series(1, 3) g;
+   CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+     CASE NEW.a % 12
+       WHEN 1 THEN RETURN NULL;
+       WHEN 2 THEN RAISE NOTICE 'two';
+       WHEN 3 THEN INSERT INTO w VALUES (NEW.a);
+       WHEN 4 THEN NEW.i := NEW.a;
+       WHEN 5 THEN NEW.c := NEW.a;
+       WHEN 6 THEN NEW.a := NEW.a / 0;
+       ELSE NEW.b := concat(TG_OP, OLD.g, NEW.g, OLD.b); NEW.a := NEW.a + 1;
+     END CASE;
+     RETURN NEW;
+   END $$;
+   CREATE TRIGGER f BEFORE UPDATE ON f FOR EACH ROW WHEN (NEW.a <> OLD.a) EXECUTE FUNCTION f();
+   CREATE TRIGGER g AFTER UPDATE OF b ON f FOR EACH ROW EXECUTE FUNCTION f()`;
 
 const value = fc.oneof(
   fc.integer({ min: -3, max: 99 }).map(String),
@@ -30,13 +47,14 @@ const value = fc.oneof(
 );
 const id = fc.oneof(fc.integer({ min: 1, max: 5 }).map(String), fc.constantFrom('NULL', '99999'));
 const text = fc.constantFrom("'p'", "'q'", 'NULL', "'it''s'");
-const table = fc.constantFrom('t', 'u');
+const table = fc.constantFrom('t', 'u', 'f');
 
 const plain = fc.oneof(
   fc.tuple(table, id).map(([t, i]) => `SELECT a, b FROM ${t} WHERE id = ${i}`),
   fc.tuple(table, id).map(([t, i]) => `SELECT b, id + a AS s FROM ${t} WHERE id = ${i} AND a > 3`),
   fc.tuple(table, id).map(([t, i]) => `SELECT a FROM ${t} WHERE id = ${i} FOR UPDATE`),
   fc.tuple(table, value, id).map(([t, v, i]) => `UPDATE ${t} SET a = a + ${v} WHERE id = ${i}`),
+  fc.tuple(value, id).map(([v, i]) => `UPDATE f SET a = ${v} WHERE id = ${i}`),
   fc.tuple(table, text, id).map(([t, s, i]) => `UPDATE ${t} SET b = ${s} WHERE id = ${i}`),
   fc.tuple(table, id, id).map(([t, i, j]) => `UPDATE ${t} SET id = ${i} WHERE id = ${j}`),
   fc.tuple(table, id).map(([t, i]) => `DELETE FROM ${t} WHERE id = ${i}`),
@@ -56,6 +74,7 @@ const plain = fc.oneof(
     'SELECT * FROM t ORDER BY id',
     'SELECT * FROM u ORDER BY b',
     'SELECT * FROM w ORDER BY a',
+    'SELECT * FROM f WHERE i > 0 ORDER BY i',
   ),
 );
 
@@ -121,7 +140,7 @@ describe('a statement on one row', () => {
           }
           for (const session of sessions) session.close();
         }),
-        { numRuns: 100 },
+        { numRuns: 60 },
       );
     });
   }

@@ -1,0 +1,157 @@
+/**
+ * Fires BEFORE UPDATE row triggers inside a row program, without the statement's session. The ordinary interpreter runs
+ * the function, which may use variables, control flow, built-in functions and the program's clock.
+ *
+ * Anything else throws, such as an SQL statement, a notice, an exception block or a user-defined name. The trigger has
+ * then had no effect, so the program is refused and the statement runs on the general path. The same happens after any
+ * error. Names are resolved as for a superuser, so only built-in objects are allowed.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { BindContext } from '../../binder/bind-context.ts';
+import type { Variables } from '../../binder/variables.ts';
+import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines.ts';
+import type { SqlError } from '../../errors/sql-error.ts';
+import { evaluating, evaluatingWhile, firstResult, waitFor } from '../../exec/evaluation-wait.ts';
+import { MemoryBudget, datumBytes } from '../../exec/memory-budget.ts';
+import type { Firing, RowTriggerHost } from '../../exec/triggers/trigger-host.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
+import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
+import type { CachedBinding, MemoryCharge, RoutineHost } from '../../routines/host.ts';
+import { DEFAULT_OPTIONS } from '../../routines/language-options.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import { LruCache } from '../lru-cache.ts';
+import type { ProgramClock } from '../no-session.ts';
+import { leaderContext, noSession, programContext } from '../no-session.ts';
+import { bindCacheable, isBindingValid, isBuiltIn } from '../routines/cached-bindings.ts';
+import {
+  TriggerConditions,
+  evaluateCondition,
+  returnedRow,
+  triggerActivation,
+} from '../routines/trigger-calls.ts';
+import type { SharedState } from '../session-context.ts';
+import { SessionContext } from '../session-context.ts';
+import { withNames } from './binding.ts';
+import { pathOfKey } from './plan-cache.ts';
+
+/** A row program does not yield, so its triggers may run only this many instructions together. */
+const INSTRUCTIONS_MAX = 500;
+const VARIABLE_BYTES_MAX = 1 << 20;
+const SEARCH_PATHS_MAX = 64;
+
+const CONDITIONS = new TriggerConditions();
+const { offloader } = leaderContext();
+/** The contexts in which names are resolved, by database and search path. They run no statements. */
+const resolvers = new WeakMap<SharedState, LruCache<string, SessionContext>>();
+
+/** Returns a session context without a client that resolves names with this search path. */
+export function contextWithPath(shared: SharedState, path: readonly string[]): SessionContext {
+  const ctx = SessionContext.withoutClient(shared);
+  const quoted = path.map((name) => `"${name.replaceAll('"', '""')}"`);
+  ctx.settings.setDefaults(new Map([['search_path', quoted.join(', ')]]));
+  return ctx;
+}
+
+/** Returns the host for the triggers of one run of a row program. */
+export function programTriggers(
+  shared: SharedState,
+  planKey: string,
+  clock: ProgramClock,
+): RowTriggerHost {
+  const path = pathOfKey(planKey) ?? noSession();
+  let byPath = resolvers.get(shared);
+  if (byPath === undefined) resolvers.set(shared, (byPath = new LruCache(SEARCH_PATHS_MAX)));
+  let ctx = byPath.get(path);
+  if (ctx === undefined) byPath.set(path, (ctx = contextWithPath(shared, path.split(','))));
+  return new ProgramTriggers(ctx, programContext(clock, shared.callRunner && offloader));
+}
+
+class ProgramTriggers implements RowTriggerHost, RoutineHost {
+  readonly evalContext: EvalContext;
+  readonly options = DEFAULT_OPTIONS;
+  readonly epoch = 0;
+  readonly #ctx: SessionContext;
+  #instructions = 0;
+
+  constructor(ctx: SessionContext, evalContext: EvalContext) {
+    this.#ctx = ctx;
+    this.evalContext = evalContext;
+  }
+
+  *evaluateWhen(trigger: TriggerDescriptor, firing: Firing): Steps<boolean> {
+    const condition = yield* CONDITIONS.bind(this.#ctx, firing.table, trigger);
+    if (!isBuiltIn(condition)) noSession();
+    return yield* evaluateCondition(condition.value, firing, this.evalContext);
+  }
+
+  *fire(trigger: TriggerDescriptor, firing: Firing): Steps<Row | undefined> {
+    if (typeof trigger.routine === 'string') {
+      const builtIn = must(TRIGGER_FUNCTIONS.get(trigger.routine));
+      return yield* evaluating(() => builtIn.run({ ...firing, trigger }, this.evalContext));
+    }
+    const routine = yield* this.#routine(trigger.routine, trigger.routineVersion);
+    if (routine.settings.length > 0) noSession();
+    const activation = triggerActivation(this, routine, trigger, firing);
+    yield* activation.run();
+    return returnedRow(activation, firing);
+  }
+
+  /** Replacing a function changes the descriptors of its tables, so their schema fences also cover its version. */
+  *#routine(id: number, version = 0): Steps<RoutineDescriptor> {
+    const { catalogCache } = this.#ctx.shared;
+    if ((catalogCache.byId(id)?.version ?? version) < version) catalogCache.forget(id);
+    const found =
+      catalogCache.byId(id) ?? (yield* withNames(this.#ctx, (names) => wait(names.byId(id)))).value;
+    return found?.kind === 'routine' && found.version >= version ? found : noSession();
+  }
+
+  repeat(step: () => boolean): Steps<void> {
+    const isDue = (): boolean => ++this.#instructions > INSTRUCTIONS_MAX;
+    return evaluatingWhile(step, { isDue, yieldNow: noSession });
+  }
+
+  firstResult(compute: () => Datum): Datum {
+    return firstResult('expression', compute);
+  }
+
+  *bind<T>(
+    text: string,
+    variables: Variables,
+    use: (ctx: BindContext) => T,
+  ): Steps<CachedBinding<T>> {
+    const held = yield* bindCacheable(this.#ctx, { text, parameterTypes: [], variables }, use);
+    return isBuiltIn(held) ? held : noSession();
+  }
+
+  isValid(held: CachedBinding<unknown>): boolean {
+    return isBuiltIn(held) && isBindingValid(this.#ctx, held);
+  }
+
+  catchable(): SqlError | undefined {
+    return undefined;
+  }
+
+  writeBuffered(): void {
+    // These triggers insert no rows.
+  }
+
+  newMemoryCharge(): MemoryCharge {
+    return new MemoryBudget('function', { workMemBytes: VARIABLE_BYTES_MAX });
+  }
+
+  readonly waitFor = waitFor;
+  readonly bytesOf = datumBytes;
+  readonly once = noSession;
+  readonly plan = noSession;
+  readonly execute = noSession;
+  readonly parse = noSession;
+  readonly perform = noSession;
+  readonly subtransaction = noSession;
+  readonly endTransaction = noSession;
+  readonly notice = noSession;
+  readonly cursorName = noSession;
+  readonly closeCursor = noSession;
+  readonly callStack = noSession;
+}
