@@ -7,6 +7,7 @@ import type { LockQueue } from '../../src/kv/lock-queue.ts';
 import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-descriptor.ts';
 import type { BackendSignal } from '../functions/eval-context.ts';
+import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { LearnedQuestion } from './conflicts/learned-reads.ts';
 import type { NumbersQuestion, UnusedQuestion } from './sequence-questions.ts';
 import type { ReleaseQuestion, ReserveQuestion } from './sequence-reserves.ts';
@@ -48,6 +49,7 @@ type Question =
   | UnusedQuestion
   | { readonly kind: 'sessions' | 'statements' | 'conflicts' | 'reset conflicts' }
   | LearnedQuestion
+  | FirstRunsQuestion
   | { readonly kind: 'reset statements'; readonly place: StatementStatsFilter }
   | ({ readonly kind: 'signal' } & SignalRequest);
 
@@ -81,6 +83,9 @@ export function answerPeer(shared: SharedState, question: unknown): unknown {
       return shared.databases.stateOf(asked.database).sequences.answerUnused(asked);
     case 'read sites':
       shared.learnedReads.merge(asked.sites);
+      return true;
+    case 'first runs':
+      shared.firstRuns.merge(asked);
       return true;
     case 'signal':
       return signalHere(shared, asked);

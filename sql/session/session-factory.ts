@@ -107,7 +107,7 @@ export class SqlSessionFactory implements SessionFactory {
       conflictCounts: new ConflictStats(),
       learnedReads: new LearnedReads(kv, env),
       fingerprints: new Fingerprints(),
-      firstRuns: new FirstRuns(env),
+      firstRuns: new FirstRuns(kv, env),
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),
       reserves,

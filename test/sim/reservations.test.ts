@@ -94,6 +94,23 @@ describe('a read that no transaction has run before', () => {
     expect(await shop.after(100, third)).toBe('SELECT 1 11');
   });
 
+  it('waits for a first execution on another node, for at most the timeout', async () => {
+    const shop = await begun();
+    for (const client of [1, 2]) await shop.run(client, 'begin');
+    const second = await shop.start(1, read(1));
+    await shop.run(0, write(1, 10), 'commit');
+    expect(await shop.after(20, second)).toBe('SELECT 1 10');
+    expect(await shop.run(1, write(1, 11), 'commit')).toBe('COMMIT');
+
+    await shop.run(0, 'begin', 'select k from t where k = 1');
+    await shop.at.world.run(20);
+    const third = await shop.start(2, 'select k from t where k = 1');
+    expect([await shop.after(800, third), await shop.after(150, third)]).toEqual([
+      undefined,
+      'SELECT 1 1',
+    ]);
+  });
+
   it('lets all waiters go when the first execution ends without a write', async () => {
     const shop = await begun();
     const [second, third] = [await shop.start(3, read(1)), await shop.start(6, read(1))];

@@ -1,10 +1,14 @@
 /**
- * Lets the first execution of a read site (learned-reads.ts) finish before other sessions of the node run that site.
+ * Lets the first execution of a read site (learned-reads.ts) finish before other sessions run that site.
  * Nothing is known about a new statement, so a burst of clients would all read before any of them writes, and all but
  * one would abort. After the wait, the others know whether they need a reservation.
  *
+ * A node tells its peers when such an execution begins and ends, but does not wait for them. Executions that begin on
+ * two nodes within one message delay therefore both run.
+ *
  * This happens once for each site, and the wait is bounded and never ends with an error.
  */
+import type { KvClient } from '../../../src/kv/kv-client.ts';
 import { LruCache } from '../lru-cache.ts';
 import type { SessionEnv, SessionTimer } from '../session-env.ts';
 
@@ -20,8 +24,17 @@ export interface Runner {
   readonly signal: AbortSignal;
 }
 
+/** The sites whose first execution has begun or ended on the sending node. Nodes of older releases ignore it. */
+export interface FirstRunsQuestion {
+  readonly kind: 'first runs';
+  readonly begun: string[];
+  readonly ended: string[];
+}
+
 interface Run {
-  readonly runner: Runner;
+  /** Undefined if the execution is on another node. */
+  readonly runner: Runner | undefined;
+  readonly beganMs: number;
   readonly waiters: Set<() => void>;
   /** The shortest timeout among the waiters so far. It applies to all, so that no session prolongs another's wait. */
   timeoutMs: number;
@@ -30,10 +43,13 @@ interface Run {
 }
 
 export class FirstRuns {
+  readonly #kv: Pick<KvClient, 'askPeers'>;
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   readonly #sites = new LruCache<string, Run | 'done'>(SITES_MAX);
+  #unsent: FirstRunsQuestion | undefined;
 
-  constructor(env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
+  constructor(kv: Pick<KvClient, 'askPeers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
+    this.#kv = kv;
     this.#env = env;
   }
 
@@ -41,8 +57,8 @@ export class FirstRuns {
   enter(site: string, runner: Runner, timeoutMs: number): Promise<void> | undefined {
     const run = this.#sites.get(site);
     if (run === undefined) {
-      const limits = { timeoutMs: Infinity, deadlineMs: Infinity, timer: undefined };
-      this.#sites.set(site, { runner, waiters: new Set(), ...limits });
+      this.#begin(site, runner);
+      this.#nextMessage().begun.push(site);
     }
     if (run === undefined || run === 'done' || run.runner === runner) return undefined;
     if (timeoutMs < run.timeoutMs) {
@@ -68,17 +84,46 @@ export class FirstRuns {
   /** Called when a transaction that has entered the site ends. */
   leave(site: string, runner: Runner): void {
     const run = this.#sites.get(site);
-    if (run !== undefined && run !== 'done' && run.runner === runner) this.#finish(site, run);
+    if (run === undefined || run === 'done' || run.runner !== runner) return;
+    this.#finish(site, run);
+    this.#nextMessage().ended.push(site);
+  }
+
+  /** Records the first executions of another node. */
+  merge({ begun, ended }: FirstRunsQuestion): void {
+    for (const site of begun) if (this.#sites.get(site) === undefined) this.#begin(site, undefined);
+    for (const site of ended) {
+      const run = this.#sites.get(site);
+      if (typeof run === 'object') this.#finish(site, run);
+    }
+  }
+
+  #begin(site: string, runner: Runner | undefined): void {
+    const beganMs = this.#env.clock.wallMs();
+    const limits = { timeoutMs: Infinity, deadlineMs: Infinity, timer: undefined };
+    this.#sites.set(site, { runner, beganMs, waiters: new Set(), ...limits });
+  }
+
+  /** Returns the message that is sent after this event-loop iteration, and so after what the execution has learned. */
+  #nextMessage(): FirstRunsQuestion {
+    if (this.#unsent !== undefined) return this.#unsent;
+    const question: FirstRunsQuestion = { kind: 'first runs', begun: [], ended: [] };
+    this.#env.scheduler.defer(() => {
+      this.#unsent = undefined;
+      void this.#kv.askPeers(question);
+    });
+    return (this.#unsent = question);
   }
 
   /** Schedules the next check, or ends the wait and returns false. */
   #keepWaiting(site: string, run: Run): boolean {
     const { clock, scheduler } = this.#env;
-    const idleMs = clock.wallMs() - run.runner.time.statementMs;
-    const leftMs = Math.min(
-      run.timeoutMs * IDLE_SHARE - idleMs,
-      run.deadlineMs - clock.monotonicMs(),
-    );
+    // The progress of a session on another node is unknown, so it gets the whole timeout once.
+    const untilMs =
+      run.runner === undefined
+        ? run.beganMs + run.timeoutMs
+        : run.runner.time.statementMs + run.timeoutMs * IDLE_SHARE;
+    const leftMs = Math.min(untilMs - clock.wallMs(), run.deadlineMs - clock.monotonicMs());
     if (leftMs < 1) {
       this.#finish(site, run);
       return false;
