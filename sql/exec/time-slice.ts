@@ -3,7 +3,7 @@
  * event-loop iteration. Short statements therefore never read the clock, and time spent waiting is not counted.
  */
 
-/** A session yields after running this long. One event-loop iteration may contain two slices of each busy session. */
+/** A session yields after running this long, and then waits in the node's run queue (run-queue.ts). */
 export const SLICE_MS = 1;
 
 interface SlicePorts {

@@ -18,6 +18,7 @@ import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { LeaderRunBackoff } from './run/row-program.ts';
 import type { NodeMemory } from '../exec/node-memory.ts';
+import type { RunQueue } from '../exec/run-queue.ts';
 import type { RelatedTables } from '../exec/referential-work.ts';
 import type { SeededRandom } from '../functions/seeded-random.ts';
 import { AdvisoryLocks } from './advisory-locks.ts';
@@ -123,6 +124,7 @@ export interface SharedState {
   readonly scratch: ScratchFiles | undefined;
   readonly callRunner: CallRunner | undefined;
   readonly memory: NodeMemory;
+  readonly runQueue: RunQueue;
   readonly cacheMemory: CacheMemory;
   /** The node's sessions, by process id. */
   readonly sessions: Map<number, KnownSession>;
@@ -240,7 +242,7 @@ export class SessionContext {
   /** Yields to the event loop. Also aborts the statement if the heap is nearly full, regardless of memory budgets. */
   readonly pause = (): Promise<void> => {
     if (isHeapExhausted()) this.abort(heapExhausted());
-    return new Promise((resolve) => this.shared.env.scheduler.defer(resolve));
+    return this.shared.runQueue.nextTurn();
   };
   readonly slice: TimeSlice;
   readonly offloader: SessionOffloader | undefined;

@@ -26,6 +26,8 @@ export interface SessionEnv {
     after(delayMs: number, fn: () => void): SessionTimer;
     /** Runs `fn` after the I/O events of the current event-loop iteration. */
     defer(fn: () => void): void;
+    /** Runs `fn` at the end of the current event-loop iteration. If it is absent, `defer` is used. */
+    deferLast?(fn: () => void): void;
   };
   readonly counters: Counters;
 }

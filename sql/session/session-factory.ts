@@ -18,6 +18,7 @@ import { NotificationQueue } from './notification-queue.ts';
 import { initialSettings } from '../schema/roles/role-settings.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { NodeMemory } from '../exec/node-memory.ts';
+import { RunQueue } from '../exec/run-queue.ts';
 import { ObjectIds } from '../schema/object-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -101,6 +102,7 @@ export class SqlSessionFactory implements SessionFactory {
       callRunner: options.callRunner,
       memory,
       cacheMemory,
+      runQueue: new RunQueue(env),
       startedMs: env.clock.wallMs(),
       statements: new StatementCache(cacheMemory),
       statementCounts: new StatementStats(env.clock),

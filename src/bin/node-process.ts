@@ -20,7 +20,7 @@ import { DiskError } from '../env/disk.ts';
 import type { Logger } from '../env/env.ts';
 import { driveCacheFlush } from '../env/node/directory-sync.ts';
 import { letHeapGrow } from '../env/node/heap-growth.ts';
-import { collectNurseryEarly } from '../env/node/nursery.ts';
+import { nurseryPolicy } from '../env/node/nursery.ts';
 import type { HttpServer } from '../env/node/http-server.ts';
 import { serveHttp } from '../env/node/http-server.ts';
 import { NodeCertificates } from '../env/node/node-certificates.ts';
@@ -287,7 +287,7 @@ async function openNode(
   const usage = watchProcess(dir);
   const tcp = new TcpNetwork(network, log);
   const disk = new NodeDisk(path.join(dir, 'raft'));
-  const memory = new NodeMemory(config.settings.statementsBytes, collectNurseryEarly);
+  const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
   const ports: NodePorts = {
     env,
     network: faulty?.network(tcp) ?? tcp,

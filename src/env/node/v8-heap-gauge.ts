@@ -5,8 +5,8 @@
  */
 import { performance } from 'node:perf_hooks';
 import v8 from 'node:v8';
-import vm from 'node:vm';
 import type { HeapGauge } from '../../base/heap-gauge.ts';
+import { collector } from './collector.ts';
 
 /** Thresholds as fractions of the limit. The gap between the two prevents back-to-back forced collections. */
 interface Thresholds {
@@ -62,10 +62,8 @@ export class V8HeapGauge implements HeapGauge {
   }
 }
 
-/** V8 gives `gc` only to contexts that are created while the flag is set. */
 function garbageCollector(): () => void {
-  v8.setFlagsFromString('--expose-gc');
   // Free buffers during the collection itself, so that they are no longer counted right after it.
   v8.setFlagsFromString('--no-concurrent-array-buffer-sweeping');
-  return vm.runInNewContext('gc') as () => void;
+  return collector();
 }
