@@ -6,7 +6,7 @@
  * replies `moved` if its range does not match (RANGE-2, TXN-11), and `notLeader` if it is not the leader.
  */
 import type { AttemptId, NodeId, TxnId } from '../../src/base/ids.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
+import type { DecodedColumns, PackedPart } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { KvRow, LockWait, NewFence, RowProgram, TableFence } from '../../src/kv/kv-client.ts';
@@ -80,6 +80,8 @@ export interface ScanRequest extends Routed {
    * rows.
    */
   readonly isPacked?: boolean | undefined;
+  /** Lets a local replica omit the rows of pages whose columns are decoded. It is not sent to other nodes. */
+  readonly decodedOf?: DecodedColumns | undefined;
 }
 
 /**

@@ -56,7 +56,7 @@ export function rowsAt(
     const { mvcc } = replica.host;
     if (request.isPacked === true) {
       return thenMaybe(
-        mvcc.scanPacked(rowSpan, ts, limitBytes),
+        mvcc.scanPacked(rowSpan, ts, limitBytes, request.decodedOf),
         ({ parts, resume }): PackedReply => {
           return { kind: 'packed', parts, resume, closedBehind };
         },

@@ -2,7 +2,7 @@
 import type { Comparator } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Evaluate } from './operator.ts';
-import type { Selection } from './vectors/selection.ts';
+import type { SelectionOrder } from './vectors/first-rows.ts';
 
 export interface SortKey {
   readonly evaluate: Evaluate;
@@ -10,8 +10,8 @@ export interface SortKey {
   readonly compare: Comparator;
   readonly isDescending: boolean;
   readonly isNullsFirst: boolean;
-  /** Top-N prefilter: removes from `selection` the rows that sort after `last`, where that is cheap to determine. */
-  readonly cutOff?: ((selection: Selection, last: Datum) => void) | undefined;
+  /** Compares the rows of a selection by this key, for the prefilter of a top-N sort. */
+  readonly selectionOrder?: SelectionOrder | undefined;
 }
 
 export function compareKeys(

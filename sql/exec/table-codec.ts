@@ -236,11 +236,13 @@ export class TableCodec {
     return Object.assign(read, { readPacked, width });
   }
 
+  /** Describes how a column is stored in the row's value. Returns undefined if it is stored only in the key. */
+  valueColumn(ordinal: number): ValueColumn | undefined {
+    return this.#valueOrdinals.includes(ordinal) ? valueColumnAt(this.table, ordinal) : undefined;
+  }
+
   #valueColumns(): ValueColumn[] {
-    return this.#valueOrdinals.map((ordinal) => {
-      const column = columnAt(this.table, ordinal);
-      return { id: column.id, type: column.type, missing: column.missing };
-    });
+    return this.#valueOrdinals.map((ordinal) => valueColumnAt(this.table, ordinal));
   }
 }
 
@@ -385,6 +387,11 @@ export function ordinalOf(table: TableDescriptor, columnId: number): number {
 
 export function columnById(table: TableDescriptor, columnId: number): ColumnDescriptor {
   return columnAt(table, ordinalOf(table, columnId));
+}
+
+function valueColumnAt(table: TableDescriptor, ordinal: number): ValueColumn {
+  const { id, type, missing } = columnAt(table, ordinal);
+  return { id, type, missing };
 }
 
 function columnAt(table: TableDescriptor, ordinal: number): ColumnDescriptor {

@@ -17,9 +17,16 @@ export interface Numbers {
   readonly values: Float64Array;
   /** The number of digits after the decimal point. */
   readonly scale: number;
+  /** The scale that each decimal has as a datum, if that is not always `scale`. */
+  readonly scales: Uint8Array | undefined;
   /** An upper bound on the absolute values. */
   readonly bound: number;
 }
+
+/** The powers of ten that are safe integers, by exponent. */
+export const POWERS_OF_TEN: readonly number[] = Array.from({ length: 16 }, (_, i) =>
+  Number(`1e${i}`),
+);
 
 /** The sum of two integers up to this magnitude is exact in a float. */
 export const STEPPED_NUMBER_MAX = 2 ** 52;

@@ -6,7 +6,6 @@
 import type { Work } from '../../src/base/work.ts';
 import { inParts } from '../../src/base/work.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import { comparatorFor } from '../types/compare.ts';
 import type { Datum, Interval } from '../types/datum.ts';
 import {
   DECIMAL_NAN,
@@ -51,6 +50,8 @@ import type { AggregateSteps } from './aggregate-steps.ts';
 import { ARRAY_AGG_ARRAYS, ARRAY_AGG_VALUES } from './array-aggregate.ts';
 import { checkInt8 } from './arithmetic.ts';
 import { BIG_SUM, COUNT, DECIMAL_SUM, INT_SUM, decimalSumOf, intSumOf } from './exact-sums.ts';
+import type { Best } from './extremes.ts';
+import { extreme } from './extremes.ts';
 import { FLOAT_STATS, floatSum } from './float-aggregates.ts';
 import type { FloatStats } from './float-aggregates.ts';
 import type { ResolvedAggregate, Signature } from './function-types.ts';
@@ -281,10 +282,6 @@ function defineIntervalSums(): void {
   });
 }
 
-interface Best {
-  value: Datum;
-}
-
 function defineExtremes(): void {
   const types = [
     INT2,
@@ -315,23 +312,6 @@ function defineExtremes(): void {
     define('min', [type], type, ([given = TEXT]) => extreme(given, -1));
     define('max', [type], type, ([given = TEXT]) => extreme(given, 1));
   }
-}
-
-function extreme(type: SqlType, sign: 1 | -1): AggregateSteps<Best> {
-  const compare = comparatorFor(type);
-  // Among equal values the last one wins (1.50 after 1.5), except for character(n), where the first does.
-  const isLast = type.name !== 'bpchar';
-  const step = (state: Best, value: Datum): Best => {
-    const order = state.value === null ? 1 : compare(value, state.value) * sign;
-    if (order > 0 || (order === 0 && isLast)) state.value = value;
-    return state;
-  };
-  return {
-    init: () => ({ value: null }),
-    step,
-    merge: (state, other) => (other.value === null ? state : step(state, other.value)),
-    final: (state) => state.value,
-  };
 }
 
 function defineBooleans(): void {

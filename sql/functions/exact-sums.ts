@@ -6,7 +6,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Decimal } from '../types/decimal.ts';
 import { DECIMAL_ZERO, addDecimals, makeDecimal } from '../types/decimal.ts';
 import type { AggregateSteps } from './aggregate-steps.ts';
-import { STEPPED_NUMBER_MAX } from './aggregate-steps.ts';
+import { POWERS_OF_TEN, STEPPED_NUMBER_MAX } from './aggregate-steps.ts';
 
 interface Count {
   count: number;
@@ -98,17 +98,20 @@ export const DECIMAL_SUM: Omit<AggregateSteps<DecimalSum>, 'final'> = {
     state.count++;
     return state;
   },
-  stepNumbers: (states, { values, scale }, count) => {
+  stepNumbers: (states, { values, scale, scales }, count) => {
     for (let i = 0; i < count; i++) {
       const value = values[i] ?? NaN;
       if (Number.isNaN(value)) continue;
       const state = must(states[i]);
-      if (state.lowScale !== scale || Math.abs(state.low) > CARRY) {
+      // The sum must get the largest scale among its own values, which may be below the scale of the vector.
+      const own =
+        scales === undefined ? scale : Math.max(scales[i] ?? 0, Math.min(state.lowScale, scale));
+      if (state.lowScale !== own || Math.abs(state.low) > CARRY) {
         state.high = decimalSumOf(state);
         state.low = 0;
-        state.lowScale = scale;
+        state.lowScale = own;
       }
-      state.low += value;
+      state.low += own === scale ? value : value / (POWERS_OF_TEN[scale - own] ?? NaN);
       state.count++;
     }
   },

@@ -42,10 +42,7 @@ type Unit = string | undefined | null;
 type Piece = readonly Unit[];
 
 function compile(pattern: string, isFolded: boolean, escape: string): Matcher {
-  const pieces = piecesOf(
-    isFolded ? foldCase(pattern) : pattern,
-    isFolded ? foldCase(escape) : escape,
-  );
+  const pieces = foldedPiecesOf(pattern, isFolded, escape);
   const [first = []] = pieces;
   const last = pieces.at(-1) ?? [];
   const matches: Matcher = pieces.every((piece) => piece.every((unit) => typeof unit === 'string'))
@@ -54,6 +51,11 @@ function compile(pattern: string, isFolded: boolean, escape: string): Matcher {
       ? (text) => endOfPiece(text, first, 0) === text.length
       : (text) => matchPieces(text, first, pieces.slice(1, -1), last);
   return isFolded ? (text) => matches(foldCase(text)) : matches;
+}
+
+/** Splits a pattern at `%`. For ILIKE, the pieces are in lower case. */
+export function foldedPiecesOf(pattern: string, isFolded: boolean, escape: string): Piece[] {
+  return isFolded ? piecesOf(foldCase(pattern), foldCase(escape)) : piecesOf(pattern, escape);
 }
 
 function piecesOf(pattern: string, escape: string): Piece[] {

@@ -2,6 +2,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { AggregateCallRel, SortKeyRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
+import { columnsIn, isVolatile } from '../algebra/walk.ts';
 import { constant } from '../binder/coerce.ts';
 import type { CompiledNumbers } from './compile-numbers.ts';
 import { compileNumbers } from './compile-numbers.ts';
@@ -69,11 +70,17 @@ export function mergingCall({ aggregate }: Call, slot: number, { ctx }: Frame): 
   };
 }
 
-export function groupColumns(groupBy: readonly Scalar[], env: RowEnv): GroupColumns | undefined {
-  const slots = groupBy.flatMap((key) => (key.kind === 'column' ? (env.slotOf(key.id) ?? []) : []));
-  if (slots.length < groupBy.length) return undefined;
+export function groupColumns(
+  groupBy: readonly Scalar[],
+  env: RowEnv,
+): (frame: Frame) => GroupColumns | undefined {
+  if (groupBy.length === 0 || groupBy.some(isVolatile)) return () => undefined;
+  const ids = new Set(groupBy.flatMap((key) => [...columnsIn(key)]));
+  const slots = [...ids].flatMap((id) => env.slotOf(id) ?? []);
   const isNumber = ({ type }: Scalar): boolean => isIntegerType(type) || type.name === 'date';
-  return { slots, isNumber: groupBy.length === 1 && groupBy.every(isNumber) };
+  const only = groupBy.length === 1 ? groupBy.find(isNumber) : undefined;
+  const numbers = only && compileNumbers(only, env);
+  return (frame) => ({ slots, numbers: numbers && ((selection) => numbers(selection, frame)) });
 }
 
 /**

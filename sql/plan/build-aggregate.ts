@@ -74,7 +74,10 @@ export function buildAggregate(
   const columnsOfGroup = [...items, ...(sets?.marks ?? [])].map((item) => item.column.id);
   const calls = local.calls.map((call) => compileCall(call, env, builder.env(columnsOfGroup)));
   const exprs = items.map(({ expr }) => expr);
-  const keyColumns = groupColumns(exprs, env);
+  const keyColumns = groupColumns(
+    local.groupBy.map(({ expr }) => expr),
+    env,
+  );
   const rows = rowsOf(rel);
   const isParted =
     sets === undefined && !isSorted && beside.size === 0 && rel.calls.every(isPartial);
@@ -107,7 +110,11 @@ export function buildAggregate(
       }
       const source = extend(input.open(frame), frame);
       const opened = calls.map((call) => call(frame));
-      const by = { values: groupBy.map((c) => evaluateIn(c, frame)), keyOf, columns: keyColumns };
+      const by = {
+        values: groupBy.map((c) => evaluateIn(c, frame)),
+        keyOf,
+        columns: keyColumns(frame),
+      };
       if (isSorted) return new GroupAggregateOperator(source, by, opened, execution);
       if (sets === undefined) return new AggregateOperator(source, by, opened, execution);
       const repeated = new GroupingSetsOperator(source, sets.members.length, execution);

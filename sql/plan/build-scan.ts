@@ -467,7 +467,7 @@ function specOf(
     isPrimary: path.isPrimary || path.isIndexOnly,
     isReverse: path.isReverse,
     read: isAll ? codec.readRow : readerOf(ordinals),
-    columns: new ScanColumns(table, ordinals, readerOf),
+    columns: new ScanColumns(table, ordinals, readerOf, path.isIndexOnly),
   };
 }
 

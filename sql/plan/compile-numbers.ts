@@ -1,7 +1,7 @@
 /**
  * Vectorized evaluation of numeric expressions over all rows of a selection. It supports columns that have number
- * vectors, values that are constant for all rows, sums, differences and products of integers and decimals, and
- * comparisons of these. Each operation is a loop over floats.
+ * vectors, values that are constant for all rows, sums, differences and products of integers and decimals, integer
+ * division, and comparisons of these. Each operation is a loop over floats.
  *
  * A result is always identical to that of compile-scalar.ts. Each operation tracks an upper bound on the magnitude of
  * its result. If the result might be inexact or overflow its type, vectorized evaluation gives up and the rows are
@@ -9,11 +9,12 @@
  */
 import type { BinaryScalar, ChainScalar, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isVolatile, mayWait } from '../algebra/walk.ts';
-import type { NumberForm } from '../exec/vectors/numbers.ts';
-import { formOf, numberOf, scaleOf } from '../exec/vectors/numbers.ts';
+import type { NumberForm } from '../functions/exact-floats.ts';
+import { formOf, numberOf, scaleOf } from '../functions/exact-floats.ts';
 import type { Selection } from '../exec/vectors/selection.ts';
 import { SELECTION_ROWS } from '../exec/vectors/selection.ts';
 import type { Numbers } from '../functions/aggregate-steps.ts';
+import { POWERS_OF_TEN } from '../functions/aggregate-steps.ts';
 import type { BinaryOperator } from '../functions/function-types.ts';
 import type { Cast } from '../types/casts.ts';
 import type { Datum } from '../types/datum.ts';
@@ -36,7 +37,10 @@ export type CompiledComparison = (selection: Selection, frame: Frame) => boolean
 
 interface Register extends Numbers {
   scale: number;
+  scales: Uint8Array | undefined;
   bound: number;
+  /** The array that `scales` refers to when it is defined. */
+  readonly scaleSpace: Uint8Array;
 }
 
 /** Computes its values into the register at `depth`. Returns false if these rows cannot be vectorized. */
@@ -49,7 +53,13 @@ type Compute = (selection: Selection, frame: Frame, depth: number) => boolean;
 const registers: Register[] = [];
 
 function registerAt(depth: number): Register {
-  return (registers[depth] ??= { values: new Float64Array(SELECTION_ROWS), scale: 0, bound: 0 });
+  return (registers[depth] ??= {
+    values: new Float64Array(SELECTION_ROWS),
+    scale: 0,
+    scales: undefined,
+    bound: 0,
+    scaleSpace: new Uint8Array(SELECTION_ROWS),
+  });
 }
 
 /** The types that support vectorized arithmetic, with the largest magnitude allowed for each. */
@@ -61,11 +71,13 @@ const BOUNDS: Readonly<Partial<Record<TypeName, number>>> = {
 };
 /** Maximum decimal scale. It is far below the scale at which numeric multiplication starts to round. */
 const SCALE_MAX = 100;
+/** Up to this dividend, a floating-point quotient is never rounded up to the next integer. */
+const DIVIDEND_MAX = 2 ** 52;
 const MICROS_PER_DAY = 86_400_000_000;
 
-const [LESS, EQUAL, GREATER] = [1, 2, 4];
+export const [LESS, EQUAL, GREATER] = [1, 2, 4];
 /** For each comparison operator, the bit mask of the orderings for which it is true. */
-const COMPARISONS: ReadonlyMap<string, number> = new Map([
+export const COMPARISONS: ReadonlyMap<string, number> = new Map([
   ['<', LESS],
   ['<=', LESS | EQUAL],
   ['=', EQUAL],
@@ -78,7 +90,12 @@ const COMPARISONS: ReadonlyMap<string, number> = new Map([
 export function compileNumbers(scalar: Scalar, env: RowEnv): CompiledNumbers | undefined {
   const compute = computeOf(scalar, env);
   if (compute === undefined) return undefined;
-  return (selection, frame) => (compute(selection, frame, 0) ? registerAt(0) : undefined);
+  return (selection, frame) => {
+    if (!compute(selection, frame, 0)) return undefined;
+    const result = registerAt(0);
+    // Consumers divide a value by a power of ten to restore its own scale.
+    return result.scales === undefined || result.scale < POWERS_OF_TEN.length ? result : undefined;
+  };
 }
 
 /** Returns undefined if the expression is not a comparison that can be vectorized. */
@@ -95,25 +112,8 @@ export function compileComparison(scalar: Scalar, env: RowEnv): CompiledComparis
     const [a, b, { count }] = [registerAt(0), registerAt(1), selection];
     const areAlike = scaleBy(a, leftUnit, count) && scaleBy(b, rightUnit, count);
     if (!areAlike || !align(a, b, count)) return false;
-    keepWhere(selection, a, b, orders, false);
+    keepWhere(selection, a, b, orders);
     return true;
-  };
-}
-
-/** Removes the rows whose value certainly sorts after `last`. A top-N sort uses this to discard rows early. */
-export type CompiledCutOff = (selection: Selection, frame: Frame, last: Datum) => void;
-
-export function compileCutOff(
-  { expr, isDescending }: { readonly expr: Scalar; readonly isDescending: boolean },
-  env: RowEnv,
-): CompiledCutOff | undefined {
-  const [compute, form] = [computeOf(expr, env), formOf(expr.type)];
-  if (compute === undefined || form === undefined) return undefined;
-  const orders = EQUAL | (isDescending ? GREATER : LESS);
-  return (selection, frame, last) => {
-    const [a, b, { count }] = [registerAt(0), registerAt(1), selection];
-    if (!compute(selection, frame, 0) || !fill(b, form, last, count)) return;
-    if (align(a, b, count)) keepWhere(selection, a, b, orders, true);
   };
 }
 
@@ -161,6 +161,10 @@ function columnAt(slot: number): Compute {
     for (let i = 0; i < count; i++) to[i] = from[places[i] ?? 0] ?? NaN;
     register.scale = numbers.scale;
     register.bound = numbers.bound;
+    const { scales } = numbers;
+    register.scales = scales && register.scaleSpace;
+    if (scales === undefined) return true;
+    for (let i = 0; i < count; i++) register.scaleSpace[i] = scales[places[i] ?? 0] ?? 0;
     return true;
   };
 }
@@ -204,12 +208,16 @@ function operateOf(operator: BinaryOperator): Operate | undefined {
   if (most === undefined || !(leftType.name in BOUNDS && rightType.name in BOUNDS))
     return undefined;
   if (symbol === '*') return (a, b, count) => multiply(a, b, count) && a.bound <= most;
+  if ((symbol === '/' || symbol === '%') && resultType.name !== 'numeric') {
+    return (a, b, count) => a.bound <= most && divide(a, b, symbol === '%', count);
+  }
   if (symbol !== '+' && symbol !== '-') return undefined;
   const sign = symbol === '+' ? 1 : -1;
   return (a, b, count) => add(a, b, sign, count) && a.bound <= most;
 }
 
 function add(a: Register, b: Register, sign: number, count: number): boolean {
+  combineScales(a, b, count, Math.max);
   if (!align(a, b, count)) return false;
   const [x, y] = [a.values, b.values];
   for (let i = 0; i < count; i++) x[i] = (x[i] ?? NaN) + sign * (y[i] ?? NaN);
@@ -218,6 +226,7 @@ function add(a: Register, b: Register, sign: number, count: number): boolean {
 }
 
 function multiply(a: Register, b: Register, count: number): boolean {
+  combineScales(a, b, count, (x, y) => x + y);
   const [x, y] = [a.values, b.values];
   for (let i = 0; i < count; i++) x[i] = (x[i] ?? NaN) * (y[i] ?? NaN);
   a.bound *= b.bound;
@@ -225,11 +234,40 @@ function multiply(a: Register, b: Register, count: number): boolean {
   return a.scale <= SCALE_MAX;
 }
 
+/** Integer division, or its remainder. A division by zero is left to row-by-row evaluation, which reports it. */
+function divide(a: Register, b: Register, isRemainder: boolean, count: number): boolean {
+  if (a.bound > DIVIDEND_MAX) return false;
+  const [x, y] = [a.values, b.values];
+  for (let i = 0; i < count; i++) {
+    const dividend = x[i] ?? NaN;
+    const divisor = y[i] ?? NaN;
+    if (divisor === 0) return false;
+    const quotient = Math.trunc(dividend / divisor);
+    x[i] = isRemainder ? dividend - quotient * divisor : quotient;
+  }
+  if (isRemainder) a.bound = Math.min(a.bound, b.bound);
+  return true;
+}
+
+/** Computes the scale of each result, if the values of an operand differ in scale. */
+function combineScales(
+  a: Register,
+  b: Register,
+  count: number,
+  combine: (x: number, y: number) => number,
+): void {
+  const [x, y] = [a.scales, b.scales];
+  if (x === undefined && y === undefined) return;
+  for (let i = 0; i < count; i++) a.scaleSpace[i] = combine(x?.[i] ?? a.scale, y?.[i] ?? b.scale);
+  a.scales = a.scaleSpace;
+}
+
 function fill(register: Register, form: NumberForm, datum: Datum, count: number): boolean {
   const number = numberOf(form, datum);
   if (number === undefined) return false;
   register.values.fill(number, 0, count);
   register.scale = scaleOf(form, datum);
+  register.scales = undefined;
   register.bound = datum === null ? 0 : Math.abs(number);
   return true;
 }
@@ -258,7 +296,6 @@ function keepWhere(
   { values: left }: Numbers,
   { values: right }: Numbers,
   orders: number,
-  keepsNulls: boolean,
 ): void {
   const { places, count } = selection;
   let kept = 0;
@@ -266,7 +303,7 @@ function keepWhere(
     const x = left[i] ?? NaN;
     const y = right[i] ?? NaN;
     const order = x < y ? LESS : x > y ? GREATER : x === y ? EQUAL : 0;
-    if (order === 0 ? keepsNulls : (order & orders) !== 0) places[kept++] = places[i] ?? 0;
+    if ((order & orders) !== 0) places[kept++] = places[i] ?? 0;
   }
   selection.count = kept;
 }

@@ -7,6 +7,8 @@ import type { Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isLeakproof } from '../algebra/walk.ts';
 import type { CompiledComparison } from './compile-numbers.ts';
 import { compileComparison } from './compile-numbers.ts';
+import type { CompiledTextCondition } from './compile-texts.ts';
+import { compileTextCondition } from './compile-texts.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import type { RowEnv } from '../compile/row-env.ts';
 import { predicateIn } from '../compile/row-env.ts';
@@ -24,6 +26,7 @@ interface Condition {
   readonly slots: readonly number[];
   readonly ofRow: Compiled;
   readonly ofNumbers: CompiledComparison | undefined;
+  readonly ofTexts: CompiledTextCondition | undefined;
   readonly turn: (typeof PHASES)[number];
 }
 
@@ -50,14 +53,15 @@ function conditionOf(conjunct: Scalar, env: RowEnv): Condition {
     slots: [...columnsIn(conjunct)].flatMap((id) => env.slotOf(id) ?? []),
     ofRow: env.compileOffloading(conjunct),
     ofNumbers,
+    ofTexts: compileTextCondition(conjunct, env),
     turn: !isLeakproof(conjunct) ? 'as written' : ofNumbers === undefined ? 'silent' : 'cheap',
   };
 }
 
-function narrowIn({ slots, ofRow, ofNumbers }: Condition, frame: Frame): Narrow {
+function narrowIn({ slots, ofRow, ofNumbers, ofTexts }: Condition, frame: Frame): Narrow {
   const byRows = narrowingBy({ slots, passes: predicateIn(ofRow, frame) });
-  if (ofNumbers === undefined) return byRows;
+  const byTexts = ofTexts?.(frame);
   return (selection) => {
-    if (!ofNumbers(selection, frame)) byRows(selection);
+    if (ofNumbers?.(selection, frame) !== true && byTexts?.(selection) !== true) byRows(selection);
   };
 }

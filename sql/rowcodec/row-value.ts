@@ -140,6 +140,49 @@ export function compileRawDecoder(ids: readonly number[]): (value: Uint8Array) =
   };
 }
 
+/** Locates the payload of one column in packed rows, for callers that decode a whole column at once. */
+export class ColumnFinder {
+  /** The bounds of the payload that `find` found last. */
+  start = 0;
+  end = 0;
+  readonly #bytes: Buffer;
+  readonly #starts: Uint32Array;
+  readonly #id: number;
+  readonly #absentKind: number;
+
+  constructor({ values, valueStarts }: PackedValues, { id, missing }: ValueColumn) {
+    this.#bytes = values;
+    this.#starts = valueStarts;
+    this.#id = id;
+    this.#absentKind = (missing ?? null) === null ? 0 : -1;
+  }
+
+  /** Returns the kind of the row's entry, 0 for NULL, or -1 if the row is malformed or has the `missing` value. */
+  find(row: number): number {
+    const bytes = this.#bytes;
+    const end = this.#starts[row + 1] ?? 0;
+    let offset = this.#starts[row] ?? 0;
+    if (offset >= end || bytes[offset++] !== FORMAT) return -1;
+    for (let left = this.#id; offset < end;) {
+      let tag = bytes[offset] ?? 0;
+      let payload = offset + 1;
+      if (tag >= 128) {
+        tag = longTag(bytes, offset);
+        payload = offset + longTagSize(bytes, offset);
+      }
+      left -= tag >>> 3;
+      if (left < 0) break;
+      offset = payloadEnd(bytes, payload, tag & 7);
+      if (tag < 8 || offset > end) return -1;
+      if (left > 0) continue;
+      this.start = payload;
+      this.end = offset;
+      return tag & 7;
+    }
+    return this.#absentKind;
+  }
+}
+
 interface DecodeStep {
   readonly id: number;
   readonly slot: number;

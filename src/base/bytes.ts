@@ -40,16 +40,21 @@ export function copyBytes(
   return next;
 }
 
+/** A reusable argument list for each length. One call creates a flat string, whereas `+=` would create one per byte. */
+const CODE_LISTS = Array.from({ length: SHORT_TEXT + 1 }, (_, length) =>
+  Array.from({ length }, () => 0),
+);
+
 /** Decodes `bytes[from, to)` as UTF-8, with a fast path for short ASCII text. */
 export function utf8Text(bytes: Buffer, from: number, to: number): string {
   if (to - from > SHORT_TEXT) return bytes.utf8Slice(from, to);
-  let text = '';
-  for (let i = from; i < to; i++) {
-    const byte = bytes[i] ?? 0;
+  const codes = CODE_LISTS[to - from] ?? [];
+  for (let i = 0; i < codes.length; i++) {
+    const byte = bytes[from + i] ?? 0;
     if (byte >= 128) return bytes.utf8Slice(from, to);
-    text += String.fromCharCode(byte);
+    codes[i] = byte;
   }
-  return text;
+  return String.fromCharCode.apply(undefined, codes);
 }
 
 /** A growable output buffer, which doubles its capacity when it is full. */

@@ -25,7 +25,9 @@ export class PackedRows {
   readonly keyStarts: Uint32Array;
   readonly valueStarts: Uint32Array;
 
-  constructor(parts: Omit<PackedRows, 'key' | 'value' | 'find' | 'firstFrom' | 'bytes'>) {
+  constructor(
+    parts: Omit<PackedRows, 'key' | 'value' | 'find' | 'firstFrom' | 'bytes' | 'sizeOf'>,
+  ) {
     this.count = parts.count;
     this.keys = parts.keys;
     this.values = parts.values;
@@ -36,6 +38,13 @@ export class PackedRows {
   /** Approximate memory use. */
   get bytes(): number {
     return 300 + this.keys.length + this.values.length + 8 * this.count;
+  }
+
+  /** Returns the total size of the keys and values of the rows in `[from, to)`. */
+  sizeOf(from: number, to: number): number {
+    const { keyStarts, valueStarts } = this;
+    const keyBytes = (keyStarts[to] ?? 0) - (keyStarts[from] ?? 0);
+    return keyBytes + (valueStarts[to] ?? 0) - (valueStarts[from] ?? 0);
   }
 
   key(row: number): Key {
@@ -73,7 +82,20 @@ export class PackedRows {
 export interface CacheAllowance {
   /** Sets the size of the allowance. Returns false, and leaves the size unchanged, if the cache has no space for it. */
   resize(bytes: number): boolean;
+  /**
+   * How short of space the cache has recently been: it is `tight` if it had to drop rows or refuse a page, and `full`
+   * if it had no rows left to drop.
+   */
+  pressure(): 'none' | 'tight' | 'full';
+  /** Tells the cache that the derived data was enough for the last reader, so that it may drop the rows if necessary. */
+  offerRows(): void;
 }
+
+/**
+ * Passed by a reader that can do without rows. It returns the reader's data for a page, or undefined if that is not
+ * complete. Only a replica on the reader's own node calls it.
+ */
+export type DecodedColumns = (annex: CacheAllowance) => object | undefined;
 
 /** A view of the rows with an index in `[from, to)`. */
 export interface PackedPart {
@@ -81,6 +103,8 @@ export interface PackedPart {
   readonly from: number;
   readonly to: number;
   readonly annex?: CacheAllowance | undefined;
+  /** The result of the reader's `DecodedColumns`. If it is set, `rows` is only an outline (see row-outline.ts). */
+  readonly decoded?: object | undefined;
 }
 
 export function allOf(rows: PackedRows): PackedPart {
@@ -88,9 +112,8 @@ export function allOf(rows: PackedRows): PackedPart {
 }
 
 /** Returns the total size of the part's keys and values in bytes. */
-export function sizeOfPart({ rows: { keyStarts, valueStarts }, from, to }: PackedPart): number {
-  const endOf = (row: number): number => (keyStarts[row] ?? 0) + (valueStarts[row] ?? 0);
-  return endOf(to) - endOf(from);
+export function sizeOfPart({ rows, from, to }: PackedPart): number {
+  return rows.sizeOf(from, to);
 }
 
 /** Returns the part as its own `PackedRows`. This copies the rows unless the part covers all of them. */

@@ -10,7 +10,7 @@
  * before making the next. The exception is `rollback`, which may be called at any time.
  */
 import type { MaybePromise } from '../base/maybe-promise.ts';
-import type { PackedPart } from '../base/packed-rows.ts';
+import type { DecodedColumns, PackedPart } from '../base/packed-rows.ts';
 import type { Key, Span } from '../base/span.ts';
 import type { NodeId, RangeId } from '../base/ids.ts';
 import type { Timestamp } from '../base/timestamp.ts';
@@ -79,9 +79,10 @@ export interface KvCursor {
   next(): MaybePromise<readonly KvRow[] | undefined>;
   /**
    * Returns the next rows in packed form, as many as are available at once, for large scans. Absent if the cursor's
-   * source does not store packed rows.
+   * source does not store packed rows. With `decodedOf`, a part may have decoded columns instead of rows, and the
+   * caller must then read the rest of the cursor in the same way.
    */
-  nextPacked?(): MaybePromise<readonly PackedPart[] | undefined>;
+  nextPacked?(decodedOf?: DecodedColumns): MaybePromise<readonly PackedPart[] | undefined>;
   close(): void;
 }
 

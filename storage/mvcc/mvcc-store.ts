@@ -30,6 +30,7 @@ import { bulkSizes } from '../../src/base/bulk-sizes.ts';
 import type { AttemptId, RangeId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
+import type { DecodedColumns } from '../../src/base/packed-rows.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, keyAfter } from '../../src/base/span.ts';
@@ -246,13 +247,23 @@ export class MvccStore implements Mvcc {
     return this.#deadSpans.steppedCount;
   }
 
-  scanPacked(span: Span, ts: Timestamp, limitBytes: number): MaybePromise<PackedScanResult> {
+  scanPacked(
+    span: Span,
+    ts: Timestamp,
+    limitBytes: number,
+    decodedOf?: DecodedColumns,
+  ): MaybePromise<PackedScanResult> {
     const layers = {
       tables: this.#tables(),
       engine: this.#engine,
       pageRows: this.#options.pageRows,
     };
-    return scanPacked({ versions: this, pages: this.#pages, layers }, span, ts, limitBytes);
+    return scanPacked(
+      { versions: this, pages: this.#pages, layers, decodedOf },
+      span,
+      ts,
+      limitBytes,
+    );
   }
 
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {

@@ -10,6 +10,7 @@
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { AttemptId, RangeId } from '../../src/base/ids.ts';
+import type { DecodedColumns } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type {
@@ -50,7 +51,12 @@ export interface Mvcc {
    * Returns the rows visible at `ts` as whole row pages, up to about `limitBytes`. Large scans use this to avoid an
    * object for each row.
    */
-  scanPacked(span: Span, ts: Timestamp, limitBytes: number): MaybePromise<PackedScanResult>;
+  scanPacked(
+    span: Span,
+    ts: Timestamp,
+    limitBytes: number,
+    decodedOf?: DecodedColumns,
+  ): MaybePromise<PackedScanResult>;
 
   // Validation (TXN-7).
   /**

@@ -4,13 +4,17 @@
  *
  * Where no page is cached, or the page is newer than the snapshot, the rows are read by an ordinary scan or from
  * bulk-loaded data (bulk-scan.ts). They are then packed, and cached as pages if they have not changed since the
- * snapshot.
+ * snapshot. A page without rows serves only a reader that has its columns, and counts as not cached for any other.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { abandon, isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
-import type { PackedPart, PackedRows, KeyChange } from '../../src/base/packed-rows.ts';
+import type {
+  DecodedColumns,
+  PackedPart,
+  PackedRows,
+  KeyChange,
+} from '../../src/base/packed-rows.ts';
 import {
-  allOf,
   packRows,
   sizeOfPart,
   partOf,
@@ -25,6 +29,7 @@ import type { BulkLayers, BulkStretch } from './bulk-scan.ts';
 import { firstStretch, readStretch } from './bulk-scan.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { MvccScanOptions, MvccScanResult, PackedScanResult } from './mvcc-types.ts';
+import { RowOutline } from './row-outline.ts';
 import type { Page, RowPages } from './row-pages.ts';
 
 /** Number of pages to read at a time on a cache miss. */
@@ -33,6 +38,8 @@ const READ_PAGES = 8;
  * Every page counts as at least this size, so that one batch covers a bounded number of pages even if they are empty.
  */
 const PART_BYTES_MIN = 500;
+/** Maximum number of pages without rows that one read of their rows covers. */
+const OUTLINES_AHEAD_MAX = 64;
 
 type Versions = Pick<Mvcc, 'get' | 'scan' | 'newerInMemory' | 'windowFloor'>;
 
@@ -41,6 +48,7 @@ interface Sources {
   readonly pages: RowPages;
   /** The memtables and the engine, captured at the time of the call. */
   readonly layers: BulkLayers;
+  readonly decodedOf?: DecodedColumns | undefined;
 }
 
 /** Returns one batch of packed rows. The batch ends no later than the page that reaches `limitBytes`. */
@@ -63,20 +71,57 @@ export function scanPacked(
       const end = least(span.end, isHere ? page.end : page?.start);
       return readAndCache(sources, { start, end }, ts, span.end);
     }
-    const rows = rowsOf(versions, pages, page, ts);
     const rest = { start, end: least(span.end, page.end) };
+    if (page.rows instanceof RowOutline) {
+      const { firstKey, lastKey, count } = page.rows;
+      if (start <= lastKey && rest.end > firstKey) {
+        const isWhole = start <= firstKey && rest.end > lastKey;
+        const decoded = isWhole ? decodedColumns(sources, page) : undefined;
+        if (decoded === undefined) {
+          if (parts.length > 0) break;
+          // Caching a piece of the page would discard the columns of the whole page.
+          if (!isWhole) return readAndCache(sources, rest, ts, span.end, false);
+          const end = least(span.end, endOfUnusable(sources, page));
+          return readAndCache(sources, { start, end }, ts, span.end);
+        }
+        parts.push({ rows: page.rows, from: 0, to: count, annex: page.annex, decoded });
+        bytes += page.rows.sizeOf(0, count);
+      }
+      bytes += PART_BYTES_MIN;
+      start = rest.end;
+      continue;
+    }
+    const rows = rowsOf(versions, pages, page, ts);
     if (isPromise(rows)) {
       if (parts.length === 0)
         return rows.then((found) => resultOf([partOf(found, rest)], rest.end, span.end));
       abandon(rows);
       break;
     }
-    const part = partOf(rows, rest, rows === page.rows ? page.annex : undefined);
+    const annex = rows === page.rows ? page.annex : undefined;
+    const isWhole = start === page.start && rest.end === page.end;
+    const part = isWhole ? { rows, from: 0, to: rows.count, annex } : partOf(rows, rest, annex);
     parts.push(part);
     bytes += Math.max(sizeOfPart(part), PART_BYTES_MIN);
     start = rest.end;
   }
   return resultOf(parts, start, span.end);
+}
+
+function decodedColumns({ decodedOf }: Sources, { annex }: Page): object | undefined {
+  return annex && decodedOf?.(annex);
+}
+
+/** Returns the end of a run of adjacent pages that have neither rows nor the reader's columns. */
+function endOfUnusable(sources: Sources, first: Page): Key {
+  let { end } = first;
+  for (let count = 1; count < OUTLINES_AHEAD_MAX; count++) {
+    const page = sources.pages.peek(end);
+    if (page?.start !== end || !(page.rows instanceof RowOutline)) break;
+    if (decodedColumns(sources, page) !== undefined) break;
+    end = page.end;
+  }
+  return end;
 }
 
 /**
@@ -153,8 +198,9 @@ function readAndCache(
   span: Span,
   ts: Timestamp,
   end: Key,
+  mayCache = true,
 ): MaybePromise<PackedScanResult> {
-  const { versions, pages, layers } = sources;
+  const { versions, pages, layers, decodedOf } = sources;
   const { generation } = pages;
   const stretch = firstStretch(layers, span);
   const batch =
@@ -167,13 +213,16 @@ function readAndCache(
     const isNewest =
       versions.windowFloor() <= ts &&
       !versions.newerInMemory({ start: span.start, end: until }, ts);
-    const isKept = isNewest && pages.generation === generation;
+    const isKept = mayCache && isNewest && pages.generation === generation;
+    const annexes: PackedPart['annex'][] = [];
     for (let i = 0, { start } = span; isKept && start < until; i++) {
       const next = packed[i + 1]?.key(0) ?? until;
-      pages.add({ start, end: next }, packed[i] ?? packRows([]), ts);
+      const rows = packed[i] ?? packRows([]);
+      annexes.push(pages.add({ start, end: next }, rows, ts, decodedOf !== undefined));
       start = next;
     }
-    return resultOf(packed.map(allOf), until, end);
+    const parts = packed.map((rows, i) => ({ rows, from: 0, to: rows.count, annex: annexes[i] }));
+    return resultOf(parts, until, end);
   });
 }
 

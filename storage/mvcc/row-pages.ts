@@ -17,14 +17,20 @@
  * cached pages. If the hand finds no such page, the new page is not cached. Part of a table of up to three times the
  * cache size thus stays cached, whereas with LRU each scan would evict the pages that the next scan reads first.
  *
+ * Decoded columns are much smaller than rows. A reader that needs only its columns *offers* the page's rows, and the
+ * cache drops offered rows when it needs their space. Such a page keeps an outline of its rows (row-outline.ts) and the
+ * attached data, until one of its keys changes. Repeated scans of a few columns of a much larger table thus read no rows.
+ *
  * All methods are synchronous.
  */
+import { must } from '../../src/base/assert.ts';
 import type { CacheAllowance, PackedRows } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MIN } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';
 import type { MvccOptions, MvccWrite } from './mvcc-types.ts';
+import { RowOutline, ownKey } from './row-outline.ts';
 import { SpanList } from './span-list.ts';
 
 /**
@@ -32,7 +38,7 @@ import { SpanList } from './span-list.ts';
  * changes.
  */
 const CHANGES_MIN = 100;
-/** Maximum number of pages that the eviction hand examines for one insertion. */
+/** Maximum number of pages that the eviction hand passes over for one insertion. */
 const HAND_STEPS = 4;
 /** A page may be evicted once it has gone unread for this many page reads per cached page. */
 const EVICTION_AGE_FACTOR = 3;
@@ -65,10 +71,12 @@ class CachedPage implements Page {
   annexBytes = 0;
   /** Value of the cache's read counter when this page was last read. */
   readAt: number;
+  /** The page's index in the list of offered pages, or -1. */
+  offerIndex = -1;
 
   constructor({ start, end }: Span, rows: PackedRows, from: Timestamp, readAt: number) {
-    this.start = start;
-    this.end = end;
+    this.start = ownKey(start);
+    this.end = ownKey(end);
     this.rows = rows;
     this.from = from;
     this.readAt = readAt;
@@ -88,6 +96,11 @@ export class RowPages {
   #reads = 0;
   #hand: Key = KEY_MIN;
   #generation = 0;
+  /** The pages whose rows may be dropped, roughly in the order in which they were offered. */
+  readonly #offered: CachedPage[] = [];
+  /** Values of `#reads` when the cache was last under each kind of pressure (see `CacheAllowance`). */
+  #tightAt = -Infinity;
+  #fullAt = -Infinity;
 
   constructor({ pageBytes, pageRows }: Pick<MvccOptions, 'pageBytes' | 'pageRows'>) {
     this.#bytesMax = pageBytes;
@@ -114,8 +127,15 @@ export class RowPages {
   from(key: Key): Page | undefined {
     this.#reads++;
     const page = this.#pages.endingAbove(key);
-    if (page !== undefined && page.start <= key) page.readAt = this.#reads;
+    if (page === undefined || page.start > key) return page;
+    page.readAt = this.#reads;
+    this.#withdrawOffer(page);
     return page;
+  }
+
+  /** Like `from`, but does not count as a read. */
+  peek(key: Key): Page | undefined {
+    return this.#pages.endingAbove(key);
   }
 
   /**
@@ -125,26 +145,53 @@ export class RowPages {
   pageValidFor(key: Key, ts: Timestamp): Page | undefined {
     const page = this.#pages.size === 0 ? undefined : this.#pages.endingAbove(key);
     if (page === undefined || page.start > key || page.from > ts) return undefined;
-    return page.changes.has(key) ? undefined : page;
+    return page.changes.has(key) || page.rows instanceof RowOutline ? undefined : page;
   }
 
-  /** Caches a page. `rows` must be all rows of the span, unchanged from `from` until now. */
-  add(span: Span, rows: PackedRows, from: Timestamp): void {
-    // A concurrent scan may already have cached this span.
-    const next = this.#pages.endingAbove(span.start);
-    if (next !== undefined && next.start < span.end) return;
+  /**
+   * Caches a page, and returns its allowance if it was cached. `rows` must be all rows of the span, unchanged from `from`
+   * until now. `mayDropRows` lets the page displace offered rows.
+   */
+  add(
+    span: Span,
+    rows: PackedRows,
+    from: Timestamp,
+    mayDropRows = false,
+  ): CacheAllowance | undefined {
+    for (;;) {
+      const next = this.#pages.endingAbove(span.start);
+      if (next === undefined || next.start >= span.end) break;
+      // A concurrent scan may already have cached this span.
+      if (!(next.rows instanceof RowOutline)) return undefined;
+      if (next.start === span.start && next.end === span.end) return this.#restore(next, rows);
+      this.#remove(next);
+    }
     const page = new CachedPage(span, rows, from, this.#reads);
-    if (!this.#makeRoom(page.bytes)) return;
+    if (!this.#makeRoom(page.bytes, mayDropRows)) return undefined;
     this.#newAllowance(page);
     this.#pages.insert(page);
     this.#bytes += page.bytes;
     this.#absorbEmptyBefore(page);
+    return page.annex;
+  }
+
+  /** Gives a page its rows back, if there is space. They are the rows that it had, because a change removes the page. */
+  #restore(page: CachedPage, rows: PackedRows): CacheAllowance | undefined {
+    page.readAt = this.#reads;
+    if (this.#makeRoom(rows.bytes - page.rows.bytes, true)) this.#setRows(page, rows);
+    return page.annex;
+  }
+
+  #setRows(page: CachedPage, rows: PackedRows): void {
+    this.#bytes += rows.bytes - page.rows.bytes;
+    page.rows = rows;
   }
 
   /** Replaces a page's rows with `rows`, which must include all of its pending changes. */
   renew(page: Page, rows: PackedRows): void {
     const kept = this.#pages.endingAbove(page.start);
     if (kept !== page) return;
+    this.#withdrawOffer(kept);
     this.#bytes -= kept.bytes;
     for (const ts of kept.changes.values()) kept.from = maxTimestamp(kept.from, ts);
     kept.rows = rows;
@@ -180,6 +227,12 @@ export class RowPages {
         page = this.#pages.endingAbove(key);
         if (page === undefined || page.start > key) continue;
       }
+      if (page.rows instanceof RowOutline) {
+        this.#remove(page);
+        page = undefined;
+        continue;
+      }
+      this.#withdrawOffer(page);
       const { changes } = page;
       changes.set(key, maxTimestamp(changes.get(key) ?? ts, ts));
       page.changedFrom = minTimestamp(page.changedFrom, ts);
@@ -202,29 +255,66 @@ export class RowPages {
   #newAllowance(page: CachedPage): void {
     const annex: CacheAllowance = {
       resize: (bytes) => {
-        if (page.annex !== annex || !this.#makeRoom(bytes - page.annexBytes)) return false;
+        if (page.annex !== annex || !this.#makeRoom(bytes - page.annexBytes, true)) return false;
         // `#makeRoom` may have evicted this very page.
         if (page.annex !== annex) return false;
         this.#bytes += bytes - page.annexBytes;
         page.annexBytes = bytes;
         return true;
       },
+      pressure: () =>
+        this.#isOld(this.#tightAt) ? 'none' : this.#isOld(this.#fullAt) ? 'tight' : 'full',
+      offerRows: () => {
+        const { rows, changes } = page;
+        if (page.annex !== annex || page.offerIndex >= 0 || changes.size > 0) return;
+        if (rows instanceof RowOutline || rows.count === 0) return;
+        page.offerIndex = this.#offered.push(page) - 1;
+      },
     };
     page.annex = annex;
     page.annexBytes = 0;
   }
 
-  #makeRoom(bytes: number): boolean {
-    for (let step = 0; this.#bytes + bytes > this.#bytesMax; step++) {
+  #makeRoom(bytes: number, mayDropRows: boolean): boolean {
+    const isFull = (): boolean => this.#bytes + bytes > this.#bytesMax;
+    for (let step = 0; step < HAND_STEPS && isFull();) {
       const page = this.#pages.endingAbove(this.#hand) ?? this.#pages.first;
-      if (step === HAND_STEPS || page === undefined) return false;
+      if (page === undefined) break;
       this.#hand = page.end;
-      if (this.#reads - page.readAt > EVICTION_AGE_FACTOR * this.#pages.size) this.#remove(page);
+      if (this.#isOld(page.readAt)) this.#remove(page);
+      else step++;
+    }
+    while (isFull()) {
+      this.#tightAt = this.#reads;
+      if (!mayDropRows) return false;
+      // Take the latest offer, so that a large scan gives up its own rows before those of other tables.
+      const page = this.#offered.at(-1);
+      if (page === undefined) {
+        this.#fullAt = this.#reads;
+        return false;
+      }
+      this.#withdrawOffer(page);
+      this.#setRows(page, new RowOutline(page.rows));
     }
     return true;
   }
 
+  #isOld(readAt: number): boolean {
+    return this.#reads - readAt > EVICTION_AGE_FACTOR * this.#pages.size;
+  }
+
+  #withdrawOffer(page: CachedPage): void {
+    if (page.offerIndex < 0) return;
+    const last = must(this.#offered.pop());
+    if (last !== page) {
+      this.#offered[page.offerIndex] = last;
+      last.offerIndex = page.offerIndex;
+    }
+    page.offerIndex = -1;
+  }
+
   #remove(page: CachedPage): void {
+    this.#withdrawOffer(page);
     this.#pages.remove(page);
     this.#bytes -= page.bytes;
     page.annex = undefined;

@@ -10,7 +10,7 @@ import type { Cancellation } from '../../../src/base/cancellation.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
+import type { DecodedColumns, PackedPart } from '../../../src/base/packed-rows.ts';
 import { sizeOfPart, unpacked } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { keyAfter } from '../../../src/base/span.ts';
@@ -145,10 +145,10 @@ class StepCursor implements KvCursor {
     return thenMaybe(this.nextPacked(), (parts) => parts?.flatMap(unpacked));
   }
 
-  nextPacked(): MaybePromise<readonly PackedPart[] | undefined> {
+  nextPacked(decodedOf?: DecodedColumns): MaybePromise<readonly PackedPart[] | undefined> {
     if (this.resume !== null && this.#isEnough(this.readBytes)) return undefined;
     const part = this.#parts.pop();
-    if (part === undefined) return this.#read();
+    if (part === undefined) return this.#read(decodedOf);
     this.readBytes += sizeOfPart(part);
     this.resume = keyAfter(part.rows.key(part.to - 1));
     return [part];
@@ -158,13 +158,13 @@ class StepCursor implements KvCursor {
     this.#cursor.close();
   }
 
-  async #read(): Promise<readonly PackedPart[] | undefined> {
-    const parts = await this.#cursor.nextPacked?.();
+  async #read(decodedOf: DecodedColumns | undefined): Promise<readonly PackedPart[] | undefined> {
+    const parts = await this.#cursor.nextPacked?.(decodedOf);
     if (parts === undefined) {
       this.resume = null;
       return undefined;
     }
     this.#parts = parts.filter(({ from, to }) => from < to).reverse();
-    return this.nextPacked();
+    return this.nextPacked(decodedOf);
   }
 }

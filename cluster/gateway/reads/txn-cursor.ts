@@ -6,7 +6,7 @@
 import type { Cancellation } from '../../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
+import type { DecodedColumns, PackedPart } from '../../../src/base/packed-rows.ts';
 import { packRows, patchedParts, unpacked } from '../../../src/base/packed-rows.ts';
 import type { Span } from '../../../src/base/span.ts';
 import { intersectSpans, keyAfter } from '../../../src/base/span.ts';
@@ -61,6 +61,7 @@ export class TxnCursor implements KvCursor {
   #batchRows: number;
   /** Whether further batches are requested as packed rows. */
   #isPacked = false;
+  #decodedOf: DecodedColumns | undefined;
   readonly #ahead = new ReadAhead();
   #moves = 0;
 
@@ -78,7 +79,8 @@ export class TxnCursor implements KvCursor {
     });
   }
 
-  nextPacked(): MaybePromise<readonly PackedPart[] | undefined> {
+  nextPacked(decodedOf?: DecodedColumns): MaybePromise<readonly PackedPart[] | undefined> {
+    this.#decodedOf = decodedOf;
     this.#batchRows = BATCH_ROWS;
     this.#isPacked = !this.#isReverse && this.#limit === Number.POSITIVE_INFINITY;
     return thenMaybe(this.#next(), (batch) => {
@@ -165,6 +167,7 @@ export class TxnCursor implements KvCursor {
       isPacked: this.#isPacked,
       // A first read overwrites this field in a copy, which is much faster than adding it.
       openedBy: undefined,
+      decodedOf: this.#decodedOf,
     };
   }
 
@@ -189,6 +192,11 @@ export class TxnCursor implements KvCursor {
     const covered = coveredPart(span, reply.resume, this.#isReverse);
     const writes = this.#ports.writes();
     const own = writes.isEmpty ? [] : [...writes.iterate(covered)];
+    if (own.length > 0 && reply.kind === 'packed' && reply.parts.some((part) => part.decoded)) {
+      // The transaction's own writes can be merged only into rows.
+      this.#decodedOf = undefined;
+      return this.#fetch(ts);
+    }
     const batch =
       reply.kind === 'packed'
         ? { parts: patchedParts(reply.parts, own) }

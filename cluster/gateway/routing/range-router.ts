@@ -371,6 +371,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         openedBy: request.openedBy,
         reservation: request.reservation,
         isPacked: request.isPacked,
+        decodedOf: request.decodedOf,
       };
     case 'lock':
       return {

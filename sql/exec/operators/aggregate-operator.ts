@@ -111,8 +111,8 @@ export class AggregateOperator implements Operator {
    */
   readonly #orders: readonly (OrderedAggregateSpill<CallState> | undefined)[];
   readonly #ports: ExecPorts;
-  /** Reusable array: the state of one aggregate call for each row of a selection. */
-  readonly #states: unknown[] = [];
+  /** Reusable arrays, by call index: the call's state for each row of a selection. */
+  readonly #states: unknown[][] = [];
   #result: Iterator<Group> | undefined;
 
   constructor(
@@ -221,6 +221,10 @@ export class AggregateOperator implements Operator {
     const selected = new SelectedGroups(this.#groupBy.columns, {
       ofRow,
       byKey: (key) => groups.get(key),
+      byValues: (row) => {
+        for (let i = 0; i < groupBy.length; i++) values[i] = must(groupBy[i])(row);
+        return groups.get(this.#groupBy.keyOf(values));
+      },
     });
     const takeAll: Narrow = (selection) => {
       selected.find(selection);
@@ -291,13 +295,17 @@ export class AggregateOperator implements Operator {
   /** Aggregates all rows of a selection and leaves it empty. `groups[i]` is the group of its i-th row. */
   #addAll(groups: readonly Group[], selection: Selection): void {
     const { places, count } = selection;
-    const states = this.#states;
     const rowWise: number[] = [];
     for (const [call, { aggregate, numbers: numbersOf }] of this.#calls.entries()) {
       const numbers = numbersOf?.(selection);
       if (numbers === undefined || numbers.bound > STEPPED_NUMBER_MAX) rowWise.push(call);
       else {
-        for (let i = 0; i < count; i++) states[i] = must(groups[i]).calls[call]?.state;
+        const states = (this.#states[call] ??= []);
+        for (let i = 0; i < count; i++) {
+          const state = groups[i]?.calls[call]?.state;
+          // A store costs a write barrier, and with few groups the entry is often right already.
+          if (states[i] !== state) states[i] = state;
+        }
         aggregate.stepNumbers?.(states, numbers, count);
       }
     }

@@ -178,13 +178,19 @@ export class ScanOperator implements Operator {
   *#nextPacked(): Steps<PackedPart | undefined> {
     const part = this.#parts[this.#nextPart++];
     if (part !== undefined || !this.#isLong) return part;
-    const parts = yield* wait(this.#cursor?.nextPacked?.());
+    const decodedOf = this.#mayOmitRows ? this.#spec.columns?.decodedOf : undefined;
+    const parts = yield* wait(this.#cursor?.nextPacked?.(decodedOf));
     // No parts means that the cursor is exhausted. The next span decides again whether to read packed rows.
     this.#isLong = parts !== undefined;
     this.#parts = parts ?? [];
     for (const { from, to } of this.#parts) this.#spanRows += to - from;
     this.#nextPart = 1;
     return this.#parts[0];
+  }
+
+  /** Whether the vectors of a page can serve this scan without the page's rows. */
+  get #mayOmitRows(): boolean {
+    return !this.#spec.withKey && this.#spec.columns?.mayOmitRows === true;
   }
 
   *#nextRows(): Steps<readonly KvRow[] | undefined> {
@@ -345,6 +351,7 @@ export class ScanOperator implements Operator {
     };
     const { selection, conditions: own } = this.#selecting;
     const narrows = first !== undefined && isTested ? [...own, first] : own;
+    columns.enter(part, this.#mayOmitRows);
     return this.#visitInSubranges(part, (from, to) => {
       for (let at = from; at < to; at += SELECTION_ROWS) {
         const end = Math.min(to, at + SELECTION_ROWS);
@@ -353,6 +360,7 @@ export class ScanOperator implements Operator {
         selection.visit(show);
         this.#nextToVisit = end;
       }
+      if (to === part.to && this.#mayOmitRows) columns.leave(part);
     });
   }
 

@@ -16,6 +16,7 @@ import { mergeSort } from '../../../src/base/merge-sort.ts';
 import type { Work } from '../../../src/base/work.ts';
 import { runToCompletion } from '../../../src/base/work.ts';
 import { RowFile } from '../spill/row-file.ts';
+import { keepFirstRows } from '../vectors/first-rows.ts';
 import { MergeOperator } from './merge-operator.ts';
 import { LimitOperator, RowsOperator } from './row-operators.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
@@ -104,7 +105,7 @@ export class SortOperator implements Operator {
       if (!this.#tryAdd(entry)) runToCompletion(this.#spillAndAdd(entry));
     };
     return visitRows(this.#input, take, this.#yielder, (selection) => {
-      if (this.#last !== undefined) this.#keys[0]?.cutOff?.(selection, this.#last.keys[0] ?? null);
+      keepFirstRows(selection, this.#keys, this.#last?.keys, this.#limit);
     });
   }
 

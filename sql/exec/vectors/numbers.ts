@@ -1,50 +1,55 @@
-/**
- * Exact representation of SQL values as 64-bit floats, so that vectorized loops can compare and add them without
- * allocating.
- */
+/** A column whose values all have an exact representation as floats (exact-floats.ts). */
+import { POWERS_OF_TEN } from '../../functions/aggregate-steps.ts';
+import type { NumberForm } from '../../functions/exact-floats.ts';
+import { datumOf } from '../../functions/exact-floats.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { Decimal } from '../../types/decimal.ts';
-import { makeDecimal } from '../../types/decimal.ts';
-import type { SqlType, TypeName } from '../../types/sql-type.ts';
 
-/** How the datums of a type are represented in JavaScript. */
-export type NumberForm = 'integer' | 'float' | 'bigint' | 'decimal';
-
-const FORMS: Readonly<Partial<Record<TypeName, NumberForm>>> = {
-  int2: 'integer',
-  int4: 'integer',
-  date: 'integer',
-  float4: 'float',
-  float8: 'float',
-  int8: 'bigint',
-  time: 'bigint',
-  timestamp: 'bigint',
-  timestamptz: 'bigint',
-  numeric: 'decimal',
-};
-
-export function formOf({ name }: SqlType): NumberForm | undefined {
-  return FORMS[name];
+export interface ColumnNumbers {
+  /** One number per row. Decimals are multiplied by ten to the power of `scale`. */
+  readonly values: Int32Array | Float64Array;
+  readonly form: NumberForm;
+  /** The largest decimal scale of any value. */
+  readonly scale: number;
+  /** The decimal scale of each value, or undefined if all non-null values have the same. */
+  readonly scales: Uint8Array | undefined;
+  /** The largest absolute value. */
+  readonly bound: number;
 }
 
 /**
- * Converts a datum to a float: NULL becomes NaN, and a decimal becomes its unscaled integer. Returns undefined if no
- * float represents the datum exactly.
+ * Copies the numbers of a column into a vector, and may overwrite `numbers`. For decimals, `scales` has the scale of
+ * each. Returns undefined if they cannot be brought to a common scale exactly.
  */
-export function numberOf(form: NumberForm, datum: Datum): number | undefined {
-  if (datum === null) return NaN;
-  if (typeof datum === 'number') return Number.isNaN(datum) ? undefined : datum;
-  if (form === 'decimal' && (datum as Decimal).kind !== 'finite') return undefined;
-  const number = Number(form === 'decimal' ? (datum as Decimal).unscaled : datum);
-  return Number.isSafeInteger(number) ? number : undefined;
+export function packNumbers(
+  form: NumberForm,
+  numbers: Float64Array,
+  scales: Uint8Array,
+): ColumnNumbers | undefined {
+  const count = numbers.length;
+  let [lowest, scale] = [Infinity, 0];
+  for (let row = 0; form === 'decimal' && row < count; row++) {
+    if (Number.isNaN(numbers[row])) continue;
+    lowest = Math.min(lowest, scales[row] ?? 0);
+    scale = Math.max(scale, scales[row] ?? 0);
+  }
+  const isMixed = lowest < scale;
+  if (scale - lowest >= POWERS_OF_TEN.length) return undefined;
+  let bound = 0;
+  let isNarrow = true;
+  for (let row = 0; row < count; row++) {
+    let number = numbers[row] ?? NaN;
+    if (isMixed) numbers[row] = number *= POWERS_OF_TEN[scale - (scales[row] ?? 0)] ?? NaN;
+    if (Math.abs(number) > bound) bound = Math.abs(number);
+    if ((number | 0) !== number || (number === 0 && 1 / number < 0)) isNarrow = false;
+  }
+  if (isMixed && bound > Number.MAX_SAFE_INTEGER) return undefined;
+  const values = isNarrow ? new Int32Array(numbers) : numbers.slice();
+  return { values, form, scale, scales: isMixed ? scales.slice(0, count) : undefined, bound };
 }
 
-export function scaleOf(form: NumberForm, datum: Datum): number {
-  return form === 'decimal' && datum !== null ? (datum as Decimal).scale : 0;
-}
-
-export function datumOf(form: NumberForm, number: number, scale: number): Datum {
-  if (Number.isNaN(number)) return null;
-  if (form === 'decimal') return makeDecimal(BigInt(number), scale);
-  return form === 'bigint' ? BigInt(number) : number;
+/** Returns the datum of a row, with its own scale. */
+export function numberAt({ values, form, scale, scales }: ColumnNumbers, row: number): Datum {
+  if (scales === undefined) return datumOf(form, values[row] ?? NaN, scale);
+  const own = scales[row] ?? scale;
+  return datumOf(form, (values[row] ?? NaN) / (POWERS_OF_TEN[scale - own] ?? NaN), own);
 }

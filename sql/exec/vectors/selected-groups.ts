@@ -3,19 +3,23 @@
  * columns, without decoding the row.
  */
 import { must } from '../../../src/base/assert.ts';
+import type { Numbers } from '../../functions/aggregate-steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Load, Selection } from './selection.ts';
-import type { ColumnCodes, ColumnNumbers } from './vector.ts';
+import type { ColumnCodes } from './vector.ts';
 
-/** The grouping keys, if they are all plain columns. */
+/** The grouping keys, if none of them is volatile. */
 export interface GroupColumns {
+  /** All columns that the keys read. */
   readonly slots: readonly number[];
-  /** Whether there is a single grouping column, whose value in a number vector is also the group's hash key. */
-  readonly isNumber: boolean;
+  /** Computes the key of each selected row, if there is a single key whose value as a number is also its hash key. */
+  readonly numbers: ((selection: Selection) => Numbers | undefined) | undefined;
 }
 
 interface Groups<G> {
   byKey(key: number): G | undefined;
+  /** Returns the existing group of a row in which only the columns of the keys are valid. */
+  byValues(row: Row): G | undefined;
   /** Returns the group of a row, creating it if necessary. Returns undefined if the row was spilled instead. */
   ofRow(row: Row): G | undefined;
 }
@@ -44,12 +48,14 @@ export class SelectedGroups<G> {
       load ??= selection.loader();
       return this.#groups.ofRow(load(place));
     };
-    const groupAt = this.#shortcut(selection, ofRow) ?? ofRow;
+    const keys = this.#columns?.numbers?.(selection)?.values;
+    const groupAt = keys === undefined ? this.#withoutNumbers(selection, ofRow) : ofRow;
     const { places, count } = selection;
     let kept = 0;
     for (let i = 0; i < count; i++) {
       const place = places[i] ?? 0;
-      const group = groupAt(place);
+      // NULL is NaN in a vector. No group has that key here, so NULLs fall back to `ofRow`.
+      const group = (keys && this.#groups.byKey(keys[i] ?? NaN)) ?? groupAt(place);
       if (group === undefined) continue;
       this.found[kept] = group;
       places[kept++] = place;
@@ -57,22 +63,18 @@ export class SelectedGroups<G> {
     selection.count = kept;
   }
 
-  #shortcut(selection: Selection, ofRow: GroupAt<G>): GroupAt<G> | undefined {
-    if (this.#columns === undefined) return undefined;
-    const vectors = this.#columns.slots.map((slot) => selection.vector(slot));
-    const numbers = this.#columns.isNumber ? vectors[0]?.numbers : undefined;
-    if (numbers !== undefined) return this.#byNumber(numbers, ofRow);
-    const coded = vectors.flatMap((vector) => vector?.coded ?? []);
+  #withoutNumbers(selection: Selection, ofRow: GroupAt<G>): GroupAt<G> {
+    if (this.#columns === undefined) return ofRow;
+    const { slots } = this.#columns;
+    const coded = slots.flatMap((slot) => selection.vector(slot)?.coded ?? []);
     const combinations = coded.reduce((product, each) => product * each.dictionary.length, 1);
-    if (coded.length < vectors.length || combinations > COMBINATIONS_MAX) return undefined;
+    if (coded.length === 0 || coded.length < slots.length || combinations > COMBINATIONS_MAX) {
+      const load = selection.loader(slots);
+      return (place) => this.#groups.byValues(load(place)) ?? ofRow(place);
+    }
     if (coded[0] !== this.#codesOfPage) this.#byCodes = new Array<undefined>(combinations);
     this.#codesOfPage = coded[0];
     return this.#byCombination(coded, ofRow);
-  }
-
-  #byNumber({ values }: ColumnNumbers, ofRow: GroupAt<G>): GroupAt<G> {
-    // NULL is NaN in a vector. No group has that key here, so NULLs fall back to `ofRow`.
-    return (place) => this.#groups.byKey(values[place] ?? NaN) ?? ofRow(place);
   }
 
   #byCombination(coded: readonly ColumnCodes[], ofRow: GroupAt<G>): GroupAt<G> {

@@ -26,6 +26,10 @@ export class Selection {
   readonly #row: Datum[];
   /** The page's vector for each slot: null if it has none, and undefined if not looked up yet. */
   readonly #vectors: (Vector | null | undefined)[];
+  /** For each slot, the largest number of values that a lookup without a result has expected to read. */
+  readonly #wanted: number[];
+  /** The number of rows before any filter. */
+  #initialCount = 0;
   #part: PackedPart | undefined;
 
   /** `withKey` means that complete rows have their key appended after the columns. */
@@ -34,13 +38,14 @@ export class Selection {
     this.#withKey = withKey;
     this.#row = new Array<Datum>(columns.slots.length + (withKey ? 1 : 0)).fill(null);
     this.#vectors = columns.slots.map(() => undefined);
+    this.#wanted = columns.slots.map(() => 0);
   }
 
   /** Selects all rows from `from` up to `to`, which must be at most `SELECTION_ROWS` apart. */
   select(part: PackedPart, from: number, to: number): void {
     if (part !== this.#part) this.#vectors.fill(undefined);
     this.#part = part;
-    this.count = to - from;
+    this.count = this.#initialCount = to - from;
     for (let i = 0; i < this.count; i++) this.places[i] = from + i;
   }
 
@@ -51,12 +56,18 @@ export class Selection {
     for (let i = 0; i < this.count; i++) visit(load(this.places[i] ?? 0));
   }
 
+  /** Returns a column's vector for a loop over the selected rows. The column is decoded now if enough are selected. */
   vector(slot: number): Vector | undefined {
-    const { rows, annex } = must(this.#part);
-    if (annex === undefined || slot >= this.#vectors.length) return undefined;
+    const { from, to } = must(this.#part);
+    return this.#vector(slot, ((to - from) * this.count) / this.#initialCount);
+  }
+
+  #vector(slot: number, wanted: number): Vector | undefined {
+    if (slot >= this.#vectors.length) return undefined;
     let vector = this.#vectors[slot];
-    if (vector === undefined) {
-      vector = this.#vectors[slot] = this.#columns.vector(rows, annex, slot) ?? null;
+    if (vector === undefined || (vector === null && wanted > 2 * (this.#wanted[slot] ?? 0))) {
+      this.#wanted[slot] = wanted;
+      vector = this.#vectors[slot] = this.#columns.vector(must(this.#part), slot, wanted) ?? null;
     }
     return vector ?? undefined;
   }
@@ -70,7 +81,7 @@ export class Selection {
     const decoded: { readonly slot: number; readonly vector: Vector }[] = [];
     const others: number[] = [];
     for (const slot of slots ?? this.#columns.slots) {
-      const vector = this.vector(slot);
+      const vector = this.#vector(slot, 0);
       if (vector !== undefined) decoded.push({ slot, vector });
       else if (slot !== keySlot) others.push(slot);
     }

@@ -67,7 +67,7 @@ function reduced(rows: Operator, reduction: Reduction, env: RowEnv, frame: Frame
       const by = {
         values: groupBy.map((value) => evaluateIn(env.compile(value), frame)),
         keyOf: rowKeyFor(groupBy.map(({ type }) => type)),
-        columns: groupColumns(groupBy, env),
+        columns: groupColumns(groupBy, env)(frame),
       };
       const calls = reduction.calls.map(({ aggregate, args, filter }) => {
         const call = {

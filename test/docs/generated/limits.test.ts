@@ -53,7 +53,7 @@ const SHARES: Readonly<Record<keyof MemoryShares, readonly [use: string, atLimit
   headCacheBytes: ['Cache of rows for short scans', 'The least recently used rows are evicted.'],
   pageBytes: [
     'Cache of row pages and column vectors for long scans',
-    'Part of a large table stays cached. Scans read the rest from LevelDB, which is much slower.',
+    'Pages keep only the columns that scans use. Scans read what still does not fit from LevelDB, which is slower.',
   ],
   blockCacheBytes: [
     "LevelDB's block cache, which also gets what capped shares leave",

@@ -9,6 +9,7 @@ import { describe, expect, it } from 'vitest';
 import { makeAttemptId, nodeId, rangeId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { CacheAllowance } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
@@ -100,6 +101,9 @@ class Bench {
   threshold = 0;
   syncScans = 0;
   syncPackedScans = 0;
+  pagesWithoutRows = 0;
+  /** Stands in for the decoded columns that a reader attaches to pages. */
+  readonly #decoded = new WeakMap<CacheAllowance, object>();
   #scans = new Set<Running>();
   #writer: Promise<unknown> | undefined;
 
@@ -250,16 +254,30 @@ class Bench {
     const ts = this.#snapshot(age);
     const rows = this.model.rows(span, ts);
     const found: typeof rows = [];
+    const decodedOf =
+      ts % 3 === 0 ? undefined : (annex: CacheAllowance) => this.#decoded.get(annex);
     const take = (start: Key): MaybePromise<void> =>
-      thenMaybe(this.#store.scanPacked({ start, end: span.end }, ts, 2000), ({ parts, resume }) => {
-        for (const { rows: packed, from, to } of parts) {
-          for (let i = from; i < to; i++) {
-            found.push({ key: packed.key(i), value: packed.value(i).toString() });
+      thenMaybe(
+        this.#store.scanPacked({ start, end: span.end }, ts, 2000, decodedOf),
+        ({ parts, resume }) => {
+          for (const { rows: packed, from, to, annex, decoded } of parts) {
+            if (decoded !== undefined) {
+              this.pagesWithoutRows++;
+              found.push(...(decoded as typeof rows));
+              continue;
+            }
+            for (let i = from; i < to; i++) {
+              found.push({ key: packed.key(i), value: packed.value(i).toString() });
+            }
+            if (decodedOf === undefined || annex === undefined || to - from < packed.count)
+              continue;
+            this.#decoded.set(annex, found.slice(found.length - packed.count));
+            annex.offerRows();
           }
-        }
-        if (resume !== undefined) return take(resume);
-        expect(found).toEqual(rows);
-      });
+          if (resume !== undefined) return take(resume);
+          expect(found).toEqual(rows);
+        },
+      );
     const done = take(span.start);
     if (isPromise(done)) this.#watch(ts, done);
     else this.syncPackedScans++;
@@ -295,6 +313,7 @@ describe('scans over cached newest versions and row pages', () => {
   ])('match the model when %s', async (_, cacheBytes, syncMin) => {
     let syncScans = 0;
     let syncPackedScans = 0;
+    let pagesWithoutRows = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 20, maxLength: 120 }), async (commands) => {
         const bench = await Bench.start(cacheBytes);
@@ -303,11 +322,13 @@ describe('scans over cached newest versions and row pages', () => {
         await bench.verify();
         syncScans += bench.syncScans;
         syncPackedScans += bench.syncPackedScans;
+        pagesWithoutRows += bench.pagesWithoutRows;
       }),
       { numRuns: 250 },
     );
     expect(syncScans).toBeGreaterThanOrEqual(syncMin);
     expect(syncPackedScans).toBeGreaterThanOrEqual(syncMin);
+    expect(pagesWithoutRows > 0).toBe(cacheBytes === 4_000);
   });
 });
 

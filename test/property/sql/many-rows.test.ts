@@ -10,6 +10,7 @@ import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { Vector } from '../../../sql/exec/vectors/vector.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { RowPages } from '../../../storage/mvcc/row-pages.ts';
 import { Setting } from '../../sim/setting.ts';
 import { any, sql } from '../../support/sql-arbitraries.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
@@ -18,7 +19,8 @@ const RUNS = Number(process.env['MANY_ROWS_RUNS'] ?? 100);
 
 const TABLE = `CREATE TYPE mood AS ENUM ('sad', 'fine');
   CREATE TABLE t (id int PRIMARY KEY, h smallint, i int, wide int, b bigint, huge bigint, p numeric(12, 2), n numeric,
-    f float8, r real, d date, at timestamp, s text, c char(3), ok bool, m mood, note text);
+    f float8, r real, d date, at timestamp, s text, c char(3), ok bool, m mood, note text,
+    word varchar(3000), mixed numeric);
   INSERT INTO t SELECT g, g % 200 - 100, nullif(g % 11, 3), (g % 2000 - 1000) * 2147483,
     nullif(g * 7919 % 1009, 5) - 500,
     CASE WHEN g < 1000 THEN 4503599627370000 + g WHEN g < 2000 THEN 9007199254740000 + g % 1000 ELSE g END,
@@ -27,7 +29,10 @@ const TABLE = `CREATE TYPE mood AS ENUM ('sad', 'fine');
     CASE WHEN g = 1200 THEN 'NaN' WHEN g % 50 = 0 THEN '-0' WHEN g = 2222 THEN 'Infinity' ELSE g % 13 / 4.0::float8 END,
     g % 10 / 10.0, CASE g WHEN 700 THEN 'infinity' ELSE date '2024-01-01' + nullif(g % 43, 7) END,
     CASE g WHEN 2700 THEN '-infinity' ELSE timestamp '2024-01-01' + g % 90 * interval '12 hours' END,
-    's' || nullif(g % 6, 2), chr(97 + g % 3), nullif(g % 3, 0) = 1, (ARRAY['sad', 'fine']::mood[])[g % 3], 'note ' || g
+    's' || nullif(g % 6, 2), chr(97 + g % 3), nullif(g % 3, 0) = 1, (ARRAY['sad', 'fine']::mood[])[g % 3], 'note ' || g,
+    CASE WHEN g % 17 = 0 THEN NULL WHEN g = 1300 THEN '' WHEN g = 2900 THEN repeat('z', 2500)
+      ELSE (ARRAY['a', 'B', 'ab', 'É', '😀', 'ｚ', 'é_'])[1 + g % (2 + g / 1000 * 5 / 2)] || g * 37 % 401 END,
+    round(nullif(g * 13 % 101, 9) / 8.0 - 3, g % 4)
   FROM generate_series(1, 3000) g`;
 const CHANGES = [
   `UPDATE t SET i = NULL, p = 77.77, s = 'new' WHERE id % 97 = 0 AND id > 1100`,
@@ -35,7 +40,7 @@ const CHANGES = [
   'ALTER TABLE t ALTER p TYPE numeric(14, 2), DROP r, ADD r real DEFAULT 0.5',
 ];
 
-const exact = any('id', 'h', 'i', 'wide', 'b', 'huge', 'p', 'n');
+const exact = any('id', 'h', 'i', 'wide', 'b', 'huge', 'p', 'n', 'mixed');
 const constant = any(
   '0',
   '1',
@@ -49,7 +54,7 @@ const constant = any(
   'NULL::int',
 );
 const operand = fc.oneof(exact, exact, constant);
-const sign = any('+', '-', '*');
+const sign = any('+', '-', '*', '+', '-', '*', '/', '%');
 const number = fc.oneof(
   exact,
   sql`${exact} ${sign} ${operand}`,
@@ -60,7 +65,27 @@ const number = fc.oneof(
 );
 const order = any('<', '<=', '=', '<>', '>=', '>');
 const time = any('d', 'at', `date '2024-01-20'`, `timestamp '2024-01-20 12:00'`, `date 'infinity'`);
+const word = any('note', 'word', 'word::text', 'word COLLATE "C"', 'word COLLATE "en-x-icu"');
+const literal = any(`'note 2'`, `'a37'`, `'ab'`, `'É100'`, `'ｚ'`, `''`, 'NULL');
+const pattern = any(
+  `'%7'`,
+  `'a%'`,
+  `'%b1_%'`,
+  `'_1_'`,
+  `'%É%0%'`,
+  `'%\\_%'`,
+  `'NOTE _'`,
+  `'%1\\'`,
+  'NULL',
+);
+const onText = fc.oneof(
+  sql`${word} ${order} ${literal}`,
+  sql`${literal} ${order} ${word}`,
+  sql`${word} ${any('', 'NOT')} ${any('LIKE', 'ILIKE')} ${pattern}`,
+  sql`${word} ${any('', 'NOT')} IN (${literal}, ${literal}, 'B74')`,
+);
 const simple = fc.oneof(
+  { arbitrary: onText, weight: 3 },
   { arbitrary: sql`${number} ${order} ${operand}`, weight: 4 },
   sql`${any('d', 'at')} ${order} ${time}`,
   sql`${any('f', 'r')} ${order} ${any('0', '0.5', '0.1::real', `'NaN'`, 'f')}`,
@@ -81,7 +106,7 @@ const where = fc.oneof(
   sql`WHERE ${exact} ${order} ${constant} ${any('AND', 'OR')} ${simple}`,
   sql`WHERE id BETWEEN ${any('5', '900')} AND ${any('1400', '2900')} AND ${simple}`,
 );
-const other = any('f', 'd', 'at', 's', 'c', 'm');
+const other = any('f', 'd', 'at', 's', 'c', 'm', 'note', 'word');
 const call = fc.oneof(
   {
     arbitrary: sql`${any('sum', 'sum', 'avg', 'count', 'min', 'max', 'var_pop')}(${number})`,
@@ -98,7 +123,7 @@ const call = fc.oneof(
   ),
 );
 const key = fc.oneof(exact, other, any('s, ok', 'i, c, m', 'b, h', 'i % 3'));
-const sorted = sql`${fc.oneof(number, other)} ${any('', 'DESC')} ${any('', 'NULLS FIRST', 'NULLS LAST')}`;
+const sorted = sql`${fc.oneof(number, other, word)} ${any('', 'DESC')} ${any('', 'NULLS FIRST', 'NULLS LAST')}`;
 
 /** Queries whose values just exceed the range of a type, or the exact range of doubles. */
 const EDGES = [
@@ -107,6 +132,12 @@ const EDGES = [
   'SELECT sum(h * h * h) FROM t',
   'SELECT sum(huge), sum(huge * 3), sum(huge + huge + 1), sum(p * 100000000000001) FROM t',
   'SELECT count(*) FROM t WHERE huge * 3 + 1 > huge * 3 AND huge + 0.1 > huge',
+  'SELECT id % 4, sum(mixed), avg(mixed), min(mixed), max(mixed), sum(mixed * p + 1) FROM t GROUP BY 1 ORDER BY 1',
+  'SELECT sum(wide / 7), sum(wide % -1000), min(h * 0), min(f), max(-f), sum(huge / 3), max(at), min(d) FROM t',
+  'SELECT sum(id / h) FROM t',
+  'SELECT id FROM t ORDER BY word DESC NULLS LAST LIMIT 5',
+  'SELECT id FROM t ORDER BY mixed, word COLLATE "en-x-icu" LIMIT 5',
+  'SELECT i FROM t ORDER BY i DESC NULLS LAST, random() LIMIT 5',
 ];
 
 const RANDOM = fc.sample(
@@ -116,6 +147,8 @@ const RANDOM = fc.sample(
       return `SELECT ${by}, count(*), ${made} FROM t ${some} GROUP BY ${by} ORDER BY ${by}`;
     }),
     sql`SELECT id, ${other} FROM t ${where} ORDER BY ${sorted}, id % 7, id LIMIT ${any('1', '10', '700')}`,
+    sql`SELECT id, word FROM t ORDER BY ${any('s', 'ok DESC', 'i', 'id / 700 DESC')}, ${fc.oneof(word, exact)} ${any('', 'DESC')} LIMIT ${any('3', '40')}`,
+    sql`SELECT count(*), sum(id) FROM t WHERE ${onText}`,
     sql`SELECT * FROM t WHERE id % 5 = 0 AND ${exact} ${order} ${constant} ${any('', 'ORDER BY id LIMIT 400')}`,
     sql`SELECT count(*), sum(a.p) FROM t a JOIN (SELECT ${exact} k FROM t WHERE id < 30) few ON a.${exact} = k`,
   ),
@@ -164,7 +197,7 @@ afterEach(() => {
 });
 
 it('vectorized execution does not change results', async () => {
-  const made = vi.spyOn(Vector, 'of');
+  const made = vi.spyOn(Vector, 'ofStored');
   await compare('ANALYZE');
   expect(made.mock.calls.length).toBeGreaterThan(50);
 });
@@ -182,3 +215,33 @@ it('pushing scans down to the range leaders does not change results', async () =
   // A null answer is a scan step that hit an error at the leader.
   expect(answers).toContain(null);
 });
+
+it.each(['off', 'on'])(
+  'a table larger than the page cache is scanned from its vectors, with force_parallel_mode %s',
+  async (mode) => {
+    const setting = await Setting.start(1, { pageBytes: 300_000 });
+    const { session } = await setting.world.settle(setting.connect(setting.leader));
+    const ask: Ask = (text) => setting.world.settle(answer(session, text));
+    await ask(`CREATE TABLE wide (id int PRIMARY KEY, a int, b int, name text, pad text);
+      INSERT INTO wide SELECT g, g, -g, 'n' || g, repeat('x', 60) FROM generate_series(1, 20000) g`);
+    await ask(`ANALYZE; SET force_parallel_mode = ${mode}`);
+    const added = vi.spyOn(RowPages.prototype, 'add');
+    const expectCached = async (query: string, result: string): Promise<void> => {
+      for (let scan = 0; scan < 8; scan++) {
+        added.mockClear();
+        expect(await ask(query), query).toBe(result);
+      }
+      expect(added.mock.calls.length, query).toBe(0);
+    };
+    await expectCached('SELECT sum(a), sum(b) FROM wide', '200010000|-200010000');
+    await expectCached(`SELECT count(*) FROM wide WHERE name LIKE '%777%'`, '38');
+    await expectCached('SELECT id FROM wide ORDER BY b LIMIT 1', '20000');
+    await expectCached('SELECT sum(a) FROM wide', '200010000');
+    expect(await ask('SELECT sum(a) FROM wide WHERE id BETWEEN 1500 AND 4499')).toBe('8998500');
+    expect(await ask('SELECT name FROM wide WHERE id = 7777')).toBe('n7777');
+    await ask('BEGIN; UPDATE wide SET a = 0 WHERE id = 10000');
+    expect(await ask('SELECT sum(a) FROM wide')).toBe('200000000');
+    await ask('COMMIT');
+    await expectCached('SELECT sum(a) FROM wide', '200000000');
+  },
+);
