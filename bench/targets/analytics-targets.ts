@@ -11,6 +11,7 @@ import { tpchScale } from '../workloads/tpch/scale.ts';
 import type { BenchmarkTarget, Cell, Group } from './benchmark-target.ts';
 import { SIDES, benchmarkTargetOf, cellName } from './postgres-comparison.ts';
 import { loadFacts } from './facts.ts';
+import { LARGE_SCAN_GROUP } from './large-scan-targets.ts';
 import { SHAPES, loadShapes } from './shapes.ts';
 import { DOCUMENT_LOOK_UP, loadDocuments } from './documents.ts';
 import type { Data, TimedQuery } from './timed-queries.ts';
@@ -30,8 +31,15 @@ const TPCH: Data = { name: 'TPC-H', load: (session) => loadTpch(session, SCALE, 
 
 const LIKE = `select count(*) from facts where note like '%777%'`;
 
-function overFacts(name: string, title: string, sql: string, bar = 4): TimedQuery {
-  const limits = { bar, aim: 1.5 };
+const STRICT = { bar: 2, aim: 1 };
+
+function overFacts(
+  name: string,
+  title: string,
+  sql: string,
+  { bar = 4, aim = 1.5 } = {},
+): TimedQuery {
+  const limits = { bar, aim };
   return { name: `analytics-${name}`, title, sql, limits, data: MILLION };
 }
 
@@ -42,7 +50,43 @@ const FACT_QUERIES: readonly TimedQuery[] = [
     'sum over half of 1 M rows',
     'select sum(amount) from facts where category < 500',
   ),
-  overFacts('like', 'LIKE search in 1 M rows', LIKE),
+  overFacts('like', 'LIKE search in 1 M rows', LIKE, STRICT),
+  overFacts(
+    'ilike',
+    'ILIKE search in 1 M rows',
+    `select count(*) from facts where note ilike '%E 77_7%'`,
+    STRICT,
+  ),
+  overFacts(
+    'text-range',
+    'text comparison in 1 M rows',
+    `select count(*) from facts where note > 'note 777'`,
+    STRICT,
+  ),
+  overFacts(
+    'avg',
+    'numeric averages of 1,000 groups',
+    'select category, avg(price) from facts group by category order by category',
+    STRICT,
+  ),
+  overFacts(
+    'extremes',
+    'numeric sum, minimum and maximum',
+    'select sum(price), min(price), max(price) from facts',
+    STRICT,
+  ),
+  overFacts(
+    'top-text',
+    'top ten by text',
+    'select id, note from facts order by note limit 10',
+    STRICT,
+  ),
+  overFacts(
+    'top-keys',
+    'top ten by two keys, descending',
+    'select id, note from facts order by category desc, note desc limit 10',
+    STRICT,
+  ),
   overFacts(
     'group',
     'sums of 1,000 groups',
@@ -63,13 +107,13 @@ const FACT_QUERIES: readonly TimedQuery[] = [
     'range',
     '1,000 rows by the primary key',
     'select * from facts where id between 500001 and 501000 order by id',
-    2,
+    { bar: 2 },
   ),
   overFacts(
     'index',
     '1,000 scattered rows by an index',
     'select * from facts where item between 5001 and 5100 order by item, id',
-    2,
+    { bar: 2 },
   ),
   overFacts('max', 'largest primary key', 'select max(id) from facts'),
   overFacts('tail', 'count of the last 1,000 rows', 'select count(*) from facts where id > 999000'),
@@ -142,6 +186,7 @@ function spreadGroup(): Group {
 export const ANALYTICS_GROUPS: readonly Group[] = [
   groupOf(FACT_QUERIES, { targets: [] }),
   spreadGroup(),
+  LARGE_SCAN_GROUP,
   groupOf([GIN_LOOK_UP], { targets: [] }),
   groupOf(SHAPE_QUERIES, { targets: [] }),
   groupOf(TPCH_QUERIES, {

@@ -18,17 +18,18 @@ export async function createFacts(session: Session, table: string): Promise<void
   await session.query(`create table ${table} (${FACTS_COLUMNS})`);
 }
 
-export function copyFacts(session: Session, table: string): Promise<void> {
-  return copyRows(session, table, facts());
+/** Loads a million rows. `million` selects which: 0 is the first. */
+export function copyFacts(session: Session, table: string, million = 0): Promise<void> {
+  return copyRows(session, table, facts(million * FACTS));
 }
 
 function* items(): Generator<string> {
   for (let id = 1; id <= ITEMS; id++) yield `${id}\t${id % 10}\titem ${id}`;
 }
 
-/** Generates the fact rows. All amounts are distinct, because the multiplier is coprime to the modulus. */
-function* facts(): Generator<string> {
-  for (let id = 1; id <= FACTS; id++) {
+/** Generates the fact rows. The amounts of a million rows are distinct, because the multiplier is coprime to the modulus. */
+function* facts(skipped: number): Generator<string> {
+  for (let id = skipped + 1; id <= skipped + FACTS; id++) {
     const amount = (id * 7919) % 1_000_003;
     const item = (amount % ITEMS) + 1;
     yield `${id}\t${id % 1000}\t${item}\t${amount}\t${(id % 10_000) / 100}\tnote ${id}`;
