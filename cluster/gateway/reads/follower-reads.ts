@@ -239,6 +239,8 @@ export class FollowerReads {
 function isSame(one: SnapshotRead, other: SnapshotRead): boolean {
   if (one.kind === 'get') return other.kind === 'get' && one.keys === other.keys;
   if (other.kind === 'get') return false;
+  // A reply may contain decoded columns instead of rows, which only the scan that asked for them can read.
+  if (one.decodedOf !== other.decodedOf) return false;
   const isSameSpan = one.span.start === other.span.start && one.span.end === other.span.end;
   return isSameSpan && one.reverse === other.reverse && one.limitRows === other.limitRows;
 }
