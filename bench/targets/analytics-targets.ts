@@ -11,7 +11,7 @@ import { tpchScale } from '../workloads/tpch/scale.ts';
 import type { BenchmarkTarget, Cell, Group } from './benchmark-target.ts';
 import { SIDES, benchmarkTargetOf, cellName } from './postgres-comparison.ts';
 import { loadFacts } from './facts.ts';
-import { LARGE_SCAN_GROUP } from './large-scan-targets.ts';
+import { LARGE_SCAN_GROUPS } from './large-scan-targets.ts';
 import { SHAPES, loadShapes } from './shapes.ts';
 import { DOCUMENT_LOOK_UP, loadDocuments } from './documents.ts';
 import type { Data, TimedQuery } from './timed-queries.ts';
@@ -186,7 +186,7 @@ function spreadGroup(): Group {
 export const ANALYTICS_GROUPS: readonly Group[] = [
   groupOf(FACT_QUERIES, { targets: [] }),
   spreadGroup(),
-  LARGE_SCAN_GROUP,
+  ...LARGE_SCAN_GROUPS,
   groupOf([GIN_LOOK_UP], { targets: [] }),
   groupOf(SHAPE_QUERIES, { targets: [] }),
   groupOf(TPCH_QUERIES, {

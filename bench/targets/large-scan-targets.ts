@@ -26,23 +26,20 @@ function cellOver(millions: number, name: string, sqlOf: (table: string) => stri
   return cellOf({ name: `${name} over ${millions} M rows`, sql: sqlOf(table), data }, 'quorate');
 }
 
-const PAIRS = Object.entries(SCANS).map(([name, [title, sqlOf]]) => {
-  const [large, small] = [cellOver(10, name, sqlOf), cellOver(1, name, sqlOf)];
-  const target: BenchmarkTarget = {
-    name: `large-scan-${name}`,
-    title: `${title} over 10 M rows`,
-    peer: 'the same scan of 1 M rows',
-    ours: large.name,
-    theirs: small.name,
-    limits: { bar: 12, aim: 10 },
-    unit: 'microseconds',
-    missing: () => undefined,
-  };
-  return { cells: [small, large], target };
-});
-
-export const LARGE_SCAN_GROUP: Group = {
-  cells: PAIRS.flatMap(({ cells }) => cells),
-  targets: PAIRS.map(({ target }) => target),
-  check: () => Promise.resolve([]),
-};
+/** Each scan gets its own servers, because the columns of both together do not fit in the cache. */
+export const LARGE_SCAN_GROUPS: readonly Group[] = Object.entries(SCANS).map(
+  ([name, [title, sqlOf]]) => {
+    const [large, small] = [cellOver(10, name, sqlOf), cellOver(1, name, sqlOf)];
+    const target: BenchmarkTarget = {
+      name: `large-scan-${name}`,
+      title: `${title} over 10 M rows`,
+      peer: 'the same scan of 1 M rows',
+      ours: large.name,
+      theirs: small.name,
+      limits: { bar: 12, aim: 10 },
+      unit: 'microseconds',
+      missing: () => undefined,
+    };
+    return { cells: [small, large], targets: [target], check: () => Promise.resolve([]) };
+  },
+);
