@@ -139,7 +139,10 @@ export interface PlannedProgram {
    * versions cannot read its descriptor and would exit when planning the program.
    */
   readonly mayLeave: boolean;
-  /** True if the program fires BEFORE triggers. It then needs `Execution.rowTriggers`, and may fail where operators succeed. */
+  /**
+   * True if the program fires BEFORE triggers. It then needs `Execution.rowTriggers`, and may fail where the operators
+   * succeed.
+   */
   readonly firesTriggers: boolean;
   /**
    * Runs the change. Returns undefined if no row was changed, and otherwise the RETURNING row, which is empty without

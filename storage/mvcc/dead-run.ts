@@ -27,7 +27,7 @@ export class DeadRun {
   #isAfterRow = false;
   #steps = 0;
   #hasSkipped = false;
-  /** Whether the last try to skip succeeded. It has probably stopped at a recent write, and the dead span continues. */
+  /** True if the last skip advanced. Such a skip often stops at a recent write, after which the dead span continues. */
   #isInDeadSpan = false;
 
   constructor(spans: DeadSpans, origin: Key, isReverse: boolean, recordTs: Timestamp) {

@@ -191,6 +191,41 @@ describe('a BEFORE trigger at the leader', () => {
     expect(await at.all(far, [add(1), add(1)])).toEqual(['UPDATE 1 0 0', 'UPDATE 1 1 2']);
   });
 
+  it("needs the user's privileges on the functions that it calls", async () => {
+    const pair = await withTrigger(12, 'NEW.v := NEW.v + ascii(chr(10))');
+    const { at, far } = pair;
+    const outcomes = async (): Promise<string[]> => [
+      ...new Set(await at.all(far, Array(8).fill(add(1)))),
+    ];
+    await at.all(far, ['CREATE ROLE ann', 'GRANT ALL ON t TO ann', 'SET ROLE ann']);
+    await outcomes();
+    await inOneRequest(pair, add(1));
+    await at.all(far, [
+      'RESET ROLE',
+      'REVOKE EXECUTE ON FUNCTION chr(int) FROM PUBLIC',
+      'SET ROLE ann',
+    ]);
+    expect(await outcomes()).toEqual(['42501']);
+    await at.all(far, [
+      'RESET ROLE',
+      'GRANT EXECUTE ON FUNCTION chr(int) TO PUBLIC',
+      'CREATE SCHEMA private',
+      'CREATE EXTENSION pgcrypto SCHEMA private',
+      body("NEW.v := length(private.digest('a', 'md5'))"),
+    ]);
+    expect(await outcomes()).toEqual(['UPDATE 1 16 32']);
+    await at.all(far, ['SET ROLE ann']);
+    expect(await outcomes()).toEqual(['42501']);
+  });
+
+  it("makes the session's extra PL/pgSQL checks", async () => {
+    const loop = 'FOREACH NEW.k, NEW.v IN ARRAY ARRAY[(NEW.k, 1, 2)] LOOP END LOOP';
+    const pair = await withTrigger(13, loop);
+    await inOneRequest(pair, add(1));
+    await pair.at.all(pair.far, ["SET plpgsql.extra_errors = 'all'"]);
+    expect(await pair.at.all(pair.far, [add(1), add(1)])).toEqual(['42804', '42804']);
+  });
+
   it('runs again on the gateway if the reply is lost', async () => {
     const { at, gateway, leader, far } = await withTrigger(
       10,

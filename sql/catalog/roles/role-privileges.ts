@@ -81,6 +81,7 @@ export class RolePrivileges {
   readonly #inherited: ReadonlySet<number>;
   /** The roles that this role can switch to with SET ROLE. */
   readonly #reachable: ReadonlySet<number>;
+  #lacksPublicFunction: boolean | undefined;
 
   constructor(roles: RolesDescriptor, oid: number) {
     this.oid = oid;
@@ -132,6 +133,16 @@ export class RolePrivileges {
 
   mayCall(fn: number): boolean {
     return this.privileges('f', ownedObject(this.#roles, 'f', fn)).includes('X');
+  }
+
+  /** True if the role may not call some built-in function that PUBLIC may call by default. */
+  get lacksPublicFunction(): boolean {
+    return (this.#lacksPublicFunction ??= this.#roles.objects.some(
+      (each) =>
+        each.kind === 'f' &&
+        !this.privileges('f', each).includes('X') &&
+        !LIMITED_FUNCTIONS.some(({ of }) => of === each.of),
+    ));
   }
 
   /** Checks whether the role has USAGE on a schema. */

@@ -28,6 +28,8 @@ import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 interface Basis {
   readonly searchPath: readonly string[];
   readonly madeWith: readonly Descriptor[];
+  /** False if a name needed the stored catalog. A function of an extension does, although it has no descriptor. */
+  readonly areNamesBuiltIn: boolean;
   /**
    * Identifies the session if it has temporary objects, because names may then resolve differently than in other
    * sessions.
@@ -103,6 +105,7 @@ function basisOf(ctx: SessionContext, names: StatementNames, read: readonly Desc
     // reused.
     searchPath: names.isCurrent || madeWith.length === 0 ? ctx.settings.config.searchPath : [],
     madeWith,
+    areNamesBuiltIn: names.areBuiltIn,
     temporary: isInUse ? { processId: ctx.options.processId, version } : undefined,
     mark: catalog?.isPrivate === true ? catalog.mark() : undefined,
     statisticsVersion: read.length === 0 ? undefined : ctx.shared.catalogCache.statisticsVersion,
@@ -113,7 +116,8 @@ function basisOf(ctx: SessionContext, names: StatementNames, read: readonly Desc
 
 /** Whether the binding names only built-in objects. */
 export function isBuiltIn({ basis }: CachedBinding<unknown>): boolean {
-  return (basis as Basis).madeWith.length === 0;
+  const { madeWith, areNamesBuiltIn } = basis as Basis;
+  return areNamesBuiltIn && madeWith.length === 0;
 }
 
 export function isBindingValid(ctx: SessionContext, held: CachedBinding<unknown>): boolean {

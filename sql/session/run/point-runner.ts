@@ -62,8 +62,7 @@ export class PointRunner {
   /** Returns the portal's statement if it can take the fast path. */
   callOf(portal: Portal, isAlone: boolean, maxRows: number): PointCall | undefined {
     if (portal.isDone || portal.isRunning || portal.rows !== undefined) return undefined;
-    const surroundings = { isAlone, isSuspending: maxRows > 0 };
-    return pointCallOf(this.#ctx, portal, surroundings, maxRows);
+    return pointCallOf(this.#ctx, portal, { isAlone }, maxRows);
   }
 
   /**
@@ -307,7 +306,7 @@ function attempt(
 export function pointCallOf(
   ctx: SessionContext,
   { prepared: { ready }, parameters }: Pick<Portal, 'prepared' | 'parameters'>,
-  surroundings: MessageContext,
+  surroundings: Pick<MessageContext, 'isAlone'>,
   maxRows: number,
 ): PointCall | undefined {
   if (ready === undefined || !isReady(ready, ctx)) return undefined;

@@ -4,7 +4,11 @@
  *
  * Anything else throws, such as an SQL statement, a notice, an exception block or a user-defined name. The trigger has
  * then had no effect, so the program is refused and the statement runs on the general path. The same happens after any
- * error. Names are resolved as for a superuser, so only built-in objects are allowed.
+ * error.
+ *
+ * Names are resolved as for a superuser, so only built-in objects are allowed, and not those of extensions. A user who
+ * has lost EXECUTE on a built-in function does not take this route (statement-route.ts). The functions that are
+ * restricted by default all need a session.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';

@@ -7,6 +7,7 @@
  * path may give up without having had any effect. The statement then runs through its plan's operators.
  */
 import type { Counters } from '../../../src/base/counters.ts';
+import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { UTF8 } from '../../types/encoding.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -52,16 +53,15 @@ export function routeOf(ctx: SessionContext, plan: Plan, surroundings: MessageCo
 
 /** Returns the fast path for a single-row statement, or undefined if it must run through the plan's operators. */
 export function rowRouteOf(
-  { block, settings, shared, temporary }: SessionContext,
+  ctx: SessionContext,
   plan: Plan,
-  { isAlone }: MessageContext,
+  { isAlone }: Pick<MessageContext, 'isAlone'>,
 ): RowRoute | undefined {
   const { pointRead, rowProgram, isLatestRead, isReadOnly, columns } = plan;
   if (pointRead === undefined && rowProgram === undefined) return undefined;
-  const { isDefaultReadOnly, encoding, isReplica } = settings.config;
-  // A row program fires its triggers without the session, and only at the leader (program-triggers.ts).
-  if (rowProgram?.firesTriggers === true && (block !== undefined || isReplica || temporary.isInUse))
-    return undefined;
+  const { block, settings, shared } = ctx;
+  const { isDefaultReadOnly, encoding } = settings.config;
+  if (rowProgram?.firesTriggers === true && !mayFireAtLeader(ctx)) return undefined;
   if (block === undefined) {
     if (!isAlone) return undefined;
     if (rowProgram === undefined) return isLatestRead ? 'latest row' : undefined;
@@ -80,6 +80,17 @@ export function rowRouteOf(
     !block.hasSavepoints &&
     block.txn.mayDefer(rowProgram.table);
   return isDeferred ? 'row with the commit' : 'row in the block';
+}
+
+/**
+ * Whether triggers behave at the leader as they would in this session. The leader runs them in autocommit mode, with
+ * default settings and without checking EXECUTE on built-in functions (program-triggers.ts).
+ */
+function mayFireAtLeader(ctx: SessionContext): boolean {
+  const { isReplica, user } = ctx.settings.config;
+  if (ctx.block !== undefined || isReplica || ctx.temporary.isInUse) return false;
+  if (ctx.routines.options.extraChecks.size > 0) return false;
+  return user.isSuperuser || !privilegesOfRole(ctx.roles, user.oid).lacksPublicFunction;
 }
 
 /**
