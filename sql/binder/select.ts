@@ -221,7 +221,7 @@ class SelectBinder {
     });
   }
 
-  /** Returns the column that an item plainly refers to. As in PostgreSQL, a cast to its own type does not hide it. */
+  /** Returns the column if the item is a column reference. As in PostgreSQL, a cast to the same type is ignored. */
   #sourceOf(expr: Expr, value: Scalar): ScopeColumn | undefined {
     if (expr.kind === 'column ref') return this.#scope.find(this.#ctx, expr);
     if (expr.kind !== 'cast' || value.kind !== 'column') return undefined;

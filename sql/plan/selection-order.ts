@@ -1,7 +1,7 @@
 /**
  * Compiles a sort key into a comparison of the rows of a selection, for the prefilter of a top-N sort (first-rows.ts).
- * Numbers and strings in code point order are compared in their vectors. Any other key is evaluated at most once for
- * each row, from the columns that it needs.
+ * Numbers and strings in code point order are compared in their vectors. Any other key is evaluated from the columns
+ * that it needs, and its value is kept for each row unless it is NULL.
  */
 import type { SortKeyRel } from '../algebra/rel.ts';
 import { columnsIn } from '../algebra/walk.ts';
