@@ -36,7 +36,7 @@ const SIM = ['test/sim/**/*.test.ts'];
 const SHARED = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
-  setupFiles: ['test/support/equal-bytes.ts'],
+  setupFiles: ['test/support/equal-bytes.ts', 'test/support/property-seed.ts'],
   // A worker loads the product once for all its files.
   isolate: false,
   restoreMocks: true,
