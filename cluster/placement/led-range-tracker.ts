@@ -203,7 +203,7 @@ export class LedRangeTracker {
   }
 
   async #splitIfDue(led: TrackedRange): Promise<void> {
-    const { env, store, kv, self, signal } = this.#ports;
+    const { store, kv, self, signal } = this.#ports;
     const { group, known } = led;
     const { facts, splits } = known;
     // A range cannot split while parts of a large transaction are staged, and a size scan would miss those parts.
@@ -216,9 +216,9 @@ export class LedRangeTracker {
     if (splits.wantsContents(known.size?.bytes ?? 0)) {
       const contents = await this.#contentsOf(led, Infinity);
       if (contents === undefined || !this.#isStillLed(led)) return;
-      splits.noteContents(contents, env.clock.monotonicMs());
+      splits.noteContents(contents);
     }
-    const cuts = splits.cutsBySize(env.clock.monotonicMs());
+    const cuts = splits.cutsBySize();
     if (cuts.length === 0) return;
     // A node that leads every range can take snapshots without a clock round (CLOCK-5). A split by size preserves that
     // advantage by keeping the new ranges here. Only a split by load gives it up.

@@ -4,8 +4,9 @@
  *
  * A transaction within one range commits in one phase, but one that spans ranges needs two-phase commit. An oversized
  * range is therefore not split while many recent transactions would span the cut, until it reaches `OVERSIZE` times the
- * split size. A range shared by several tables is first observed for `REMEMBERED_MS`, in case transactions use those
- * tables together. A load-based split requires that the same key has halved the load for several periods.
+ * split size. The same holds for a range with several tables, whatever its traffic: applications change their tables
+ * together, and a split in a quiet hour would slow them down for good. A load-based split requires that the same key has
+ * halved the load for several periods.
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Sample } from './key-samples.ts';
@@ -18,7 +19,7 @@ export interface SplitLimits {
   readonly busyRequests: number;
 }
 
-const OVERSIZE = 4;
+const OVERSIZE = 8;
 /** Minimum number of commits in a period for its sample to be representative. */
 const COMMITS_MIN = 50;
 /** How long a representative sample of commits is remembered. */
@@ -40,7 +41,7 @@ export class SplitDecider {
   #estimatedBytes = 0;
   /** Remaining growth before the range is scanned again. */
   #growthBytes: number;
-  #large: { cuts: readonly Key[]; bytes: number; isShared: boolean; sinceMs: number } | undefined;
+  #large: { cuts: readonly Key[]; bytes: number; isShared: boolean } | undefined;
 
   constructor(range: Span, limits: SplitLimits) {
     this.#range = range;
@@ -87,28 +88,25 @@ export class SplitDecider {
     return this.#growthBytes < 0;
   }
 
-  noteContents(contents: Contents, nowMs: number): void {
+  noteContents(contents: Contents): void {
     const { rangeBytes } = this.#limits;
     const { bytes, isShared } = contents;
     const cuts = evenCuts(contents, rangeBytes);
-    const sinceMs = this.#large?.sinceMs ?? nowMs;
-    this.#large = cuts.length === 0 ? undefined : { cuts, bytes, isShared, sinceMs };
+    this.#large = cuts.length === 0 ? undefined : { cuts, bytes, isShared };
     // A scan's cost is proportional to the range's size, so wait until the range has grown by at least a quarter.
     const roomBytes = (cuts.length === 0 ? rangeBytes : OVERSIZE * rangeBytes) - bytes;
     this.#growthBytes = Math.max(roomBytes, Math.max(bytes, rangeBytes) / 4);
   }
 
   /** Returns the sorted keys for a size-based split, or none if the range should not be split now. */
-  cutsBySize(nowMs: number): readonly Key[] {
+  cutsBySize(): readonly Key[] {
     if (this.#large === undefined) return [];
-    const { cuts, bytes, isShared, sinceMs } = this.#large;
+    const { cuts, bytes, isShared } = this.#large;
     if (bytes > OVERSIZE * this.#limits.rangeBytes) return cuts;
     if (this.#wouldSplitCommits(cuts))
       this.whyNotSplit = `the range is large, but ${WOULD_SPLIT_COMMITS}`;
-    else if (!isShared || nowMs - sinceMs >= REMEMBERED_MS) return cuts;
-    else
-      this.whyNotSplit =
-        'the range is large, and will be split unless transactions use its tables together';
+    else if (!isShared) return cuts;
+    else this.whyNotSplit = 'the range is large, but is kept whole because it has several tables';
     return [];
   }
 

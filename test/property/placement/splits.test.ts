@@ -12,7 +12,6 @@ import { ROW_END, indexPrefix } from '../../../src/kv/keyspace.ts';
 
 const ALL = { start: KEY_MIN, end: KEY_MAX };
 const LIMITS = { rangeBytes: 1000, busyRequests: 1000 };
-const MINUTE = 60_000;
 
 const row = (n: number, table = 7): Key =>
   key(indexPrefix(table, 1) + String(n).padStart(6, '0') + ROW_END);
@@ -59,13 +58,13 @@ describe('a large range', () => {
     expect(cutBefore(row(5), { start: key(row(5).slice(0, -1)), end: KEY_MAX })).toBeUndefined();
   });
 
-  it('is not split if that would cause two-phase commits, up to four times the size limit', () => {
+  it('is not split if that would cause two-phase commits, up to eight times the size limit', () => {
     const watch = watched(1, (i) => [row(scattered(i)), row(1, 8)]);
-    watch.noteContents(contentsOf(3000), 0);
-    expect(watch.cutsBySize(20 * MINUTE)).toEqual([]);
+    watch.noteContents(contentsOf(7000));
+    expect(watch.cutsBySize()).toEqual([]);
     expect(watch.whyNotSplit).toContain('two-phase');
-    watch.noteContents(contentsOf(4001), 0);
-    expect(watch.cutsBySize(0)).toHaveLength(5);
+    watch.noteContents(contentsOf(8001));
+    expect(watch.cutsBySize()).toHaveLength(10);
   });
 
   it('is measured again after enough writes, even if compression hides its size', () => {
@@ -74,11 +73,14 @@ describe('a large range', () => {
     expect(wanted).toEqual([false, false, false, true]);
   });
 
-  it('is observed for a while before splitting if it contains several tables', () => {
+  it('is kept whole even without traffic if it contains several tables', () => {
     const watch = new SplitDecider(ALL, LIMITS);
-    watch.noteContents(contentsOf(1200, true), 0);
-    expect(watch.cutsBySize(MINUTE)).toEqual([]);
-    expect(watch.cutsBySize(10 * MINUTE).map(numberOf)).toEqual([600]);
+    watch.noteContents(contentsOf(1200));
+    expect(watch.cutsBySize().map(numberOf)).toEqual([600]);
+    watch.noteContents(contentsOf(8000, true));
+    expect(watch.cutsBySize()).toEqual([]);
+    watch.noteContents(contentsOf(8001, true));
+    expect(watch.cutsBySize()).toHaveLength(10);
   });
 });
 
