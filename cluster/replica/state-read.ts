@@ -5,9 +5,15 @@
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { abandon, isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MIN, keyAfter, spanContains } from '../../src/base/span.ts';
+import {
+  KEY_MIN,
+  intersectSpans,
+  keyAfter,
+  prefixSpan,
+  spanContains,
+} from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
+import { TABLES_SPAN, indexPrefixOf } from '../../src/kv/keyspace.ts';
 import { moved } from '../leader/replies.ts';
 import type {
   GetRequest,
@@ -101,6 +107,14 @@ function withoutFence(span: Span, rangeStart: Key): Span {
   const isWithin = span.start <= rangeStart && rangeStart < span.end;
   if (!isWithin || !spanContains(TABLES_SPAN, rangeStart)) return span;
   return { start: keyAfter(rangeStart), end: span.end };
+}
+
+/** Returns the range's part of the index that contains `key`, or undefined if the key cannot be a row or an entry. */
+export function rowsAround(key: Key, range: Span): Span | undefined {
+  const index = indexPrefixOf(key);
+  const part = index ? intersectSpans(prefixSpan(index), range) : undefined;
+  const rows = part && withoutFence(part, range.start);
+  return rows !== undefined && spanContains(rows, key) ? rows : undefined;
 }
 
 function valuesOf(replica: Replica, keys: readonly Key[], at: ReadAt): MaybePromise<RangeReply> {

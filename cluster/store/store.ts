@@ -38,6 +38,7 @@ import type { LogPosition, RangeReply, RangeRequest } from '../protocol/requests
 import { RangeState } from '../replica/range-state.ts';
 import type { ReplicaHost } from '../replica/replica.ts';
 import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
+import { rowsAround } from '../replica/state-read.ts';
 import type { RaftOptions } from '../raft/raft-node.ts';
 import { RaftGroup } from './raft-group.ts';
 import type { GroupLog, GroupPorts, Persisting } from './raft-group.ts';
@@ -171,6 +172,10 @@ export class Store {
     });
     this.unappliedSplits = new UnappliedSplits(ports.locate);
     ports.mvcc.setDamageHandler((span) => this.damaged.tryRepair(span));
+    ports.mvcc.setPageBounds((key) => {
+      const group = this.#finder.at(key);
+      return group?.hasData === true ? rowsAround(key, group.state.descriptor) : undefined;
+    });
     this.quiet = new QuiescentRanges({
       env: ports.env,
       self: host.self,

@@ -58,20 +58,45 @@ export class PackedRows {
 
   /** Returns a view of the key's value, or undefined if the key has no row. */
   find(key: Key): Buffer | undefined {
-    const row = this.firstFrom(key);
-    return row < this.count && this.key(row) === key ? this.value(row) : undefined;
+    const row = this.#search(key);
+    return row < 0 ? undefined : this.value(row);
   }
 
   /** Returns the index of the first row whose key is at or above `key`. */
   firstFrom(key: Key): number {
+    const row = this.#search(key);
+    return row < 0 ? ~row : row;
+  }
+
+  /**
+   * Returns the index of the key's row, or the bitwise complement of the index that it would have. Keys are compared in
+   * place, and without the prefix that the key shares with both bounds.
+   */
+  #search(key: Key): number {
+    const { keys, keyStarts } = this;
     let low = 0;
     let high = this.count;
+    let lowShared = 0;
+    let highShared = 0;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.key(middle) < key) low = middle + 1;
-      else high = middle;
+      const start = keyStarts[middle] ?? 0;
+      const length = (keyStarts[middle + 1] ?? 0) - start;
+      const common = Math.min(length, key.length);
+      let at = Math.min(lowShared, highShared);
+      while (at < common && keys.charCodeAt(start + at) === key.charCodeAt(at)) at++;
+      const order =
+        at < common ? keys.charCodeAt(start + at) - key.charCodeAt(at) : length - key.length;
+      if (order === 0) return middle;
+      if (order < 0) {
+        low = middle + 1;
+        lowShared = at;
+      } else {
+        high = middle;
+        highShared = at;
+      }
     }
-    return low;
+    return ~low;
   }
 }
 

@@ -11,6 +11,7 @@ export const PROBES = [
   'bulk: an extent was written',
   'bulk: an extent was written in a span with existing keys',
   'bulk: blocks were scanned',
+  'bulk: pages were loaded for short reads',
   'bulk: row locks were escalated to span locks',
   'bulk: writes were spilled to a scratch file',
   'clock: the acceptors changed during a round',

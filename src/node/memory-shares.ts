@@ -26,7 +26,7 @@ export interface MemoryShares {
   readonly memoryTableBytes: number;
   /** Cache of the newest row versions that short scans have read. It uses both the old space and off-heap buffers. */
   readonly headCacheBytes: number;
-  /** Cache of row pages and column vectors for long scans. Nearly all of it is off-heap. */
+  /** Cache of row pages and column vectors. Nearly all of it is off-heap. */
   readonly pageBytes: number;
   /** LevelDB's cache of uncompressed blocks. */
   readonly blockCacheBytes: number;

@@ -125,16 +125,33 @@ export function firstAtOrAbove(
 ): number {
   let low = from;
   let high = to;
+  // The lengths of the prefixes that the key shares with the bounds. All keys between them share the shorter one.
+  let lowShared = 0;
+  let highShared = 0;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (isBelow(bytes, must(offsets[middle]), key)) low = middle + 1;
-    else high = middle;
+    const shared = compareFrom(bytes, must(offsets[middle]), key, Math.min(lowShared, highShared));
+    if (shared < 0) {
+      low = middle + 1;
+      lowShared = ~shared;
+    } else {
+      high = middle;
+      highShared = shared;
+    }
   }
   return low;
 }
 
 /** Returns whether the key of the write that begins at `offset` sorts before `key`. */
 export function isBelow(bytes: Buffer, offset: number, key: Key): boolean {
+  return compareFrom(bytes, offset, key, 0) < 0;
+}
+
+/**
+ * Compares `key` with the key of the write at `offset`, whose first `known` bytes are equal. Returns the length of their
+ * common prefix, or its bitwise complement if the write's key sorts first.
+ */
+function compareFrom(bytes: Buffer, offset: number, key: Key, known: number): number {
   let start = offset + 1;
   let length = bytes[offset] ?? 0;
   if (length >= 128) {
@@ -143,11 +160,11 @@ export function isBelow(bytes: Buffer, offset: number, key: Key): boolean {
     start = reader.offset;
   }
   const common = Math.min(length, key.length);
-  for (let i = 0; i < common; i++) {
+  for (let i = known; i < common; i++) {
     const difference = (bytes[start + i] ?? 0) - key.charCodeAt(i);
-    if (difference !== 0) return difference < 0;
+    if (difference !== 0) return difference < 0 ? ~i : i;
   }
-  return length < key.length;
+  return length < key.length ? ~common : common;
 }
 
 /**

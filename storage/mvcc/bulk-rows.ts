@@ -12,17 +12,18 @@ import type { TableCursor } from './entry-blocks.ts';
 import type { VersionInfo } from './mvcc-types.ts';
 import type { MemVersion, VersionId } from './version-rows.ts';
 
-/** A non-empty slice `[from, to)` of a chunk's writes. `first` is the key at `from`. */
+/** A non-empty slice `[from, to)` of a chunk's writes. `first` is the key at `from`, and `end` follows the last. */
 export interface BulkPart {
   readonly writes: ChunkWrites;
   readonly id: VersionId;
   readonly from: number;
   readonly to: number;
   readonly first: Key;
+  readonly end: Key;
 }
 
-export function spanOfPart({ first, writes, to }: BulkPart): Span {
-  return { start: first, end: keyAfter(writes.keyOf(to - 1)) };
+export function spanOfPart({ first, end }: BulkPart): Span {
+  return { start: first, end };
 }
 
 export class BulkRows {
@@ -60,7 +61,7 @@ export class BulkRows {
   tryAdd(writes: ChunkWrites, id: VersionId, span: Span): boolean {
     const at = this.#partFor(span.start);
     if (overlaps(this.#parts[at], span) || overlaps(this.#parts[at + 1], span)) return false;
-    const part = { writes, id, from: 0, to: writes.count, first: span.start };
+    const part = { writes, id, from: 0, to: writes.count, first: span.start, end: span.end };
     const isBehind = (this.#parts[at]?.first ?? span.start) < span.start;
     this.#parts.splice(isBehind ? at + 1 : at, 0, part);
     this.#count += writes.count;
@@ -70,7 +71,7 @@ export class BulkRows {
 
   find(key: Key): MemVersion | undefined {
     const part = this.#parts[this.#partFor(key)];
-    if (part === undefined) return undefined;
+    if (part === undefined || key >= part.end) return undefined;
     const { writes, id, from, to } = part;
     const index = writes.lowerBound(key, from, to);
     return index < to && writes.keyOf(index) === key
@@ -110,7 +111,7 @@ export class BulkRows {
       if (low === high) return [part];
       this.#count -= high - low;
       const rest = [
-        { ...part, to: low },
+        { ...part, to: low, end: low > from ? keyAfter(writes.keyOf(low - 1)) : part.first },
         { ...part, from: high, first: high < to ? writes.keyOf(high) : part.first },
       ].filter((piece) => piece.from < piece.to);
       return rest;
@@ -123,7 +124,7 @@ export class BulkRows {
   cursorFrom(start: Key): TableCursor {
     const at = this.#partFor(start);
     const part = this.#parts[at];
-    const index = part?.writes.lowerBound(start, part.from, part.to) ?? 0;
+    const index = part === undefined ? 0 : indexIn(part, start);
     return new BulkCursor(this.#parts, { part: at, index, step: 1 });
   }
 
@@ -131,7 +132,7 @@ export class BulkRows {
   cursorBelow(end: Key): TableCursor {
     const at = this.#partFor(end);
     const part = this.#parts[at];
-    const index = (part?.writes.lowerBound(end, part.from, part.to) ?? 0) - 1;
+    const index = (part === undefined ? 0 : indexIn(part, end)) - 1;
     return new BulkCursor(this.#parts, { part: at, index, step: -1 });
   }
 
@@ -156,8 +157,13 @@ export class BulkRows {
   }
 }
 
+/** Returns the index of the part's first write at or above `key`. */
+function indexIn({ writes, from, to, end }: BulkPart, key: Key): number {
+  return key >= end ? to : writes.lowerBound(key, from, to);
+}
+
 function overlaps(part: BulkPart | undefined, { start, end }: Span): boolean {
-  return part !== undefined && part.first < end && part.writes.keyOf(part.to - 1) >= start;
+  return part !== undefined && part.first < end && part.end > start;
 }
 
 class BulkVersion implements MemVersion {

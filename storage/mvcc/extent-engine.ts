@@ -71,6 +71,8 @@ export class ExtentEngine implements Engine {
    */
   readonly loose: Engine;
   readonly debt: CompactionDebt;
+  /** Counts the point reads that had to search a block. */
+  blockReads = 0;
   readonly #sizes: ExtentSizes;
   /** All extents, in key order. The array is replaced and never mutated, because snapshots keep a reference to it. */
   #extents: readonly Extent[] = [];
@@ -362,6 +364,7 @@ export class ExtentEngine implements Engine {
     const index = extent && this.indexOf(extent);
     if (extent === undefined || index === undefined) return undefined;
     const key = keyOfHead(engineKey);
+    this.blockReads++;
     const block = this.loose.getSync(blockKey(extent.number, index.lowerBound(key)));
     const value = block && findInBlock(block, key);
     return value && encodeHead({ ts: extent.ts, attemptId: extent.attemptId, value });

@@ -8,7 +8,8 @@
  * later are above `ts` and are skipped (RANGE-1).
  *
  * A scan moves from one cached run to the next (head-cache.ts), and completes synchronously if they cover enough. Where
- * they end, it reads the rest from the engine, and caches the result if it is short.
+ * they end, it reads the rest from the engine, and caches the result if it is short. A row page (row-pages.ts) can stand
+ * in for a run if the captured memtables hold all its changes.
  *
  * Spans that earlier scans found deleted are skipped (dead-spans.ts). One batch steps over a bounded number of deleted
  * keys. It then ends, possibly without any row, and yields to the event loop.
@@ -42,6 +43,7 @@ import {
   keyOfHead,
 } from './mvcc-key.ts';
 import type { MvccScanOptions, MvccScanResult, ScanRow, VersionInfo } from './mvcc-types.ts';
+import type { Page, RowPages } from './row-pages.ts';
 import type { MemVersion } from './version-rows.ts';
 
 const LIMIT_ROWS_DEFAULT = 10_000;
@@ -57,6 +59,8 @@ const LOOKUPS_MAX = 32;
 interface HeadSource {
   readonly engine: Engine;
   readonly heads: HeadCache;
+  /** Called with a key near the place at which a scan has had to read the engine. */
+  readonly onRead: ((key: Key) => void) | undefined;
 }
 
 /** The state of the store at the time of the call. */
@@ -64,6 +68,9 @@ export interface ScanLayers {
   readonly tables: readonly Memtable[];
   /** Undefined if the engine holds no versions. */
   readonly disk: HeadSource | undefined;
+  readonly pages: RowPages | undefined;
+  /** The memtables hold every version above this timestamp. */
+  readonly floorTs: Timestamp;
   readonly deadSpans: DeadSpans;
   readonly highestTs: Timestamp;
   readonly scheduler: Scheduler;
@@ -82,8 +89,13 @@ export function scanLayers(
 }
 
 function continueScan(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccScanResult> {
-  const { disk } = layers;
+  const { disk, pages, floorTs } = layers;
   while (!batch.isEnded) {
+    const page = pages?.pageAt(batch.position, batch.isReverse, batch.ts);
+    if (page !== undefined && (page.changedFrom > batch.ts || page.changedFrom > floorTs)) {
+      batch.mergePage(page);
+      continue;
+    }
     if (disk === undefined) {
       batch.merge(NO_HEADS, batch.bound);
       continue;
@@ -97,7 +109,8 @@ function continueScan(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccSc
 }
 
 /** Continues where the cache ends, until the batch is complete or skips past the entries that were read. */
-async function scanEngine(batch: ScanBatch, { engine, heads: cache }: HeadSource): Promise<void> {
+async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
+  const { engine, heads: cache, onRead } = source;
   const { isReverse, position, span } = batch;
   const { start, end } = headSpan(
     isReverse ? { start: span.start, end: position } : { start: position, end: span.end },
@@ -112,12 +125,15 @@ async function scanEngine(batch: ScanBatch, { engine, heads: cache }: HeadSource
   let seen: readonly Head[] | undefined = [];
   /** The key up to which the engine has been read. */
   let until = position;
+  /** A reverse scan's position is not among its keys, so it reports the first key that it finds. */
+  let firstKey = isReverse ? undefined : position;
   batch.dead.endAt(position);
   try {
     while (!batch.isEnded && batch.position === until) {
       const heads = (await cursor.nextBatch(count)).map(headOf);
       const last = heads[heads.length - 1]?.key;
       const from = until;
+      firstKey ??= heads[0]?.key;
       until = last === undefined ? batch.bound : isReverse ? last : keyAfter(last);
       const kept: number = (seen?.length ?? 0) + heads.length;
       seen = seen === undefined || kept > HEADS_MAX ? undefined : [...seen, ...heads];
@@ -132,6 +148,7 @@ async function scanEngine(batch: ScanBatch, { engine, heads: cache }: HeadSource
   } finally {
     await cursor.close();
   }
+  onRead?.(firstKey ?? span.start);
   if (seen !== undefined && cache.isEnabled) {
     if (isReverse) cache.add({ start: until, end: position }, seen.toReversed(), generation);
     else {
@@ -173,6 +190,7 @@ interface HeadSlice {
 }
 
 const NO_HEADS: HeadSlice = { heads: [], from: 0, to: 0 };
+const NO_TABLES: readonly Memtable[] = [];
 
 /** A row that needs a point lookup, because its version at the snapshot may be in the history. */
 interface PendingRow {
@@ -186,8 +204,8 @@ class ScanBatch {
   readonly limitRows: number;
   readonly span: Span;
   readonly dead: DeadRun;
+  readonly ts: Timestamp;
   readonly #tables: readonly Memtable[];
-  readonly #ts: Timestamp;
   readonly #limitBytes: number;
   /** The result so far, with undefined as a placeholder for each pending row. */
   readonly #rows: (ScanRow | undefined)[] = [];
@@ -197,6 +215,7 @@ class ScanBatch {
   /** The start of the remaining span, or its exclusive end in a reverse scan. */
   position: Key;
   #isFull = false;
+  #isOverPage = false;
   /** The last key had no row, and it is time to look for a dead span. */
   #maySkip = false;
   /** True once a limit was reached or the whole span was read. */
@@ -205,7 +224,7 @@ class ScanBatch {
   constructor(layers: ScanLayers, span: Span, ts: Timestamp, options: MvccScanOptions) {
     this.#tables = layers.tables;
     this.span = span;
-    this.#ts = ts;
+    this.ts = ts;
     this.isReverse = options.reverse === true;
     this.limitRows = Math.max(1, options.limitRows ?? LIMIT_ROWS_DEFAULT);
     this.#limitBytes = options.limitBytes ?? LIMIT_BYTES_DEFAULT;
@@ -225,7 +244,7 @@ class ScanBatch {
 
   /** Moves the position past the dead span that it lies in, if there is one. */
   skipDead(): void {
-    this.position = this.dead.skip(this.position, this.bound, this.#ts);
+    this.position = this.dead.skip(this.position, this.bound, this.ts);
     this.isEnded = this.position === this.bound;
   }
 
@@ -233,23 +252,40 @@ class ScanBatch {
    * Merges a run of heads with the memtables, from the current position to the far end of the run. The position must be
    * inside the run or on its boundary.
    */
-  mergeRun(run: HeadRun): void {
-    do this.#mergeUntilSkip(run);
+  mergeRun(run: HeadRun, tables = this.#tables): void {
+    do this.#mergeUntilSkip(run, tables);
     while (!this.isEnded && run.start < this.position && this.position < run.end);
   }
 
-  #mergeUntilSkip({ start, end, heads }: HeadRun): void {
+  /** Like `mergeRun`, for as many of the page's rows as the batch can still take. */
+  mergePage({ rows, from: ts, changedFrom, start, end }: Page): void {
+    const wanted = this.limitRows - this.#rows.length;
+    const near = rows.firstFrom(this.position);
+    const far = rows.firstFrom(this.bound);
+    const from = this.isReverse ? Math.max(far, near - wanted) : near;
+    const to = this.isReverse ? near : Math.min(far, near + wanted);
+    const heads: Head[] = [];
+    for (let at = from; at < to; at++) heads.push({ key: rows.key(at), value: rows.value(at), ts });
+    const run = this.isReverse
+      ? { start: from > far ? rows.key(from) : start, end: this.position, heads }
+      : { start: this.position, end: to < far ? rows.key(to) : end, heads };
+    this.#isOverPage = true;
+    this.mergeRun(run, changedFrom > this.ts ? NO_TABLES : this.#tables);
+    this.#isOverPage = false;
+  }
+
+  #mergeUntilSkip({ start, end, heads }: HeadRun, tables: readonly Memtable[]): void {
     const { bound } = this;
     if (this.isReverse) {
       const until = start > bound ? start : bound;
       const from = firstHeadFrom(heads, this.position) - 1;
       const to = until === start ? -1 : firstHeadFrom(heads, until) - 1;
-      this.merge({ heads, from, to }, until);
+      this.merge({ heads, from, to }, until, tables);
     } else {
       const until = end < bound ? end : bound;
       const from = firstHeadFrom(heads, this.position);
       const to = until === end ? heads.length : firstHeadFrom(heads, until);
-      this.merge({ heads, from, to }, until);
+      this.merge({ heads, from, to }, until, tables);
     }
   }
 
@@ -257,9 +293,9 @@ class ScanBatch {
    * Merges the memtables and the heads between the position and `until`. The heads must be complete for that span.
    * Returns early after a skip.
    */
-  merge({ heads, from, to }: HeadSlice, until: Key): void {
+  merge({ heads, from, to }: HeadSlice, until: Key, tables = this.#tables): void {
     const { isReverse } = this;
-    const cursors = this.#tables.map((table) =>
+    const cursors = tables.map((table) =>
       isReverse ? table.cursorBelow(this.position) : table.cursorFrom(this.position),
     );
     let inTables = this.#nextKey(cursors, until);
@@ -295,7 +331,7 @@ class ScanBatch {
     for (let from = 0; from < pending.length; from += LOOKUPS_MAX) {
       await Promise.all(
         pending.slice(from, from + LOOKUPS_MAX).map(async ({ index, key, best }) => {
-          const found = newerOf(best, await readEngine(engine, key, this.#ts));
+          const found = newerOf(best, await readEngine(engine, key, this.ts));
           if (found?.value === undefined) return;
           this.#rows[index] = { key, value: found.value };
         }),
@@ -328,10 +364,11 @@ class ScanBatch {
     let best: MemVersion | undefined;
     for (const cursor of cursors) {
       if (cursor.key !== key) continue;
-      best = newerMem(best, cursor.at(this.#ts));
+      best = newerMem(best, cursor.at(this.ts));
       cursor.move();
     }
-    return best;
+    // An out-of-order version drops the page that it is written into, so a page already accounts for it.
+    return this.#isOverPage && best?.isHistorical === true ? undefined : best;
   }
 
   #addBoth(head: Head, best: MemVersion | undefined): void {
@@ -347,7 +384,7 @@ class ScanBatch {
   }
 
   #addHead(head: Head): void {
-    if (head.ts > this.#ts) this.#addPending(head, undefined);
+    if (head.ts > this.ts) this.#addPending(head, undefined);
     else if (hasValue(head)) this.#push(head);
     else this.#maySkip = this.dead.step();
   }

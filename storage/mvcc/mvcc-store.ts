@@ -68,6 +68,7 @@ import {
   stagedToEngine,
 } from './mvcc-key.ts';
 import { purgeStep } from './mvcc-purge.ts';
+import type { ScanLayers } from './mvcc-scan.ts';
 import { hasNewerHead, newerMem, newerOf, readHistory, scanLayers } from './mvcc-scan.ts';
 import type {
   ApplyOptions,
@@ -87,7 +88,9 @@ import type {
   VersionStream,
 } from './mvcc-types.ts';
 import type { Mvcc } from './mvcc.ts';
-import { scanPacked, scanPage } from './packed-scan.ts';
+import type { PageSources } from './packed-scan.ts';
+import { scanPacked } from './packed-scan.ts';
+import { PageLoader } from './page-loader.ts';
 import { RowPages } from './row-pages.ts';
 import type { MemVersion, VersionId } from './version-rows.ts';
 import { MergedVersionStream } from './version-stream.ts';
@@ -118,6 +121,9 @@ const RELIED_ON = { sync: true, isReliedOn: true };
 const ENTRIES_PER_ROW = 2;
 /** A number of rows that typically exceeds one block of the engine's files. */
 const SMALL_ROWS = 200;
+/** A scan with a larger limit is background work, such as measuring a range, and does not load pages. */
+const SHORT_SCAN_ROWS = 1000;
+const NO_HEAD_CACHE = new HeadCache(0);
 
 export class MvccStore implements Mvcc {
   readonly #scheduler: Scheduler;
@@ -126,8 +132,17 @@ export class MvccStore implements Mvcc {
   readonly #lock = new WriterLock();
   /** Cache of the heads that scans have read from the engine. */
   readonly #heads: HeadCache;
-  /** Cache of packed rows for large scans. */
   readonly #pages: RowPages;
+  readonly #loader: PageLoader;
+  #pageBoundsOf: ((key: Key) => Span | undefined) | undefined;
+  /** The reads that fill pages. Their scans bypass both caches. */
+  readonly #forPages: PageSources['versions'] = {
+    get: (key, ts) => this.get(key, ts),
+    scan: (span, ts, options = {}) =>
+      scanLayers(this.#scanLayers(undefined, NO_HEAD_CACHE), span, ts, options),
+    newerInMemory: (span, ts) => this.newerInMemory(span, ts),
+    windowFloor: () => this.windowFloor(),
+  };
   readonly #deadSpans = new DeadSpans({
     tables: () => this.#tables(),
     floor: () => this.windowFloor(),
@@ -196,6 +211,13 @@ export class MvccStore implements Mvcc {
     this.#options = start.options;
     this.#heads = new HeadCache(start.options.headCacheBytes);
     this.#pages = new RowPages(start.options);
+    this.#loader = new PageLoader({
+      scheduler,
+      pageRows: start.options.pageRows,
+      boundsOf: (key) => this.#pageBoundsOf?.(key),
+      highestTs: () => this.#highestTs,
+      sources: () => this.#pageSources(),
+    });
     this.#lists = start.lists;
     this.#highestTs = start.highestTs;
     this.#isEngineEmpty = start.isEngineEmpty;
@@ -208,7 +230,9 @@ export class MvccStore implements Mvcc {
     if (page !== undefined) return page.rows.find(key);
     const best = this.#inMemory(key, ts);
     if (this.#isFinalInMemory(best)) return best?.value;
+    const { blockReads } = this.#engine;
     const head = this.#engine.getSync(headKey(key));
+    if (this.#engine.blockReads > blockReads) this.#loader.notePointRead(key);
     if (best === undefined && (head === undefined || headTimestamp(head) <= ts)) {
       return head === undefined ? undefined : headValue(head);
     }
@@ -230,16 +254,27 @@ export class MvccStore implements Mvcc {
   }
 
   scan(span: Span, ts: Timestamp, options: MvccScanOptions = {}): MaybePromise<MvccScanResult> {
-    const kept = scanPage(this.#pages, span, ts, options);
-    if (kept !== undefined) return kept;
-    const layers = {
+    const isShort = (options.limitRows ?? Infinity) <= SHORT_SCAN_ROWS;
+    const layers = this.#scanLayers(this.#pages, this.#heads, isShort ? this.#noteScan : undefined);
+    return scanLayers(layers, span, ts, options);
+  }
+
+  readonly #noteScan = (key: Key): void => this.#loader.noteScan(key);
+
+  #scanLayers(
+    pages: RowPages | undefined,
+    heads: HeadCache,
+    onRead?: (key: Key) => void,
+  ): ScanLayers {
+    return {
       tables: this.#tables(),
-      disk: this.#isEngineEmpty ? undefined : { engine: this.#engine, heads: this.#heads },
+      disk: this.#isEngineEmpty ? undefined : { engine: this.#engine, heads, onRead },
+      pages,
+      floorTs: this.windowFloor(),
       deadSpans: this.#deadSpans,
       highestTs: this.#highestTs,
       scheduler: this.#scheduler,
     };
-    return scanLayers(layers, span, ts, options);
   }
 
   /** Number of keys that scans have stepped over because they had no row at the snapshot. */
@@ -253,17 +288,17 @@ export class MvccStore implements Mvcc {
     limitBytes: number,
     decodedOf?: DecodedColumns,
   ): MaybePromise<PackedScanResult> {
-    const layers = {
-      tables: this.#tables(),
-      engine: this.#engine,
-      pageRows: this.#options.pageRows,
-    };
-    return scanPacked(
-      { versions: this, pages: this.#pages, layers, decodedOf },
-      span,
-      ts,
-      limitBytes,
-    );
+    return scanPacked(this.#pageSources(decodedOf), span, ts, limitBytes);
+  }
+
+  #pageSources(decodedOf?: DecodedColumns): PageSources {
+    const { pageRows } = this.#options;
+    const layers = { tables: this.#tables(), engine: this.#engine, pageRows };
+    return { versions: this.#forPages, pages: this.#pages, layers, decodedOf };
+  }
+
+  setPageBounds(boundsOf: (key: Key) => Span | undefined): void {
+    this.#pageBoundsOf = boundsOf;
   }
 
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {
@@ -496,6 +531,7 @@ export class MvccStore implements Mvcc {
       this.#frozen?.removeSpan(span);
       this.#dropCaches(span);
       await clearEngineSpan(this.#engine, () => this.#newWriter(), span);
+      this.#dropCaches(span);
       if (after.length > 0) await this.#engine.batch(localWrites(after), RELIED_ON);
       this.#wakeWaiters();
     });

@@ -73,7 +73,7 @@ export interface MvccOptions {
   readonly tableBytesMax: number;
   /** Size of the head cache for short scans, in estimated heap bytes. 0 disables it. */
   readonly headCacheBytes: number;
-  /** Size of the row page cache for large scans. 0 disables it. */
+  /** Size of the row page cache. 0 disables it. */
   readonly pageBytes: number;
   /** Maximum number of rows in a newly built row page. */
   readonly pageRows: number;

@@ -21,14 +21,13 @@ import {
   patched,
   patchedParts,
   rowsOfPart,
-  unpacked,
 } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { BulkLayers, BulkStretch } from './bulk-scan.ts';
 import { firstStretch, readStretch } from './bulk-scan.ts';
 import type { Mvcc } from './mvcc.ts';
-import type { MvccScanOptions, MvccScanResult, PackedScanResult } from './mvcc-types.ts';
+import type { PackedScanResult } from './mvcc-types.ts';
 import { RowOutline } from './row-outline.ts';
 import type { Page, RowPages } from './row-pages.ts';
 
@@ -43,7 +42,7 @@ const OUTLINES_AHEAD_MAX = 64;
 
 type Versions = Pick<Mvcc, 'get' | 'scan' | 'newerInMemory' | 'windowFloor'>;
 
-interface Sources {
+export interface PageSources {
   readonly versions: Versions;
   readonly pages: RowPages;
   /** The memtables and the engine, captured at the time of the call. */
@@ -53,7 +52,7 @@ interface Sources {
 
 /** Returns one batch of packed rows. The batch ends no later than the page that reaches `limitBytes`. */
 export function scanPacked(
-  sources: Sources,
+  sources: PageSources,
   span: Span,
   ts: Timestamp,
   limitBytes: number,
@@ -108,12 +107,12 @@ export function scanPacked(
   return resultOf(parts, start, span.end);
 }
 
-function decodedColumns({ decodedOf }: Sources, { annex }: Page): object | undefined {
+function decodedColumns({ decodedOf }: PageSources, { annex }: Page): object | undefined {
   return annex && decodedOf?.(annex);
 }
 
 /** Returns the end of a run of adjacent pages that have neither rows nor the reader's columns. */
-function endOfUnusable(sources: Sources, first: Page): Key {
+function endOfUnusable(sources: PageSources, first: Page): Key {
   let { end } = first;
   for (let count = 1; count < OUTLINES_AHEAD_MAX; count++) {
     const page = sources.pages.peek(end);
@@ -122,24 +121,6 @@ function endOfUnusable(sources: Sources, first: Page): Key {
     end = page.end;
   }
   return end;
-}
-
-/**
- * Serves an ordinary scan from a cached page. Returns undefined unless the span lies within one unchanged page and the
- * result stays below the limits.
- */
-export function scanPage(
-  pages: RowPages,
-  span: Span,
-  ts: Timestamp,
-  { reverse = false, limitRows = Infinity, limitBytes = Infinity }: MvccScanOptions,
-): MvccScanResult | undefined {
-  const page = pages.pageValidFor(span.start, ts);
-  if (page === undefined || page.end < span.end || page.changes.size > 0) return undefined;
-  const part = partOf(page.rows, span);
-  if (part.to - part.from >= limitRows || sizeOfPart(part) >= limitBytes) return undefined;
-  const rows = unpacked(part);
-  return { rows: reverse ? rows.reverse() : rows };
 }
 
 function least(a: Key, b: Key | undefined): Key {
@@ -194,39 +175,37 @@ interface Batch {
 
 /** Reads one batch from the start of the span, and caches its pages if they are still current. */
 function readAndCache(
-  sources: Sources,
+  sources: PageSources,
   span: Span,
   ts: Timestamp,
   end: Key,
   mayCache = true,
 ): MaybePromise<PackedScanResult> {
-  const { versions, pages, layers, decodedOf } = sources;
+  const { versions, pages, decodedOf } = sources;
   const { generation } = pages;
-  const stretch = firstStretch(layers, span);
-  const batch =
-    stretch?.start === span.start
-      ? readBulk(sources, stretch, ts)
-      : readVersions(sources, { start: span.start, end: stretch?.start ?? span.end }, ts);
-  return thenMaybe(batch, ({ packed, until }) => {
+  return thenMaybe(readPages(sources, span, ts), ({ packed, until }) => {
     // The rows are current if the memtables hold all versions above the snapshot, and have none in the span that was
     // read.
     const isNewest =
       versions.windowFloor() <= ts &&
       !versions.newerInMemory({ start: span.start, end: until }, ts);
     const isKept = mayCache && isNewest && pages.generation === generation;
-    const annexes: PackedPart['annex'][] = [];
-    for (let i = 0, { start } = span; isKept && start < until; i++) {
-      const next = packed[i + 1]?.key(0) ?? until;
-      const rows = packed[i] ?? packRows([]);
-      annexes.push(pages.add({ start, end: next }, rows, ts, decodedOf !== undefined));
-      start = next;
-    }
+    const read = { start: span.start, end: until };
+    const annexes = isKept ? pages.addAll(read, packed, ts, decodedOf !== undefined) : [];
     const parts = packed.map((rows, i) => ({ rows, from: 0, to: rows.count, annex: annexes[i] }));
     return resultOf(parts, until, end);
   });
 }
 
-async function readBulk(sources: Sources, stretch: BulkStretch, ts: Timestamp): Promise<Batch> {
+/** Reads one batch from the start of the span, without the cache. */
+export function readPages(sources: PageSources, span: Span, ts: Timestamp): MaybePromise<Batch> {
+  const stretch = firstStretch(sources.layers, span);
+  return stretch?.start === span.start
+    ? readBulk(sources, stretch, ts)
+    : readVersions(sources, { start: span.start, end: stretch?.start ?? span.end }, ts);
+}
+
+async function readBulk(sources: PageSources, stretch: BulkStretch, ts: Timestamp): Promise<Batch> {
   const read = await readStretch(sources.layers, stretch, ts);
   if (read === undefined) return readVersions(sources, stretch, ts);
   const changes = await changesOf(sources.versions, read.otherKeys, ts);
@@ -238,7 +217,7 @@ async function readBulk(sources: Sources, stretch: BulkStretch, ts: Timestamp): 
 }
 
 function readVersions(
-  { versions, pages: { rowsMax } }: Sources,
+  { versions, pages: { rowsMax } }: PageSources,
   span: Span,
   ts: Timestamp,
 ): MaybePromise<Batch> {

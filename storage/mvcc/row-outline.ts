@@ -41,6 +41,11 @@ export class RowOutline extends PackedRows {
     return row === 0 ? this.firstKey : this.lastKey;
   }
 
+  override firstFrom(key: Key): number {
+    assert(key <= this.firstKey || key > this.lastKey, 'the keys of this page are not in memory');
+    return key <= this.firstKey ? 0 : this.count;
+  }
+
   override value(): never {
     throw new Error('the values of this page are not in memory');
   }

@@ -1,5 +1,5 @@
 /**
- * A cache of row pages for large scans. A page holds all rows of a span in packed form, as of its timestamp `from`, and
+ * A cache of row pages, which large scans and frequent short reads (page-loader.ts) fill. A page holds all rows of a span in packed form, as of its timestamp `from`, and
  * lists the keys that have changed since. A reader uses the page directly or overlays the changes. The first reader
  * that sees all the changes stores the result back as the new page.
  *
@@ -25,8 +25,9 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { CacheAllowance, PackedRows } from '../../src/base/packed-rows.ts';
+import { packRows } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MIN } from '../../src/base/span.ts';
+import { KEY_MIN, spanContains } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';
 import type { MvccOptions, MvccWrite } from './mvcc-types.ts';
@@ -43,6 +44,8 @@ const HAND_STEPS = 4;
 /** A page may be evicted once it has gone unread for this many page reads per cached page. */
 const EVICTION_AGE_FACTOR = 3;
 const PAGE_BYTES = 500;
+/** The memory of one entry in a page's list of changes, without its key. */
+const CHANGE_BYTES = 64;
 
 export interface Page extends Span {
   readonly rows: PackedRows;
@@ -67,6 +70,7 @@ class CachedPage implements Page {
   from: Timestamp;
   changes = new Map<Key, Timestamp>();
   changedFrom = TS_MAX;
+  changeBytes = 0;
   annex: CacheAllowance | undefined;
   annexBytes = 0;
   /** Value of the cache's read counter when this page was last read. */
@@ -83,8 +87,15 @@ class CachedPage implements Page {
   }
 
   get bytes(): number {
-    return PAGE_BYTES + this.start.length + this.end.length + this.rows.bytes + this.annexBytes;
+    const ownBytes = PAGE_BYTES + this.start.length + this.end.length + this.changeBytes;
+    return ownBytes + this.rows.bytes + this.annexBytes;
   }
+}
+
+/** A span whose rows are being read for the cache, and the writes that have been applied to it since. */
+interface Load extends Span {
+  readonly generation: number;
+  readonly changes: [Key, Timestamp][];
 }
 
 export class RowPages {
@@ -101,6 +112,7 @@ export class RowPages {
   /** Values of `#reads` when the cache was last under each kind of pressure (see `CacheAllowance`). */
   #tightAt = -Infinity;
   #fullAt = -Infinity;
+  #load: Load | undefined;
 
   constructor({ pageBytes, pageRows }: Pick<MvccOptions, 'pageBytes' | 'pageRows'>) {
     this.#bytesMax = pageBytes;
@@ -138,14 +150,73 @@ export class RowPages {
     return this.#pages.endingAbove(key);
   }
 
-  /**
-   * Returns the page that has the key's correct value at `ts`, if there is one. This does not count as a read for
-   * eviction.
-   */
+  /** Returns the page that has the key's correct value at `ts`, if there is one. */
   pageValidFor(key: Key, ts: Timestamp): Page | undefined {
-    const page = this.#pages.size === 0 ? undefined : this.#pages.endingAbove(key);
-    if (page === undefined || page.start > key || page.from > ts) return undefined;
-    return page.changes.has(key) || page.rows instanceof RowOutline ? undefined : page;
+    const page = this.pageAt(key, false, ts);
+    return page !== undefined && page.changedFrom <= ts && page.changes.has(key) ? undefined : page;
+  }
+
+  /**
+   * Returns the page for a short read at `ts` of the key, or of the keys just below it. The page counts as recently read,
+   * but the other pages do not age, because short reads are far more frequent than large scans.
+   */
+  pageAt(key: Key, isBelow: boolean, ts: Timestamp): Page | undefined {
+    if (this.#pages.size === 0) return undefined;
+    const page = isBelow ? this.#pages.endingFrom(key) : this.#pages.endingAbove(key);
+    if (page === undefined || (isBelow ? page.start >= key : page.start > key)) return undefined;
+    if (page.from > ts || page.rows instanceof RowOutline) return undefined;
+    page.readAt = this.#reads;
+    this.#withdrawOffer(page);
+    return page;
+  }
+
+  /**
+   * Starts to record the writes to the gap between pages that contains `key`, and returns the part of the gap within
+   * `bounds`. Returns undefined if the key has a page, unless that page has changes which have left the memtables.
+   */
+  beginLoad(key: Key, bounds: Span, floorTs: Timestamp): Span | undefined {
+    const here = this.#pages.endingAbove(key);
+    if (here !== undefined && here.start <= key) {
+      if (here.changedFrom > floorTs) return undefined;
+      this.#remove(here);
+    }
+    const after = this.#pages.endingAbove(key)?.start ?? bounds.end;
+    const before = this.#pages.lastEndingAtOrBelow(key)?.end ?? bounds.start;
+    const start = before > bounds.start ? before : bounds.start;
+    const end = after < bounds.end ? after : bounds.end;
+    this.#load = { start, end, generation: this.#generation, changes: [] };
+    return this.#load;
+  }
+
+  /** Caches the rows that the current load has read at `from`. Returns whether all of them were cached. */
+  finishLoad(span: Span, packed: readonly PackedRows[], from: Timestamp): boolean {
+    const { generation, changes } = must(this.#load);
+    this.endLoad();
+    if (generation !== this.#generation) return false;
+    this.#reads += packed.length;
+    const annexes = this.addAll(span, packed, from, false);
+    for (const [key, ts] of changes) this.note([{ key, value: null }], ts);
+    return !annexes.includes(undefined);
+  }
+
+  endLoad(): void {
+    this.#load = undefined;
+  }
+
+  /** Caches the consecutive pages of a span, like `add`. A span without rows becomes one empty page. */
+  addAll(
+    span: Span,
+    packed: readonly PackedRows[],
+    from: Timestamp,
+    mayDropRows: boolean,
+  ): (CacheAllowance | undefined)[] {
+    const annexes: (CacheAllowance | undefined)[] = [];
+    for (let i = 0, { start } = span; start < span.end; i++) {
+      const end = packed[i + 1]?.key(0) ?? span.end;
+      annexes.push(this.add({ start, end }, packed[i] ?? packRows([]), from, mayDropRows));
+      start = end;
+    }
+    return annexes;
   }
 
   /**
@@ -197,6 +268,7 @@ export class RowPages {
     kept.rows = rows;
     kept.changes = new Map();
     kept.changedFrom = TS_MAX;
+    kept.changeBytes = 0;
     this.#newAllowance(kept);
     this.#bytes += kept.bytes;
     // Drop a page that has grown too large. The next scan rebuilds it as several pages.
@@ -219,6 +291,10 @@ export class RowPages {
 
   /** Records writes that were just applied as changes of the pages that contain them. */
   note(writes: readonly MvccWrite[], ts: Timestamp): void {
+    const load = this.#load;
+    if (load !== undefined) {
+      for (const { key } of writes) if (spanContains(load, key)) load.changes.push([key, ts]);
+    }
     if (this.#pages.size === 0) return;
     let page: CachedPage | undefined;
     for (const { key } of writes) {
@@ -234,9 +310,14 @@ export class RowPages {
       }
       this.#withdrawOffer(page);
       const { changes } = page;
-      changes.set(key, maxTimestamp(changes.get(key) ?? ts, ts));
+      const known = changes.get(key);
+      const bytes = known === undefined ? CHANGE_BYTES + key.length : 0;
+      changes.set(key, maxTimestamp(known ?? ts, ts));
+      page.changeBytes += bytes;
+      this.#bytes += bytes;
       page.changedFrom = minTimestamp(page.changedFrom, ts);
-      if (changes.size <= Math.max(CHANGES_MIN, page.rows.count)) continue;
+      const isFew = changes.size <= Math.max(CHANGES_MIN, page.rows.count);
+      if (isFew && this.#bytes <= this.#bytesMax) continue;
       this.#remove(page);
       page = undefined;
     }

@@ -57,6 +57,13 @@ export class SpanList<T extends Span> {
     return block[low] ?? this.#blocks[at + 1]?.[0];
   }
 
+  /** Returns the last item that lies entirely below `key`. No item may contain the key. */
+  lastEndingAtOrBelow(key: Key): T | undefined {
+    const block = this.#blocks[this.#blockFor(key)] ?? [];
+    const index = firstStartingFrom(block, key);
+    return index === 0 ? undefined : block[index - 1];
+  }
+
   insert(item: T): void {
     this.#size++;
     const at = this.#blockFor(item.start);

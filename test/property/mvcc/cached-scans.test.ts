@@ -1,8 +1,9 @@
 /**
  * Compares scans over the head cache and row pages with a naive model, while the engine is written concurrently by
  * checkpoints, garbage collection, span clearing and snapshot installation. A scan may begin before, during or after a
- * batch write, and end at any time. A second test checks that the head cache alone agrees with the engine and stays
- * within its size limit.
+ * batch write, and end at any time. Short scans load pages in the background.
+ *
+ * A second test checks that the head cache alone agrees with the engine and stays within its size limit.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -11,7 +12,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { CacheAllowance } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX } from '../../../src/base/span.ts';
+import { KEY_MAX, pointSpan } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { encodeChunk } from '../../../storage/codec/write-chunk.ts';
 import type { Head } from '../../../storage/mvcc/head-cache.ts';
@@ -35,6 +36,7 @@ type Command =
   | { kind: 'clear' | 'install'; from: number; to: number; values: string[] }
   | { kind: 'scan'; from: number; to: number; age: number; reverse: boolean; limit: number }
   | { kind: 'packed'; from: number; to: number; age: number }
+  | { kind: 'get'; key: number; age: number }
   | { kind: 'release'; which: number };
 
 const place = fc.nat(KEY_COUNT);
@@ -83,6 +85,10 @@ const command: fc.Arbitrary<Command> = fc.oneof(
     }),
   },
   {
+    weight: 3,
+    arbitrary: fc.record({ kind: fc.constant('get' as const), key: place, age: fc.nat(2) }),
+  },
+  {
     weight: 12,
     arbitrary: fc.record({ kind: fc.constant('release' as const), which: fc.nat(5) }),
   },
@@ -124,7 +130,9 @@ class Bench {
     });
     await Promise.resolve();
     while (!engine.isIdle) await engine.release(0);
-    return new Bench(await opening, engine);
+    const store = await opening;
+    store.setPageBounds(() => ({ start: keyAt(0), end: KEY_MAX }));
+    return new Bench(store, engine);
   }
 
   async run(step: Command): Promise<void> {
@@ -151,6 +159,9 @@ class Bench {
       case 'packed':
         this.#scanPacked(spanOf(step.from, step.to), step.age);
         return;
+      case 'get':
+        this.#get(keyAt(step.key), step.age);
+        return;
       case 'release':
         await this.engine.release(step.which);
     }
@@ -163,7 +174,8 @@ class Bench {
       const waiting = this.#writer ?? scan?.done;
       if (waiting === undefined) return;
       let isDone = false;
-      const done = waiting.then(() => (isDone = true));
+      const done = waiting.finally(() => (isDone = true));
+      done.catch(() => undefined);
       while (!isDone) await this.engine.release(0);
       await done;
     }
@@ -248,6 +260,15 @@ class Bench {
       return;
     }
     this.#watch(ts, answer.then(check));
+  }
+
+  #get(key: Key, age: number): void {
+    const ts = this.#snapshot(age);
+    const [row] = this.model.rows(pointSpan(key), ts);
+    const done = thenMaybe(this.#store.get(key, ts), (value) => {
+      expect(value && Buffer.from(value).toString()).toBe(row?.value);
+    });
+    if (isPromise(done)) this.#watch(ts, done);
   }
 
   #scanPacked(span: Span, age: number): void {

@@ -6,6 +6,7 @@ import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { makeAttemptId, nodeId } from '../../../src/base/ids.ts';
 import type { Key } from '../../../src/base/span.ts';
+import { keyAfter } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { ChunkWrites, encodeChunk } from '../../../storage/codec/write-chunk.ts';
 import type { EngineCursor } from '../../../storage/engine/engine.ts';
@@ -52,9 +53,8 @@ it('reads match a plain engine, even through old cursors, and no data is leaked'
         }));
         if (kind === 'add') {
           const writes = new ChunkWrites(encodeChunk(rows));
-          if (
-            !(await engine.tryAdd({ writes, id, from: 0, to: rows.length, first: must(keys[0]) }))
-          )
+          const [first, end] = [must(keys[0]), keyAfter(must(keys.at(-1)))];
+          if (!(await engine.tryAdd({ writes, id, from: 0, to: rows.length, first, end })))
             continue;
           addedCount++;
           await plain.batch(heads);
@@ -96,8 +96,8 @@ it('ends a batch of wide rows early', async () => {
   const rows = KEYS.slice(0, 12).map((key) => ({ key, value: Buffer.alloc(300_000) }));
   const id = { ts: 1 as Timestamp, attemptId: makeAttemptId(1 as Timestamp, nodeId(1), 1) };
   const writes = new ChunkWrites(encodeChunk(rows));
-  const first = must(KEYS[0]);
-  expect(await engine.tryAdd({ writes, id, from: 0, to: rows.length, first })).toBe(true);
+  const [first, end] = [must(KEYS[0]), keyAfter(must(KEYS[11]))];
+  expect(await engine.tryAdd({ writes, id, from: 0, to: rows.length, first, end })).toBe(true);
   const cursor = engine.iterate(headKey(first), headKey('z' as Key));
   expect(await cursor.nextBatch(1000)).toHaveLength(4);
   expect(await readEntries(cursor)).toHaveLength(8);
