@@ -88,7 +88,7 @@ import { meterRound } from './metering.ts';
  * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
  * only when the snapshot has to advance.
  */
-const SENT_READS_MAX = 64;
+const SENT_READS_MAX = 16;
 
 export class ClusterTxn implements SessionTxn {
   readonly txnId: TxnId;
@@ -301,7 +301,6 @@ export class ClusterTxn implements SessionTxn {
       cancellation: () => this.#cancellation,
       live: () => this.#checkActive(),
       hasWritesIn: (span) => !this.#writes.isEmpty && this.#writes.touches(span),
-      hasLocksOutside: (range) => this.#grants.hasOtherThan(range.rangeId),
       findConflict: async (from, to) => {
         const change = await this.#revalidate(this.#reads.spans(), from, to);
         return change && this.#reads.conflictAt(change.key);
@@ -500,8 +499,7 @@ export class ClusterTxn implements SessionTxn {
       },
       check: (reply) => this.#check(reply),
     });
-    const sent = this.#lockClient.lock(descriptor, wanted);
-    return this.#reservations?.reportWaiting(sent, descriptor.rangeId, 'blocked') ?? sent;
+    return this.#lockClient.lock(descriptor, wanted);
   }
 
   lockSkipLocked(

@@ -318,17 +318,8 @@ export function waitInQueue(
 /** Waits for pending writes to the locked keys, and then reads their newest values. Starts over after every wait. */
 function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const { replica, leader, request } = job;
-  let unsettled: readonly Span[] | undefined;
-  const reads = (): readonly Span[] => {
-    const asked = { reads: request.revalidate, fromTs: request.readTs };
-    return (unsettled ??= unsettledReads(replica, leader.pending, asked));
-  };
-  const holder = findBlockingCommit(job, reads);
-  if (holder !== undefined) {
-    const isLong = request.wait === 'nowait' && holder.isPrepare;
-    if (isLong) return retryWhenDecided(job, holder) ?? refuseNowait(job);
-    return replica.waitForHolder(holder).then(() => readAgain({ ...job, hasWaited: true }));
-  }
+  const holder = findBlockingCommit(job);
+  if (holder !== undefined) return readAfter(job, holder);
   // The fences' timestamps count toward `newestTs`, so that the snapshot advances past the schema change that the
   // statement was planned with.
   let newestTs = TS_ZERO;
@@ -368,20 +359,33 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
   }
   if (isMoving && request.revalidate.length > 0) {
+    const asked = { reads: request.revalidate, fromTs: request.readTs };
+    const reads = unsettledReads(replica, leader.pending, asked);
+    for (const span of reads) {
+      const writer = leader.pending.invalidatorOf(span, TS_MAX);
+      if (writer !== undefined) return readAfter(job, writer);
+    }
     const fences = replica.fences.tablesOf(request.revalidate);
     for (const fence of replica.fences.spansOf(fences)) {
       const changing = leader.pending.writerOfSpan(fence, TS_MAX);
       if (changing !== undefined) return replica.waitForHolder(changing).then(() => readAgain(job));
     }
     const freezes = mvcc.freezeCount();
-    const same = validateReads(job, reads(), fences);
+    const same = validateReads(job, reads, fences);
     if (isPromise(same)) {
       return same.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
     }
-    const changedKey = same ? undefined : changedKeyOf(replica, reads(), request.readTs);
+    const changedKey = same ? undefined : changedKeyOf(replica, reads, request.readTs);
     return locked(job, { rows, newestTs, hlc: now, isRevalidated: same, changedKey });
   }
   return locked(job, { rows, newestTs, hlc: now, isRevalidated: true });
+}
+
+/** Waits for a pending commit, and then reads again. NOWAIT waits only briefly for a prepare record. */
+function readAfter(job: LockJob, holder: PendingCommit): MaybePromise<RangeReply> {
+  const isLong = job.request.wait === 'nowait' && holder.isPrepare;
+  if (isLong) return retryWhenDecided(job, holder) ?? refuseNowait(job);
+  return job.replica.waitForHolder(holder).then(() => readAgain({ ...job, hasWaited: true }));
 }
 
 /**
@@ -409,9 +413,9 @@ function readAgain(job: LockJob): MaybePromise<RangeReply> {
 
 /**
  * Returns a transaction that the locking read must wait for: one with an undecided or unpublished write to a key that
- * is being read or revalidated.
+ * is being read.
  */
-function findBlockingCommit(job: LockJob, reads: () => readonly Span[]): PendingCommit | undefined {
+function findBlockingCommit(job: LockJob): PendingCommit | undefined {
   const { pending } = job.leader;
   if (pending.size === 0) return undefined;
   for (const key of job.keys) {
@@ -431,10 +435,6 @@ function findBlockingCommit(job: LockJob, reads: () => readonly Span[]): Pending
   // change is ordered after them.
   for (const tableId of job.request.fenceLocks) {
     const holder = pending.readerOfKey(job.replica.fences.keyOf(tableId));
-    if (holder !== undefined) return holder;
-  }
-  for (const span of reads()) {
-    const holder = pending.invalidatorOf(span, TS_MAX);
     if (holder !== undefined) return holder;
   }
   return undefined;
@@ -522,11 +522,13 @@ export function checkGrant(
 }
 
 export function blockersOf(leader: LeaderState, request: BlockersRequest): RangeReply {
-  const { txnId, all } = request;
-  const { locks, lockJobs } = leader;
+  const { txnId, all, inCycleWith } = request;
+  const { locks, lockJobs, reservations } = leader;
+  if (inCycleWith !== undefined) reservations.leaveCycle(txnId, inCycleWith);
   const isWaiting = lockJobs.has(txnId);
   const reply = { kind: 'blockers', isWaiting, blockers: locks.blockersOf(txnId) } as const;
   if (all === undefined) return reply;
+  const reservationWaits = reservations.waitsOf(all);
   const unknown = all.filter((each) => !lockJobs.has(each));
-  return { ...reply, all: { waits: locks.waitsOf(all), unknown } };
+  return { ...reply, all: { waits: locks.waitsOf(all), reservationWaits, unknown } };
 }

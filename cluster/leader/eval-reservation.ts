@@ -32,11 +32,10 @@ export async function reserveAndRead(
   cancellation: Cancellation | undefined,
 ): Promise<RangeReply> {
   const reservation = must(request.reservation);
-  const { txnId, mode, timeoutMs, holdsElsewhere, hasSnapshot } = reservation;
+  const { txnId, mode, timeoutMs, hasSnapshot } = reservation;
   const { reservations } = leader;
-  if (mode !== 'shared' && mode !== 'exclusive') {
-    if (mode !== 'blocked') reservations.noteProgress(txnId);
-    if (mode !== 'active') reservations.noteBlockedElsewhere(txnId);
+  if (mode === 'active') {
+    reservations.noteProgress(txnId);
     return { kind: 'done' };
   }
   const spans = request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
@@ -44,7 +43,7 @@ export async function reserveAndRead(
   const { span, keys, filter } = keysOf(replica, request, reservation);
   const waitMaxMs = readWaitMaxMs(timeoutMs);
   const idleMaxMs = timeoutMs;
-  const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs, holdsElsewhere };
+  const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs };
   const { clock } = replica.host.env;
   const sinceMs = clock.monotonicMs();
   const queued = reservations.acquire(claim, cancellation);

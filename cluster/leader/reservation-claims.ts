@@ -34,8 +34,6 @@ export interface Claim extends ClaimedKeys {
   readonly idleMaxMs: number;
   /** The limit on the whole wait, even behind transactions that make progress. */
   readonly waitMaxMs: number;
-  /** True if the transaction may have locks or reservations in other ranges, which this leader cannot see. */
-  readonly holdsElsewhere: boolean;
 }
 
 export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | undefined>): ClaimedKeys {

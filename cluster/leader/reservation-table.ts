@@ -9,7 +9,8 @@
  *
  * Every wait ends with a grant, and never with an error:
  * - A holder that is idle for too long loses its reservations.
- * - A cycle of waits, which may include waits for row locks, drops a reservation at once.
+ * - A cycle of waits, which may include waits for row locks, drops a reservation. The leader sees a cycle within its
+ *   range at once. Gateways find the others (deadlock.ts).
  * - A claim that has waited for `waitMaxMs` is granted in spite of its conflicts. For a read, that time starts again
  *   whenever its queue advances.
  */
@@ -18,6 +19,7 @@ import type { TxnId } from '../../src/base/ids.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Span } from '../../src/base/span.ts';
 import type { Env, Timer } from '../../src/env/env.ts';
+import type { LockWaits } from '../protocol/requests.ts';
 import { WAIT_MAX_MS } from '../protocol/reservations.ts';
 import type { LockTable } from './lock-table.ts';
 import type { Claim } from './reservation-claims.ts';
@@ -35,11 +37,6 @@ const HOLDERS_MAX = 8;
 const CHECK_MS = 25;
 /** A transaction that is idle for this long loses its reservations even if no other one waits for them. */
 const ABANDONED_MS = 60_000;
-/**
- * How long a reader that may be part of a cycle across ranges waits for an idle holder of a row lock. Unlike the holder
- * of a reservation, that transaction does not report that it is blocked elsewhere.
- */
-const ROW_LOCK_IDLE_MAX_MS = 250;
 /** A writer moves to the front of the queue after this part of `waitMaxMs`, so that it rarely has to pass a holder. */
 const WRITER_PRIORITY_SHARE = 0.25;
 
@@ -150,12 +147,30 @@ export class ReservationTable {
   }
 
   /**
-   * Handles the report that a holder has been waiting in another range for a while. Each of its waiters that holds
-   * something in another range may close a cycle, and stops waiting for it.
+   * Returns the waits of these transactions, for the search for cycles across ranges. Each lists all transactions that
+   * it waits for in this range, also indirectly, because gateways do not report every waiter.
    */
-  noteBlockedElsewhere(txnId: TxnId): void {
-    for (const waiter of this.#queue) {
-      if (waiter.claim.holdsElsewhere && waiter.holders.includes(txnId)) this.#pass(waiter, txnId);
+  waitsOf(txnIds: readonly TxnId[]): LockWaits[] {
+    if (this.#queue.length === 0) return [];
+    const wanted = new Set(txnIds);
+    const graph = this.#graph();
+    return this.#queue
+      .filter(({ claim }) => wanted.has(claim.txnId))
+      .map((waiter) => {
+        return {
+          waiters: [waiter.claim.txnId],
+          holders: [...graph.reachedFrom(blockersOf(waiter))],
+        };
+      });
+  }
+
+  /** Breaks a cycle across ranges: `txnId` stops waiting for the transactions that lead to `next`. */
+  leaveCycle(txnId: TxnId, next: TxnId): void {
+    const waiter = this.#queue.find(({ claim }) => claim.txnId === txnId);
+    if (waiter === undefined) return;
+    const graph = this.#graph();
+    for (const blocker of blockersOf(waiter)) {
+      if (graph.reachedFrom([blocker]).has(next)) this.#pass(waiter, blocker);
     }
     this.recheck();
   }
@@ -262,10 +277,6 @@ export class ReservationTable {
   /** Returns the transactions that have locked a reader's rows in order to write them, except for idle ones. */
   #lockHolders({ claim, passed }: Waiter, now: number): TxnId[] {
     if (claim.mode === 'write') return [];
-    const idleMaxMs = Math.min(
-      claim.idleMaxMs,
-      claim.holdsElsewhere ? ROW_LOCK_IDLE_MAX_MS : Infinity,
-    );
     const writers = this.#locks.writersOf(
       claim.keys?.keys(),
       (key) => hasKey(claim, key) && passesFilter(claim, key),
@@ -274,7 +285,7 @@ export class ReservationTable {
       if (txnId === claim.txnId || passed.includes(txnId)) return false;
       const activeMs = this.#activeMs.get(txnId) ?? now;
       this.#activeMs.set(txnId, activeMs);
-      return now - activeMs < idleMaxMs;
+      return now - activeMs < claim.idleMaxMs;
     });
   }
 
@@ -301,11 +312,7 @@ export class ReservationTable {
       return this.#activeMs.has(txnId) || this.#locks.heldCount(txnId) > 0;
     });
     if (holding.length === 0) return false;
-    const waiters = new Map(this.#queue.map((waiter) => [waiter.claim.txnId, waiter]));
-    const graph = new WaitGraph((txnId) => {
-      const waiter = waiters.get(txnId);
-      return waiter === undefined ? this.#locks.blockersOf(txnId) : blockersOf(waiter);
-    });
+    const graph = this.#graph();
     for (const isWriter of [false, true]) {
       for (const waiter of holding) {
         if ((waiter.claim.mode === 'write') !== isWriter) continue;
@@ -316,6 +323,14 @@ export class ReservationTable {
       }
     }
     return false;
+  }
+
+  #graph(): WaitGraph {
+    const waiters = new Map(this.#queue.map((waiter) => [waiter.claim.txnId, waiter]));
+    return new WaitGraph((txnId) => {
+      const waiter = waiters.get(txnId);
+      return waiter === undefined ? this.#locks.blockersOf(txnId) : blockersOf(waiter);
+    });
   }
 
   /** Makes the waiter stop waiting for a transaction, which loses its conflicting claims. */

@@ -37,7 +37,6 @@ export function lockAfterReservations(
   const claim = writeClaim(new Map(keys.map((key) => [key, undefined])), {
     txnId,
     waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : LOCK_WAIT_MAX_MS,
-    holdsElsewhere: !request.isOpening,
   });
   return reservations
     .acquire(claim, cancellation)
@@ -55,10 +54,14 @@ export function waitForReservations(
 ): CommitWait | undefined {
   const { replica, leader, commit, cancellation } = job;
   if (leader.reservations.isEmpty || job.claim !== undefined) return undefined;
-  const claim = writeClaim(new Map(writes.map(({ key, value }) => [key, value ?? undefined])), {
+  // A reader that got past the writer's row lock was probably in a cycle with it. If a vote waited for that reader, the
+  // cycle could form again through a prepare record, where nothing detects it.
+  const awaited = commit.onePhase
+    ? writes
+    : writes.filter(({ key }) => !leader.locks.holdsKey(key, commit.txnId));
+  const claim = writeClaim(new Map(awaited.map(({ key, value }) => [key, value ?? undefined])), {
     txnId: commit.txnId,
     waitMaxMs: commit.onePhase ? WRITE_WAIT_MAX_MS : VOTE_WAIT_MAX_MS,
-    holdsElsewhere: !commit.onePhase,
   });
   const queued = leader.reservations.acquire(claim, cancellation);
   if (queued === undefined) return undefined;
@@ -83,9 +86,9 @@ export function leaveReservations(job: CommitJob): void {
 
 function writeClaim(
   written: Parameters<typeof claimedKeys>[0],
-  { txnId, waitMaxMs, holdsElsewhere }: Pick<Claim, 'txnId' | 'waitMaxMs' | 'holdsElsewhere'>,
+  { txnId, waitMaxMs }: Pick<Claim, 'txnId' | 'waitMaxMs'>,
 ): Claim {
   const { span, keys, filter } = claimedKeys(written);
   const idleMaxMs = WRITE_WAIT_MAX_MS;
-  return { txnId, mode: 'write', span, keys, filter, idleMaxMs, waitMaxMs, holdsElsewhere };
+  return { txnId, mode: 'write', span, keys, filter, idleMaxMs, waitMaxMs };
 }

@@ -24,6 +24,13 @@ export class WaitGraph {
     return blockers.find(leadsBack);
   }
 
+  /** Returns these transactions, and all that they wait for, directly or indirectly. */
+  reachedFrom(txnIds: readonly TxnId[]): ReadonlySet<TxnId> {
+    const found = new Set(txnIds);
+    for (const txnId of found) for (const next of this.#blockersOf(txnId)) found.add(next);
+    return found;
+  }
+
   #leadsToCycle(txnId: TxnId): boolean {
     const known = this.#reachesCycle.get(txnId);
     if (known !== undefined) return known;

@@ -26,17 +26,12 @@ interface Routed {
  */
 export interface Reservation {
   readonly txnId: TxnId;
-  /**
-   * The other modes reserve and read nothing. They report that the transaction is running statements (`active`), or is
-   * waiting in another range for a reservation (`queued`) or for a row lock (`blocked`).
-   */
-  readonly mode: ReservationMode | 'active' | 'queued' | 'blocked';
+  /** The mode `active` reserves and reads nothing. It reports that the transaction is not idle. */
+  readonly mode: ReservationMode | 'active';
   readonly timeoutMs: number;
   readonly isWholeTable: boolean;
   /** True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed. */
   readonly hasSnapshot: boolean;
-  /** True if the transaction has locks or reservations in other ranges. */
-  readonly holdsElsewhere: boolean;
   /** The read's filter (`ReadFilter`): its identity and its encoding. Rows that it excludes are not reserved. */
   readonly filter: { readonly id: string; readonly bytes: Uint8Array } | undefined;
 }
@@ -314,6 +309,8 @@ export interface BlockersRequest extends Routed {
   readonly txnId: TxnId;
   /** Asks for the blockers of many transactions at once. Older releases ignore this field. */
   readonly all?: readonly TxnId[];
+  /** Ends the transaction's wait for reservations that lead to this other transaction, because the two are in a cycle. */
+  readonly inCycleWith?: TxnId;
 }
 
 export interface SplitRequest extends Routed {
@@ -511,8 +508,14 @@ export interface BlockersReply {
   /** True if the transaction has a waiting lock request in this range. */
   readonly isWaiting: boolean;
   readonly blockers: readonly TxnId[];
-  /** The answer to `all`: the transactions that are queued for a lock, and those that have no waiting request here. */
-  readonly all?: { readonly waits: readonly LockWaits[]; readonly unknown: readonly TxnId[] };
+  /** The answer to `all`. */
+  readonly all?: {
+    readonly waits: readonly LockWaits[];
+    /** The waits for reservations. They are separate, so that older releases do not take them for a deadlock. */
+    readonly reservationWaits?: readonly LockWaits[];
+    /** The transactions that have no waiting request here. */
+    readonly unknown: readonly TxnId[];
+  };
 }
 /** Transactions that wait for one lock, and its holders. A waiter that strengthens its lock is among the holders, too. */
 export interface LockWaits {

@@ -5,16 +5,9 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { oneOf } from './codec-parts.ts';
 import type { Reservation } from './requests.ts';
 
-const MODES: readonly Reservation['mode'][] = [
-  'shared',
-  'exclusive',
-  'active',
-  'queued',
-  'blocked',
-];
+const MODES: readonly Reservation['mode'][] = ['shared', 'exclusive', 'active'];
 const WHOLE_TABLE = 1;
 const HAS_SNAPSHOT = 2;
-const HOLDS_ELSEWHERE = 4;
 
 /** A read waits for this many times `reservation_timeout` behind one holder that makes progress. */
 const WAIT_FACTOR = 10;
@@ -36,9 +29,7 @@ export function writeReservation(out: ByteWriter, reservation: Reservation): voi
   out.u8(MODES.indexOf(reservation.mode));
   out.varint(reservation.timeoutMs);
   out.u8(
-    (reservation.isWholeTable ? WHOLE_TABLE : 0) |
-      (reservation.hasSnapshot ? HAS_SNAPSHOT : 0) |
-      (reservation.holdsElsewhere ? HOLDS_ELSEWHERE : 0),
+    (reservation.isWholeTable ? WHOLE_TABLE : 0) | (reservation.hasSnapshot ? HAS_SNAPSHOT : 0),
   );
   if (reservation.filter === undefined) return;
   out.bytes(Buffer.from(reservation.filter.id, 'utf16le'));
@@ -57,7 +48,6 @@ export function readReservation(reader: ByteReader): Reservation | undefined {
     timeoutMs,
     isWholeTable: (flags & WHOLE_TABLE) !== 0,
     hasSnapshot: (flags & HAS_SNAPSHOT) !== 0,
-    holdsElsewhere: (flags & HOLDS_ELSEWHERE) !== 0,
     filter:
       reader.remaining === 0
         ? undefined

@@ -365,6 +365,42 @@ describe('a reservation', () => {
     expect(shop.count('reservationCycles')).toBe(1);
   });
 
+  it('is dropped in a cycle of three ranges, and much sooner in the next cycle', async () => {
+    const shop = await Shop.open(3, true);
+    await shop.run(0, 'alter table t split at values (8)');
+    await shop.teach(read(0), read(1), write(0, 1), write(1, 1));
+    const keys = [2, 6, 9];
+    const waitedMs: number[] = [];
+    for (let round = 0; round < 2; round++) {
+      for (const [i, key] of keys.entries()) await shop.run(i, 'begin', read(key));
+      const reads = keys.map((_, i) => must(shop.clients[i]).run(read(must(keys[(i + 1) % 3]))));
+      let isBroken = false;
+      void Promise.race(reads).then(() => (isBroken = true));
+      let ms = 0;
+      for (; !isBroken; ms += 5) await shop.at.world.run(5);
+      waitedMs.push(ms);
+      expect(shop.count('reservationCycles')).toBe(round + 1);
+      const ends = reads.map((done, i) => done.then(() => must(shop.clients[i]).run('rollback')));
+      await shop.at.world.settle(Promise.all(ends));
+      await shop.at.world.run(100);
+    }
+    expect(waitedMs[0]).toBeLessThan(250);
+    expect(waitedMs[1]).toBeLessThan(40);
+  });
+
+  it('is kept while its holder waits in another range, if there is no cycle', async () => {
+    const shop = await Shop.open(3, true);
+    await shop.teach(read(0), read(1), write(0, 1), write(1, 1));
+    await shop.run(0, 'begin', read(7));
+    await shop.run(1, 'begin', read(1));
+    await shop.run(2, 'begin', read(8));
+    const [holder, waiter] = [await shop.start(1, read(7)), await shop.start(2, read(1))];
+    for (let i = 0; i < 5; i++) {
+      await shop.run(0, 'select 1');
+      expect([await shop.after(400, waiter), holder.said]).toEqual([undefined, undefined]);
+    }
+  });
+
   it('is shared after a conflict in which the block did not write what it read', async () => {
     const shop = await Shop.open();
     const note = 'insert into log values (1)';

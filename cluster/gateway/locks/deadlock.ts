@@ -10,6 +10,11 @@
  *
  * So the messages of a round do not depend on the number of waiters, and a deadlock costs three more messages for each
  * member of its cycle.
+ *
+ * A cycle that includes a wait for a reservation needs no check and aborts nothing. The leader ends that wait (TXN-22).
+ *
+ * A workload that has formed one cycle usually forms more, and stands still until each is found. After a cycle, rounds
+ * are therefore frequent for a while.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { NodeId, TxnId } from '../../../src/base/ids.ts';
@@ -25,10 +30,14 @@ import type { Waiter } from './lock-waiters.ts';
 import { LockWaiters } from './lock-waiters.ts';
 import { serveOldProbes } from './old-probes.ts';
 import type { Cycle, WaitReport } from './wait-graph.ts';
-import { findCycles } from './wait-graph.ts';
+import { findCycles, hasWaits } from './wait-graph.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
+/** For `ALERT_MS` after a cycle, the interval is only `ALERT_SWEEP_MS`, plus an allowance for each waiter. */
+const ALERT_MS = 3000;
+const ALERT_SWEEP_MS = 3;
+const ALERT_WAITER_MS = 0.25;
 /** A gateway with waiters reports at least twice a second. A report older than this is dropped. */
 const REPORT_KEPT_MS = 5000;
 /** A confirmation that does not return is retried after this time, plus an allowance for each member of the cycle. */
@@ -66,6 +75,7 @@ export class DeadlockDetector {
   #isSweeping = false;
   /** Whether a leader has answered since the last report. */
   #hasNewReplies = false;
+  #alertUntilMs = -Infinity;
 
   constructor(ports: DetectorPorts) {
     this.#ports = ports;
@@ -77,8 +87,8 @@ export class DeadlockDetector {
   }
 
   /**
-   * Registers a transaction as waiting for a lock. The detector calls `end` to interrupt the wait. Returns a function
-   * that unregisters the waiter.
+   * Registers a transaction as waiting for a lock or a reservation. The detector calls `end` to interrupt the wait.
+   * Returns a function that unregisters the waiter.
    */
   watch(txnId: TxnId, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
     this.#sweepLater();
@@ -88,7 +98,13 @@ export class DeadlockDetector {
   #sweepLater(): void {
     if (this.#isSweeping) return;
     this.#isSweeping = true;
-    this.#ports.env.scheduler.after(SWEEP_MS, () => this.#sweep());
+    this.#ports.env.scheduler.after(Math.min(SWEEP_MS, this.#alertSweepMs()), () => this.#sweep());
+  }
+
+  /** Returns Infinity if there was no recent cycle. */
+  #alertSweepMs(): number {
+    if (this.#ports.env.clock.monotonicMs() >= this.#alertUntilMs) return Infinity;
+    return ALERT_SWEEP_MS + Math.floor(this.#waiters.count * ALERT_WAITER_MS);
   }
 
   #sweep(): void {
@@ -96,7 +112,7 @@ export class DeadlockDetector {
     const waiters = this.#waiters;
     // A slow leader does not delay the report of the other leaders' answers.
     if (this.#hasNewReplies || waiters.isEmpty) this.#report();
-    if (waiters.hasDue()) {
+    if (waiters.hasDue(this.#alertSweepMs())) {
       waiters.refresh(() => {
         this.#hasNewReplies = true;
         if (!waiters.hasPendingRequests) this.#report();
@@ -110,29 +126,35 @@ export class DeadlockDetector {
     this.#hasNewReplies = false;
     if (this.#waiters.isEmpty && !this.#reports.has(self)) return;
     const report: SentReport = { ...this.#waiters.report(), from: self };
-    if (report.waits.length === 0 && !this.#reports.has(self)) return;
+    if (!hasWaits(report) && !this.#reports.has(self)) return;
     for (const gateway of [...peers(), self]) this.#casts.send(gateway, 'deadlock.waits', report);
   }
 
   #onReport(report: SentReport): void {
     const { env, self } = this.#ports;
     const now = env.clock.monotonicMs();
-    if (report.waits.length === 0) this.#reports.delete(report.from);
+    if (!hasWaits(report)) this.#reports.delete(report.from);
     else this.#reports.set(report.from, { report, atMs: now });
     for (const [gateway, { atMs }] of this.#reports) {
       if (gateway !== self && now - atMs > REPORT_KEPT_MS) this.#reports.delete(gateway);
     }
     if (!this.#reports.has(self)) return;
     for (const cycle of findCycles(Array.from(this.#reports.values(), (each) => each.report))) {
-      this.#startConfirming(cycle, now);
+      this.#alertUntilMs = now + ALERT_MS;
+      this.#break(cycle, now);
     }
   }
 
-  /** Starts to confirm a cycle if its victim waits at this gateway. So only one gateway confirms each cycle. */
-  #startConfirming(cycle: Cycle, nowMs: number): void {
+  /** Starts to break a cycle if its victim waits at this gateway. So only one gateway handles each cycle. */
+  #break(cycle: Cycle, nowMs: number): void {
     const victim = must(cycle[0]);
     const waiter = this.#waiters.of(victim);
-    if (waiter === undefined || waiter.confirmingUntilMs > nowMs) return;
+    if (waiter?.holders === undefined) return;
+    if (waiter.isForReservation) {
+      this.#waiters.leaveCycle(waiter, cycle[1] ?? victim);
+      return;
+    }
+    if (waiter.confirmingUntilMs > nowMs) return;
     waiter.confirmingUntilMs = nowMs + CONFIRM_MS + cycle.length * CONFIRM_MEMBER_MS;
     void this.#confirm({ rest: [...cycle, victim], length: cycle.length, wait: waiter.number });
   }

@@ -130,11 +130,6 @@ export class Grants {
     return false;
   }
 
-  /** Returns whether a range other than this one may hold locks of the transaction. */
-  hasOtherThan(rangeId: number): boolean {
-    return this.#ranges.some((each) => each !== rangeId);
-  }
-
   /** The number of recorded requests, which serves as a mark for `releaseSince`. */
   get count(): number {
     return this.#requests.length;

@@ -10,7 +10,7 @@ import { ChurnMap } from '../../../src/base/churn-map.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { Clock } from '../../../src/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { BlockersReply, LockWaits } from '../../protocol/requests.ts';
+import type { BlockersReply, BlockersRequest, LockWaits } from '../../protocol/requests.ts';
 import type { SendResult, RangeRouter } from '../routing/range-router.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from './wait-graph.ts';
@@ -33,12 +33,15 @@ export interface Waiter {
   readonly number: number;
   readonly descriptor: RangeDescriptor;
   readonly end: (why: WaitEnd) => void;
+  readonly sinceMs: number;
   /** The time of the next check that the leader knows about this wait. */
   checkAtMs: number;
   /** How many checks in a row have failed. */
   unknown: number;
   /** The last reported holders of the awaited lock. The waiters of one lock share the array. */
   holders: readonly TxnId[] | undefined;
+  /** Whether the last reported wait was for a reservation, and not for a lock. */
+  isForReservation: boolean;
   /**
    * The deadline for confirming a cycle in which this waiter is the victim. No other confirmation starts before then.
    */
@@ -64,21 +67,27 @@ export class LockWaiters {
     return this.#waiters.size === 0;
   }
 
+  get count(): number {
+    return this.#waiters.size;
+  }
+
   get hasPendingRequests(): boolean {
     return this.#pendingRanges.size > 0;
   }
 
   /** Registers a waiter, and returns a function that removes it. */
   add(txnId: TxnId, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
-    const checkAtMs = this.#clock.monotonicMs() + FIRST_CHECK_MS;
+    const sinceMs = this.#clock.monotonicMs();
     const waiter: Waiter = {
       txnId,
       number: ++this.#lastNumber,
       descriptor,
       end,
-      checkAtMs,
+      sinceMs,
+      checkAtMs: sinceMs + FIRST_CHECK_MS,
       unknown: 0,
       holders: undefined,
+      isForReservation: false,
       confirmingUntilMs: 0,
     };
     this.#waiters.set(txnId, waiter);
@@ -95,10 +104,12 @@ export class LockWaiters {
     return this.#waiters.get(txnId) ?? this.#waiters.get(waitsAs ?? txnId);
   }
 
-  /** Returns whether any waiter is due to be checked with its leader. */
-  hasDue(): boolean {
+  /** Returns whether any waiter is due to be checked with its leader, or has waited for `waitedMs`. */
+  hasDue(waitedMs: number): boolean {
     const now = this.#clock.monotonicMs();
-    for (const { checkAtMs } of this.#waiters.values()) if (checkAtMs <= now) return true;
+    for (const { checkAtMs, sinceMs } of this.#waiters.values()) {
+      if (checkAtMs <= now || now - sinceMs >= waitedMs) return true;
+    }
     return false;
   }
 
@@ -129,7 +140,7 @@ export class LockWaiters {
     const due = waiters.filter(({ checkAtMs }) => checkAtMs <= now);
     for (const waiter of due) waiter.checkAtMs = now + CHECK_AGAIN_MS;
     const all = waiters.map(({ txnId }) => txnId);
-    const asked = await this.#requestBlockers(must(waiters[0]), all);
+    const asked = await this.#requestBlockers(must(waiters[0]), { all });
     if (asked.kind !== 'reply') return;
     const reply = blockersIn(asked);
     if (reply !== undefined && reply.all === undefined) {
@@ -137,11 +148,12 @@ export class LockWaiters {
       await Promise.all(due.map((waiter) => this.#refreshOne(waiter)));
       return;
     }
-    const holders = new Map<TxnId, readonly TxnId[]>();
-    for (const lock of reply?.all?.waits ?? []) {
-      for (const txnId of lock.waiters) holders.set(txnId, lock.holders);
+    const ofLocks = holdersByWaiter(reply?.all?.waits);
+    const ofReservations = holdersByWaiter(reply?.all?.reservationWaits);
+    for (const waiter of waiters) {
+      waiter.holders = ofLocks.get(waiter.txnId) ?? ofReservations.get(waiter.txnId);
+      waiter.isForReservation = !ofLocks.has(waiter.txnId);
     }
-    for (const waiter of waiters) waiter.holders = holders.get(waiter.txnId);
     const unknown = new Set(reply?.all?.unknown ?? all);
     for (const waiter of due) noteCheck(waiter, !unknown.has(waiter.txnId));
   }
@@ -151,6 +163,7 @@ export class LockWaiters {
     if (asked.kind !== 'reply') return;
     const reply = blockersIn(asked);
     waiter.holders = reply?.blockers;
+    waiter.isForReservation = false;
     noteCheck(waiter, reply?.isWaiting === true);
   }
 
@@ -159,26 +172,38 @@ export class LockWaiters {
     return blockersIn(await this.#requestBlockers(waiter))?.blockers ?? [];
   }
 
+  /** Asks the leader to end the waiter's wait for the reservations that lead to `next`. */
+  leaveCycle(waiter: Waiter, next: TxnId): void {
+    waiter.holders = undefined;
+    void this.#requestBlockers(waiter, { inCycleWith: next });
+  }
+
   async #requestBlockers(
     { descriptor, txnId }: Waiter,
-    all?: readonly TxnId[],
+    more?: Pick<BlockersRequest, 'all' | 'inCycleWith'>,
   ): Promise<SendResult> {
-    const request = { kind: 'blockers', txnId } as const;
-    return this.#router.sendOnce(descriptor, all ? { ...request, all } : request, OPTIONS);
+    return this.#router.sendOnce(descriptor, { kind: 'blockers', txnId, ...more }, OPTIONS);
   }
 
   /** Builds a report from the latest answers of the leaders. */
   report(): WaitReport {
     const byLock = new Map<readonly TxnId[], TxnId[]>();
-    for (const { txnId, holders } of this.#waiters.values()) {
+    const reservationWaits: LockWaits[] = [];
+    for (const { txnId, holders, isForReservation } of this.#waiters.values()) {
       if (holders === undefined || holders.length === 0) continue;
       const others = byLock.get(holders);
-      if (others === undefined) byLock.set(holders, [txnId]);
+      if (isForReservation) reservationWaits.push({ waiters: [txnId], holders });
+      else if (others === undefined) byLock.set(holders, [txnId]);
       else others.push(txnId);
     }
     const waits = Array.from(byLock, ([holders, waiters]): LockWaits => ({ holders, waiters }));
-    return { waits, aliases: waits.length === 0 ? [] : this.#census.waitingAliases() };
+    const aliases = waits.length === 0 ? [] : this.#census.waitingAliases();
+    return { waits, reservationWaits, aliases };
   }
+}
+
+function holdersByWaiter(waits: readonly LockWaits[] = []): Map<TxnId, readonly TxnId[]> {
+  return new Map(waits.flatMap(({ waiters, holders }) => waiters.map((txnId) => [txnId, holders])));
 }
 
 function blockersIn(asked: SendResult): BlockersReply | undefined {

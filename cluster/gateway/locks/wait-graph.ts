@@ -6,21 +6,27 @@ import type { LockWaits } from '../../protocol/requests.ts';
 /** The lock waits of one gateway's transactions. The field names are part of the wire format. */
 export interface WaitReport {
   readonly waits: readonly LockWaits[];
+  /** Older releases neither send nor read the waits for reservations. */
+  readonly reservationWaits?: readonly LockWaits[];
   /** Pairs of ids that belong to one session: it may hold locks under the first, and is waiting under the second. */
   readonly aliases: readonly (readonly [TxnId, TxnId])[];
 }
 
-/** Each transaction waits for the next, and the last for the first. The first is the youngest, and so the victim. */
+/**
+ * Each transaction waits for the next, and the last for the first. The first is the victim: the youngest of those that
+ * wait for a reservation, or the youngest of all if none does.
+ */
 export type Cycle = readonly TxnId[];
 
 interface Vertex {
   /** The id under which the transaction waits. If it also holds the awaited lock, it does not wait for itself. */
   readonly waitsAs: TxnId;
   readonly holders: readonly TxnId[];
+  readonly isForReservation: boolean;
 }
 
 /**
- * Returns cycles such that aborting their victims breaks every deadlock. The result does not depend on the order of the
+ * Returns cycles such that ending the waits of their victims breaks every deadlock. The result does not depend on the order of the
  * reports, so gateways with the same reports agree.
  */
 export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
@@ -50,12 +56,17 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
         continue;
       }
       const members = path.slice(depth).map(({ id }) => id);
-      const at = members.indexOf(youngestOf(members));
+      const reserving = members.filter((id) => must(graph.get(id)).isForReservation);
+      const at = members.indexOf(youngestOf(reserving.length > 0 ? reserving : members));
       cycles.push([...members.slice(at), ...members.slice(0, at)]);
       leaveFrom(depth + at);
     }
   }
   return cycles;
+}
+
+export function hasWaits({ waits, reservationWaits = [] }: WaitReport): boolean {
+  return waits.length + reservationWaits.length > 0;
 }
 
 /** Returns the youngest transaction. Transaction ids sort by start time. */
@@ -65,10 +76,14 @@ export function youngestOf<T extends string>(ids: readonly T[]): T {
 
 function graphOf(reports: Iterable<WaitReport>): Map<TxnId, Vertex> {
   const graph = new Map<TxnId, Vertex>();
-  for (const { waits, aliases } of reports) {
+  const add = (waits: readonly LockWaits[], isForReservation: boolean): void => {
     for (const { waiters, holders } of waits) {
-      for (const waitsAs of waiters) graph.set(waitsAs, { waitsAs, holders });
+      for (const waitsAs of waiters) graph.set(waitsAs, { waitsAs, holders, isForReservation });
     }
+  };
+  for (const { waits, reservationWaits = [], aliases } of reports) {
+    add(waits, false);
+    add(reservationWaits, true);
     for (const [id, waitsAs] of aliases) {
       const vertex = graph.get(waitsAs);
       if (vertex !== undefined) graph.set(id, vertex);

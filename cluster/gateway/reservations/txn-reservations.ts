@@ -10,7 +10,6 @@
 import type { Cancellation } from '../../../src/base/cancellation.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
 import { isBroken } from '../../../src/base/mutant.ts';
 import { reached } from '../../../src/base/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
@@ -24,6 +23,7 @@ import {
 } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../../src/base/timestamp.ts';
+import type { Timer } from '../../../src/env/env.ts';
 import { tableSpan } from '../../../src/kv/keyspace.ts';
 import type { TableFence } from '../../../src/kv/kv-client.ts';
 import { KvError, ReadConflict } from '../../../src/kv/kv-errors.ts';
@@ -34,7 +34,7 @@ import type {
 } from '../../../src/kv/read-advisor.ts';
 import type { ReadFilter } from '../../../src/kv/read-filter.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { ReadReply, Reservation } from '../../protocol/requests.ts';
+import type { RangeReply, ReadReply, Reservation } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
 import { WAIT_MAX_MS, coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
@@ -55,8 +55,8 @@ const FILTER_BYTES_MAX = 4096;
 const MOVES_MAX = 3;
 /** Leaders are told that a holder makes progress after this part of its timeout. */
 const PROGRESS_SHARE = 0.25;
-/** Leaders are told at this interval that a holder is waiting in another range. */
-const BLOCKED_REPORT_MS = 250;
+/** The shortest interval between those reports while the holder waits in another range. */
+const REPORT_MIN_MS = 50;
 
 export interface ReservingTxn {
   readonly txnId: TxnId;
@@ -66,7 +66,6 @@ export interface ReservingTxn {
   /** Throws if the transaction has ended. */
   readonly live: () => void;
   readonly hasWritesIn: (span: Span) => boolean;
-  readonly hasLocksOutside: (range: RangeDescriptor) => boolean;
   /** Returns undefined if everything that the transaction has read is unchanged between the two timestamps. */
   readonly findConflict: (from: Timestamp, to: Timestamp) => Promise<ReadConflict | undefined>;
 }
@@ -241,7 +240,7 @@ export class TxnReservations {
     }
     const reservation = this.#begin(range, wanted, true);
     const sent = reads.sendAhead(range, { ...request, ts, reservation }, options);
-    const reply = await this.reportWaiting(sent, range.rangeId, 'queued');
+    const reply = await this.#watch(sent, range);
     live();
     if (!isRead(reply)) return reply.kind !== 'moved';
     this.#keep(wanted, next, reply);
@@ -260,14 +259,13 @@ export class TxnReservations {
 
   /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
   #begin(range: RangeDescriptor, { advice, filter }: Wanted, hasSnapshot: boolean): Reservation {
-    const { txnId, live, hasLocksOutside } = this.#txn;
+    const { txnId, live } = this.#txn;
     live();
     const { mode, timeoutMs, isWholeTable } = advice;
     this.#timeoutMs = timeoutMs;
     this.#requestCount++;
     this.#ranges.set(range.rangeId, this.#services.env.clock.monotonicMs());
-    const holdsElsewhere = this.#ranges.size > 1 || hasLocksOutside(range);
-    return { txnId, mode, timeoutMs, isWholeTable, hasSnapshot, holdsElsewhere, filter };
+    return { txnId, mode, timeoutMs, isWholeTable, hasSnapshot, filter };
   }
 
   #keep({ read, advice, filter }: Wanted, next: NextRead, reply: ReadReply): void {
@@ -290,42 +288,45 @@ export class TxnReservations {
     for (const [rangeId, contactMs] of this.#ranges) {
       if (now - contactMs < this.#timeoutMs * PROGRESS_SHARE) continue;
       this.#ranges.set(rangeId, now);
-      this.#report(rangeId, 'active');
+      this.#report(rangeId);
     }
   }
 
   /**
-   * While a request waits in the range `rangeId`, tells the leaders of the transaction's other reservations about it.
-   * They cannot see a cycle across ranges by themselves.
+   * Awaits a read that may queue while the transaction holds other reservations or locks. The deadlock detector finds a
+   * cycle across ranges, and the leaders of the other reservations hear that the transaction is not idle.
    */
-  reportWaiting<T>(
-    sent: MaybePromise<T>,
-    rangeId: number,
-    state: 'queued' | 'blocked',
-  ): MaybePromise<T> {
-    if (!isPromise(sent) || this.#ranges.size <= (this.#ranges.has(rangeId) ? 1 : 0)) return sent;
-    const { scheduler } = this.#services.env;
-    const report = (): void => {
-      for (const other of this.#ranges.keys()) if (other !== rangeId) this.#report(other, state);
-      timer = scheduler.after(BLOCKED_REPORT_MS, report);
-    };
-    let timer = scheduler.after(BLOCKED_REPORT_MS, report);
-    return sent.finally(() => timer.cancel());
+  async #watch(sent: MaybePromise<RangeReply>, range: RangeDescriptor): Promise<RangeReply> {
+    const { env, deadlocks } = this.#services;
+    const unwatch = deadlocks.watch(this.#txn.txnId, range, () => undefined);
+    const reportLater = (): Timer =>
+      env.scheduler.after(Math.max(REPORT_MIN_MS, this.#timeoutMs * PROGRESS_SHARE), () => {
+        this.reportProgress();
+        timer = reportLater();
+      });
+    let timer = this.#ranges.size > 1 ? reportLater() : undefined;
+    try {
+      return await sent;
+    } finally {
+      unwatch();
+      timer?.cancel();
+    }
   }
 
   /** A report travels as a read of no keys, which older releases answer without effect. */
-  #report(rangeId: number, mode: Reservation['mode']): void {
+  #report(rangeId: number): void {
     const { router, sender, self, hlc } = this.#services;
     const leader = router.leaderOf(rangeId);
     const generation = router.byId(rangeId)?.generation;
     if (leader === undefined || generation === undefined) return;
-    const flags = {
+    const reservation: Reservation = {
+      txnId: this.#txn.txnId,
+      mode: 'active',
+      timeoutMs: this.#timeoutMs,
       isWholeTable: false,
       hasSnapshot: true,
-      holdsElsewhere: true,
       filter: undefined,
     };
-    const reservation = { txnId: this.#txn.txnId, mode, timeoutMs: this.#timeoutMs, ...flags };
     const read = { kind: 'get', keys: [], fences: [], ts: hlc.read(), openedBy: self } as const;
     sender.cast(leader, { ...read, rangeId, generation, reservation });
   }

@@ -22,7 +22,7 @@ it('examines a few claims for each waiter, however many are granted', () => {
   let examined = 0;
   const acquire = (txn: string, mode: Claim['mode'], name: string): boolean => {
     const { span, keys, filter } = claimedKeys(new Map([[key(name), undefined]]));
-    const limits = { idleMaxMs: 1000, waitMaxMs: 10_000, holdsElsewhere: false };
+    const limits = { idleMaxMs: 1000, waitMaxMs: 10_000 };
     const claim: Claim = {
       txnId: txn as TxnId,
       mode,
