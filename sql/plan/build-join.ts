@@ -73,7 +73,10 @@ export function buildJoin(
       lookUpLeft(builder, join, { needs, wanted }) ?? mergeJoin(builder, join, { needs, wanted });
     if (better !== undefined) return better;
   }
+  const { scans } = builder.found;
+  const beforeLeft = scans.length;
   const left = buildInput(builder, { whole: join, input: join.left }, wanted);
+  const beforeRight = scans.length;
   const looking = { needs, wanted, isLateral, goal };
   if (isLateral) return lookupJoin(builder, join, left, looking);
   const rows = { left: rowsOf(join.left), right: rowsOf(join.right) };
@@ -86,10 +89,15 @@ export function buildJoin(
   // memory.
   const turned: JoinRel = { ...join, left: join.right, right: join.left };
   if (join.joinKind === 'inner') {
+    // The side that is looked up is planned again, so its scans are removed from the statement's list of scans.
     if (canLookUp(turned, rows.right) && !(canLook && rows.left <= rows.right)) {
+      scans.splice(beforeLeft, beforeRight - beforeLeft);
       return lookupJoin(builder, turned, right, looking);
     }
-    if (canLook) return lookupJoin(builder, join, left, looking);
+    if (canLook) {
+      scans.length = beforeRight;
+      return lookupJoin(builder, join, left, looking);
+    }
   }
   // Only inner joins and hash joins are swapped. A nested-loop semi or anti join can stop at a left row's first match,
   // so it keeps its sides.
@@ -229,9 +237,13 @@ function mergeJoin(builder: PlanBuilder, join: JoinRel, facts: Wanted): PlanNode
   for (const way of ways) {
     const order = mergeOrder(way, facts.wanted);
     if (order === undefined || ways.some((each) => canLookUp(each, rowsOf(each.left)))) continue;
+    const known = builder.found.scans.length;
     const left = builder.build(way.left, facts.wanted, order.left);
     const right = builder.build(way.right, facts.wanted, order.right);
-    if (!left.isOrdered || !right.isOrdered) continue;
+    if (!left.isOrdered || !right.isOrdered) {
+      builder.found.scans.length = known;
+      continue;
+    }
     const keys = order.pairs.map((pair, i) => ({
       leftSlot: left.columns.indexOf(pair.left.id),
       rightSlot: right.columns.indexOf(pair.right.id),

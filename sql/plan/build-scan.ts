@@ -31,7 +31,7 @@ import { TentativeScan } from '../exec/operators/tentative-scan.ts';
 import type { RowReader } from '../exec/table-codec.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
-import { FILTER_FRACTION, fractionOf, isLarge } from '../optimize/estimate.ts';
+import { fractionOf, isLarge } from '../optimize/estimate.ts';
 import { split } from '../optimize/push-filters.ts';
 import type { Row } from '../types/datum.ts';
 import type { AccessPath, RequestedOrder } from '../optimize/access-path.ts';
@@ -58,7 +58,7 @@ import type { CutoffRequest } from './filters/cutoff.ts';
 import type { ScanFilters } from './filters/scan-filter.ts';
 import { NO_FILTERS, planScanFilters } from './filters/scan-filter.ts';
 import type { RowGoal } from './row-goal.ts';
-import { MANY_ROWS, goalBelow, mayUseIndexLater } from './row-goal.ts';
+import { MANY_ROWS, goalOfFiltered, mayUseIndexLater } from './row-goal.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -295,7 +295,7 @@ function compileScan(
   const offloads = mayOffload([...guard.no, ...early]);
   const predicate = guardedPredicate(guard.no, early, env, offloads);
   const limit = rest.length === 0 ? needs.limit : Infinity;
-  const goal = rest.length === 0 ? needs.goal : goalBelow(needs.goal, FILTER_FRACTION);
+  const goal = rest.length === 0 ? needs.goal : goalOfFiltered(needs.goal, fractionOf(scan, rest));
   const isStored = !isSystemRelation(scan.table) && scan.asOf === undefined;
   // A scan that stops at its limit reads nothing beyond the cutoff.
   const cutoff =

@@ -11,6 +11,7 @@ import { isPlainIndex } from '../catalog/descriptors.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
 import type { Frame } from '../compile/frame.ts';
 import { idOf } from '../optimize/access-path.ts';
+import { FILTER_FRACTION } from '../optimize/estimate.ts';
 import { expectedRows } from '../optimize/order-preservation.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Plan } from './statement-planner.ts';
@@ -28,6 +29,8 @@ export const FIRST_ROW: RowGoal = { rows: 1, at: () => 1, isExact: false };
 
 /** Above this many rows, reading takes longer than planning. */
 export const MANY_ROWS = 1000;
+const MOST_ROWS = 0.6;
+const SPARE_FACTOR = 1.1;
 
 /** Returns true if LIMIT and OFFSET can be evaluated at any time, always with the same result. */
 function hasStableCounts({ limit, offset }: LimitRel): boolean {
@@ -50,6 +53,14 @@ export function goalBelow(goal: RowGoal | undefined, fraction: number): RowGoal 
   // The estimate may be far too low, and a further batch costs less than many unused rows.
   const at = fraction >= 1 ? goal.at : (frame: Frame): number => 2 * goal.at(frame) + 2;
   return { rows: goal.rows / fraction, at, isExact: false };
+}
+
+/** Like `goalBelow`, for a scan's filter. If it passes most rows, the scan reads only a few more than are wanted. */
+export function goalOfFiltered(goal: RowGoal | undefined, fraction: number): RowGoal | undefined {
+  const below = goalBelow(goal, FILTER_FRACTION);
+  if (goal === undefined || below === undefined || fraction < MOST_ROWS) return below;
+  const at = (frame: Frame): number => Math.ceil((goal.at(frame) * SPARE_FACTOR) / fraction) + 2;
+  return { rows: below.rows, at, isExact: false };
 }
 
 /** Returns the positions of the parameters in LIMIT and OFFSET. */

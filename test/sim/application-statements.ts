@@ -38,6 +38,12 @@ const STATEMENTS: readonly (readonly [string, string, string?])[] = [
     'SELECT * FROM article WHERE author = $1 AND NOT draft ORDER BY id LIMIT 1',
     '7',
   ],
+  [
+    'sums over two joins',
+    `SELECT m.active, count(*) FROM article a JOIN reply r ON r.article = a.id
+     JOIN member m ON m.id = r.author WHERE a.posted = $1 GROUP BY 1`,
+    NOON,
+  ],
   ['first page by key', 'SELECT * FROM member ORDER BY id LIMIT $1', '20'],
   ['page with OFFSET', 'SELECT * FROM article ORDER BY posted DESC LIMIT $1 OFFSET $2', '20, 40'],
   ['page with a filter', 'SELECT * FROM article WHERE NOT draft ORDER BY posted DESC LIMIT 20'],
