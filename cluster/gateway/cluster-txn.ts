@@ -21,11 +21,12 @@ import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { spanCovers, spanHasAll } from '../../src/base/span.ts';
+import { spanContains, spanCovers, spanHasAll } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import type {
   BeginOptions,
+  FencedKey,
   SkipLockedOptions,
   SkipLockedResult,
   KvCursor,
@@ -375,8 +376,16 @@ export class ClusterTxn implements SessionTxn {
     }
     this.#snapshot.register();
     const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
-    const fences = this.#fences.fencesToCheck(table);
-    const reply = this.#requestLocks(descriptor, { keys, fences, options, opening: reading });
+    // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
+    const extra = this.#keysToPrefetch(descriptor, options);
+    const reply = this.#requestLocks(descriptor, {
+      keys,
+      fences: [table, ...extra.map((each) => each.table)].flatMap((each) =>
+        this.#fences.fencesToCheck(each),
+      ),
+      options: extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) },
+      opening: reading,
+    });
     return thenMaybe(reply, (answer): MaybePromise<LockedRow[]> => {
       // The reply was not a gather, so take a snapshot and repeat the request. Any locks already granted are kept.
       if (answer?.isGather !== true) {
@@ -385,9 +394,22 @@ export class ClusterTxn implements SessionTxn {
       reached('lock: the reply served as the gather');
       this.#keepGrant(answer.grant, descriptor);
       this.#snapshot.open(answer.hlc);
+      extra.forEach((each, i) => {
+        this.#keepRow(each.key, answer.rows[keys.length + i]?.value, each.table, undefined);
+      });
       this.#keepRows(keys, answer, table, options.strength);
       return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
     });
+  }
+
+  #keysToPrefetch(
+    range: RangeDescriptor,
+    { prefetch, alsoRead }: LockOptions,
+  ): readonly FencedKey[] {
+    const { router, self } = this.#services;
+    if (prefetch === undefined || alsoRead !== undefined) return [];
+    if (router.leaderOf(range.rangeId) === self) return [];
+    return prefetch().filter(({ key }) => spanContains(range, key));
   }
 
   /**

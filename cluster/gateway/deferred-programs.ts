@@ -25,7 +25,7 @@ import type {
   TableFence,
 } from '../../src/kv/kv-client.ts';
 import { KvError } from '../../src/kv/kv-errors.ts';
-import { ProgramTxn, notInProgram } from '../protocol/program-txn.ts';
+import { ProgramTxn, notInProgram } from '../../src/kv/program-txn.ts';
 import type { DeferredProgram } from '../protocol/requests.ts';
 import type { TxnServices } from './txn-services.ts';
 

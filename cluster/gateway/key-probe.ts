@@ -4,7 +4,7 @@
  */
 import type { Key } from '../../src/base/span.ts';
 import type { KvTxn } from '../../src/kv/kv-client.ts';
-import { ProgramTxn, suspendForever } from '../protocol/program-txn.ts';
+import { ProgramTxn, suspendForever } from '../../src/kv/program-txn.ts';
 
 export class KeyProbe extends ProgramTxn implements KvTxn {
   readonly keys: Key[] = [];
@@ -17,6 +17,10 @@ export class KeyProbe extends ProgramTxn implements KvTxn {
   getMany(keys: readonly Key[]): Promise<never> {
     this.keys.push(...keys);
     return suspendForever();
+  }
+
+  override haveRows(keys: readonly Key[]): Promise<never> {
+    return this.getMany(keys);
   }
 
   lock(keys: readonly Key[]): Promise<never> {

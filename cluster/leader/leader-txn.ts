@@ -21,7 +21,7 @@ import type { Key } from '../../src/base/span.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
 import type { KvTxn, LockOptions, LockedRow, TableFence } from '../../src/kv/kv-client.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { ProgramTxn, notInProgram, suspendForever } from '../protocol/program-txn.ts';
+import { ProgramTxn, notInProgram, suspendForever } from '../../src/kv/program-txn.ts';
 import type { Write } from '../protocol/requests.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { PendingCommit, InFlight } from './pending-writes.ts';
@@ -94,6 +94,15 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
     return rows;
   }
 
+  /** An existence check ignores row locks, as it does in an ordinary transaction (TXN-18). */
+  override haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
+    for (const key of keys) {
+      this.#check(key, table);
+      if (this.#isUndecided(key)) return suspendForever();
+    }
+    return keys.map((key) => this.#read(key) !== undefined);
+  }
+
   put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void> {
     return this.#write(k, value, table);
   }
@@ -120,11 +129,16 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
   }
 
   #isBlocked(key: Key, strength: LockStrength = 'update'): boolean {
-    const { locks, pending } = this.#leader;
+    const { locks } = this.#leader;
     if (!locks.isFree(key, this.#txnId, strength) && !this.#mayPass(key)) {
       this.obstacle = { key, holder: undefined };
       return true;
     }
+    return this.#isUndecided(key);
+  }
+
+  #isUndecided(key: Key): boolean {
+    const { pending } = this.#leader;
     if (pending.size === 0) return false;
     const holder = undecidedHolder(pending.inFlight(key));
     if (holder === undefined) return false;

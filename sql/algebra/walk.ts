@@ -163,13 +163,14 @@ export function hasSubquery(scalar: Scalar): boolean {
  * a sleep.
  */
 export function mayWait(scalar: Scalar): boolean {
-  return someScalar(
-    scalar,
-    (s) =>
-      s.kind === 'subquery' ||
-      (s.kind === 'call' &&
-        (s.fn.routine !== undefined || WAITING_FUNCTIONS.has(s.fn.name) || takesSqlQuery(s.fn))),
-  );
+  return someScalar(scalar, waitsItself);
+}
+
+/** Like `mayWait`, but ignores the operands. */
+export function waitsItself(scalar: Scalar): boolean {
+  if (scalar.kind !== 'call') return scalar.kind === 'subquery';
+  const { fn } = scalar;
+  return fn.routine !== undefined || WAITING_FUNCTIONS.has(fn.name) || takesSqlQuery(fn);
 }
 
 /** Returns true if evaluation may have a side effect that other sessions can see, such as taking a lock. */

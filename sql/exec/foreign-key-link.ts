@@ -23,7 +23,7 @@ import type { TableCodec } from './table-codec.ts';
 import { IndexCodec, codecOf, columnById, indexSpan, ordinalOf } from './table-codec.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { FencedKey, KvTxn } from '../../src/kv/kv-client.ts';
 import type { Member } from '../catalog/inheritance-tree.ts';
 import { columnIdIn, rowAt } from '../catalog/inheritance-tree.ts';
 import { codecsOf, leafFor } from './partition-routes.ts';
@@ -95,6 +95,11 @@ export class ForeignKeyLink {
     }
     const key = this.#keyOf(referenced);
     return key === undefined ? 'impossible' : { key };
+  }
+
+  /** Adds the referenced table's schema version to a referenced key. That table must not be partitioned. */
+  fenced(key: Key): FencedKey {
+    return { key, table: codecOf(this.to).fence };
   }
 
   /** Returns, for each key, whether the referenced table has a row with it. */

@@ -10,6 +10,7 @@
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
+import type { FencedKey } from '../../src/kv/kv-client.ts';
 import type { Row } from '../types/datum.ts';
 import type { Deferral } from './deferred-constraints.ts';
 import type { ForeignKeyLink, Reference } from './foreign-key-link.ts';
@@ -63,6 +64,14 @@ export class ReferenceCheck implements EventHandler {
 
   inserted(row: Row, key: Key): void {
     this.#queue(key, this.#link.referenceOf(row, this.#context.ports.ctx));
+  }
+
+  /** Returns the key that a check of the row would look up, if there is one. */
+  keysFor(row: Row): FencedKey[] {
+    const link = this.#link;
+    const key =
+      link.tree === undefined ? keyIn(link.referenceOf(row, this.#context.ports.ctx)) : null;
+    return key === null ? [] : [link.fenced(key)];
   }
 
   /**

@@ -10,7 +10,7 @@ import { isPartitioned } from '../catalog/inheritance-tree.ts';
 import { currentPartitionTree } from './partition-references.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { linkOf } from './foreign-key-link.ts';
-import type { ReferentialPorts } from './referential-work.ts';
+import type { ReferentialPorts, RelatedTables } from './referential-work.ts';
 
 export class ReferentialLinks {
   readonly #ports: Pick<ReferentialPorts, 'tables' | 'txn'>;
@@ -78,14 +78,42 @@ export class ReferentialLinks {
     const { referencedTableId: id } = key;
     if (id === table.id) return linkOf(table, key, table, yield* this.treeOf(table));
     const to = yield* tables.byId(id);
-    const referrer = to?.referencedBy?.find(({ tableId }) => tableId === table.id);
-    if (to !== undefined && referrer !== undefined && referrer.version <= table.version) {
+    if (to !== undefined && agree(table, to)) {
       return linkOf(table, key, to, yield* this.treeOf(to));
     }
     // The two descriptors disagree about the foreign key, so one of them is outdated.
     tables.forget(table.id);
     throw new SchemaMismatch(id, to?.version ?? 0);
   }
+}
+
+/**
+ * Returns the foreign keys that the table's new rows must satisfy, without waiting. Returns undefined if a referenced
+ * table is partitioned, or its descriptor is not cached or is outdated.
+ */
+export function cachedLinksFrom(
+  table: TableDescriptor,
+  tables: RelatedTables,
+): ForeignKeyLink[] | undefined {
+  const links: ForeignKeyLink[] = [];
+  if (table.foreignKeys.length === 0 || !areReferencesEnforced(table, tables)) return links;
+  for (const key of table.foreignKeys) {
+    const to = key.referencedTableId === table.id ? table : tables.cached(key.referencedTableId);
+    if (to === undefined || isPartitioned(to) || (to !== table && !agree(table, to)))
+      return undefined;
+    links.push(linkOf(table, key, to));
+  }
+  return links;
+}
+
+export function areReferencesEnforced(table: TableDescriptor, tables: RelatedTables): boolean {
+  return table.ignoresForeignKeys !== true && !tables.triggers.isReplica;
+}
+
+/** Returns whether the referenced table's descriptor knows this version of the referencing table. */
+function agree(from: TableDescriptor, to: TableDescriptor): boolean {
+  const referrer = to.referencedBy?.find(({ tableId }) => tableId === from.id);
+  return referrer !== undefined && referrer.version <= from.version;
 }
 
 function byCreation(a: ForeignKeyLink, b: ForeignKeyLink): number {

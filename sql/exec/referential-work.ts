@@ -21,7 +21,7 @@ import { KeyRecheck, currentIndex } from './key-rechecks.ts';
 import type { ExecPorts } from './operator.ts';
 import { ReferentialActionHandler } from './referential-actions.ts';
 import { ReferenceCheck } from './referential-checks.ts';
-import { ReferentialLinks } from './referential-links.ts';
+import { ReferentialLinks, areReferencesEnforced } from './referential-links.ts';
 import { codecOf } from './table-codec.ts';
 import type { CompiledCheck, RowWatcher } from './table-writer.ts';
 import type { EventHandler } from './triggers/event-queue.ts';
@@ -38,6 +38,8 @@ import { isStatementError } from './triggers/trigger-host.ts';
 export interface RelatedTables {
   /** Returns the table's descriptor as the transaction sees it. */
   byId(id: number): Steps<TableDescriptor | undefined>;
+  /** Returns the newest descriptor of the table that this node has cached. */
+  cached(id: number): TableDescriptor | undefined;
   /** Drops the cached descriptor of a table, because it may be outdated. */
   forget(id: number): void;
   /** Reports that `rows` rows of the table have been written. */
@@ -178,8 +180,8 @@ export class ReferentialWork {
     return handler;
   }
 
-  #isEnforced({ ignoresForeignKeys }: TableDescriptor): boolean {
-    return ignoresForeignKeys !== true && !this.ports.tables.triggers.isReplica;
+  #isEnforced(table: TableDescriptor): boolean {
+    return areReferencesEnforced(table, this.ports.tables);
   }
 
   /**

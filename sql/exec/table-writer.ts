@@ -15,7 +15,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { eachMaybe, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvRow, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
+import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import {
   checkViolation,
@@ -79,6 +79,8 @@ export interface UpdatedKeys {
 /** Is notified of every row that a `TableWriter` writes, in order to queue triggers and constraint checks. */
 export interface RowWatcher {
   readonly approver?: RowApprover | undefined;
+  /** Returns the keys that the foreign key checks of a new row will look up. */
+  referencedKeys?(row: Row): readonly FencedKey[];
   /** Reports an inserted row and its primary key. */
   inserted(row: Row, key: Key): void;
   updated(before: Row, after: Row, keys: UpdatedKeys): void;
@@ -243,9 +245,9 @@ export class TableWriter {
   *checkNew(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
     const { claims, owners, failure } = yield* this.#checkRows(rows, areChecked);
     const first = failure?.row === 0 ? undefined : rows[0];
-    const { lock } = this.#ports;
-    const claiming = { ...lock, isClaim: true };
-    const taken = yield* locks ? this.#read(claims, claiming) : this.#readBatch(claims, first);
+    const taken = yield* locks
+      ? this.#read(claims, this.#lockFor(first, true))
+      : this.#readBatch(claims, first);
     const lost = firstDuplicateClaim(claims, taken);
     if (lost !== undefined) {
       this.failedRow = owners[lost] ?? 0;
@@ -255,6 +257,19 @@ export class TableWriter {
       this.failedRow = failure.row;
       throw failure.error;
     }
+  }
+
+  /** Returns the options for locking a new row's keys. The same request can fetch the rows that it references. */
+  #lockFor(row: Row | undefined, isClaim: boolean): LockOptions {
+    const { lock, watcher } = this.#ports;
+    const prefetch = row && watcher && (() => watcher.referencedKeys?.(row) ?? []);
+    return {
+      strength: lock.strength,
+      wait: lock.wait,
+      timeoutMs: lock.timeoutMs,
+      isClaim,
+      prefetch,
+    };
   }
 
   /** The second step of `insert`: writes the rows and their index entries. */
@@ -308,7 +323,7 @@ export class TableWriter {
     locks: boolean,
   ): Steps<RowConflict | undefined> {
     const claims = this.#claims(row);
-    const taken = yield* this.#read(claims, locks ? this.#ports.lock : undefined);
+    const taken = yield* this.#read(claims, locks ? this.#lockFor(row, false) : undefined);
     let found = yield* this.#excludedBy(row, arbiters);
     for (const [i, { index, key }] of claims.entries()) {
       const value = taken[i];
@@ -416,14 +431,14 @@ export class TableWriter {
   }
 
   /** Fast path of `insert` for a single row, whose unique keys are locked. */
-  insertOne(row: Row): MaybePromise<void> {
+  insertOne(row: Row, prefetch?: LockOptions['prefetch']): MaybePromise<void> {
     this.checkRow(row);
     const { txn, lock } = this.#ports;
     const claims = this.#claims(row);
     if (claims.length === 0) return this.#putRow(row);
     const keys = claims.map((claim) => claim.key);
     const { strength, wait, timeoutMs } = lock;
-    const claiming = { strength, wait, timeoutMs, isClaim: true };
+    const claiming = { strength, wait, timeoutMs, isClaim: true, prefetch };
     return thenMaybe(txn.lock(keys, this.codec.fence, claiming), (locked) => {
       for (let i = 0; i < claims.length; i++) {
         const claim = claims[i];

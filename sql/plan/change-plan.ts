@@ -40,6 +40,8 @@ import { buildMerge } from './build-merge.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { BufferedInsert, PointProgram } from './point-plan.ts';
+import { planRowInsert } from './point-insert.ts';
+import type { PlannedInsert } from './statement-planner.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
 import type { RowRules } from './change-writing.ts';
@@ -68,6 +70,7 @@ export interface ChangeNode {
   run(frame: Frame): Steps<Changed>;
   /** The row program for a statement that changes at most one row, which runs without operators. */
   readonly point: PointProgram | undefined;
+  readonly rowInsert?: PlannedInsert | undefined;
   /** True if `point` fires triggers. */
   readonly firesTriggers?: boolean;
   /** Set for an INSERT of one row. It may be used only if the plan has `isBareInsert`. */
@@ -99,7 +102,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   };
   if (isTableOfView(table)) {
     const run = runWith((_frame, _work, scope) => wait(new ViewWriter(table, scope)));
-    return { ...node, point: undefined, run };
+    return { ...node, point: undefined, rowInsert: undefined, run };
   }
   if (tree !== undefined) {
     const isOnlyInserting = change.kind === 'insert' && change.onConflict?.update === undefined;
@@ -111,7 +114,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
       shapes,
     };
     const run = runWith((...given) => wait(createInheritanceWriter(family, ...given)));
-    return { ...node, point: undefined, run };
+    return { ...node, point: undefined, rowInsert: undefined, run };
   }
   if (!isLinked && table.triggers === undefined) {
     const run = (frame: Frame): Steps<Changed> =>
@@ -126,6 +129,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   return {
     ...node,
     point: isPoint ? node.point : undefined,
+    rowInsert: isPoint ? node.rowInsert : undefined,
     run: (frame) => counted(run(frame), table, frame),
   };
 }
@@ -218,6 +222,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules
     title: `Insert on ${table.name}`,
     details: change.onConflict === undefined ? [] : ['On Conflict'],
     point: isLinked ? undefined : pointOfInsert(change, source, work, writerOf),
+    rowInsert: planRowInsert(builder, change, work, writerOf),
     buffered: source.point && bufferedInsert(source.point, work, writerOf),
     isLinked,
     write: (frame, writer) => insertRows(source.open(frame), work, writer, frame),

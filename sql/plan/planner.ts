@@ -209,6 +209,7 @@ function* planQuery(
     pointRead: isPlain ? pointReadOf(node.point, project, subplans) : undefined,
     bufferRow: undefined,
     rowProgram: undefined,
+    rowInsert: undefined,
     open: (execution) =>
       checkingViews({ views, viewsOfPolicies }, execution, () =>
         changes
@@ -467,6 +468,7 @@ function* planChange(
         ? (execution) => buffered(pointFrame(execution))
         : undefined,
     rowProgram: isPlain && !changesSettings ? rowProgramOf(node, table, change.kind) : undefined,
+    rowInsert: isPlain && !changesSettings && isAlone ? node.rowInsert : undefined,
     open: (execution) =>
       checkingViews(ctx, execution, () =>
         openChange(node, change.kind, execution, changes ? shared.values() : undefined),

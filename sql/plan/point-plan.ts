@@ -5,7 +5,7 @@
  *
  * A point plan must behave exactly like the operators: the same locks, reads, checks and errors, in the same order. A
  * statement has no point plan if it has a subquery or a function that may wait (`nextval`), or if it updates the
- * primary key or an index entry.
+ * primary key or an index entry. An INSERT has fewer restrictions (point-insert.ts).
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
@@ -149,7 +149,7 @@ type WriterOf = (frame: Frame) => TableWriter;
 /** Waits for the write of `row`, and then evaluates RETURNING. */
 type Returning = (written: MaybePromise<void>, row: Row, frame: Frame) => MaybePromise<Row>;
 
-function returningOf(items: readonly Compiled[] | undefined): Returning {
+export function returningOf(items: readonly Compiled[] | undefined): Returning {
   if (items === undefined) return (written) => thenMaybe(written, noColumns);
   const project = projectionOf(items);
   return (written, row, frame) => thenMaybe(written, () => project(row, frame));
@@ -268,7 +268,7 @@ export function pointUpsert(
     });
 }
 
-function valuesOf(values: InsertWork['values'], given: Row, frame: Frame): Datum[] {
+export function valuesOf(values: InsertWork['values'], given: Row, frame: Frame): Datum[] {
   const row: Datum[] = [];
   for (const value of values) {
     row.push(value === undefined ? frame.execution.kv.uniqueInt() : value(given, frame));

@@ -152,6 +152,20 @@ export interface PlannedProgram {
   tag(count: number): string;
 }
 
+/** The plan for an INSERT of one row, which may take numbers from sequences and have foreign keys. */
+export interface PlannedInsert {
+  readonly table: TableFence;
+  /** Computes the row. Returns undefined, before it has had any effect, if the operators must run the statement. */
+  prepare(execution: Execution): Steps<NewRow | undefined>;
+}
+
+export interface NewRow {
+  /** False if the row violates a foreign key whatever the referenced table contains. */
+  readonly mayBeValid: boolean;
+  /** Inserts the row in the execution's transaction, and returns the RETURNING row. */
+  readonly write: (execution: Execution) => MaybePromise<Row>;
+}
+
 /**
  * A relation that is read historically. `asOf` is the index of its `AS OF SYSTEM TIME` clause. `key` belongs to no row:
  * reading it with `fence` checks the relation's version.
@@ -216,6 +230,7 @@ export interface Plan {
   readonly bufferRow: ((execution: Execution) => Steps<number>) | undefined;
   /** Fast alternative to `open` for a change of at most one row. */
   readonly rowProgram: PlannedProgram | undefined;
+  readonly rowInsert: PlannedInsert | undefined;
   /** Returns the EXPLAIN output, one string per result row. */
   explain(how: ExplainRenderOptions): readonly string[];
 }

@@ -23,6 +23,7 @@ export function noSession(): never {
 /** Throws on any use. A write that involves foreign keys never runs without its session. */
 export const NO_RELATED: RelatedTables = {
   byId: noSession,
+  cached: noSession,
   forget: noSession,
   countChanges: noSession,
   checksOf: noSession,

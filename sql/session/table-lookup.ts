@@ -491,6 +491,15 @@ export function isCurrentDatabase({ roles, shared }: SessionContext, name: strin
 
 /** Returns the sequence lookups for `nextval` and related functions, which take SQL identifiers in a string. */
 export function sequenceNames(ctx: SessionContext): SequenceNames {
+  let names = SEQUENCE_NAMES.get(ctx);
+  if (names === undefined) SEQUENCE_NAMES.set(ctx, (names = newSequenceNames(ctx)));
+  return names;
+}
+
+/** Every statement needs its session's lookups, and creating generator functions is slow. */
+const SEQUENCE_NAMES = new WeakMap<SessionContext, SequenceNames>();
+
+function newSequenceNames(ctx: SessionContext): SequenceNames {
   const isCurrent = (database: string): boolean => isCurrentDatabase(ctx, database);
   return {
     *sequence(name: string): Steps<KnownSequence> {

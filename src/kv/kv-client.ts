@@ -106,6 +106,14 @@ export interface LockOptions {
    * result.
    */
   readonly alsoRead?: readonly Key[];
+  /** Returns keys that the caller is about to read. The request may fetch them too, to save another one. */
+  readonly prefetch?: (() => readonly FencedKey[]) | undefined;
+}
+
+/** A key, with the schema version that its table must have. */
+export interface FencedKey {
+  readonly key: Key;
+  readonly table: TableFence;
 }
 
 /** Options of `KvTxn.lockSkipLocked`, which implements `SKIP LOCKED`. */
@@ -388,7 +396,7 @@ export interface SessionTxn extends KvTxn {
  * request (`KvClient.runAtLeader`), or run as part of its transaction's commit (`KvTxn.tryDefer`).
  */
 export interface RowProgram {
-  /** The only table that the program reads and writes. */
+  /** The only table that the program writes. */
   readonly table: TableFence;
   /** How long to wait for row locks. 0 means no limit. */
   readonly lockTimeoutMs: number;

@@ -5,6 +5,7 @@
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Key } from '../../../src/base/span.ts';
+import type { FencedKey } from '../../../src/kv/kv-client.ts';
 import { run } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ordinalsIn, rowAt } from '../../catalog/inheritance-tree.ts';
@@ -48,6 +49,7 @@ export class RowEvents implements RowWatcher {
   readonly #scope: ChangeScope;
   readonly #table: TableDescriptor;
   readonly #incoming: readonly IncomingKey[];
+  readonly #outgoing: readonly ReferenceCheck[];
   readonly #listeners: readonly Listener[];
 
   constructor(
@@ -60,11 +62,16 @@ export class RowEvents implements RowWatcher {
     this.#scope = scope;
     this.#table = table;
     this.#incoming = constraints.incoming;
+    this.#outgoing = constraints.outgoing;
     const before = table.triggers && new ApprovingTriggers(scope, table, 'before');
     this.approver = before?.isEmpty === false ? before : undefined;
     this.#listeners = [...constraintListeners(constraints), ...this.#triggerListeners()].sort(
       byName,
     );
+  }
+
+  referencedKeys(row: Row): readonly FencedKey[] {
+    return this.#outgoing.flatMap((check) => check.keysFor(row));
   }
 
   inserted(row: Row, key: Key): void {

@@ -7,6 +7,7 @@
  */
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import { run } from '../../../src/base/steps.ts';
+import { CheckedWrites } from '../../../src/kv/checked-writes.ts';
 import type { KvTxn, LockOptions, ProgramRunner, TableFence } from '../../../src/kv/kv-client.ts';
 import { KvError } from '../../../src/kv/kv-errors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
@@ -41,6 +42,8 @@ export class PeerPrograms {
 
   /** Implements `ProgramRunner`. Returns false if the program was refused or did not change its row. */
   run(bytes: Uint8Array, txn: KvTxn): ReturnType<ProgramRunner> {
+    const writes = CheckedWrites.decode(bytes);
+    if (writes !== undefined) return writes.run(txn);
     const received = new ReceivedProgram(bytes);
     const { planKey, table } = received;
     const shared = this.#shared.databases.cachedStateWith(table.tableId);

@@ -41,7 +41,9 @@ export class PipelinedPoints {
     const ctx = this.#ctx;
     const prepared = ctx.prepared.get(statement);
     if (prepared?.description === undefined || ctx.block !== undefined) return undefined;
-    return pointCallOf(ctx, { prepared, parameters }, ONLY_STATEMENT, 0);
+    const call = pointCallOf(ctx, { prepared, parameters }, ONLY_STATEMENT, 0);
+    // An INSERT without a row program may take a number from a sequence, which a refused batch would lose.
+    return (call?.plan.pointRead ?? call?.plan.rowProgram) && call;
   }
 
   /** Runs a batch of statements of one kind. Never rejects. */
@@ -108,6 +110,7 @@ export class PipelinedPoints {
     const ctx = this.#ctx;
     const { leaderRuns, kv } = ctx.shared;
     const programs = calls.map(({ plan }) => must(plan.rowProgram));
+    const writes = calls.map(({ plan }) => must(plan.rowInsert ?? plan.rowProgram));
     const sent = calls.map((call, i) => {
       return pointProgramOf(ctx, call, must(programs[i]), this.#evalContext());
     });
@@ -117,7 +120,7 @@ export class PipelinedPoints {
       const program = must(programs[i]);
       // A later program may have been refused only because an earlier one was waiting, so only a refusal of the first
       // counts.
-      if (each.value || i === 0) leaderRuns.note(program, each.value);
+      if (each.value || i === 0) leaderRuns.note(must(writes[i]), each.value);
       if (!each.value) return undefined;
       ctx.shared.changes.add(program.table.tableId, 1);
       const isReturning = calls[i]?.plan.columns !== undefined;

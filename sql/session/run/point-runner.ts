@@ -1,6 +1,6 @@
 /**
  * The fast path for single-row statements that specify their key (sql/plan/point-plan.ts). It uses plain calls from
- * message to response: no generators, and no promise unless something has to wait. Other statements, and those that
+ * message to response, and no promise unless something has to wait. Other statements, and those that
  * need a second attempt, take the general path (planned-runner.ts).
  *
  * A result of `false` means that the statement left no trace in the session, and that the general path must run it from
@@ -8,14 +8,23 @@
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { run, wait } from '../../../src/base/steps.ts';
+import { CheckedWrites, WriteRecorder } from '../../../src/kv/checked-writes.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { liftLiterals } from '../../parser/literals.ts';
-import type { Execution, Plan, PlannedProgram } from '../../plan/statement-planner.ts';
+import type {
+  Execution,
+  NewRow,
+  Plan,
+  PlannedInsert,
+  PlannedProgram,
+} from '../../plan/statement-planner.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { programTriggers } from './program-triggers.ts';
-import { SentProgram } from './row-program.ts';
+import { SentProgram, runProgram } from './row-program.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { must } from '../../../src/base/assert.ts';
 import { programContext } from '../no-session.ts';
@@ -26,13 +35,14 @@ import { isReady } from './plan-cache.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
+import { sequenceNames } from '../table-lookup.ts';
 import { unitAt } from './statement-retry.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import type { StatementStart } from './statement-restart.ts';
 import { canRestart, forgetUnobservedReads, rewind } from './statement-restart.ts';
 import type { RowRoute, MessageContext } from './statement-route.ts';
 import { ONLY_STATEMENT, countRoute, rowRouteOf } from './statement-route.ts';
-import { abandonBlock, endCommitted } from '../statements/transaction-statements.ts';
+import { abandonBlock, commitBlock, endCommitted } from '../statements/transaction-statements.ts';
 import { recordPointStatement, msSince } from '../stats/record-statement.ts';
 
 /** A single-row statement whose plan is cached. */
@@ -46,6 +56,8 @@ export interface PointCall {
   /** The row limit of the Execute message, or 0. */
   readonly maxRows: number;
 }
+
+type Runnable = Pick<PlannedProgram, 'run' | 'firesTriggers'>;
 
 export class PointRunner {
   readonly #ctx: SessionContext;
@@ -109,7 +121,10 @@ export class PointRunner {
 
   #take(call: PointCall, sink: ResultSink): MaybePromise<boolean> {
     const { plan, route } = call;
-    const { rowProgram } = plan;
+    const { rowProgram, rowInsert } = plan;
+    if (rowInsert !== undefined && (rowProgram === undefined || this.#ctx.block === undefined)) {
+      return run(this.#insert(call, rowInsert, sink));
+    }
     if (rowProgram === undefined) return this.#read(call, sink);
     switch (route) {
       case 'row at its leader':
@@ -124,6 +139,35 @@ export class PointRunner {
     }
   }
 
+  /** Computes the row of an INSERT once, and then writes it by the statement's route. */
+  *#insert(call: PointCall, planned: PlannedInsert, sink: ResultSink): Steps<boolean> {
+    const ctx = this.#ctx;
+    const { kv, leaderRuns } = ctx.shared;
+    const { parameters } = call;
+    const evalContext = this.evalContext();
+    let row: NewRow | undefined;
+    ctx.sequences.begin(sequenceNames(ctx));
+    try {
+      row = yield* planned.prepare(executionOf(ctx, { parameters, evalContext }));
+    } finally {
+      if (ctx.sequences.isInUse) yield* ctx.sequences.end();
+    }
+    if (row === undefined) return false;
+    const program = { run: row.write, firesTriggers: false };
+    if (ctx.block !== undefined) return yield* wait(this.#runInBlock(call, program, sink));
+    if (call.route !== 'row at its leader') leaderRuns.noteSkipped(planned);
+    else if (row.mayBeValid) {
+      const recorder = new WriteRecorder(planned.table);
+      const execution = executionOf(ctx, { parameters, evalContext }, recorder);
+      const result = yield* wait(runProgram(program, () => execution));
+      const writes = new CheckedWrites(recorder, ctx.settings.config.lockTimeoutMs);
+      const isDone = result !== undefined && (yield* wait(kv.runAtLeader(writes, ctx.signal)));
+      leaderRuns.note(planned, isDone);
+      if (isDone) return yield* wait(this.#changed('row at its leader', call, result, sink));
+    }
+    return yield* wait(this.#runAsTransaction(call, program, sink));
+  }
+
   /** Runs the write as a single request to the row's leader. Falls back to a transaction if the leader refuses. */
   #runAtLeader(call: PointCall, program: PlannedProgram, sink: ResultSink): MaybePromise<boolean> {
     const ctx = this.#ctx;
@@ -136,11 +180,7 @@ export class PointRunner {
     });
   }
 
-  #runAsTransaction(
-    call: PointCall,
-    program: PlannedProgram,
-    sink: ResultSink,
-  ): MaybePromise<boolean> {
+  #runAsTransaction(call: PointCall, program: Runnable, sink: ResultSink): MaybePromise<boolean> {
     if (program.firesTriggers) return false;
     const ctx = this.#ctx;
     const block = ctx.newBlock(false);
@@ -153,10 +193,9 @@ export class PointRunner {
     return attempt(() => {
       block.txn.mark();
       return thenMaybe(program.run(this.#execution(call.parameters)), (row) =>
-        thenMaybe(block.txn.commit(), () => {
-          endCommitted(ctx, block);
-          return this.#changed('row in its own transaction', call, row, sink);
-        }),
+        thenMaybe(commit(ctx, block), () =>
+          this.#changed('row in its own transaction', call, row, sink),
+        ),
       );
     }, failed);
   }
@@ -180,7 +219,7 @@ export class PointRunner {
     return this.#changed('row with the commit', call, NO_ROW, sink);
   }
 
-  #runInBlock(call: PointCall, program: PlannedProgram, sink: ResultSink): MaybePromise<boolean> {
+  #runInBlock(call: PointCall, program: Runnable, sink: ResultSink): MaybePromise<boolean> {
     return thenMaybe(program.run(this.#execution(call.parameters)), (row) => {
       return this.#changed('row in the block', call, row, sink);
     });
@@ -196,11 +235,12 @@ export class PointRunner {
     sink: ResultSink,
   ): MaybePromise<true> {
     const { block, shared } = this.#ctx;
-    const program = must(call.plan.rowProgram);
+    const { rowProgram, rowInsert } = call.plan;
     const count = row === undefined ? 0 : 1;
-    (block ?? shared).changes.add(program.table.tableId, count);
-    this.#count(route, program.tag(count));
-    return respond(call, row, program.tag(count), sink);
+    const tag = rowProgram?.tag(count) ?? 'INSERT 0 1';
+    (block ?? shared).changes.add(must(rowProgram ?? rowInsert).table.tableId, count);
+    this.#count(route, tag);
+    return respond(call, row, tag, sink);
   }
 
   #count(route: RowRoute, tag: string): void {
@@ -265,6 +305,11 @@ export class PointRunner {
     this.#evalContext.beginStatement();
     return this.#evalContext;
   }
+}
+
+function commit(ctx: SessionContext, block: TransactionBlock): MaybePromise<void> {
+  if (block.hasUnchecked) return run(commitBlock(ctx));
+  return thenMaybe(block.txn.commit(), () => endCommitted(ctx, block));
 }
 
 /** Sends the statement's row, if it has result columns, and its command tag. */

@@ -23,6 +23,10 @@ export function relatedTables(ctx: SessionContext): RelatedTables {
       const found = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
       return found?.kind === 'table' ? found : undefined;
     },
+    cached(id: number): TableDescriptor | undefined {
+      const found = catalogCache.byId(id);
+      return found?.kind === 'table' ? found : undefined;
+    },
     forget: (id) => catalogCache.forget(id),
     triggers,
     countChanges(id, rows): void {

@@ -18,7 +18,12 @@ import type { KvTxn, RowProgram, TableFence } from '../../../src/kv/kv-client.ts
 import { KvError, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import type { Execution, Plan, PlannedProgram } from '../../plan/statement-planner.ts';
+import type {
+  Execution,
+  Plan,
+  PlannedInsert,
+  PlannedProgram,
+} from '../../plan/statement-planner.ts';
 import { decodeBinary, encodeBinary } from '../../types/binary-format.ts';
 import { programContext } from '../no-session.ts';
 import type { ProgramClock } from '../no-session.ts';
@@ -38,22 +43,24 @@ const PLAN_KEY_MAX = 4096;
 /** A leader refuses a program from another node whose RETURNING row is larger. */
 const RESULT_BYTES_MAX = 1 << 20;
 
+type PlannedWrite = PlannedProgram | PlannedInsert;
+
 /** Tracks which row programs are worth sending to the leader, with exponential backoff after a refusal. */
 export class LeaderRunBackoff {
-  readonly #misses = new WeakMap<PlannedProgram, { skip: number; next: number }>();
+  readonly #misses = new WeakMap<PlannedWrite, { skip: number; next: number }>();
 
-  isWorthTrying(program: PlannedProgram): boolean {
+  isWorthTrying(program: PlannedWrite): boolean {
     return (this.#misses.get(program)?.skip ?? 0) === 0;
   }
 
   /** Counts an execution that skipped the leader because of the backoff. */
-  noteSkipped(program: PlannedProgram): void {
+  noteSkipped(program: PlannedWrite): void {
     const missed = this.#misses.get(program);
     if (missed !== undefined && missed.skip > 0) missed.skip--;
   }
 
   /** Records the result of sending a program to the leader. */
-  note(program: PlannedProgram, isDone: boolean): void {
+  note(program: PlannedWrite, isDone: boolean): void {
     if (isDone) {
       this.#misses.delete(program);
       return;
@@ -131,7 +138,7 @@ export class SentProgram implements RowProgram {
  * raised again when the gateway runs the statement as a transaction.
  */
 export function runProgram(
-  program: PlannedProgram,
+  program: Pick<PlannedProgram, 'run'>,
   execution: () => Execution,
 ): MaybePromise<Row | undefined> {
   try {

@@ -3,8 +3,8 @@
  * the session's state and the client's message. EXPLAIN shows the route, and `GET /status` counts how often each is
  * taken.
  *
- * A single-row statement that specifies its key (`Plan.pointRead`, `Plan.rowProgram`) has its own fast paths. A fast
- * path may give up without having had any effect. The statement then runs through its plan's operators.
+ * A single-row statement that specifies its key (`Plan.pointRead`, `rowProgram`, `rowInsert`) has its own fast paths.
+ * A fast path may give up without having had any effect. The statement then runs through its plan's operators.
  */
 import type { Counters } from '../../../src/base/counters.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
@@ -57,18 +57,19 @@ export function rowRouteOf(
   plan: Plan,
   { isAlone }: Pick<MessageContext, 'isAlone'>,
 ): RowRoute | undefined {
-  const { pointRead, rowProgram, isLatestRead, isReadOnly, columns } = plan;
-  if (pointRead === undefined && rowProgram === undefined) return undefined;
+  const { pointRead, rowProgram, rowInsert, isLatestRead, isReadOnly, columns } = plan;
+  const write = rowInsert ?? rowProgram;
+  if (pointRead === undefined && write === undefined) return undefined;
   const { block, settings, shared } = ctx;
   const { isDefaultReadOnly, encoding } = settings.config;
   if (rowProgram?.firesTriggers === true && !mayFireAtLeader(ctx)) return undefined;
   if (block === undefined) {
     if (!isAlone) return undefined;
-    if (rowProgram === undefined) return isLatestRead ? 'latest row' : undefined;
+    if (write === undefined) return isLatestRead ? 'latest row' : undefined;
     if (isDefaultReadOnly) return undefined;
     // These routes commit before they send the row, so converting it to the client's encoding must not fail.
     if (columns !== undefined && encoding !== UTF8) return undefined;
-    const isTried = shared.leaderRuns.isWorthTrying(rowProgram);
+    const isTried = shared.leaderRuns.isWorthTrying(write);
     return isTried ? 'row at its leader' : 'row in its own transaction';
   }
   if (!block.isExplicit || block.isFailed || block.catalog.isPrivate) return undefined;

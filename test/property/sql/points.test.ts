@@ -14,7 +14,8 @@ import { makeHarness } from '../../support/sql-harness.ts';
  */
 class OperatorPlanner extends Planner {
   override *plan(request: PlanRequest): Work<Plan> {
-    return { ...(yield* super.plan(request)), pointRead: undefined, rowProgram: undefined };
+    const plan = yield* super.plan(request);
+    return { ...plan, pointRead: undefined, rowProgram: undefined, rowInsert: undefined };
   }
 }
 
@@ -23,6 +24,9 @@ const SCHEMA =
   'CREATE TABLE u (id int PRIMARY KEY, a int, b text);' +
   'CREATE INDEX u_a ON u (a); CREATE UNIQUE INDEX u_b ON u (b);' +
   'CREATE TABLE w (a int, b text);' +
+  `CREATE TABLE s (id serial PRIMARY KEY, a int REFERENCES t, b text UNIQUE,
+     c int REFERENCES u DEFERRABLE INITIALLY DEFERRED, d int, UNIQUE (a, c),
+     e int, p int REFERENCES s, FOREIGN KEY (d, e) REFERENCES s (a, c) MATCH FULL DEFERRABLE);` +
   `CREATE TABLE f (id int PRIMARY KEY, a int CHECK (a < 95), b text, c int REFERENCES t,
      g int GENERATED ALWAYS AS (a + 1) STORED, i int UNIQUE);
    INSERT INTO f (id, a) SELECT g, g FROM generate_series(1, 3) g;
@@ -48,6 +52,7 @@ const value = fc.oneof(
 const id = fc.oneof(fc.integer({ min: 1, max: 5 }).map(String), fc.constantFrom('NULL', '99999'));
 const text = fc.constantFrom("'p'", "'q'", 'NULL', "'it''s'");
 const table = fc.constantFrom('t', 'u', 'f');
+const reference = fc.constantFrom('1', '2', '3', 'NULL', 'NULL', 'NULL', 'NULL', 'NULL');
 
 const plain = fc.oneof(
   fc.tuple(table, id).map(([t, i]) => `SELECT a, b FROM ${t} WHERE id = ${i}`),
@@ -59,6 +64,19 @@ const plain = fc.oneof(
   fc.tuple(table, id, id).map(([t, i, j]) => `UPDATE ${t} SET id = ${i} WHERE id = ${j}`),
   fc.tuple(table, id).map(([t, i]) => `DELETE FROM ${t} WHERE id = ${i}`),
   fc.tuple(table, id, value, text).map(([t, ...v]) => `INSERT INTO ${t} VALUES (${v.join(', ')})`),
+  fc
+    .tuple(fc.constantFrom('DEFAULT', "nextval('s_id_seq')", '2'), reference, text, reference)
+    .map((v) => `INSERT INTO s VALUES (${v.join(', ')})`),
+  fc
+    .tuple(reference, reference, reference)
+    .map((v) => `INSERT INTO s (d, e, p) VALUES (${v.join(', ')})`),
+  fc.constantFrom(
+    'INSERT INTO t VALUES (1, 1), (2, 2)',
+    'SET CONSTRAINTS ALL DEFERRED',
+    'SET CONSTRAINTS ALL IMMEDIATE',
+    'SET session_replication_role = replica',
+    "SELECT currval('s_id_seq'), count(*) FROM s",
+  ),
   fc.tuple(value, text).map((v) => `INSERT INTO w VALUES (${v.join(', ')})`),
   fc
     .tuple(table, id, value)

@@ -3,12 +3,14 @@
  * operations throw, and the statement then runs in an ordinary transaction instead. Subclasses implement point reads,
  * locks and writes.
  */
-import type { SkipLockedResult, KvCursor, KvMark } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { SkipLockedResult, KvCursor, KvMark, TableFence } from './kv-client.ts';
+import { KvError } from './kv-errors.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
+import type { Key } from '../base/span.ts';
+import type { Timestamp } from '../base/timestamp.ts';
 
 export abstract class ProgramTxn {
-  haveRows(): readonly boolean[] {
+  haveRows(_keys: readonly Key[], _table: TableFence): MaybePromise<readonly boolean[]> {
     return notInProgram();
   }
 
