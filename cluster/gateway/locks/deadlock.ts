@@ -13,7 +13,7 @@
  *
  * A cycle that includes a wait for a reservation needs no check and aborts nothing. The leader ends that wait (TXN-22).
  *
- * A workload that has formed one cycle usually forms more, and stands still until each is found. After a cycle, rounds
+ * A workload that has formed one cycle usually forms more, and is blocked until each is found. After a cycle, rounds
  * are therefore frequent for a while.
  */
 import { must } from '../../../src/base/assert.ts';

@@ -197,7 +197,8 @@ export class LockWaiters {
       else others.push(txnId);
     }
     const waits = Array.from(byLock, ([holders, waiters]): LockWaits => ({ holders, waiters }));
-    const aliases = waits.length === 0 ? [] : this.#census.waitingAliases();
+    const isWaiting = waits.length + reservationWaits.length > 0;
+    const aliases = isWaiting ? this.#census.waitingAliases() : [];
     return { waits, reservationWaits, aliases };
   }
 }

@@ -26,8 +26,8 @@ interface Vertex {
 }
 
 /**
- * Returns cycles such that ending the waits of their victims breaks every deadlock. The result does not depend on the order of the
- * reports, so gateways with the same reports agree.
+ * Returns cycles such that ending the waits of their victims breaks every deadlock. The result does not depend on the
+ * order of the reports, so gateways with the same reports agree.
  */
 export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
   const graph = graphOf(reports);
