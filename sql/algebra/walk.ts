@@ -223,6 +223,10 @@ export function looksUpObjectNames(scalar: Scalar): boolean {
   });
 }
 
+export function isSettingChange(scalar: Scalar): boolean {
+  return scalar.kind === 'call' && ['set_config', 'set_limit'].includes(scalar.fn.name);
+}
+
 const WRITING_FUNCTIONS = new Set(['nextval', 'setval']);
 
 export function writesState(scalar: Scalar): boolean {

@@ -29,6 +29,8 @@ import { mayOffload } from '../compile/costly-calls.ts';
 export interface TableCheck {
   readonly name: string;
   readonly condition: Compiled;
+  /** True if the condition may wait, look up object names or change a setting. The single-row routes cannot run it. */
+  readonly needsSession?: boolean | undefined;
   /** True for the WITH CHECK OPTION condition of a view. `name` is then the view's name. */
   readonly isOfView?: boolean | undefined;
 }

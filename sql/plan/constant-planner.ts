@@ -6,7 +6,9 @@ import type { Scalar } from '../algebra/scalar.ts';
 import {
   columnsIn,
   hasSubquery,
+  isSettingChange,
   isVolatile,
+  looksUpObjectNames,
   mayWait,
   routinesCalledBy,
   someScalar,
@@ -219,7 +221,10 @@ export class ConstantPlanner {
     let known = byName.get(name);
     if (known === undefined) {
       const bound = bindRow(table, parseExpression(sql), sql, 'check constraints');
-      byName.set(name, (known = { name, condition: compileRow(bound) }));
+      const { scalar } = bound;
+      const needsSession =
+        mayWait(scalar) || looksUpObjectNames(scalar) || someScalar(scalar, isSettingChange);
+      byName.set(name, (known = { name, condition: compileRow(bound), needsSession }));
     }
     return known;
   }

@@ -11,7 +11,14 @@ import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
 import type { Change } from '../algebra/change.ts';
 import type { ChangeRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import { looksUpObjectNames, mayWait, relsIn, someInRel, writesState } from '../algebra/walk.ts';
+import {
+  isSettingChange,
+  looksUpObjectNames,
+  mayWait,
+  relsIn,
+  someInRel,
+  writesState,
+} from '../algebra/walk.ts';
 import { withAccessControl } from '../binder/access-control.ts';
 import { bindChange } from '../binder/any-change.ts';
 import { BindContext } from '../binder/bind-context.ts';
@@ -427,6 +434,7 @@ function* planChange(
     !mentionsCtid(ctx.text) &&
     ctx.isWithoutRoutines &&
     ctx.views.length === 0 &&
+    (change.kind === 'delete' || !builder.checksOf(table).some((check) => check.needsSession)) &&
     !ctx.hasPolicies &&
     !tables.some(isTemporary);
   const { shared } = builder.found;
@@ -557,8 +565,4 @@ function tablesIn(rel: Rel): TableDescriptor[] {
   });
   const all = new Set([...changed, ...scansIn(rel).flatMap(tablesOf)]);
   return [...all].filter((table) => !isTableOfView(table));
-}
-
-function isSettingChange(scalar: Scalar): boolean {
-  return scalar.kind === 'call' && ['set_config', 'set_limit'].includes(scalar.fn.name);
 }

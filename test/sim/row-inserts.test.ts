@@ -104,6 +104,27 @@ describe('an INSERT of one row with a serial key and a foreign key', () => {
     },
   );
 
+  it.each([
+    'current_schema() IS NOT NULL',
+    "nextval('child_id_seq') > 0",
+    "'parent'::regclass::text = 'parent'",
+    'txid_current() > 0',
+    "set_config('app.seen', 'yes', false) = 'yes'",
+  ])('runs a check constraint that needs the session: %s', async (condition) => {
+    const { setting, client } = await open();
+    await setting.all(client, [
+      `CREATE TABLE checked (id serial PRIMARY KEY, n int CHECK (n > 0 AND ${condition}))`,
+    ]);
+    const texts = [1, 2, 0].flatMap((n) => [
+      `INSERT INTO checked (n) VALUES (${n})`,
+      `INSERT INTO checked VALUES (${10 + n}, ${n})`,
+      `UPDATE checked SET n = ${n} WHERE id = 1`,
+    ]);
+    const accepted = ['INSERT 0 1', 'INSERT 0 1', 'UPDATE 1'];
+    const results = [...accepted, ...accepted, '23514', '23514', '23514'];
+    expect(await setting.all(client, texts)).toEqual(results);
+  });
+
   it('follows a change of the referenced table', async () => {
     const { setting, client, other } = await open();
     await setting.all(client, [insert(1, 'a')]);
