@@ -29,8 +29,8 @@ import { WaitGraph } from './wait-graph.ts';
 /** The limit on the granted and waiting claims of a range. Further requests proceed without one. */
 const CLAIMS_MAX = 1024;
 /**
- * A waiter records only this many of the claims that block it, which bounds the work of a check. It has to outwait those
- * anyway, and then finds the others.
+ * A waiter records only this many of the claims that block it, which bounds the work of a check. It has to outwait
+ * those anyway, and then finds the others.
  */
 const HOLDERS_MAX = 8;
 /** The interval at which waiters check their timeouts. */

@@ -5,8 +5,8 @@
  * A transaction within one range commits in one phase, but one that spans ranges needs two-phase commit. An oversized
  * range is therefore not split while many recent transactions would span the cut, until it reaches `OVERSIZE` times the
  * split size. The same holds for a range with several tables, whatever its traffic: applications change their tables
- * together, and a split in a quiet hour would slow them down for good. A load-based split requires that the same key has
- * halved the load for several periods.
+ * together, and a split in a quiet hour would slow them down permanently. A load-based split requires that the same key
+ * has halved the load for several periods.
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Sample } from './key-samples.ts';

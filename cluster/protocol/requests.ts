@@ -30,7 +30,9 @@ export interface Reservation {
   readonly mode: ReservationMode | 'active';
   readonly timeoutMs: number;
   readonly isWholeTable: boolean;
-  /** True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed. */
+  /**
+   * True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed.
+   */
   readonly hasSnapshot: boolean;
   /** The read's filter (`ReadFilter`): its identity and its encoding. Rows that it excludes are not reserved. */
   readonly filter: { readonly id: string; readonly bytes: Uint8Array } | undefined;
@@ -309,7 +311,9 @@ export interface BlockersRequest extends Routed {
   readonly txnId: TxnId;
   /** Asks for the blockers of many transactions at once. Older releases ignore this field. */
   readonly all?: readonly TxnId[];
-  /** Ends the transaction's wait for reservations that lead to this other transaction, because the two are in a cycle. */
+  /**
+   * Ends the transaction's wait for reservations that lead to this other transaction, because the two are in a cycle.
+   */
   readonly inCycleWith?: TxnId;
 }
 
@@ -517,7 +521,9 @@ export interface BlockersReply {
     readonly unknown: readonly TxnId[];
   };
 }
-/** Transactions that wait for one lock, and its holders. A waiter that strengthens its lock is among the holders, too. */
+/**
+ * Transactions that wait for one lock, and its holders. A waiter that strengthens its lock is among the holders, too.
+ */
 export interface LockWaits {
   readonly waiters: readonly TxnId[];
   readonly holders: readonly TxnId[];

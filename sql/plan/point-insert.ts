@@ -1,6 +1,6 @@
 /**
- * The point plan (point-plan.ts) of an INSERT with one row in VALUES. It has two steps, because the row may take numbers
- * from sequences and must therefore be computed only once. Writing it can be repeated in another transaction.
+ * The point plan (point-plan.ts) of an INSERT with one row in VALUES. It has two steps, because the row may take
+ * numbers from sequences and must therefore be computed only once. Writing it can be repeated in another transaction.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { eachMaybe, thenMaybe } from '../../src/base/maybe-promise.ts';

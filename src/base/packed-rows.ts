@@ -112,7 +112,9 @@ export interface CacheAllowance {
    * if it had no rows left to drop.
    */
   pressure(): 'none' | 'tight' | 'full';
-  /** Tells the cache that the derived data was enough for the last reader, so that it may drop the rows if necessary. */
+  /**
+   * Tells the cache that the derived data was enough for the last reader, so that it may drop the rows if necessary.
+   */
   offerRows(): void;
 }
 

@@ -368,8 +368,8 @@ export interface SessionTxn extends KvTxn {
    */
   commit(mayReplay?: boolean): MaybePromise<Timestamp>;
   /**
-   * Sets aside all reads and writes, and advances the snapshot to the present (TXN-21). The transaction keeps its locks,
-   * so an earlier mark's `lockCount` stays valid. Its other fields are valid again only after `undo`.
+   * Sets aside all reads and writes, and advances the snapshot to the present (TXN-21). The transaction keeps its
+   * locks, so an earlier mark's `lockCount` stays valid. Its other fields are valid again only after `undo`.
    */
   beginReplay(): Promise<SetAside>;
   tableUses(): readonly TableUse[];

@@ -148,8 +148,8 @@ export function isBelow(bytes: Buffer, offset: number, key: Key): boolean {
 }
 
 /**
- * Compares `key` with the key of the write at `offset`, whose first `known` bytes are equal. Returns the length of their
- * common prefix, or its bitwise complement if the write's key sorts first.
+ * Compares `key` with the key of the write at `offset`, whose first `known` bytes are equal. Returns the length of
+ * their common prefix, or its bitwise complement if the write's key sorts first.
  */
 function compareFrom(bytes: Buffer, offset: number, key: Key, known: number): number {
   let start = offset + 1;

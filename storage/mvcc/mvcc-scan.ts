@@ -8,8 +8,8 @@
  * later are above `ts` and are skipped (RANGE-1).
  *
  * A scan moves from one cached run to the next (head-cache.ts), and completes synchronously if they cover enough. Where
- * they end, it reads the rest from the engine, and caches the result if it is short. A row page (row-pages.ts) can stand
- * in for a run if the captured memtables hold all its changes.
+ * they end, it reads the rest from the engine, and caches the result if it is short. A row page (row-pages.ts) can
+ * stand in for a run if the captured memtables hold all its changes.
  *
  * Spans that earlier scans found deleted are skipped (dead-spans.ts). One batch steps over a bounded number of deleted
  * keys. It then ends, possibly without any row, and yields to the event loop.

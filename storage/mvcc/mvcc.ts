@@ -195,8 +195,8 @@ export interface Mvcc {
    */
   setDamageHandler(scheduleRepair: (span: Span) => boolean): void;
   /**
-   * Lets short reads load row pages. `boundsOf` returns the span around a key that such pages may cover, or undefined if
-   * the key must not be cached.
+   * Lets short reads load row pages. `boundsOf` returns the span around a key that such pages may cover, or undefined
+   * if the key must not be cached.
    */
   setPageBounds(boundsOf: (key: Key) => Span | undefined): void;
   /** Returns the approximate size of all versions in the span, in bytes. */

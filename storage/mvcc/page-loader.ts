@@ -1,7 +1,7 @@
 /**
- * Loads row pages (row-pages.ts) for short reads, which makes the page cache the node's buffer pool. A short scan of the
- * engine needs several trips through the thread pool, and a point read in an extent fetches and verifies a whole block.
- * A page serves both at once.
+ * Loads row pages (row-pages.ts) for short reads, which makes the page cache the node's buffer pool. A short scan of
+ * the engine needs several trips through the thread pool, and a point read in an extent fetches and verifies a whole
+ * block. A page serves both at once.
  *
  * Loading costs far more than one such read, and is wasted if the rows are not read again. So every slow read earns
  * credit, and a load, which runs in the background, uses it up. Loading thus costs about as much as the slow reads did,

@@ -1,6 +1,6 @@
 /**
- * What a cached page keeps of its rows after it has dropped them (row-pages.ts): their number, their size, and the first
- * and last key. That is enough to pass the page through a scan whose reader has the decoded columns.
+ * What a cached page keeps of its rows after it has dropped them (row-pages.ts): their number, their size, and the
+ * first and last key. That is enough to pass the page through a scan whose reader has the decoded columns.
  */
 import { assert } from '../../src/base/assert.ts';
 import { PackedRows } from '../../src/base/packed-rows.ts';

@@ -1,7 +1,7 @@
 /**
- * A cache of row pages, which large scans and frequent short reads (page-loader.ts) fill. A page holds all rows of a span in packed form, as of its timestamp `from`, and
- * lists the keys that have changed since. A reader uses the page directly or overlays the changes. The first reader
- * that sees all the changes stores the result back as the new page.
+ * A cache of row pages, which large scans and frequent short reads (page-loader.ts) fill. A page holds all rows of a
+ * span in packed form, as of its timestamp `from`, and lists the keys that have changed since. A reader uses the page
+ * directly or overlays the changes. The first reader that sees all the changes stores the result back as the new page.
  *
  *   page [k, r)    from 100    rows k1 k4 m2 p9    changed: m2 at 130
  *
@@ -19,7 +19,8 @@
  *
  * Decoded columns are much smaller than rows. A reader that needs only its columns *offers* the page's rows, and the
  * cache drops offered rows when it needs their space. Such a page keeps an outline of its rows (row-outline.ts) and the
- * attached data, until one of its keys changes. Repeated scans of a few columns of a much larger table thus read no rows.
+ * attached data, until one of its keys changes. Repeated scans of a few columns of a much larger table thus read no
+ * rows.
  *
  * All methods are synchronous.
  */
@@ -157,8 +158,8 @@ export class RowPages {
   }
 
   /**
-   * Returns the page for a short read at `ts` of the key, or of the keys just below it. The page counts as recently read,
-   * but the other pages do not age, because short reads are far more frequent than large scans.
+   * Returns the page for a short read at `ts` of the key, or of the keys just below it. The page counts as recently
+   * read, but the other pages do not age, because short reads are far more frequent than large scans.
    */
   pageAt(key: Key, isBelow: boolean, ts: Timestamp): Page | undefined {
     if (this.#pages.size === 0) return undefined;
@@ -220,8 +221,8 @@ export class RowPages {
   }
 
   /**
-   * Caches a page, and returns its allowance if it was cached. `rows` must be all rows of the span, unchanged from `from`
-   * until now. `mayDropRows` lets the page displace offered rows.
+   * Caches a page, and returns its allowance if it was cached. `rows` must be all rows of the span, unchanged from
+   * `from` until now. `mayDropRows` lets the page displace offered rows.
    */
   add(
     span: Span,
@@ -246,7 +247,9 @@ export class RowPages {
     return page.annex;
   }
 
-  /** Gives a page its rows back, if there is space. They are the rows that it had, because a change removes the page. */
+  /**
+   * Gives a page its rows back, if there is space. They are the rows that it had, because a change removes the page.
+   */
   #restore(page: CachedPage, rows: PackedRows): CacheAllowance | undefined {
     page.readAt = this.#reads;
     if (this.#makeRoom(rows.bytes - page.rows.bytes, true)) this.#setRows(page, rows);

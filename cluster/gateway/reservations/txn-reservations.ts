@@ -1,9 +1,9 @@
 /**
  * Takes and releases the reservations of one transaction (TXN-22).
  *
- * A reservation travels with the read that it protects. That read is sent to the leader ahead of the ordinary read path,
- * which then finds the reply in `FollowerReads`. If the leader has read at a newer timestamp, the snapshot moves there
- * first, provided that the earlier reads are still valid (TXN-13). If they are not, the session may replay the
+ * A reservation travels with the read that it protects. That read is sent to the leader ahead of the ordinary read
+ * path, which then finds the reply in `FollowerReads`. If the leader has read at a newer timestamp, the snapshot moves
+ * there first, provided that the earlier reads are still valid (TXN-13). If they are not, the session may replay the
  * block (TXN-21). Failing that, the ordinary path reads again at the old snapshot. So a reservation never causes an
  * error.
  */
@@ -151,7 +151,9 @@ export class TxnReservations {
     read.wasWritten ||= this.#txn.hasWritesIn(span);
   }
 
-  /** Learns from a failure. A replay of the transaction then requests its reservations again, because one may be lost. */
+  /**
+   * Learns from a failure. A replay of the transaction then requests its reservations again, because one may be lost.
+   */
   noteFailure(error: unknown): void {
     if (!(error instanceof ReadConflict)) return;
     this.tracker.noteConflict(error);

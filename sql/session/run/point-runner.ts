@@ -3,8 +3,8 @@
  * message to response, and no promise unless something has to wait. Other statements, and those that
  * need a second attempt, take the general path (planned-runner.ts).
  *
- * A result of `false` means that the statement left no trace in the session, and that the general path must run it from
- * the start.
+ * A result of `false` means that the general path must run the statement from the start. It has then had no effect,
+ * except that an INSERT may have used up a sequence number.
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';

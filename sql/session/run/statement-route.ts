@@ -4,7 +4,7 @@
  * taken.
  *
  * A single-row statement that specifies its key (`Plan.pointRead`, `rowProgram`, `rowInsert`) has its own fast paths.
- * A fast path may give up without having had any effect. The statement then runs through its plan's operators.
+ * A fast path may give up before it has written or sent anything. The statement then runs through its plan's operators.
  */
 import type { Counters } from '../../../src/base/counters.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
