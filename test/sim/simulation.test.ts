@@ -17,7 +17,8 @@ const MINUTES = 0.25;
 const THINK_MS = 300;
 /** Think time when the seed chooses the workloads. Several then run at once, some with dozens of clients. */
 const DRAWN_THINK_MS = 1500;
-const BULK_SEEDS_MAX = 12;
+/** A search ends as soon as it has reached its probes. About one seed in ten reaches the rarest. */
+const BULK_SEEDS_MAX = 40;
 /**
  * Settings that cause frequent checkpoints, each followed by garbage collection of versions replaced a few seconds
  * earlier.
