@@ -10,7 +10,7 @@ import { wait } from '../../src/base/steps.ts';
 import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
 import type { Change } from '../algebra/change.ts';
 import type { ChangeRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
-import type { ColumnId, Scalar } from '../algebra/scalar.ts';
+import type { ColumnId } from '../algebra/scalar.ts';
 import {
   isSettingChange,
   looksUpObjectNames,
