@@ -35,6 +35,12 @@ async function securesTable(cluster: ProcessCluster): Promise<void> {
   for (let i = 0; i < 5; i++) await client.query('UPDATE secured SET v = v + 1 WHERE id = 1');
   const [rows] = await client.query('SELECT v FROM secured');
   expect(rows?.rows).toEqual([['5']]);
+  // The old leader refuses an insert that arrives as checked writes, so it runs as an ordinary transaction.
+  for (let id = 2; id < 8; id++) await client.query(`INSERT INTO secured VALUES (${id}, 1)`);
+  const duplicate = client.query('INSERT INTO secured VALUES (2, 1)');
+  await expect(duplicate).rejects.toMatchObject({ code: '23505' });
+  const [total] = await client.query('SELECT sum(v) FROM secured');
+  expect(total?.rows).toEqual([['11']]);
   await older.query('SELECT 1');
   older.close();
   client.close();
