@@ -111,5 +111,11 @@ export class ReadTracker {
       else if (isAborted) advisor.noteEnd(tableId, undefined);
       else advisor.noteEnd(tableId, hasWrites ? 'unwritten' : 'read only');
     }
+    if (!hasWrites && !isAborted) return;
+    for (const read of this.#reads) {
+      const isLastOfTable =
+        this.#reads.findLast(({ tableId }) => tableId === read.tableId) === read;
+      if (isLastOfTable) read.advisor.noteWriterEnd(read.tableId, isAborted);
+    }
   }
 }

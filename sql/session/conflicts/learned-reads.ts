@@ -15,6 +15,7 @@
 import type { KvClient } from '../../../src/kv/kv-client.ts';
 import type { ReadOutcome, ReservationMode } from '../../../src/kv/read-advisor.ts';
 import type { SessionEnv } from '../session-env.ts';
+import { ReservationBenefit } from './reservation-benefit.ts';
 
 export const SITES_MAX = 4096;
 const MINUTE_MS = 60_000;
@@ -26,6 +27,7 @@ const LASTS_MS = {
   reader: DAY_MS,
   contention: 60 * MINUTE_MS,
   order: 2 * MINUTE_MS,
+  suspension: 10_000,
 };
 /** The shares are averages over about this many executions. */
 const AVERAGED_RUNS = 64;
@@ -38,7 +40,7 @@ const CONFLICTED_SHARE = 0.02;
  */
 const ORDER_RUNS = 100;
 
-/** The statement of the site that holds a table's `contention` evidence. */
+/** The statement of the site that holds a table's `contention` and `suspension` evidence. */
 const ANY_STATEMENT = '*';
 
 type Evidence = keyof typeof LASTS_MS;
@@ -75,6 +77,7 @@ export class LearnedReads {
   readonly #sites = new Map<string, Scored>();
   readonly #countByTable = new Map<number, number>();
   readonly #unsent = new Set<ReadSite>();
+  readonly #benefit = new ReservationBenefit();
 
   constructor(kv: Pick<KvClient, 'askPeers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
     this.#kv = kv;
@@ -94,6 +97,7 @@ export class LearnedReads {
   ): ReservationMode | 'table' | undefined {
     const site = this.#sites.get(keyOf({ statement, table }))?.site;
     const now = this.#env.clock.wallMs();
+    if (this.#tableHas('suspension', table, now)) return undefined;
     if (site !== undefined) {
       const has = (evidence: Evidence): boolean => (site.until[evidence] ?? 0) > now;
       if (has('order') && site.writing >= USUAL_SHARE) return 'table';
@@ -102,12 +106,12 @@ export class LearnedReads {
       if (has('reader') && site.writing >= CONFLICTED_SHARE) return 'shared';
       if (site.writing < USUAL_SHARE) return undefined;
     }
-    return !isLocking && this.#isContended(table, now) ? 'shared' : undefined;
+    return !isLocking && this.#tableHas('contention', table, now) ? 'shared' : undefined;
   }
 
-  #isContended(table: number, now: number): boolean {
+  #tableHas(evidence: Evidence, table: number, now: number): boolean {
     const site = this.#sites.get(keyOf({ statement: ANY_STATEMENT, table }))?.site;
-    return (site?.until.contention ?? 0) > now;
+    return (site?.until[evidence] ?? 0) > now;
   }
 
   noteContention(table: number): void {
@@ -126,18 +130,27 @@ export class LearnedReads {
     if ((site.until[evidence] ?? 0) - now > LASTS_MS[evidence] / 2) return;
     site.until[evidence] = Math.round(now + LASTS_MS[evidence]);
     this.#send(site);
-    this.onLearned();
+    if (evidence !== 'suspension') this.onLearned();
   }
 
   noteEnd(statement: string, table: number, outcome: ReadOutcome): void {
     const isKnown = this.#sites.has(keyOf({ statement, table }));
-    if (!isKnown && !this.#isContended(table, this.#env.clock.wallMs())) return;
+    if (!isKnown && !this.#tableHas('contention', table, this.#env.clock.wallMs())) return;
     const scored = this.#use({ statement, table, until: {}, written: 0, writing: 1 });
     const { site } = scored;
     // The evidence that created the site counts as an execution.
     const weight = 1 / Math.min(++scored.runs + 1, AVERAGED_RUNS);
     site.written += weight * ((outcome === 'written' ? 1 : 0) - site.written);
     site.writing += weight * ((outcome === 'read only' ? 0 : 1) - site.writing);
+  }
+
+  noteWriterEnd(table: number, isAborted: boolean): void {
+    if (!this.hasTable(table)) return;
+    const now = this.#env.clock.wallMs();
+    if (!this.#tableHas('contention', table, now)) return;
+    if (this.#benefit.noteTransaction(table, isAborted, this.#tableHas('suspension', table, now))) {
+      this.learn(ANY_STATEMENT, table, 'suspension');
+    }
   }
 
   /** Returns the record of a site, which is `initial` if there is none, and marks it as recently used. */

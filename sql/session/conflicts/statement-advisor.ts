@@ -185,6 +185,10 @@ export class StatementAdvisor implements ReadAdvisor {
     if (!this.#ownFingerprint().isLocking) firstRuns.leave(this.#siteOf(tableId), this.#ctx);
   }
 
+  noteWriterEnd(tableId: number, isAborted: boolean): void {
+    this.#ctx.shared.learnedReads.noteWriterEnd(tableId, isAborted);
+  }
+
   #siteOf(tableId: number): string {
     return `${tableId} ${this.#idInContext()}`;
   }

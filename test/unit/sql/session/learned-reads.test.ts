@@ -20,6 +20,35 @@ describe('learned reads', () => {
     expect(id('select a from t where k = 1')).not.toBe(id('select a from t where j = 1'));
   });
 
+  /** Ends 32 writing transactions per second and window, of which so many abort. Returns the mode after each window. */
+  function afterWindows(made, aborts: number[]): unknown[] {
+    return aborts.map((count) => {
+      made.time.ms += 1000;
+      for (let i = 0; i < 32; i++) made.reads.noteWriterEnd(1, i < count);
+      return made.reads.modeOf('s', 1) ?? 'none';
+    });
+  }
+
+  it('are suspended on all nodes for as long as they do not prevent failures', () => {
+    const [made, peer] = [learner(), learner()];
+    made.reads.noteContention(1);
+    expect(afterWindows(made, [30, 20, 4, 8, 8])).not.toContain('none');
+    expect(afterWindows(made, [8, ...Array(30).fill(12)])).not.toContain('shared');
+    peer.time.ms = made.time.ms;
+    peer.reads.merge(made.reads.all());
+    expect(peer.reads.modeOf('s', 1)).toBeUndefined();
+    // Failures without reservations are no reason for the peer to extend the suspension.
+    expect(afterWindows(peer, Array(10).fill(12)).at(-1)).toBe('shared');
+  });
+
+  it('resume if failures triple without them, and are then suspended less readily', () => {
+    const made = learner();
+    made.reads.noteContention(1);
+    expect(afterWindows(made, [6, 6, 6])).toEqual(['shared', 'shared', 'none']);
+    expect(afterWindows(made, Array(9).fill(25))).not.toContain('shared');
+    expect(afterWindows(made, Array(6).fill(6)).indexOf('none')).toBe(5);
+  });
+
   it('expire', () => {
     const { reads, time } = learner();
     reads.learn('s', 1, 'reader');
