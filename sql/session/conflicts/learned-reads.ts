@@ -148,7 +148,8 @@ export class LearnedReads {
     if (!this.hasTable(table)) return;
     const now = this.#env.clock.wallMs();
     if (!this.#tableHas('contention', table, now)) return;
-    if (this.#benefit.noteTransaction(table, isAborted, this.#tableHas('suspension', table, now))) {
+    const isSuspended = this.#tableHas('suspension', table, now);
+    if (this.#benefit.noteTransaction(table, isAborted, isSuspended, now)) {
       this.learn(ANY_STATEMENT, table, 'suspension');
     }
   }

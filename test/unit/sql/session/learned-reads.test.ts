@@ -20,11 +20,13 @@ describe('learned reads', () => {
     expect(id('select a from t where k = 1')).not.toBe(id('select a from t where j = 1'));
   });
 
-  /** Ends 32 writing transactions per second and window, of which so many abort. Returns the mode after each window. */
-  function afterWindows(made, aborts: number[]): unknown[] {
+  /** Ends 32 writing transactions for each window, of which so many abort. Returns the mode after each window. */
+  function afterWindows(made, aborts: number[], stepMs = 33): unknown[] {
     return aborts.map((count) => {
-      made.time.ms += 1000;
-      for (let i = 0; i < 32; i++) made.reads.noteWriterEnd(1, i < count);
+      for (let i = 0; i < 32; i++) {
+        made.time.ms += stepMs;
+        made.reads.noteWriterEnd(1, i < count);
+      }
       return made.reads.modeOf('s', 1) ?? 'none';
     });
   }
@@ -41,12 +43,22 @@ describe('learned reads', () => {
     expect(afterWindows(peer, Array(10).fill(12)).at(-1)).toBe('shared');
   });
 
-  it('resume if failures triple without them, and are then suspended less readily', () => {
+  it('resume if aborts become much more frequent, and are then suspended less readily', () => {
     const made = learner();
     made.reads.noteContention(1);
     expect(afterWindows(made, [6, 6, 6])).toEqual(['shared', 'shared', 'none']);
-    expect(afterWindows(made, Array(9).fill(25))).not.toContain('shared');
-    expect(afterWindows(made, Array(6).fill(6)).indexOf('none')).toBe(5);
+    expect(afterWindows(made, Array(100).fill(6))).not.toContain('shared');
+    expect(afterWindows(made, Array(11).fill(30))).toContain('shared');
+    afterWindows(made, [0, 0]);
+    expect(afterWindows(made, Array(5).fill(6))).not.toContain('none');
+    expect(afterWindows(made, [6, 6])).toContain('none');
+  });
+
+  it('are not suspended by one burst of aborts', () => {
+    const made = learner();
+    made.reads.noteContention(1);
+    expect(afterWindows(made, Array(20).fill(30), 1)).not.toContain('none');
+    expect(afterWindows(made, Array(10).fill(0))).not.toContain('none');
   });
 
   it('expire', () => {
