@@ -170,7 +170,8 @@ export function mayWait(scalar: Scalar): boolean {
 export function waitsItself(scalar: Scalar): boolean {
   if (scalar.kind !== 'call') return scalar.kind === 'subquery';
   const { fn } = scalar;
-  return fn.routine !== undefined || WAITING_FUNCTIONS.has(fn.name) || takesSqlQuery(fn);
+  if (fn.routine !== undefined || fn.mayWait === true) return true;
+  return WAITING_FUNCTIONS.has(fn.name) || takesSqlQuery(fn);
 }
 
 /** Returns true if evaluation may have a side effect that other sessions can see, such as taking a lock. */

@@ -26,12 +26,18 @@ export function withDomainChecks(ctx: BindContext, value: Scalar, type: SqlType)
     return given;
   };
   const call = callOf(`${CHECKED} ${typeOid(type)}`, type, [value], impl, false);
-  const { isImmutable, routine, asksForNames } = check;
+  const { isImmutable, routine, asksForNames, mayWait } = check;
   if (call.kind !== 'call') return call;
   if (routine !== undefined) ctx.noteRoutineCall('volatile');
   return {
     ...call,
-    fn: { ...call.fn, routine, asksForNames, volatility: isImmutable ? 'immutable' : 'stable' },
+    fn: {
+      ...call.fn,
+      routine,
+      asksForNames,
+      mayWait,
+      volatility: isImmutable ? 'immutable' : 'stable',
+    },
   };
 }
 

@@ -2,7 +2,13 @@
  * Binds and compiles expressions over a table's row that need no session: CHECK constraints, the WHERE clause of COPY,
  * and index expressions and predicates.
  */
-import { looksUpObjectNames, routinesCalledBy, hasSubquery, isImmutable } from '../algebra/walk.ts';
+import {
+  looksUpObjectNames,
+  routinesCalledBy,
+  hasSubquery,
+  isImmutable,
+  mayWait,
+} from '../algebra/walk.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import type { Target } from '../binder/from.ts';
@@ -153,6 +159,7 @@ export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types }) => {
   return {
     isImmutable: isImmutable(scalar),
     asksForNames: looksUpObjectNames(scalar),
+    mayWait: mayWait(scalar),
     routine: routinesCalledBy(scalar)[0],
     test: (given, ctx) => compiled([given], frameOf(ctx)),
   };

@@ -66,6 +66,8 @@ export interface ResolvedFunction {
   readonly name: string;
   /** Set for a user-defined function, whose call may have to wait. */
   readonly routine?: RoutineDescriptor | undefined;
+  /** True for the check of a domain whose constraints may have to wait. */
+  readonly mayWait?: boolean | undefined;
   /** True if the implementation uses `EvalContext.objectNames`. */
   readonly asksForNames?: boolean | undefined;
   readonly argTypes: readonly SqlType[];

@@ -22,6 +22,8 @@ export interface ValueCheck {
   readonly routine?: RoutineDescriptor | undefined;
   /** True if the check looks up object names, as a cast to `regclass` does. */
   readonly asksForNames?: boolean;
+  /** True if the check may suspend the evaluation, as `nextval` does. */
+  readonly mayWait?: boolean;
   /** Throws 23502 for a NOT NULL violation and 23514 for a CHECK violation. */
   readonly run: (value: Datum, ctx: EvalContext) => void;
 }
@@ -100,6 +102,7 @@ function allOf(checks: readonly ValueCheck[]): ValueCheck | undefined {
   return {
     isImmutable: checks.every(({ isImmutable }) => isImmutable),
     asksForNames: checks.some(({ asksForNames }) => asksForNames === true),
+    mayWait: checks.some(({ mayWait }) => mayWait === true),
     routine: checks.find(({ routine }) => routine !== undefined)?.routine,
     run(value, ctx): void {
       for (const { run } of checks) run(value, ctx);

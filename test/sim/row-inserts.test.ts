@@ -114,15 +114,19 @@ describe('an INSERT of one row with a serial key and a foreign key', () => {
     const { setting, client } = await open();
     await setting.all(client, [
       `CREATE TABLE checked (id serial PRIMARY KEY, n int CHECK (n > 0 AND ${condition}))`,
+      `CREATE DOMAIN positive AS int CHECK (VALUE > 0 AND ${condition})`,
+      'CREATE TABLE typed (id serial PRIMARY KEY, n positive)',
     ]);
-    const texts = [1, 2, 0].flatMap((n) => [
-      `INSERT INTO checked (n) VALUES (${n})`,
-      `INSERT INTO checked VALUES (${10 + n}, ${n})`,
-      `UPDATE checked SET n = ${n} WHERE id = 1`,
-    ]);
+    const textsFor = (table: string): string[] =>
+      [1, 2, 0].flatMap((n) => [
+        `INSERT INTO ${table} (n) VALUES (${n})`,
+        `INSERT INTO ${table} VALUES (${10 + n}, ${n})`,
+        `UPDATE ${table} SET n = ${n} WHERE id = 1`,
+      ]);
     const accepted = ['INSERT 0 1', 'INSERT 0 1', 'UPDATE 1'];
     const results = [...accepted, ...accepted, '23514', '23514', '23514'];
-    expect(await setting.all(client, texts)).toEqual(results);
+    expect(await setting.all(client, textsFor('checked'))).toEqual(results);
+    expect(await setting.all(client, textsFor('typed'))).toEqual(results);
   });
 
   it('follows a change of the referenced table', async () => {
