@@ -21,7 +21,11 @@ describe('learned reads', () => {
   });
 
   /** Ends 32 writing transactions for each window, of which so many abort. Returns the mode after each window. */
-  function afterWindows(made, aborts: number[], stepMs = 33): unknown[] {
+  function afterWindows(
+    made: ReturnType<typeof learner>,
+    aborts: number[],
+    stepMs = 33,
+  ): unknown[] {
     return aborts.map((count) => {
       for (let i = 0; i < 32; i++) {
         made.time.ms += stepMs;
