@@ -7,23 +7,24 @@ const POLYNOMIAL_C = 0x82f63b78;
 /** From this length on, zlib's CRC is faster despite the cost of a subarray and a native call. */
 const LONG_BYTES = 256;
 
-type Tables4 = [Uint32Array, Uint32Array, Uint32Array, Uint32Array];
+/** The entries are signed, so that V8 computes with small integers. */
+type Tables4 = [Int32Array, Int32Array, Int32Array, Int32Array];
 type Tables8 = [...Tables4, ...Tables4];
 
 /**
  * Builds the lookup tables for slicing-by-N. Table `t` gives the contribution of a byte that is followed by `t` more
  * bytes.
  */
-function makeTables(polynomial: number, count: number): Uint32Array[] {
-  const first = new Uint32Array(256);
+function makeTables(polynomial: number, count: number): Int32Array[] {
+  const first = new Int32Array(256);
   for (let i = 0; i < 256; i++) {
     let crc = i;
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
-    first[i] = crc >>> 0;
+    first[i] = crc;
   }
   const tables = [first];
   for (let last = first; tables.length < count;) {
-    last = last.map((crc) => ((crc >>> 8) ^ (first[crc & 255] ?? 0)) >>> 0);
+    last = last.map((crc) => (crc >>> 8) ^ (first[crc & 255] ?? 0));
     tables.push(last);
   }
   return tables;
@@ -70,23 +71,21 @@ export function crc32Text(text: string, seed = 0): number {
 /** Returns the CRC-32C of `bytes[start, end)`. It processes eight bytes at a time because it runs over whole files. */
 export function crc32c(bytes: Uint8Array, start: number, end: number): number {
   const [C0, C1, C2, C3, C4, C5, C6, C7] = tablesC();
+  const words = new DataView(bytes.buffer, bytes.byteOffset, end);
   let crc = -1;
   let i = start;
   for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
-    crc ^=
-      (bytes[i] ?? 0) |
-      ((bytes[i + 1] ?? 0) << 8) |
-      ((bytes[i + 2] ?? 0) << 16) |
-      ((bytes[i + 3] ?? 0) << 24);
+    const low = crc ^ words.getInt32(i, true);
+    const high = words.getInt32(i + 4, true);
     crc =
-      (C7[crc & 255] ?? 0) ^
-      (C6[(crc >>> 8) & 255] ?? 0) ^
-      (C5[(crc >>> 16) & 255] ?? 0) ^
-      (C4[crc >>> 24] ?? 0) ^
-      (C3[bytes[i + 4] ?? 0] ?? 0) ^
-      (C2[bytes[i + 5] ?? 0] ?? 0) ^
-      (C1[bytes[i + 6] ?? 0] ?? 0) ^
-      (C0[bytes[i + 7] ?? 0] ?? 0);
+      (C7[low & 255] ?? 0) ^
+      (C6[(low >>> 8) & 255] ?? 0) ^
+      (C5[(low >>> 16) & 255] ?? 0) ^
+      (C4[low >>> 24] ?? 0) ^
+      (C3[high & 255] ?? 0) ^
+      (C2[(high >>> 8) & 255] ?? 0) ^
+      (C1[(high >>> 16) & 255] ?? 0) ^
+      (C0[high >>> 24] ?? 0);
   }
   for (; i < end; i++) crc = (crc >>> 8) ^ (C0[(crc ^ (bytes[i] ?? 0)) & 255] ?? 0);
   return ~crc >>> 0;

@@ -22,6 +22,8 @@ const BLOCK_MAX = 128;
 const SECTION_BLOCKS = 64;
 /** Number of buffered entries that are sorted together as one run. */
 const RUN = 2048;
+/** Up to this many entries are inserted into a block one by one. More are merged with it. */
+const FEW_ENTRIES = 4;
 /**
  * The buffer is merged when it exceeds this fraction of the entries in blocks. This bounds the amortized copying per
  * entry, whatever the table size.
@@ -85,21 +87,19 @@ export class EntryBlocks {
       if (block.section.tsMax <= afterTs) {
         b += (step === 1 ? SECTION_BLOCKS - 1 : 0) - (b % SECTION_BLOCKS);
       } else if (block.tsMax > afterTs) {
-        const key = this.#newerIn(block, span, afterTs, step);
+        const from = b === first ? this.#lowerBound(block.entries, span.start) : 0;
+        const to = b === last ? this.#lowerBound(block.entries, span.end, from) : Infinity;
+        const key = this.#newerIn(block.entries.slice(from, to), afterTs, step);
         if (key !== undefined) return key;
       }
     }
     return undefined;
   }
 
-  #newerIn({ entries }: Block, span: Span, afterTs: number, step: 1 | -1): Key | undefined {
-    for (let i = step === 1 ? 0 : entries.length - 1; i >= 0 && i < entries.length; i += step) {
-      const entry = entries[i] as number;
-      if (this.#entries.newestTs(entry) <= afterTs) continue;
-      const key = this.#entries.keyOf(entry);
-      if (key >= span.start && key < span.end) return key;
-    }
-    return undefined;
+  #newerIn(entries: readonly number[], afterTs: number, step: 1 | -1): Key | undefined {
+    const isNewer = (entry: number): boolean => this.#entries.newestTs(entry) > afterTs;
+    const entry = step === 1 ? entries.find(isNewer) : entries.findLast(isNewer);
+    return entry === undefined ? undefined : this.#entries.keyOf(entry);
   }
 
   countIn(span: Span): number {
@@ -157,7 +157,7 @@ export class EntryBlocks {
   /** Merges the buffered entries into the blocks. */
   #mergeBuffered(): void {
     // V8's sort (Timsort) detects the sorted runs and only has to merge them.
-    const waiting = [...this.#runs.flat(), ...this.#waiting].sort(this.#byKey);
+    const waiting = this.#waiting.concat(...this.#runs).sort(this.#byKey);
     this.#placed += waiting.length;
     this.#runs = [];
     this.#waiting = [];
@@ -179,17 +179,25 @@ export class EntryBlocks {
       from = to;
     }
     if (cuts.size === 0) return;
-    this.#setBlocks(this.#blocks.flatMap((block, place) => cuts.get(place) ?? block));
+    const blocks: Block[] = [];
+    let copied = 0;
+    for (const [place, pieces] of cuts) {
+      while (copied < place) blocks.push(this.#blocks[copied++] as Block);
+      for (const piece of pieces) blocks.push(piece);
+      copied++;
+    }
+    this.#setBlocks(blocks.concat(this.#blocks.slice(copied)));
   }
 
   #setBlocks(blocks: Block[]): void {
     this.#blocks = blocks;
     let section = { tsMax: 0 };
-    blocks.forEach((block, place) => {
+    for (let place = 0; place < blocks.length; place++) {
+      const block = blocks[place] as Block;
       if (place % SECTION_BLOCKS === 0) section = { tsMax: 0 };
       block.section = section;
       if (block.tsMax > section.tsMax) section.tsMax = block.tsMax;
-    });
+    }
   }
 
   /**
@@ -218,7 +226,7 @@ export class EntryBlocks {
     const first = must(added[0]);
     const last = entries[entries.length - 1];
     const isAppend = last === undefined || this.#entries.keyOf(last) < this.#entries.keyOf(first);
-    const all = isAppend ? [...entries, ...added] : this.#mergeSorted(entries, added);
+    const all = this.#mergeSorted(entries, added);
     if (all.length > BLOCK_MAX) {
       // When keys are appended in order, fill each block completely. An even split would leave them all half full.
       const pieces = Math.ceil(all.length / BLOCK_MAX);
@@ -229,9 +237,17 @@ export class EntryBlocks {
     return undefined;
   }
 
-  #mergeSorted(a: readonly number[], b: readonly number[]): number[] {
-    const all: number[] = [];
+  /** Returns the entries of both lists in key order. It may reuse `a` for the result. */
+  #mergeSorted(a: number[], b: readonly number[]): number[] {
     let from = 0;
+    if (b.length <= FEW_ENTRIES) {
+      for (const entry of b) {
+        from = this.#lowerBound(a, this.#entries.keyOf(entry), from);
+        a.splice(from, 0, entry);
+      }
+      return a;
+    }
+    const all: number[] = [];
     for (const entry of b) {
       const to = this.#lowerBound(a, this.#entries.keyOf(entry), from);
       for (; from < to; from++) all.push(a[from] as number);
