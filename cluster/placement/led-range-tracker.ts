@@ -15,7 +15,7 @@ import { newRangeId, clearAutoSplitMarker } from '../gateway/range-ids.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
-import { contentsOf } from './range-contents.ts';
+import { contentsOf, hasSeveralTables } from './range-contents.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { isSame, unusedEnds } from './range-facts.ts';
 import type { Contents } from './split-choice.ts';
@@ -214,9 +214,14 @@ export class LedRangeTracker {
       return;
     }
     if (splits.wantsContents(known.size?.bytes ?? 0)) {
-      const contents = await this.#contentsOf(led, Infinity);
-      if (contents === undefined || !this.#isStillLed(led)) return;
-      splits.noteContents(contents);
+      const { descriptor } = group.state;
+      if (!splits.mayBeOversized && (await hasSeveralTables(group.replica.host.mvcc, descriptor))) {
+        splits.noteShared();
+      } else {
+        const contents = await this.#contentsOf(led, Infinity);
+        if (contents === undefined || !this.#isStillLed(led)) return;
+        splits.noteContents(contents);
+      }
     }
     const cuts = splits.cutsBySize();
     if (cuts.length === 0) return;

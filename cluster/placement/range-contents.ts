@@ -6,7 +6,7 @@
 import type { Key, Span } from '../../src/base/span.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
 import type { Scheduler } from '../../src/env/env.ts';
-import { tableIdOf } from '../../src/kv/keyspace.ts';
+import { TABLES_SPAN, tableIdOf, tableSpan } from '../../src/kv/keyspace.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
@@ -21,9 +21,27 @@ export interface ContentPorts {
 }
 
 const BATCH = { limitRows: 2000, limitBytes: 256 << 10 };
+const FEW_ROWS = { limitRows: 16, limitBytes: 16 << 10 };
 const PAUSE_MS = 2;
 /** Maximum number of candidate split keys. Above it, every second candidate is dropped. */
 const CUTS_MAX = 4096;
+
+/** Returns whether the range has rows of several tables. It reads only the first rows of each table. */
+export async function hasSeveralTables(mvcc: ContentPorts['mvcc'], range: Span): Promise<boolean> {
+  const scan = async (start: Key): Promise<MvccScanResult> =>
+    mvcc.scan({ start, end: range.end }, TS_MAX, FEW_ROWS);
+  let hasOne = false;
+  let start: Key | undefined = range.start > TABLES_SPAN.start ? range.start : TABLES_SPAN.start;
+  while (start !== undefined && start < range.end) {
+    const batch: MvccScanResult | undefined = await scan(start).catch(ignoreDamagedEntry);
+    const row: Key | undefined = batch?.rows.find(({ key }) => cutBefore(key, range))?.key;
+    const tableId: number | undefined = row === undefined ? undefined : tableIdOf(row);
+    if (tableId !== undefined && hasOne) return true;
+    hasOne ||= tableId !== undefined;
+    start = tableId === undefined ? batch?.resume : tableSpan(tableId).end;
+  }
+  return false;
+}
 
 /**
  * Scans the range, stopping shortly after `bytesMax`. Returns undefined if the replica changed during the scan or is

@@ -39,6 +39,8 @@ export class SplitDecider {
    * growth.
    */
   #estimatedBytes = 0;
+  /** The sum of those increases. */
+  #grownBytes = 0;
   /** Remaining growth before the range is scanned again. */
   #growthBytes: number;
   #large: { cuts: readonly Key[]; bytes: number; isShared: boolean } | undefined;
@@ -83,9 +85,27 @@ export class SplitDecider {
 
   /** Records the store's new size estimate, and returns true if the range has grown enough to be scanned again. */
   wantsContents(estimatedBytes: number): boolean {
-    this.#growthBytes -= Math.max(0, estimatedBytes - this.#estimatedBytes);
+    const growth = Math.max(0, estimatedBytes - this.#estimatedBytes);
+    this.#grownBytes += growth;
+    this.#growthBytes -= growth;
     this.#estimatedBytes = estimatedBytes;
     return this.#growthBytes < 0;
+  }
+
+  /**
+   * Whether the range has to be scanned even if it has several tables. A scan takes seconds of CPU time, and would be
+   * repeated by every new leader.
+   */
+  get mayBeOversized(): boolean {
+    return this.#grownBytes > OVERSIZE * this.#limits.rangeBytes;
+  }
+
+  /** Records that the range has several tables, and keeps it whole until it may be oversized. */
+  noteShared(): void {
+    const { rangeBytes } = this.#limits;
+    const bytes = this.#estimatedBytes;
+    this.#large = bytes > rangeBytes ? { cuts: [], bytes, isShared: true } : undefined;
+    this.#growthBytes = Math.min(rangeBytes, OVERSIZE * rangeBytes - this.#grownBytes);
   }
 
   noteContents(contents: Contents): void {

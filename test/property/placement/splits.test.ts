@@ -73,6 +73,17 @@ describe('a large range', () => {
     expect(wanted).toEqual([false, false, false, true]);
   });
 
+  it('is not scanned while it has several tables and cannot be oversized', () => {
+    const watch = new SplitDecider(ALL, LIMITS);
+    expect([watch.wantsContents(7500), watch.mayBeOversized]).toEqual([true, false]);
+    watch.noteShared();
+    expect(watch.cutsBySize()).toEqual([]);
+    expect(watch.whyNotSplit).toContain('several tables');
+    // Compression halves the estimate, and further writes raise it again.
+    expect([watch.wantsContents(3750), watch.wantsContents(4300)]).toEqual([false, true]);
+    expect(watch.mayBeOversized).toBe(true);
+  });
+
   it('is kept whole even without traffic if it contains several tables', () => {
     const watch = new SplitDecider(ALL, LIMITS);
     watch.noteContents(contentsOf(1200));
