@@ -39,17 +39,17 @@ import {
 import { buildMerge } from './build-merge.ts';
 import type { PlanBuilder } from './plan-builder.ts';
 import type { PlanNode } from './plan-node.ts';
-import type { BufferedInsert, PointProgram } from './point-plan.ts';
+import type { BufferedInsert } from './point-plan.ts';
 import { planRowInsert } from './point-insert.ts';
-import type { PlannedInsert } from './statement-planner.ts';
+import type { PlannedWrite } from './statement-planner.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
 import type { RowRules } from './change-writing.ts';
 import { rowShapesOf } from './row-shapes.ts';
 import {
   bufferedInsert,
+  plannedProgram,
   pointDelete,
-  pointInsert,
   pointUpdate,
   pointUpsert,
 } from './point-plan.ts';
@@ -68,11 +68,8 @@ export interface ChangeNode {
   readonly title: string;
   readonly details: readonly string[];
   run(frame: Frame): Steps<Changed>;
-  /** The row program for a statement that changes at most one row, which runs without operators. */
-  readonly point: PointProgram | undefined;
-  readonly rowInsert?: PlannedInsert | undefined;
-  /** True if `point` fires triggers. */
-  readonly firesTriggers?: boolean;
+  /** Set if the statement changes at most one row, and can run without operators. */
+  readonly point: PlannedWrite | undefined;
   /** Set for an INSERT of one row. It may be used only if the plan has `isBareInsert`. */
   readonly buffered?: BufferedInsert | undefined;
 }
@@ -102,7 +99,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   };
   if (isTableOfView(table)) {
     const run = runWith((_frame, _work, scope) => wait(new ViewWriter(table, scope)));
-    return { ...node, point: undefined, rowInsert: undefined, run };
+    return { ...node, point: undefined, run };
   }
   if (tree !== undefined) {
     const isOnlyInserting = change.kind === 'insert' && change.onConflict?.update === undefined;
@@ -114,7 +111,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
       shapes,
     };
     const run = runWith((...given) => wait(createInheritanceWriter(family, ...given)));
-    return { ...node, point: undefined, rowInsert: undefined, run };
+    return { ...node, point: undefined, run };
   }
   if (!isLinked && table.triggers === undefined) {
     const run = (frame: Frame): Steps<Changed> =>
@@ -129,7 +126,6 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   return {
     ...node,
     point: isPoint ? node.point : undefined,
-    rowInsert: isPoint ? node.rowInsert : undefined,
     run: (frame) => counted(run(frame), table, frame),
   };
 }
@@ -221,8 +217,12 @@ function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules
     source,
     title: `Insert on ${table.name}`,
     details: change.onConflict === undefined ? [] : ['On Conflict'],
-    point: isLinked ? undefined : pointOfInsert(change, source, work, writerOf),
-    rowInsert: planRowInsert(builder, change, work, writerOf),
+    point:
+      work.conflict === undefined
+        ? planRowInsert(builder, change, work, writerOf)
+        : isLinked
+          ? undefined
+          : planRowUpsert(change, source, work, writerOf),
     buffered: source.point && bufferedInsert(source.point, work, writerOf),
     isLinked,
     write: (frame, writer) => insertRows(source.open(frame), work, writer, frame),
@@ -245,20 +245,15 @@ function mayWaitIn(items: readonly { readonly expr: Scalar }[] = []): boolean {
   return items.some(({ expr }) => mayWait(expr));
 }
 
-function pointOfInsert(
+function planRowUpsert(
   { table, values, returning, onConflict }: InsertChange,
   { point }: PlanNode,
   work: InsertWork,
   writerOf: (frame: Frame) => TableWriter,
-): PointProgram | undefined {
+): PlannedWrite | undefined {
   const waits = values.some((value) => value !== undefined && mayWait(value));
   const isPlain = !mayWaitIn(returning) && work.policies.length === 0 && !work.isSelfReading;
-  if (point === undefined || !isPlain || waits) {
-    return undefined;
-  }
-  if (onConflict === undefined || work.conflict === undefined) {
-    return pointInsert(point, work, writerOf);
-  }
+  if (point === undefined || !isPlain || waits || onConflict === undefined) return undefined;
   const { arbiters, update } = onConflict;
   const isByKey = arbiters === undefined || arbiters.has(table.primary.id);
   const hasOthers = table.indexes.some((index) => index.isUnique);
@@ -268,7 +263,7 @@ function pointOfInsert(
     if (update.where !== undefined) scalars.push(update.where);
     if (scalars.some(mayWait) || assignsIndexedColumn(table, update.set)) return undefined;
   }
-  return pointUpsert(point, work, work.conflict, writerOf);
+  return plannedProgram(pointUpsert(point, work, must(work.conflict), writerOf), table, 'insert');
 }
 
 function compileConflict(
@@ -326,10 +321,14 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange, rules: RowRules
     source,
     details: [],
     title: `Update on ${table.name}`,
-    firesTriggers: triggers.length > 0,
     point:
       isPlain && source.point !== undefined && !isMoving && !isLinked && triggers.every(isBeforeRow)
-        ? pointUpdate(source.point, work, writerOf, pointTriggers(table, triggers))
+        ? plannedProgram(
+            pointUpdate(source.point, work, writerOf, pointTriggers(table, triggers)),
+            table,
+            'update',
+            triggers.length > 0,
+          )
         : undefined,
     isLinked,
     write: (frame, writer) => updateRows(source.open(frame), work, writer, frame),
@@ -360,7 +359,7 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange, rules: RowRules
     title: `Delete on ${table.name}`,
     point:
       !mayWaitIn(returning) && source.point !== undefined && !isLinked
-        ? pointDelete(source.point, work, writerOf)
+        ? plannedProgram(pointDelete(source.point, work, writerOf), table, 'delete')
         : undefined,
     isLinked,
     write: (frame, writer) => deleteRows(source.open(frame), work, writer, frame),

@@ -28,7 +28,6 @@ import { withRowKeys } from '../binder/current-rows.ts';
 import { ParameterTypes } from '../binder/parameters.ts';
 import { bindQuery, bindTopQuery } from '../binder/query.ts';
 import type { ScopeColumn } from '../binder/scope.ts';
-import { codecOf } from '../exec/table-codec.ts';
 import type { TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import type { Operator } from '../exec/operator.ts';
@@ -59,14 +58,13 @@ import { evaluateIn } from '../compile/row-env.ts';
 import { explained } from './explained.ts';
 import { PlanBuilder } from './plan-builder.ts';
 import type { PointSource } from './point-plan.ts';
-import { pointProject } from './point-plan.ts';
+import { commandTagPrefix, pointProject } from './point-plan.ts';
 import type {
   CursorKey,
   Execution,
   HistoricalRelation,
   Plan,
   PlanRequest,
-  PlannedProgram,
   Running,
   StatementPlanner,
 } from './statement-planner.ts';
@@ -215,8 +213,7 @@ function* planQuery(
       : [],
     pointRead: isPlain ? pointReadOf(node.point, project, subplans) : undefined,
     bufferRow: undefined,
-    rowProgram: undefined,
-    rowInsert: undefined,
+    rowWrite: undefined,
     open: (execution) =>
       checkingViews({ views, viewsOfPolicies }, execution, () =>
         changes
@@ -315,27 +312,6 @@ function pointReadOf(
   );
   const source = slots === undefined ? point : pointProject(point, slots);
   return (execution) => source(pointFrame(execution));
-}
-
-function rowProgramOf(
-  { point, firesTriggers = false }: ChangeNode,
-  table: TableDescriptor,
-  kind: Change['kind'],
-): PlannedProgram | undefined {
-  if (point === undefined) return undefined;
-  const word = commandTagPrefix(kind);
-  const [none, single] = [`${word} 0`, `${word} 1`];
-  return {
-    table: codecOf(table).fence,
-    mayLeave: table.rowSecurity === undefined,
-    firesTriggers,
-    run: (execution) => point(pointFrame(execution)),
-    tag: (count) => (count === 0 ? none : single),
-  };
-}
-
-function commandTagPrefix(kind: Change['kind']): string {
-  return kind === 'insert' ? 'INSERT 0' : kind.toUpperCase();
 }
 
 /** Returns the slot of each result column in the node's rows, or undefined if the rows already have that layout. */
@@ -475,8 +451,7 @@ function* planChange(
       isBareInsert && !changesSettings && buffered
         ? (execution) => buffered(pointFrame(execution))
         : undefined,
-    rowProgram: isPlain && !changesSettings ? rowProgramOf(node, table, change.kind) : undefined,
-    rowInsert: isPlain && !changesSettings && isAlone ? node.rowInsert : undefined,
+    rowWrite: isPlain && !changesSettings && isAlone ? node.point : undefined,
     open: (execution) =>
       checkingViews(ctx, execution, () =>
         openChange(node, change.kind, execution, changes ? shared.values() : undefined),

@@ -22,32 +22,33 @@ import type { InsertWork } from './change-rows.ts';
 import type { WriterOf } from './change-writing.ts';
 import { referentialWork } from './change-writing.ts';
 import type { PlanBuilder } from './plan-builder.ts';
-import { returningOf, valuesOf } from './point-plan.ts';
+import { commandTagOf, returningOf, valuesOf } from './point-plan.ts';
 import type { Execution, NewRow, PlannedInsert } from './statement-planner.ts';
 
-/** Returns undefined if the statement needs the operators. The caller has ruled out triggers and partitions. */
+/** Returns undefined if the statement needs the operators. The caller has ruled out ON CONFLICT, triggers and partitions. */
 export function planRowInsert(
   builder: PlanBuilder,
-  { table, source, values, returning = [], onConflict }: InsertChange,
+  { table, source, values, returning = [] }: InsertChange,
   work: InsertWork,
   writerOf: WriterOf,
 ): PlannedInsert | undefined {
   const listed = source.kind === 'values' && source.rows.length === 1 ? source.rows[0] : undefined;
+  const computed = [...(listed ?? []), ...values].filter((value) => value !== undefined);
   const isPlain =
-    onConflict === undefined &&
     work.policies.length === 0 &&
     !work.isSelfReading &&
     !table.indexes.some(isCheckedAfterwards) &&
     !returning.some(({ expr }) => mayWait(expr)) &&
-    [...(listed ?? []), ...values].every(
-      (value) => value === undefined || waitsOnlyForSequences(value),
-    );
+    computed.every(waitsOnlyForSequences);
   if (listed === undefined || !isPlain) return undefined;
   const items = builder.env([]).compileAllOffloading(listed);
   const returned = returningOf(work.returning);
   const codec = codecOf(table);
   return {
+    kind: 'insert',
     table: codec.fence,
+    usesSequences: computed.some(mayWait),
+    tag: commandTagOf('insert'),
     *prepare(execution): Steps<NewRow | undefined> {
       const links = cachedLinksFrom(table, execution.related);
       if (links === undefined) return undefined;
@@ -71,7 +72,7 @@ export function planRowInsert(
           ),
         );
       };
-      return { mayBeValid, write };
+      return { mayBeValid, run: write };
     },
   };
 }

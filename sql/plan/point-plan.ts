@@ -13,7 +13,10 @@ import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Key } from '../../src/base/span.ts';
+import type { Change } from '../algebra/change.ts';
 import type { LockTarget } from '../algebra/rel.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { codecOf } from '../exec/table-codec.ts';
 import { internalError } from '../errors/sql-error.ts';
 import { decodeRow, lockFailure } from '../exec/operators/scan-operators.ts';
 import type { ScanSpec } from '../exec/operators/scan-operators.ts';
@@ -29,9 +32,10 @@ import type {
 } from './change-rows.ts';
 import { assigned, replaced } from './change-rows.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
-import { NO_ROW, lockOptionsOf, txnOf } from '../compile/frame.ts';
+import { NO_ROW, lockOptionsOf, pointFrame, txnOf } from '../compile/frame.ts';
 import { evaluatedOrOffloaded, evaluating } from '../exec/evaluation-wait.ts';
 import type { PointTriggers } from './point-triggers.ts';
+import type { PlannedProgram } from './statement-planner.ts';
 import type { ScanFilters } from './filters/scan-filter.ts';
 
 /** Produces the single row, or undefined if there is none. Read and evaluation errors are passed on to the caller. */
@@ -41,7 +45,34 @@ export type PointSource = (frame: Frame) => MaybePromise<Datum[] | undefined>;
  * Runs a single-row change. Returns undefined if no row was changed, and otherwise the RETURNING row, which is empty
  * without that clause.
  */
-export type PointProgram = (frame: Frame) => MaybePromise<Row | undefined>;
+type PointProgram = (frame: Frame) => MaybePromise<Row | undefined>;
+
+export function plannedProgram(
+  program: PointProgram,
+  table: TableDescriptor,
+  kind: Change['kind'],
+  firesTriggers = false,
+): PlannedProgram {
+  return {
+    kind: 'program',
+    table: codecOf(table).fence,
+    mayLeave: table.rowSecurity === undefined,
+    firesTriggers,
+    run: (execution) => program(pointFrame(execution)),
+    tag: commandTagOf(kind),
+  };
+}
+
+/** Returns a function that gives the command tag for zero or one changed row. */
+export function commandTagOf(kind: Change['kind']): (count: number) => string {
+  const word = commandTagPrefix(kind);
+  const [none, single] = [`${word} 0`, `${word} 1`];
+  return (count) => (count === 0 ? none : single);
+}
+
+export function commandTagPrefix(kind: Change['kind']): string {
+  return kind === 'insert' ? 'INSERT 0' : kind.toUpperCase();
+}
 
 export interface PointScan {
   /** Yields at most one key of the clustered index. */
@@ -192,21 +223,6 @@ export function pointDelete(
       if (row === undefined) return undefined;
       const key = row[target.key] as Key;
       return returned(writerOf(frame).remove(key, tableRow(row, target)), row, frame);
-    });
-}
-
-export function pointInsert(
-  source: PointSource,
-  { values, returning }: InsertWork,
-  writerOf: WriterOf,
-): PointProgram {
-  const returned = returningOf(returning);
-  return (frame) =>
-    thenMaybe(source(frame), (given) => {
-      if (given === undefined) return undefined;
-      const writer = writerOf(frame);
-      const row = writer.completed(valuesOf(values, given, frame));
-      return returned(writer.insertOne(row), row, frame);
     });
 }
 

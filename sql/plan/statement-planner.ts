@@ -131,8 +131,12 @@ export interface Running {
   readonly changed?: number;
 }
 
-/** The plan for a change of at most one row of one table, shared by all `RowProgram`s of the statement. */
+/** The plan for a change of at most one row of one table, which runs without operators. */
+export type PlannedWrite = PlannedProgram | PlannedInsert;
+
+/** An UPDATE, DELETE or upsert. All `RowProgram`s of the statement share this plan. */
 export interface PlannedProgram {
+  readonly kind: 'program';
   readonly table: TableFence;
   /**
    * True if the program may be sent to other nodes. False for a table with row security, because nodes of earlier
@@ -154,16 +158,19 @@ export interface PlannedProgram {
 
 /** The plan for an INSERT of one row, which may take numbers from sequences and have foreign keys. */
 export interface PlannedInsert {
+  readonly kind: 'insert';
   readonly table: TableFence;
+  readonly usesSequences: boolean;
   /** Computes the row. Returns undefined, before it has had any effect, if the operators must run the statement. */
   prepare(execution: Execution): Steps<NewRow | undefined>;
+  tag(count: number): string;
 }
 
 export interface NewRow {
   /** False if the row violates a foreign key whatever the referenced table contains. */
   readonly mayBeValid: boolean;
   /** Inserts the row in the execution's transaction, and returns the RETURNING row. */
-  readonly write: (execution: Execution) => MaybePromise<Row>;
+  run(execution: Execution): MaybePromise<Row>;
 }
 
 /**
@@ -229,8 +236,7 @@ export interface Plan {
   /** Fast alternative to `open` for a bare INSERT of one row with `Execution.hold`. Returns the row count. */
   readonly bufferRow: ((execution: Execution) => Steps<number>) | undefined;
   /** Fast alternative to `open` for a change of at most one row. */
-  readonly rowProgram: PlannedProgram | undefined;
-  readonly rowInsert: PlannedInsert | undefined;
+  readonly rowWrite: PlannedWrite | undefined;
   /** Returns the EXPLAIN output, one string per result row. */
   explain(how: ExplainRenderOptions): readonly string[];
 }

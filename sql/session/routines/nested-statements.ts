@@ -97,7 +97,7 @@ function notVolatile(command: string): SqlError {
 /** Runs a single-row statement on its fast path. Returns undefined if the plan has none. */
 function* onOneRow(
   ctx: SessionContext,
-  { pointRead, rowProgram, columns }: Plan,
+  { pointRead, rowWrite, columns }: Plan,
   { parameters }: NestedStatement,
   { evalContext, reads }: RunOptions,
 ): Steps<NestedRows | undefined> {
@@ -105,10 +105,14 @@ function* onOneRow(
     const row = yield* wait(pointRead(executionOf(ctx, { parameters, evalContext })));
     return new FewRows(columns, row === undefined ? [] : [row], undefined);
   }
-  if (rowProgram === undefined || rowProgram.firesTriggers) return undefined;
-  const row = yield* wait(rowProgram.run(executionOf(ctx, { parameters, evalContext })));
+  if (rowWrite === undefined || (rowWrite.kind === 'program' && rowWrite.firesTriggers))
+    return undefined;
+  const execution = executionOf(ctx, { parameters, evalContext });
+  const write = rowWrite.kind === 'program' ? rowWrite : yield* rowWrite.prepare(execution);
+  if (write === undefined) return undefined;
+  const row = yield* wait(write.run(execution));
   const count = row === undefined ? 0 : 1;
-  ctx.related.countChanges(rowProgram.table.tableId, count);
+  ctx.related.countChanges(rowWrite.table.tableId, count);
   return new FewRows(columns, row === undefined || columns === undefined ? [] : [row], count);
 }
 

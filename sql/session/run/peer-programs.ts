@@ -52,8 +52,8 @@ export class PeerPrograms {
       this.#plan(planKey, table);
       return false;
     }
-    const program = plan.rowProgram;
-    if (program === undefined || !isSame(program.table, table)) return false;
+    const program = plan.rowWrite;
+    if (program?.kind !== 'program' || !isSame(program.table, table)) return false;
     const done = runProgram(program, () => {
       const parameters = received.parameters(plan.parameterTypes);
       const clock = received.clock();

@@ -6,6 +6,12 @@
  * Reads have no effects, so the results after a failed read are simply discarded.
  */
 import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { run, wait } from '../../../src/base/steps.ts';
+import type { KvTxn } from '../../../src/kv/kv-client.ts';
+import type { Execution, PlannedInsert } from '../../plan/statement-planner.ts';
+import type { LeaderWrite } from './row-program.ts';
+import { checkedInsertOf } from './row-program.ts';
 import { executionOf } from './execution.ts';
 import { BatchedReads } from './batched-reads.ts';
 import type { PipelineOutcome } from './pipeline.ts';
@@ -42,8 +48,9 @@ export class PipelinedPoints {
     const prepared = ctx.prepared.get(statement);
     if (prepared?.description === undefined || ctx.block !== undefined) return undefined;
     const call = pointCallOf(ctx, { prepared, parameters }, ONLY_STATEMENT, 0);
-    // An INSERT without a row program may take a number from a sequence, which a refused batch would lose.
-    return (call?.plan.pointRead ?? call?.plan.rowProgram) && call;
+    const write = call?.plan.rowWrite;
+    // A refused batch would lose the numbers that it has taken from sequences.
+    return write?.kind === 'insert' && write.usesSequences ? undefined : call;
   }
 
   /** Runs a batch of statements of one kind. Never rejects. */
@@ -109,23 +116,47 @@ export class PipelinedPoints {
   async #changes(calls: readonly PointCall[]): Promise<readonly PipelineOutcome[]> {
     const ctx = this.#ctx;
     const { leaderRuns, kv } = ctx.shared;
-    const programs = calls.map(({ plan }) => must(plan.rowProgram));
-    const writes = calls.map(({ plan }) => must(plan.rowInsert ?? plan.rowProgram));
-    const sent = calls.map((call, i) => {
-      return pointProgramOf(ctx, call, must(programs[i]), this.#evalContext());
-    });
-    const settled = await Promise.allSettled(kv.runAllAtLeader(sent, ctx.signal));
+    const sent = await run(this.#writesOf(calls));
+    if (sent.length === 0 && ctx.signal.aborted) return [{ error: ctx.signal.reason as unknown }];
+    const programs = sent.map(({ program }) => program);
+    const settled = await Promise.allSettled(kv.runAllAtLeader(programs, ctx.signal));
     return settled.map((each, i): PipelineOutcome => {
       if (each.status === 'rejected') return { error: each.reason as unknown };
-      const program = must(programs[i]);
+      const { rowWrite, columns } = must(calls[i]).plan;
+      const write = must(rowWrite);
       // A later program may have been refused only because an earlier one was waiting, so only a refusal of the first
       // counts.
-      if (each.value || i === 0) leaderRuns.note(must(writes[i]), each.value);
+      if (each.value || i === 0) leaderRuns.note(write, each.value);
       if (!each.value) return undefined;
-      ctx.shared.changes.add(program.table.tableId, 1);
-      const isReturning = calls[i]?.plan.columns !== undefined;
-      return { tag: program.tag(1), row: isReturning ? sent[i]?.row : undefined };
+      ctx.shared.changes.add(write.table.tableId, 1);
+      return { tag: write.tag(1), row: columns && sent[i]?.row };
     });
+  }
+
+  /** Returns the writes to send, up to the first INSERT that fails. That one reports its error when it runs alone. */
+  *#writesOf(calls: readonly PointCall[]): Steps<readonly LeaderWrite[]> {
+    const writes: LeaderWrite[] = [];
+    for (const call of calls) {
+      const planned = must(call.plan.rowWrite);
+      const write =
+        planned.kind === 'program'
+          ? pointProgramOf(this.#ctx, call, planned, this.#evalContext())
+          : yield* this.#insertOf(call, planned);
+      if (write === undefined) break;
+      writes.push(write);
+    }
+    return writes;
+  }
+
+  *#insertOf({ parameters }: PointCall, planned: PlannedInsert): Steps<LeaderWrite | undefined> {
+    const statement = { parameters, evalContext: this.#evalContext() };
+    const executionIn = (txn?: KvTxn): Execution => executionOf(this.#ctx, statement, txn);
+    try {
+      const row = yield* planned.prepare(executionIn());
+      return row && (yield* wait(checkedInsertOf(planned.table, row, executionIn)));
+    } catch {
+      return undefined;
+    }
   }
 
   /**

@@ -47,7 +47,7 @@ export class CachedPlan {
     this.#catalog = catalog;
     // Single-row plans do not depend on statistics. They must also stay cached, because other nodes rely on finding the
     // plans of row programs here.
-    const isPoint = plan.rowProgram !== undefined || plan.pointRead !== undefined;
+    const isPoint = plan.rowWrite !== undefined || plan.pointRead !== undefined;
     this.#statistics = isPoint ? [] : plan.tables.map(catalog.statisticsOf);
   }
 

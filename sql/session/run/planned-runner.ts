@@ -443,7 +443,7 @@ function finishedPortal({ name, prepared, rows, pointPlan }: Portal): string {
 }
 
 function emptyTag(plan: Plan | undefined): string {
-  return plan?.rowInsert === undefined ? (plan?.rowProgram?.tag(0) ?? 'SELECT 0') : 'INSERT 0 0';
+  return plan?.rowWrite?.tag(0) ?? 'SELECT 0';
 }
 
 /** Returns the remaining rows of a statement that has run on a single-row route. There are none. */

@@ -10,7 +10,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { run, wait } from '../../../src/base/steps.ts';
-import { CheckedWrites, WriteRecorder } from '../../../src/kv/checked-writes.ts';
+import type { KvTxn } from '../../../src/kv/kv-client.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { liftLiterals } from '../../parser/literals.ts';
@@ -24,7 +24,7 @@ import type {
 import type { Datum, Row } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { programTriggers } from './program-triggers.ts';
-import { SentProgram, runProgram } from './row-program.ts';
+import { SentProgram, checkedInsertOf } from './row-program.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { must } from '../../../src/base/assert.ts';
 import { programContext } from '../no-session.ts';
@@ -57,7 +57,7 @@ export interface PointCall {
   readonly maxRows: number;
 }
 
-type Runnable = Pick<PlannedProgram, 'run' | 'firesTriggers'>;
+type Runnable = PlannedProgram | NewRow;
 
 export class PointRunner {
   readonly #ctx: SessionContext;
@@ -121,21 +121,19 @@ export class PointRunner {
 
   #take(call: PointCall, sink: ResultSink): MaybePromise<boolean> {
     const { plan, route } = call;
-    const { rowProgram, rowInsert } = plan;
-    if (rowInsert !== undefined && (rowProgram === undefined || this.#ctx.block === undefined)) {
-      return run(this.#insert(call, rowInsert, sink));
-    }
-    if (rowProgram === undefined) return this.#read(call, sink);
+    const { rowWrite: write } = plan;
+    if (write === undefined) return this.#read(call, sink);
+    if (write.kind === 'insert') return run(this.#insert(call, write, sink));
     switch (route) {
       case 'row at its leader':
-        return this.#runAtLeader(call, rowProgram, sink);
+        return this.#runAtLeader(call, write, sink);
       case 'row with the commit':
-        return this.#defer(call, rowProgram, sink);
+        return this.#defer(call, write, sink);
       case 'row in the block':
-        return this.#runInBlock(call, rowProgram, sink);
+        return this.#runInBlock(call, write, sink);
       default:
-        this.#ctx.shared.leaderRuns.noteSkipped(rowProgram);
-        return this.#runAsTransaction(call, rowProgram, sink);
+        this.#ctx.shared.leaderRuns.noteSkipped(write);
+        return this.#runAsTransaction(call, write, sink);
     }
   }
 
@@ -153,19 +151,18 @@ export class PointRunner {
       if (ctx.sequences.isInUse) yield* ctx.sequences.end();
     }
     if (row === undefined) return false;
-    const program = { run: row.write, firesTriggers: false };
-    if (ctx.block !== undefined) return yield* wait(this.#runInBlock(call, program, sink));
+    if (ctx.block !== undefined) return yield* wait(this.#runInBlock(call, row, sink));
     if (call.route !== 'row at its leader') leaderRuns.noteSkipped(planned);
-    else if (row.mayBeValid) {
-      const recorder = new WriteRecorder(planned.table);
-      const execution = executionOf(ctx, { parameters, evalContext }, recorder);
-      const result = yield* wait(runProgram(program, () => execution));
-      const writes = new CheckedWrites(recorder, ctx.settings.config.lockTimeoutMs);
-      const isDone = result !== undefined && (yield* wait(kv.runAtLeader(writes, ctx.signal)));
-      leaderRuns.note(planned, isDone);
-      if (isDone) return yield* wait(this.#changed('row at its leader', call, result, sink));
+    else {
+      const executionIn = (txn: KvTxn): Execution =>
+        executionOf(ctx, { parameters, evalContext }, txn);
+      const write = yield* wait(checkedInsertOf(planned.table, row, executionIn));
+      const isDone =
+        write !== undefined && (yield* wait(kv.runAtLeader(write.program, ctx.signal)));
+      if (row.mayBeValid) leaderRuns.note(planned, isDone);
+      if (isDone) return yield* wait(this.#changed('row at its leader', call, write.row, sink));
     }
-    return yield* wait(this.#runAsTransaction(call, program, sink));
+    return yield* wait(this.#runAsTransaction(call, row, sink));
   }
 
   /** Runs the write as a single request to the row's leader. Falls back to a transaction if the leader refuses. */
@@ -181,7 +178,7 @@ export class PointRunner {
   }
 
   #runAsTransaction(call: PointCall, program: Runnable, sink: ResultSink): MaybePromise<boolean> {
-    if (program.firesTriggers) return false;
+    if ('firesTriggers' in program && program.firesTriggers) return false;
     const ctx = this.#ctx;
     const block = ctx.newBlock(false);
     ctx.block = block;
@@ -235,10 +232,10 @@ export class PointRunner {
     sink: ResultSink,
   ): MaybePromise<true> {
     const { block, shared } = this.#ctx;
-    const { rowProgram, rowInsert } = call.plan;
+    const write = must(call.plan.rowWrite);
     const count = row === undefined ? 0 : 1;
-    const tag = rowProgram?.tag(count) ?? 'INSERT 0 1';
-    (block ?? shared).changes.add(must(rowProgram ?? rowInsert).table.tableId, count);
+    const tag = write.tag(count);
+    (block ?? shared).changes.add(write.table.tableId, count);
     this.#count(route, tag);
     return respond(call, row, tag, sink);
   }

@@ -27,8 +27,8 @@ export class PointTexts {
   }
 
   note(lifted: LiftedStatement, ready: ReadyPlan): void {
-    const { pointRead, rowProgram, rowInsert } = ready.known.plan;
-    if ((pointRead ?? rowProgram ?? rowInsert) === undefined) return;
+    const { pointRead, rowWrite } = ready.known.plan;
+    if ((pointRead ?? rowWrite) === undefined) return;
     if (ready.known.bytes > PLAN_BYTES_MAX) return;
     if (lifted.text.length <= TEXT_LENGTH_MAX) this.#plans.set(keyOf(lifted), ready);
   }

@@ -14,6 +14,7 @@
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
+import { CheckedWrites, WriteRecorder } from '../../../src/kv/checked-writes.ts';
 import type { KvTxn, RowProgram, TableFence } from '../../../src/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
 import { NO_ROW } from '../../compile/frame.ts';
@@ -21,8 +22,9 @@ import { SqlError } from '../../errors/sql-error.ts';
 import type {
   Execution,
   Plan,
-  PlannedInsert,
+  NewRow,
   PlannedProgram,
+  PlannedWrite,
 } from '../../plan/statement-planner.ts';
 import { decodeBinary, encodeBinary } from '../../types/binary-format.ts';
 import { programContext } from '../no-session.ts';
@@ -42,8 +44,6 @@ const SKIPPED_MAX = 1024;
 const PLAN_KEY_MAX = 4096;
 /** A leader refuses a program from another node whose RETURNING row is larger. */
 const RESULT_BYTES_MAX = 1 << 20;
-
-type PlannedWrite = PlannedProgram | PlannedInsert;
 
 /** Tracks which row programs are worth sending to the leader, with exponential backoff after a refusal. */
 export class LeaderRunBackoff {
@@ -85,7 +85,7 @@ export interface ProgramParts {
   readonly lockTimeoutMs: number;
 }
 
-export class SentProgram implements RowProgram {
+export class SentProgram implements RowProgram, LeaderWrite {
   readonly table: TableFence;
   readonly lockTimeoutMs: number;
   readonly hasResult: boolean;
@@ -99,6 +99,10 @@ export class SentProgram implements RowProgram {
     this.lockTimeoutMs = parts.lockTimeoutMs;
     this.hasResult = parts.plan.columns !== undefined;
     this.#parts = parts;
+  }
+
+  get program(): RowProgram {
+    return this;
   }
 
   run(txn: KvTxn): MaybePromise<boolean> {
@@ -131,6 +135,30 @@ export class SentProgram implements RowProgram {
     this.#runs++;
     this.row = readRow(new ByteReader(bytes));
   }
+}
+
+/** A write that is ready to be sent to its leader. `row` is the RETURNING row once the write has committed. */
+export interface LeaderWrite {
+  readonly program: RowProgram;
+  readonly row: Row;
+}
+
+/**
+ * Runs an INSERT on the assumption that it violates no constraint, which its leader will check. Returns undefined if it
+ * fails anyway.
+ */
+export function checkedInsertOf(
+  table: TableFence,
+  newRow: NewRow,
+  executionIn: (txn: KvTxn) => Execution,
+): MaybePromise<LeaderWrite | undefined> {
+  if (!newRow.mayBeValid) return undefined;
+  const recorder = new WriteRecorder(table);
+  const execution = executionIn(recorder);
+  return thenMaybe(
+    runProgram(newRow, () => execution),
+    (row) => row && { program: new CheckedWrites(recorder, execution.lock.timeoutMs), row },
+  );
 }
 
 /**

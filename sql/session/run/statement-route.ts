@@ -3,7 +3,7 @@
  * the session's state and the client's message. EXPLAIN shows the route, and `GET /status` counts how often each is
  * taken.
  *
- * A single-row statement that specifies its key (`Plan.pointRead`, `rowProgram`, `rowInsert`) has its own fast paths.
+ * A single-row statement that specifies its key (`Plan.pointRead`, `Plan.rowWrite`) has its own fast paths.
  * A fast path may give up before it has written or sent anything. The statement then runs through its plan's operators.
  */
 import type { Counters } from '../../../src/base/counters.ts';
@@ -57,12 +57,11 @@ export function rowRouteOf(
   plan: Plan,
   { isAlone }: Pick<MessageContext, 'isAlone'>,
 ): RowRoute | undefined {
-  const { pointRead, rowProgram, rowInsert, isLatestRead, isReadOnly, columns } = plan;
-  const write = rowInsert ?? rowProgram;
+  const { pointRead, rowWrite: write, isLatestRead, isReadOnly, columns } = plan;
   if (pointRead === undefined && write === undefined) return undefined;
   const { block, settings, shared } = ctx;
   const { isDefaultReadOnly, encoding } = settings.config;
-  if (rowProgram?.firesTriggers === true && !mayFireAtLeader(ctx)) return undefined;
+  if (write?.kind === 'program' && write.firesTriggers && !mayFireAtLeader(ctx)) return undefined;
   if (block === undefined) {
     if (!isAlone) return undefined;
     if (write === undefined) return isLatestRead ? 'latest row' : undefined;
@@ -76,10 +75,10 @@ export function rowRouteOf(
   if ((block.isReadOnly && !isReadOnly) || isPartOfLoad(block, plan)) return undefined;
   // A rollback to a savepoint would drop a deferred statement, and its predicted row count would never be checked.
   const isDeferred =
-    rowProgram !== undefined &&
+    write?.kind === 'program' &&
     columns === undefined &&
     !block.hasSavepoints &&
-    block.txn.mayDefer(rowProgram.table);
+    block.txn.mayDefer(write.table);
   return isDeferred ? 'row with the commit' : 'row in the block';
 }
 

@@ -15,7 +15,7 @@ import { makeHarness } from '../../support/sql-harness.ts';
 class OperatorPlanner extends Planner {
   override *plan(request: PlanRequest): Work<Plan> {
     const plan = yield* super.plan(request);
-    return { ...plan, pointRead: undefined, rowProgram: undefined, rowInsert: undefined };
+    return { ...plan, pointRead: undefined, rowWrite: undefined };
   }
 }
 
