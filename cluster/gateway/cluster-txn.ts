@@ -42,10 +42,11 @@ import type {
   SessionTxn,
   SetAside,
   TableFence,
+  TxnStatement,
 } from '../../src/kv/kv-client.ts';
 import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/kv/kv-errors.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import type { ReadAdvisor, TxnStatement } from '../../src/kv/read-advisor.ts';
+import type { ReadAdvisor } from '../../src/kv/read-advisor.ts';
 import type { ReadFilter } from '../../src/kv/read-filter.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply, RangeReply } from '../protocol/requests.ts';
@@ -57,6 +58,7 @@ import { KnownRows } from './known-rows.ts';
 import { Grants } from './locks/grants.ts';
 import type { FenceLockPorts } from './locks/range-locks.ts';
 import { lockFences, lockKeys, clockReadingForLocks } from './locks/range-locks.ts';
+import { keysWithUpcoming } from './locks/lock-ahead.ts';
 import { getKeys } from './reads/range-gets.ts';
 import type { SkipLockedPorts } from './locks/skip-locked.ts';
 import { lockFreeRows } from './locks/skip-locked.ts';
@@ -104,7 +106,10 @@ export class ClusterTxn implements SessionTxn {
   /** Created on the first lock request, because many transactions lock nothing. */
   #lockClient: LockClient | undefined;
   #knownRows: KnownRows | undefined;
+  #statement: TxnStatement | undefined;
   #advisor: ReadAdvisor | undefined;
+  /** False once a request for the locks of several statements has been refused. */
+  #mayLockAhead = true;
   /** Created on the first read of a statement that has an advisor. */
   #reservations: TxnReservations | undefined;
   /** Whether the last lock request included the read set for validation. */
@@ -144,7 +149,7 @@ export class ClusterTxn implements SessionTxn {
   }
 
   beginStatement(statement: TxnStatement): void {
-    this.#reads.statement = statement;
+    this.#reads.statement = this.#statement = statement;
     this.#advisor = statement.advisor;
     this.#reservations?.reportProgress();
   }
@@ -434,10 +439,60 @@ export class ClusterTxn implements SessionTxn {
       if (known !== undefined) return keys.map((key, i) => this.#lockedRow(key, known[i]));
       const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
       if (spanHasAll(descriptor, keys) && spanHasAll(descriptor, options.alsoRead ?? [])) {
-        return this.#lockInRange(descriptor, keys, table, options);
+        const ahead = isPlain ? this.#lockAhead(descriptor, keys, table, options) : undefined;
+        return ahead ?? this.#lockInRange(descriptor, keys, table, options);
       }
     }
     return this.#lockSlow(keys, table, options);
+  }
+
+  /** Locks the keys together with those of the next statements. Returns undefined if that would save no request. */
+  #lockAhead(
+    range: RangeDescriptor,
+    keys: readonly Key[],
+    table: TableFence,
+    options: LockOptions,
+  ): Promise<LockedRow[]> | undefined {
+    const upcoming = this.#statement?.upcomingLocks;
+    if (upcoming === undefined || !this.#mayLockAhead || !this.#deferred.isEmpty) return undefined;
+    const { router, self } = this.#services;
+    if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
+    // The rows were locked ahead, but were too large to be kept.
+    if (keys.some((key) => this.#grants.locks.has(key))) return undefined;
+    const { strength } = options;
+    const tables = keysWithUpcoming({ keys, table, strength }, upcoming(), range);
+    if (tables === undefined || this.#grants.needsSpans([...tables.keys()])) return undefined;
+    return this.#tryLockAll(range, tables, options).then((values) =>
+      values === undefined
+        ? this.#lock(keys, table, options)
+        : keys.map((key) => this.#lockedRow(key, values.get(key))),
+    );
+  }
+
+  /** Locks all the keys and returns their values. Returns undefined if one is not free, or the range has changed. */
+  async #tryLockAll(
+    range: RangeDescriptor,
+    tables: ReadonlyMap<Key, TableFence>,
+    { strength, timeoutMs }: LockOptions,
+  ): Promise<ReadonlyMap<Key, Uint8Array | undefined> | undefined> {
+    const keys = [...tables.keys()];
+    const fences = [...new Set(tables.values())].flatMap((each) =>
+      this.#fences.fencesToCheck(each),
+    );
+    const options = { strength, timeoutMs, wait: 'nowait' } as const;
+    let reply: LockedReply | undefined;
+    try {
+      reply = await this.#requestLocks(range, { keys, fences, options, isAhead: true });
+    } catch (error) {
+      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
+      this.#grants.noteSkipped(new Set(keys));
+    }
+    this.#mayLockAhead = reply !== undefined;
+    if (reply === undefined) return undefined;
+    await this.#onLocked(range, reply);
+    const values = new Map(keys.map((key, i) => [key, reply.rows[i]?.value]));
+    for (const [key, table] of tables) this.#keepRow(key, values.get(key), table, strength);
+    return values;
   }
 
   async #lockSlow(

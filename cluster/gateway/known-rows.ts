@@ -6,13 +6,14 @@
  * A value is used only at the snapshot and schema version at which it was read, so it is what a snapshot read would
  * return. COMMIT still validates the read, and verifies that a lock was not lost (TXN-6).
  */
+import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { TableFence } from '../../src/kv/kv-client.ts';
 import type { LockStrength } from '../../src/kv/lock-strength.ts';
 import { includes } from '../../src/kv/lock-strength.ts';
 
-/** The limits on the rows that one transaction keeps. All are dropped when either is reached. */
+/** The limits on the rows that one transaction keeps. The oldest rows are dropped first. */
 const ROWS_MAX = 128;
 const BYTES_MAX = 64 << 10;
 
@@ -32,12 +33,15 @@ export class KnownRows {
 
   /** Records the row's value at the snapshot `ts`. */
   add(row: KnownRow, ts: Timestamp): void {
-    const bytes = row.key.length + (row.value?.length ?? 0);
+    const bytes = bytesOf(row);
     if (bytes > BYTES_MAX) return;
-    if (ts !== this.#ts || this.#rows.length >= ROWS_MAX || this.#bytes + bytes > BYTES_MAX) {
+    if (ts !== this.#ts) {
       this.#rows = [];
       this.#bytes = 0;
       this.#ts = ts;
+    }
+    while (this.#rows.length >= ROWS_MAX || this.#bytes + bytes > BYTES_MAX) {
+      this.#bytes -= bytesOf(must(this.#rows.shift()));
     }
     this.#rows.push(row);
     this.#bytes += bytes;
@@ -63,4 +67,8 @@ export class KnownRows {
     }
     return values;
   }
+}
+
+function bytesOf({ key, value }: KnownRow): number {
+  return key.length + (value?.length ?? 0);
 }

@@ -31,7 +31,8 @@ export function lockAfterReservations(
   if (reservations.isEmpty) return undefined;
   const { txnId, strength, wait, timeoutMs } = request;
   reservations.noteProgress(txnId);
-  if (wait !== 'block' || !excludes(strength, 'share')) return undefined;
+  const isWaiting = wait === 'block' || request.isAhead === true;
+  if (!isWaiting || !excludes(strength, 'share')) return undefined;
   if (reservations.hasWriteClaim(txnId)) return undefined;
   const keys = request.keys.filter((key) => !locks.holdsKey(key, txnId));
   const claim = writeClaim(new Map(keys.map((key) => [key, undefined])), {

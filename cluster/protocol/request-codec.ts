@@ -245,6 +245,9 @@ function readResolve(reader: ByteReader, rangeId: number, generation: number): R
   };
 }
 
+const IN_SPANS = 1;
+const AHEAD = 2;
+
 function writeLock(out: ByteWriter, request: LockRequest): void {
   out.key(request.txnId);
   writeKeys(out, request.keys);
@@ -260,7 +263,8 @@ function writeLock(out: ByteWriter, request: LockRequest): void {
   writeKeys(out, request.alsoRead);
   // These fields come last, so that older releases ignore them.
   const isFiltered = hasFilters(request.revalidate);
-  if (request.inSpans === true || isFiltered) out.u8(request.inSpans === true ? 1 : 0);
+  const flags = (request.inSpans === true ? IN_SPANS : 0) | (request.isAhead === true ? AHEAD : 0);
+  if (flags !== 0 || isFiltered) out.u8(flags);
   if (isFiltered) writeFilters(out, request.revalidate);
 }
 
@@ -281,10 +285,18 @@ function readLock(reader: ByteReader, rangeId: number, generation: number): Lock
     fences: readFences(reader),
     fenceLocks: readNumbers(reader),
     alsoRead: readKeys(reader),
-    inSpans: reader.remaining === 0 ? undefined : reader.u8() === 1,
+    inSpans: undefined,
+    isAhead: undefined,
   };
   if (reader.remaining === 0) return request;
-  return { ...request, revalidate: readFilters(reader, request.revalidate) };
+  const flags = reader.u8();
+  return {
+    ...request,
+    inSpans: (flags & IN_SPANS) !== 0,
+    isAhead: (flags & AHEAD) !== 0 || undefined,
+    revalidate:
+      reader.remaining === 0 ? request.revalidate : readFilters(reader, request.revalidate),
+  };
 }
 
 const ONE_PHASE = 1;

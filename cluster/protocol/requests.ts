@@ -116,6 +116,11 @@ export interface LockRequest extends Routed {
   readonly alsoRead: readonly Key[];
   /** Requests span locks, because the transaction has very many row locks. Older releases still take row locks. */
   readonly inSpans?: boolean | undefined;
+  /**
+   * True for a `nowait` request on behalf of several statements that would wait. It still waits for reservations, except
+   * at an older release.
+   */
+  readonly isAhead?: boolean | undefined;
 }
 
 /**

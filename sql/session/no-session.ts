@@ -164,6 +164,13 @@ class ClockContext implements ProgramClock {
 }
 Object.setPrototypeOf(ClockContext.prototype, NO_SESSION);
 
+/** Returns the evaluation context of a row program that runs at its gateway. A call that is too costly fails it. */
+export function gatewayProgramContext(session: EvalContext): EvalContext {
+  return programContext(session, session.offloader && REFUSING_OFFLOADER);
+}
+
+const REFUSING_OFFLOADER = leaderContext().offloader;
+
 /** Returns the evaluation context of a row program, with a copy of `clock`. */
 export function programContext(clock: ProgramClock, offloader?: Offloader): EvalContext {
   return new ClockContext(clock, offloader) as ProgramClock as EvalContext;

@@ -214,6 +214,11 @@ export interface Session {
    * far as their order allows. The results are the same as if they had arrived one by one. Never rejects.
    */
   pipeline(statements: readonly BoundStatement[], sink: PipelineSink): Promise<void>;
+  /**
+   * Set by a connection that can look ahead. It returns the statements that the client has sent after the running
+   * Execute, without consuming them.
+   */
+  upcoming: (() => Iterable<UpcomingStatement>) | undefined;
   closeStatement(name: string): void;
   closePortal(name: string): void;
   /** Handles a Sync message: commits the implicit transaction, or rolls it back after an error. */
@@ -238,6 +243,14 @@ export interface BoundStatement {
   /** Name of the prepared statement. */
   readonly statement: string;
   readonly parameters: readonly Datum[];
+}
+
+/** A Bind and Execute that the connection has received but not handled yet. */
+export interface UpcomingStatement {
+  /** Name of the prepared statement. */
+  readonly statement: string;
+  /** Decodes the parameters. Throws if they are invalid. */
+  parameters(description: PreparedDescription, reading: ReadContext): readonly Datum[];
 }
 
 /** Receives the results of pipelined statements, in the order in which they were sent. */

@@ -7,6 +7,7 @@
  * can be answered immediately completes without a promise.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { UpcomingLock } from '../../src/kv/kv-client.ts';
 import type { KvError } from '../../src/kv/kv-errors.ts';
 import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
 import { fromKv } from '../errors/from-kv.ts';
@@ -27,6 +28,7 @@ import type { PipelineOutcome, PipelinePorts } from './run/pipeline.ts';
 import { runPipeline } from './run/pipeline.ts';
 import { PipelinedPoints } from './run/pipelined-points.ts';
 import { PointRunner } from './run/point-runner.ts';
+import { upcomingLocks } from './run/upcoming-locks.ts';
 import type { Portal } from './run/portal.ts';
 import {
   ALLOWED_IN_FAILED,
@@ -49,6 +51,7 @@ import type {
   ResultSink,
   Session,
   TransactionStatus,
+  UpcomingStatement,
 } from './session-api.ts';
 import type { SessionActivity, SessionContext } from './session-context.ts';
 import type { SequenceState } from './sequence-state.ts';
@@ -74,6 +77,7 @@ import { RoutineRunner } from './routines/routine-runner.ts';
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
 export class QuorateSession implements Session {
+  upcoming: (() => Iterable<UpcomingStatement>) | undefined;
   readonly #ctx: SessionContext;
   readonly #runner: StatementRunner;
   readonly #points: PointRunner;
@@ -361,11 +365,13 @@ export class QuorateSession implements Session {
     if (block !== undefined) {
       source = sourceOf(statement, query, undefined, portal, call.maxRows);
       attachAdvisor(this.#ctx, statement, 'query', query);
+      if (portal !== undefined) statement.upcomingLocks = this.#upcomingLocks;
       block.txn.beginStatement(statement);
       sink = recorder.begin('query', sink);
     }
     if (portal !== undefined) portal.isRunning = true;
     const finish = (isDone: boolean): MaybePromise<void> => {
+      statement.upcomingLocks = undefined;
       if (source !== undefined && isDone) {
         recorder.setColumns(call.plan.columns);
         recorder.finish(source);
@@ -383,6 +389,7 @@ export class QuorateSession implements Session {
       return undefined;
     };
     const fail = (error: unknown): MaybePromise<void> => {
+      statement.upcomingLocks = undefined;
       if (portal !== undefined) portal.isRunning = false;
       if (this.#replayer.accepts(error, portal)) {
         if (block !== undefined) block.lastAdvisor = lastAdvisor;
@@ -403,6 +410,9 @@ export class QuorateSession implements Session {
     this.#pointTimer ??= this.#startTimer();
     return done.then(finish, fail);
   }
+
+  readonly #upcomingLocks = (): Iterable<UpcomingLock> =>
+    upcomingLocks(this.#ctx, this.upcoming?.() ?? []);
 
   *#replayed(conflict: KvError, statement: () => Steps<void>): Steps<void> {
     yield* this.#replayer.replay(conflict);

@@ -29,9 +29,9 @@ import type {
   SessionTxn,
   SetAside,
   TableFence,
+  TxnStatement,
 } from '../../src/kv/kv-client.ts';
 import type { TableUse } from '../../src/kv/lock-queue.ts';
-import type { TxnStatement } from '../../src/kv/read-advisor.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { scanIn, valueIn } from '../catalog/temporary/temporary-rows.ts';
 import type { TemporaryMark, TemporaryStore } from '../catalog/temporary/temporary-store.ts';

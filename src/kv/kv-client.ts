@@ -23,7 +23,7 @@ import type {
 } from './kv-advisory-lock.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { FilterDecoder, ReadFilter } from './read-filter.ts';
-import type { TxnStatement } from './read-advisor.ts';
+import type { ReadAdvisor } from './read-advisor.ts';
 import type { ScanPieces } from './scan-programs.ts';
 import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
@@ -114,6 +114,23 @@ export interface LockOptions {
 export interface FencedKey {
   readonly key: Key;
   readonly table: TableFence;
+}
+
+/** A statement as its transaction knows it. */
+export interface TxnStatement {
+  /** A statement without an advisor takes no reservations. */
+  readonly advisor?: ReadAdvisor | undefined;
+  /**
+   * Returns the locks that the client's next statements will request, in order. It may be set only while a statement
+   * runs that makes a single lock request.
+   */
+  readonly upcomingLocks?: (() => Iterable<UpcomingLock>) | undefined;
+}
+
+export interface UpcomingLock {
+  readonly keys: readonly Key[];
+  readonly table: TableFence;
+  readonly strength: LockStrength;
 }
 
 /** Options of `KvTxn.lockSkipLocked`, which implements `SKIP LOCKED`. */

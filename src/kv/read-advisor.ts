@@ -44,8 +44,3 @@ export interface ReadAdvisor {
   /** Called on one advisor for each table that a transaction has read, if that transaction has written or aborted. */
   noteWriterEnd(tableId: number, isAborted: boolean): void;
 }
-
-/** A statement as its transaction knows it. A statement without an advisor takes no reservations. */
-export interface TxnStatement {
-  readonly advisor?: ReadAdvisor | undefined;
-}

@@ -6,7 +6,12 @@
 import type { MaybePromise } from '../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../base/maybe-promise.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
-import type { PreparedDescription, ResultColumn, Session } from '../../sql/session/session-api.ts';
+import type {
+  PreparedDescription,
+  ResultColumn,
+  Session,
+  UpcomingStatement,
+} from '../../sql/session/session-api.ts';
 import { decodeBinary } from '../../sql/types/binary-format.ts';
 import type { Datum } from '../../sql/types/datum.ts';
 import type { SqlType } from '../../sql/types/sql-type.ts';
@@ -48,6 +53,16 @@ export class ExtendedProtocol {
       parametersOf: (bind, description) =>
         this.#parametersOf(bind, description, this.#session.reading()),
     });
+    this.#session.upcoming = () => this.#upcoming();
+  }
+
+  *#upcoming(): Generator<UpcomingStatement, void> {
+    for (const bind of this.#input.peekExecutions()) {
+      yield {
+        statement: bind.statement,
+        parameters: (description, reading) => this.#parametersOf(bind, description, reading),
+      };
+    }
   }
 
   handle(message: ExtendedMessage): MaybePromise<void> {

@@ -81,6 +81,10 @@ const GSSENC_REQUEST = 80877104;
  */
 const TLS_HANDSHAKE = 0x1603;
 const COPY_DATA = 0x64;
+const BIND = 0x42;
+const EXECUTE = 0x45;
+/** Describe, Flush and Sync. */
+const PASSED_OVER: readonly number[] = [0x44, 0x48, 0x53];
 
 export class FrontendDecoder {
   #buffer: Buffer = Buffer.alloc(0);
@@ -261,8 +265,31 @@ export class FrontendDecoder {
     if (this.#partsWanted > 0) return false;
     const at = this.#offset + (behind === undefined ? 0 : REST_BYTES[behind]);
     const available = this.#buffer.length - at;
-    if (available < 5 || this.#buffer[at] !== 0x42) return false;
+    if (available < 5 || this.#buffer[at] !== BIND) return false;
     return available > this.#buffer.readUInt32BE(at + 1);
+  }
+
+  /**
+   * Yields the buffered Bind messages whose portals are executed next, without consuming anything. It passes over
+   * Describe, Flush and Sync, and stops at any other message. It must be finished or dropped before the next `push`.
+   */
+  *peekExecutions(): Generator<Extract<FrontendMessage, { kind: 'bind' }>, void> {
+    const buffer = this.#buffer;
+    let bind: Extract<FrontendMessage, { kind: 'bind' }> | undefined;
+    for (let at = this.#offset; at + 5 <= buffer.length;) {
+      const type = buffer[at] ?? 0;
+      const [start, end] = [at + 5, at + 1 + buffer.readUInt32BE(at + 1)];
+      if (end < start || end > buffer.length) return;
+      at = end;
+      if (PASSED_OVER.includes(type)) continue;
+      if (type !== (bind === undefined ? BIND : EXECUTE)) return;
+      const message = tryDecode(type, new MessageReader(buffer, start, end, this.encoding));
+      if (message?.kind === 'bind') bind = message;
+      else if (message?.kind === 'execute' && message.portal === bind?.portal) {
+        yield bind;
+        bind = undefined;
+      } else return;
+    }
   }
 
   #isNext(bytes: Buffer): boolean {
@@ -285,6 +312,16 @@ export class FrontendDecoder {
     if (!heapHasRoomFor(2 * length)) this.#refuse();
     this.#buffer = Buffer.alloc(0);
     this.#offset = 0;
+  }
+}
+
+/** Returns undefined for a malformed message. Its error is reported when the message is consumed. */
+function tryDecode(type: number, reader: MessageReader): FrontendMessage | undefined {
+  try {
+    return decodeMessage(type, reader);
+  } catch (error) {
+    if (error instanceof SqlError || error instanceof ProtocolError) return undefined;
+    throw error;
   }
 }
 

@@ -51,6 +51,7 @@ export interface WantedLocks {
   readonly options: Pick<LockOptions, 'strength' | 'timeoutMs' | 'alsoRead'> &
     Pick<LockRequest, 'wait'>;
   readonly limitRows?: number;
+  readonly isAhead?: boolean;
   /**
    * The gateway's clock reading, set if this request should double as the transaction's gather
    * (`LockRequest.isOpening`).
@@ -94,6 +95,7 @@ export class LockClient {
       isOpening: opening !== undefined,
       revalidate: readsIn(descriptor),
       inSpans: grants.needsSpans(keys),
+      isAhead: wanted.isAhead,
     };
     const { clock } = this.#services.env;
     const waitedMs = this.#waitedMs;

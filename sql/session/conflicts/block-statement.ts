@@ -2,6 +2,7 @@
  * A statement that a client has run in a transaction block. The read set remembers it for each of its reads, so that a
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
+import type { TxnStatement } from '../../../src/kv/kv-client.ts';
 import type { CurrentUser } from '../session-user.ts';
 import type { StatementAdvisor } from './statement-advisor.ts';
 
@@ -14,6 +15,7 @@ export class BlockStatement {
   readonly user: CurrentUser;
   /** Decides which of the statement's reads take reservations. Undefined if none does. */
   advisor: StatementAdvisor | undefined;
+  upcomingLocks: TxnStatement['upcomingLocks'];
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */
   constructor(user: CurrentUser, source: string, start = 0, end = source.length) {

@@ -27,7 +27,7 @@ import { programTriggers } from './program-triggers.ts';
 import { SentProgram, checkedInsertOf } from './row-program.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { must } from '../../../src/base/assert.ts';
-import { programContext } from '../no-session.ts';
+import { gatewayProgramContext } from '../no-session.ts';
 import { executionOf } from './execution.ts';
 import { liftedValues } from './lifted-literals.ts';
 import type { Portal } from './portal.ts';
@@ -202,7 +202,7 @@ export class PointRunner {
     const ctx = this.#ctx;
     const { plan, planKey, parameters } = call;
     // The statement runs after its session has moved on.
-    const clock = programContext(this.evalContext());
+    const clock = gatewayProgramContext(this.evalContext());
     const deferred = new SentProgram({
       plan,
       program,

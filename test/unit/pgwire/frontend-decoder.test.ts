@@ -135,3 +135,24 @@ describe('frontend decoder', () => {
     );
   });
 });
+
+describe('peeking at pipelined executions', () => {
+  const bind = (statement: string, portal = ''): Buffer => serialize.bind({ statement, portal });
+  const execute = serialize.execute();
+  const first = [bind('a'), serialize.describe({ type: 'P' }), execute, serialize.sync()];
+
+  it.each<[string, Buffer[], string]>([
+    ['the end of the input', [bind('b'), execute], 'ab'],
+    ['an incomplete message', [bind('b'), execute.subarray(0, 7)], 'a'],
+    ['a Parse', [serialize.parse({ name: 'b', text: '' }), bind('b'), execute], 'a'],
+    ['a portal that is not executed', [bind('b', 'p'), execute, bind('c'), execute], 'a'],
+    ['a malformed Bind', [Buffer.from('4200000005ff', 'hex'), execute], 'a'],
+    ['an invalid length', [Buffer.from('5300000000', 'hex'), bind('b'), execute], 'a'],
+  ])('stops at %s, and consumes nothing', (_, rest, names) => {
+    const decoder = new FrontendDecoder();
+    const bytes = Buffer.concat([...first, ...rest]);
+    decoder.push(bytes);
+    expect([...decoder.peekExecutions()].map(({ statement }) => statement).join('')).toBe(names);
+    expect(decoder.bufferedBytes()).toBe(bytes.length);
+  });
+});

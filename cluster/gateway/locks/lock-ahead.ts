@@ -1,0 +1,33 @@
+/**
+ * Locks the rows of pipelined statements in one request. While a single-row statement asks for its locks, the client's
+ * next statements may already be waiting in the input buffer. The request then includes their keys, and they find their
+ * rows in `KnownRows`.
+ *
+ * The request takes all locks or none, and never queues for a row. It therefore adds no deadlocks, and a lock timeout
+ * is still reported for the statement that waits. After a refusal, each statement locks its own rows.
+ */
+import type { Key, Span } from '../../../src/base/span.ts';
+import { spanHasAll } from '../../../src/base/span.ts';
+import type { TableFence, UpcomingLock } from '../../../src/kv/kv-client.ts';
+
+/** A request takes no further statements once it has this many keys. */
+const KEYS_MAX = 48;
+
+/**
+ * Returns the keys to lock with their tables, in statement order and starting with `own`. It stops at the first
+ * statement that needs another range or lock strength. Returns undefined if that leaves no further key.
+ */
+export function keysWithUpcoming(
+  own: UpcomingLock,
+  upcoming: Iterable<UpcomingLock>,
+  range: Span,
+): ReadonlyMap<Key, TableFence> | undefined {
+  const tables = new Map(own.keys.map((key) => [key, own.table]));
+  const ownCount = tables.size;
+  for (const { keys, table, strength } of upcoming) {
+    if (strength !== own.strength || !spanHasAll(range, keys)) break;
+    for (const key of keys) if (!tables.has(key)) tables.set(key, table);
+    if (tables.size >= KEYS_MAX) break;
+  }
+  return tables.size > ownCount ? tables : undefined;
+}
