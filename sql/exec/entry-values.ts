@@ -47,8 +47,8 @@ export function includedReader(
     decode(bytes, out, endOfPieces(bytes, start), end);
 }
 
-export function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, byteLength);
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 function endOfPieces(bytes: Buffer, start: number): number {
