@@ -31,10 +31,12 @@ const DATA: Data = {
   },
 };
 
+/** A write waits for its fsyncs, so it needs several seconds to run often enough for V8 to optimize it. */
+const WARM_UP_MS = 6000;
 const TRIGGER_LIMITS = { bar: 2, aim: 1 };
 
 function timedQuery(name: string, title: string, sql: string, limits = TRIGGER_LIMITS): TimedQuery {
-  return { name: `routines-${name}`, title, sql, limits, data: DATA };
+  return { name: `routines-${name}`, title, sql, limits, data: DATA, warmUpMs: WARM_UP_MS };
 }
 
 export const ROUTINE_GROUP: Group = groupOf(

@@ -12,6 +12,7 @@ const WARM_UP_MS = 1000;
 export interface TimedQuery extends ComparedTask {
   readonly sql: string;
   readonly data: Data;
+  readonly warmUpMs?: number;
 }
 
 export interface Data {
@@ -38,7 +39,7 @@ async function timeOf(
 }
 
 export function cellOf(
-  { name, sql, data }: Omit<TimedQuery, 'title' | 'limits'>,
+  { name, sql, data, warmUpMs = WARM_UP_MS }: Omit<TimedQuery, 'title' | 'limits'>,
   side: Side,
 ): Cell {
   const cell = cellName(name, side);
@@ -52,7 +53,7 @@ export function cellOf(
           await session.query('vacuum analyze');
         });
         // A short warm-up is used instead of `--warmup`, which would take longer than all measurement windows together.
-        if (repetition === 1) await timeOf(session, sql, WARM_UP_MS);
+        if (repetition === 1) await timeOf(session, sql, warmUpMs);
         const { micros, answer } = await timeOf(session, sql, seconds * 1000 * WINDOW_SHARE);
         answers.set(cell, answer);
         return { value: micros, failed: 0, violations: [] };
