@@ -7,7 +7,9 @@ import {
   routinesCalledBy,
   hasSubquery,
   isImmutable,
+  isSettingChange,
   mayWait,
+  someScalar,
 } from '../algebra/walk.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { BindContext } from '../binder/bind-context.ts';
@@ -159,7 +161,7 @@ export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types }) => {
   return {
     isImmutable: isImmutable(scalar),
     asksForNames: looksUpObjectNames(scalar),
-    mayWait: mayWait(scalar),
+    mayWait: mayWait(scalar) || someScalar(scalar, isSettingChange),
     routine: routinesCalledBy(scalar)[0],
     test: (given, ctx) => compiled([given], frameOf(ctx)),
   };
