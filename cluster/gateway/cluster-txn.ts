@@ -457,10 +457,15 @@ export class ClusterTxn implements SessionTxn {
     if (upcoming === undefined || !this.#mayLockAhead || !this.#deferred.isEmpty) return undefined;
     const { router, self } = this.#services;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
-    // The rows were locked ahead, but were too large to be kept.
+    // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
     if (keys.some((key) => this.#grants.locks.has(key))) return undefined;
     const { strength } = options;
-    const tables = keysWithUpcoming({ keys, table, strength }, upcoming(), range);
+    const tables = keysWithUpcoming(
+      { keys, table, strength },
+      upcoming(),
+      range,
+      this.#grants.locks,
+    );
     if (tables === undefined || this.#grants.needsSpans([...tables.keys()])) return undefined;
     return this.#tryLockAll(range, tables, options).then((values) =>
       values === undefined

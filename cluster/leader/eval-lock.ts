@@ -64,6 +64,8 @@ const GIVEN_UP: RangeReply = { kind: 'unavailable', reason: 'the lock request wa
  * by a gateway of an older release, or by a transaction whose keys interleave with those of another large transaction.
  */
 const LOCKS_PER_TXN_MAX = 200_000;
+/** A look-ahead request is refused if its rows are larger than this. Its gateway could not keep them. */
+const AHEAD_BYTES_MAX = 60 << 10;
 
 export function lockRows(
   replica: Replica,
@@ -97,6 +99,7 @@ function lockOrWait(
     const fence = replica.fences.keyOf(tableId);
     if (!leader.locks.isClaimed(fence)) continue;
     if (leader.locks.tryAcquire(fence, request.txnId, 'share')) continue;
+    if (request.isAhead === true) return { kind: 'lockRefused', reason: 'notAvailable' };
     return waitForSchema(replica, leader, request, { fence, cancellation });
   }
   const queued = lockAfterReservations(replica, leader, request, cancellation);
@@ -332,6 +335,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   }
   const { mvcc, hlc } = replica.host;
   const rows: { value: Uint8Array | undefined; isGranted: boolean }[] = [];
+  let bytes = 0;
   for (const key of job.keys) {
     if (job.skipped.has(key)) {
       rows.push({ value: undefined, isGranted: false });
@@ -340,6 +344,8 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     const newest = mvcc.newest(key);
     if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
     rows.push({ value: newest?.value, isGranted: !job.changed.has(key) });
+    bytes += key.length + (newest?.value?.length ?? 0);
+    if (request.isAhead === true && bytes > AHEAD_BYTES_MAX) return refuseNowait(job);
   }
   for (const key of request.alsoRead) {
     const newest = mvcc.newest(key);

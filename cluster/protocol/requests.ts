@@ -117,8 +117,8 @@ export interface LockRequest extends Routed {
   /** Requests span locks, because the transaction has very many row locks. Older releases still take row locks. */
   readonly inSpans?: boolean | undefined;
   /**
-   * True for a `nowait` request on behalf of several statements that would wait. It still waits for reservations, except
-   * at an older release.
+   * True for a look-ahead request (lock-ahead.ts), whose `wait` is `nowait`. It still waits for reservations, but not
+   * for schema changes. Older releases treat it as an ordinary NOWAIT.
    */
   readonly isAhead?: boolean | undefined;
 }

@@ -116,7 +116,7 @@ export interface FencedKey {
   readonly table: TableFence;
 }
 
-/** A statement as its transaction knows it. */
+/** The per-statement options of a transaction. */
 export interface TxnStatement {
   /** A statement without an advisor takes no reservations. */
   readonly advisor?: ReadAdvisor | undefined;

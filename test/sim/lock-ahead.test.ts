@@ -9,6 +9,7 @@ const STATEMENTS = {
   add: 'UPDATE item SET n = n + 1 WHERE id = $1 RETURNING n',
   read: 'SELECT n FROM item WHERE id = $1',
   note: 'INSERT INTO note VALUES ($1, 1)',
+  claim: 'UPDATE wide SET body = body WHERE id = $1',
   sum: 'SELECT sum(n) FROM item WHERE id < $1',
 };
 type Call = readonly [name: keyof typeof STATEMENTS, id: number];
@@ -44,6 +45,7 @@ async function open() {
   await setting.all(client, [
     'CREATE TABLE item (id int PRIMARY KEY, n int CHECK (n < 100))',
     'CREATE TABLE note (id int PRIMARY KEY, item int REFERENCES item)',
+    'CREATE TABLE wide (id int PRIMARY KEY, body text)',
     'INSERT INTO item SELECT i, CASE i WHEN 99 THEN 99 ELSE 0 END FROM generate_series(1, 200) i',
     'SET reservation_timeout = 0',
     'BEGIN',
@@ -118,6 +120,30 @@ describe('pipelined single-row statements in a block', () => {
       'COMMIT',
     ]);
     expect(await setting.world.settle(waiting)).toEqual(['1', '1', '8']);
+  });
+
+  it('wait for a table lock at the statement that needs the table', async () => {
+    const { setting, client, other, counted } = await open();
+    await setting.all(other, ['BEGIN', 'LOCK TABLE item']);
+    await setting.all(client, ["SET LOCAL lock_timeout = '1s'"]);
+    const calls: Call[] = [['claim', 1], ['claim', 2], ...adds(3)];
+    expect((await counted(calls))[0]).toEqual(['', '', '55P03']);
+  });
+
+  it('do not upgrade a lock ahead', async () => {
+    const { setting, client, other, counted } = await open();
+    await setting.all(other, ['BEGIN', 'SELECT FROM item WHERE id = 4 FOR UPDATE']);
+    await setting.all(client, ['SELECT FROM item WHERE id = 3 FOR SHARE', 'SAVEPOINT s']);
+    expect((await counted(adds(99, 3, 4)))[0]).toEqual(['23514']);
+    await setting.all(client, ['ROLLBACK TO s']);
+    const shared = await setting.all(other, ['SELECT FROM item WHERE id = 3 FOR SHARE NOWAIT']);
+    expect(shared).toEqual(['SELECT 1']);
+  });
+
+  it('fetch large rows one by one', async () => {
+    const { setting, other, counted } = await open();
+    await setting.all(other, ["INSERT INTO wide SELECT generate_series(1, 3), repeat('x', 40000)"]);
+    expect((await counted([1, 2, 3].map((id) => ['claim', id])))[1]).toBe(4);
   });
 
   it('release the rows of statements that never ran', async () => {

@@ -107,6 +107,7 @@ describe('an INSERT of one row with a serial key and a foreign key', () => {
   it.each([
     'current_schema() IS NOT NULL',
     "nextval('child_id_seq') > 0",
+    "set_config('app.checked', 'yes', false) = 'yes'",
     "'parent'::regclass::text = 'parent'",
     'txid_current() > 0',
     "set_config('app.seen', 'yes', false) = 'yes'",

@@ -3,12 +3,14 @@
  * next statements may already be waiting in the input buffer. The request then includes their keys, and they find their
  * rows in `KnownRows`.
  *
- * The request takes all locks or none, and never queues for a row. It therefore adds no deadlocks, and a lock timeout
+ * The request takes all locks or none, and never queues for a row or a table. It therefore adds no deadlocks, and a lock timeout
  * is still reported for the statement that waits. After a refusal, each statement locks its own rows.
  */
 import type { Key, Span } from '../../../src/base/span.ts';
 import { spanHasAll } from '../../../src/base/span.ts';
 import type { TableFence, UpcomingLock } from '../../../src/kv/kv-client.ts';
+import type { LockStrength } from '../../../src/kv/lock-strength.ts';
+import { includes } from '../../../src/kv/lock-strength.ts';
 
 /** A request takes no further statements once it has this many keys. */
 const KEYS_MAX = 48;
@@ -21,11 +23,14 @@ export function keysWithUpcoming(
   own: UpcomingLock,
   upcoming: Iterable<UpcomingLock>,
   range: Span,
+  held: ReadonlyMap<Key, LockStrength>,
 ): ReadonlyMap<Key, TableFence> | undefined {
   const tables = new Map(own.keys.map((key) => [key, own.table]));
   const ownCount = tables.size;
   for (const { keys, table, strength } of upcoming) {
     if (strength !== own.strength || !spanHasAll(range, keys)) break;
+    // A refusal would not undo the upgrade of a lock.
+    if (keys.some((key) => !includes(held.get(key) ?? strength, strength))) break;
     for (const key of keys) if (!tables.has(key)) tables.set(key, table);
     if (tables.size >= KEYS_MAX) break;
   }

@@ -391,6 +391,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         fenceLocks: request.fenceLocks,
         alsoRead: request.alsoRead,
         inSpans: request.inSpans,
+        isAhead: request.isAhead,
       };
     case 'prepare':
       return {

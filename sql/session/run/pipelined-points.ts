@@ -133,7 +133,7 @@ export class PipelinedPoints {
     });
   }
 
-  /** Returns the writes to send, up to the first INSERT that fails. That one reports its error when it runs alone. */
+  /** Returns the writes to send, up to the first INSERT that fails. That INSERT reports its error when it runs alone. */
   *#writesOf(calls: readonly PointCall[]): Steps<readonly LeaderWrite[]> {
     const writes: LeaderWrite[] = [];
     for (const call of calls) {

@@ -201,7 +201,7 @@ export class PointRunner {
   #defer(call: PointCall, program: PlannedProgram, sink: ResultSink): MaybePromise<boolean> {
     const ctx = this.#ctx;
     const { plan, planKey, parameters } = call;
-    // The statement runs after its session has moved on.
+    // The statement runs at commit, without its session.
     const clock = gatewayProgramContext(this.evalContext());
     const deferred = new SentProgram({
       plan,
