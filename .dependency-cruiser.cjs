@@ -69,19 +69,19 @@ module.exports = {
       from: { pathNot: '^src/(base/probe\\.ts|sim/probes\\.ts)' },
       to: { path: '^src/base/probe-state' },
     },
-    only('base', '^src/base/', '^src/base/'),
-    only('ports', '^src/env/[^/]+$', '^src/(base|env)/'),
-    only('kv', '^src/kv/', '^src/(base|kv)/'),
+    only('base', '^src/base/[^/]+$', '^src/base/[^/]+$'),
+    only('ports', '^src/base/env/[^/]+$', '^src/base/([^/]+$|env/)'),
+    only('kv', '^src/base/kv/', '^src/base/([^/]+$|kv/)'),
     only(
       'env-node',
-      '^src/env/node/',
-      '^(src/(base|env)/|node_modules/(pino|@types)|node:|[a-z0-9_/]+$)',
+      '^src/base/env/node/',
+      '^(src/base/([^/]+$|env/)|node_modules/(pino|@types)|node:|[a-z0-9_/]+$)',
     ),
-    only('raft', '^cluster/raft/', '^(src/base/|src/env/env\\.ts|cluster/raft/)'),
+    only('raft', '^cluster/raft/', '^(src/base/[^/]+$|src/base/env/env\\.ts|cluster/raft/)'),
     only(
       'cluster',
       '^cluster/',
-      '^(src/(base|env|kv)/|storage/|cluster/|node_modules/(msgpackr|@types))',
+      '^(src/base/|storage/|cluster/|node_modules/(msgpackr|@types))',
     ),
     {
       name: 'leaders-and-replicas-know-no-gateway',
@@ -98,7 +98,7 @@ module.exports = {
     only(
       'storage',
       '^storage/',
-      '^(src/(base|env)/|storage/|node_modules/(classic-level|@types)|zlib$)',
+      '^(src/base/([^/]+$|env/)|storage/|node_modules/(classic-level|@types)|zlib$)',
     ),
     {
       name: 'one-home-of-classic-level',
@@ -109,7 +109,7 @@ module.exports = {
     only(
       'sql',
       '^sql/',
-      '^(src/(base|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)',
+      '^(src/base/([^/]+$|kv/)|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)',
     ),
     ...sqlLayers,
     {
@@ -124,7 +124,7 @@ module.exports = {
       from: { pathNot: '^sql/parser/' },
       to: { path: 'node_modules/chevrotain' },
     },
-    only('pgwire', '^src/pgwire/', '^(src/(base|env|pgwire)/|sql/(session|types|errors)/)'),
+    only('pgwire', '^src/pgwire/', '^(src/base/([^/]+$|env/)|src/pgwire/|sql/(session|types|errors)/)'),
     {
       name: 'simulation-is-imported-by-its-commands-only',
       severity: 'error',
@@ -134,7 +134,7 @@ module.exports = {
     only(
       'sim',
       '^src/sim/',
-      '^(src/(base|env/[^/]+$|kv|check|node|sim|console/[^/]+$)|cluster/|storage/|sql/|[a-z_/]+$|node_modules/@types)',
+      '^(src/(base/(?!env/node/)|check|node|sim|console/[^/]+$)|cluster/|storage/|sql/|[a-z_/]+$|node_modules/@types)',
     ),
     only(
       'import',

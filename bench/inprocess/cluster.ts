@@ -6,18 +6,18 @@
 import { Counters } from '../../src/base/counters.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import type { NodeId } from '../../src/base/ids.ts';
-import type { Disk, DiskFile } from '../../src/env/disk.ts';
-import type { Logger, Network, NetworkHandlers } from '../../src/env/env.ts';
+import type { Disk, DiskFile } from '../../src/base/env/disk.ts';
+import type { Logger, Network, NetworkHandlers } from '../../src/base/env/env.ts';
 import type {
   ListenAddress,
   Listener,
   SocketHandlers,
   Sockets,
   StreamSocket,
-} from '../../src/env/sockets.ts';
-import { nodeClock } from '../../src/env/node/node-clock.ts';
-import { nodeRandom } from '../../src/env/node/node-random.ts';
-import { nodeScheduler } from '../../src/env/node/node-scheduler.ts';
+} from '../../src/base/env/sockets.ts';
+import { nodeClock } from '../../src/base/env/node/node-clock.ts';
+import { nodeRandom } from '../../src/base/env/node/node-random.ts';
+import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
 import type { NodeConfig } from '../../src/node/config.ts';
 import { DEFAULT_SETTINGS } from '../../src/node/config.ts';
 import { QuorateNode } from '../../src/node/quorate-node.ts';

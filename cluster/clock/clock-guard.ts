@@ -8,7 +8,7 @@
  * guard affects only latency and liveness. Safety does not depend on it.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { Clock } from '../../src/env/env.ts';
+import type { Clock } from '../../src/base/env/env.ts';
 import type { Hlc } from './hlc.ts';
 
 /**

@@ -10,7 +10,7 @@ import { assert } from '../../src/base/assert.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, timestampOfUnixMs } from '../../src/base/timestamp.ts';
-import type { Clock } from '../../src/env/env.ts';
+import type { Clock } from '../../src/base/env/env.ts';
 
 export class Hlc {
   readonly #clock: Clock;

@@ -12,7 +12,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, intersectSpans, spanContains } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, addMs } from '../../src/base/timestamp.ts';
-import type { ClusterAdmin } from '../../src/kv/cluster-admin.ts';
+import type { ClusterAdmin } from '../../src/base/kv/cluster-admin.ts';
 import type {
   BeginOptions,
   KvClient,
@@ -28,15 +28,15 @@ import type {
   SchemaListener,
   SessionTxn,
   TableFence,
-} from '../../src/kv/kv-client.ts';
+} from '../../src/base/kv/kv-client.ts';
 import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,
   KvAdvisoryLock,
-} from '../../src/kv/kv-advisory-lock.ts';
-import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
-import type { LockQueue } from '../../src/kv/lock-queue.ts';
-import type { SpaceAdmin } from '../../src/kv/space-admin.ts';
+} from '../../src/base/kv/kv-advisory-lock.ts';
+import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
+import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
+import type { SpaceAdmin } from '../../src/base/kv/space-admin.ts';
 import type { SendResult } from './routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
@@ -48,7 +48,7 @@ import { newRangeId, clearAutoSplitMarker } from './range-ids.ts';
 import { runAllAtLeader, runAtLeader } from './run-at-leader.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
-import type { FilterDecoder, RowMatcher } from '../../src/kv/read-filter.ts';
+import type { FilterDecoder, RowMatcher } from '../../src/base/kv/read-filter.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;

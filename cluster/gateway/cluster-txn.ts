@@ -43,11 +43,11 @@ import type {
   SetAside,
   TableFence,
   TxnStatement,
-} from '../../src/kv/kv-client.ts';
-import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/kv/kv-errors.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import type { ReadAdvisor } from '../../src/kv/read-advisor.ts';
-import type { ReadFilter } from '../../src/kv/read-filter.ts';
+} from '../../src/base/kv/kv-client.ts';
+import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/base/kv/kv-errors.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import type { ReadAdvisor } from '../../src/base/kv/read-advisor.ts';
+import type { ReadFilter } from '../../src/base/kv/read-filter.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply, RangeReply } from '../protocol/requests.ts';
 import type { SendOptions } from './routing/range-router.ts';
@@ -84,7 +84,7 @@ import type { ViewedTxn } from './reads/txn-view.ts';
 import { TxnView } from './reads/txn-view.ts';
 import { unchangedRows } from './unchanged-rows.ts';
 import { WriteBuffer } from './write-buffer.ts';
-import { meterOf } from '../../src/kv/meter.ts';
+import { meterOf } from '../../src/base/kv/meter.ts';
 import { meterRound } from './metering.ts';
 
 /**

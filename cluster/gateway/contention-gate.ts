@@ -18,7 +18,7 @@
  */
 import type { Cancellation } from '../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { Env, Timer } from '../../src/env/env.ts';
+import type { Env, Timer } from '../../src/base/env/env.ts';
 
 const WINDOW = 16;
 const ABORTS_HIGH = 6;

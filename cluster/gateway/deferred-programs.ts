@@ -23,9 +23,9 @@ import type {
   LockedRow,
   RowProgram,
   TableFence,
-} from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import { ProgramTxn, notInProgram } from '../../src/kv/program-txn.ts';
+} from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { ProgramTxn, notInProgram } from '../../src/base/kv/program-txn.ts';
 import type { DeferredProgram } from '../protocol/requests.ts';
 import type { TxnServices } from './txn-services.ts';
 

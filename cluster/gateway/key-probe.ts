@@ -3,8 +3,8 @@
  * of the first read or lock request. That request never resolves, which stops the program. No data is read or changed.
  */
 import type { Key } from '../../src/base/span.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
-import { ProgramTxn, suspendForever } from '../../src/kv/program-txn.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
+import { ProgramTxn, suspendForever } from '../../src/base/kv/program-txn.ts';
 
 export class KeyProbe extends ProgramTxn implements KvTxn {
   readonly keys: Key[] = [];

@@ -9,9 +9,9 @@
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { TableFence } from '../../src/kv/kv-client.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { includes } from '../../src/kv/lock-strength.ts';
+import type { TableFence } from '../../src/base/kv/kv-client.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { includes } from '../../src/base/kv/lock-strength.ts';
 
 /** The limits on the rows that one transaction keeps. The oldest rows are dropped first. */
 const ROWS_MAX = 128;

@@ -5,8 +5,8 @@
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import { sizeOfPart } from '../../src/base/packed-rows.ts';
-import type { Clock } from '../../src/env/env.ts';
-import type { Meter, Usage } from '../../src/kv/meter.ts';
+import type { Clock } from '../../src/base/env/env.ts';
+import type { Meter, Usage } from '../../src/base/kv/meter.ts';
 import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
 
 interface Sent extends Pick<RangeRequest, 'kind' | 'rangeId'> {

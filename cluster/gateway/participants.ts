@@ -6,18 +6,18 @@ import type { TxnId } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { NewFence, TableFence } from '../../src/kv/kv-client.ts';
-import { tableSpan } from '../../src/kv/keyspace.ts';
-import { filteredWithin } from '../../src/kv/read-filter.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { excludes } from '../../src/kv/lock-strength.ts';
+import type { NewFence, TableFence } from '../../src/base/kv/kv-client.ts';
+import { tableSpan } from '../../src/base/kv/keyspace.ts';
+import { filteredWithin } from '../../src/base/kv/read-filter.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { excludes } from '../../src/base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { DeferredProgram, PrepareRequest, Unrouted, Write } from '../protocol/requests.ts';
 import type { Grants } from './locks/grants.ts';
 import type { ReadSet } from './read-set.ts';
 import type { RangeRouter } from './routing/range-router.ts';
 import type { WriteBuffer } from './write-buffer.ts';
-import type { Meter } from '../../src/kv/meter.ts';
+import type { Meter } from '../../src/base/kv/meter.ts';
 
 export interface CommitInput {
   readonly txnId: TxnId;

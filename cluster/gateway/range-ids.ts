@@ -4,8 +4,8 @@
  * marker can be keyed by range id because a range's start key never changes.
  */
 import type { Key } from '../../src/base/span.ts';
-import { SYSTEM_SPAN, encodeId } from '../../src/kv/keyspace.ts';
-import type { KvClient, SessionTxn } from '../../src/kv/kv-client.ts';
+import { SYSTEM_SPAN, encodeId } from '../../src/base/kv/keyspace.ts';
+import type { KvClient, SessionTxn } from '../../src/base/kv/kv-client.ts';
 
 type Transactions = Pick<KvClient, 'begin'>;
 

@@ -18,10 +18,10 @@ import {
   spanContains,
   spanCovers,
 } from '../../src/base/span.ts';
-import { indexPrefixOf, tableIdOf } from '../../src/kv/keyspace.ts';
-import { ReadConflict } from '../../src/kv/kv-errors.ts';
-import type { FilteredRead, ReadFilter } from '../../src/kv/read-filter.ts';
-import { filteredWithin } from '../../src/kv/read-filter.ts';
+import { indexPrefixOf, tableIdOf } from '../../src/base/kv/keyspace.ts';
+import { ReadConflict } from '../../src/base/kv/kv-errors.ts';
+import type { FilteredRead, ReadFilter } from '../../src/base/kv/read-filter.ts';
+import { filteredWithin } from '../../src/base/kv/read-filter.ts';
 
 /**
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not

@@ -9,9 +9,9 @@
  */
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvTxn, LockedRow, RowProgram } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import { ProgramTxn, notInProgram } from '../../src/kv/program-txn.ts';
+import type { KvTxn, LockedRow, RowProgram } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { ProgramTxn, notInProgram } from '../../src/base/kv/program-txn.ts';
 import { ClusterTxn } from './cluster-txn.ts';
 import type { TxnServices } from './txn-services.ts';
 

@@ -4,9 +4,9 @@
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { spanContains } from '../../src/base/span.ts';
-import { filteredOutside, filteredWithin } from '../../src/kv/read-filter.ts';
+import { filteredOutside, filteredWithin } from '../../src/base/kv/read-filter.ts';
 import type { SendOptions } from './routing/range-router.ts';
 import type { RangeReply } from '../protocol/requests.ts';
 import type { TxnServices } from './txn-services.ts';

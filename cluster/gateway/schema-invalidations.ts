@@ -8,7 +8,7 @@
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { SchemaListener, TableFence } from '../../src/kv/kv-client.ts';
+import type { SchemaListener, TableFence } from '../../src/base/kv/kv-client.ts';
 import type { Transport } from '../transport/transport.ts';
 
 const METHOD = 'schema.changed';

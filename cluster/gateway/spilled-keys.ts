@@ -3,8 +3,8 @@
  * each key that is added out of order, and almost none for keys added in order.
  */
 import type { Key } from '../../src/base/span.ts';
-import type { KvKeySet } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { KvKeySet } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { SpillOptions } from './page-store.ts';
 import { WriteBuffer } from './write-buffer.ts';
 

@@ -4,8 +4,8 @@
  */
 import type { Key } from '../../src/base/span.ts';
 import { spanContains } from '../../src/base/span.ts';
-import { tableSpan } from '../../src/kv/keyspace.ts';
-import type { TableUse } from '../../src/kv/lock-queue.ts';
+import { tableSpan } from '../../src/base/kv/keyspace.ts';
+import type { TableUse } from '../../src/base/kv/lock-queue.ts';
 import type { ReadSet } from './read-set.ts';
 import type { TxnFences } from './txn-fences.ts';
 import type { WriteBuffer } from './write-buffer.ts';

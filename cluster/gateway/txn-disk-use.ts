@@ -4,7 +4,7 @@
  * nearly full disk.
  */
 import type { Key } from '../../src/base/span.ts';
-import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
+import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import type { TxnServices } from './txn-services.ts';
 
 type DiskServices = Pick<TxnServices, 'disks' | 'router'>;

@@ -13,7 +13,7 @@ import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 

@@ -10,7 +10,7 @@ import { reached } from '../../src/base/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
-import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
 import type { CommittedReply } from '../protocol/requests.ts';
 import type { SendResult } from './routing/range-router.ts';
 import type { TxnServices } from './txn-services.ts';

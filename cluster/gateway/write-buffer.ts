@@ -19,7 +19,7 @@ import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { hasPrefix, keyAfter } from '../../src/base/span.ts';
-import { indexPrefixOf } from '../../src/kv/keyspace.ts';
+import { indexPrefixOf } from '../../src/base/kv/keyspace.ts';
 import { SortedMap, entryAt, moveNext, positionOf } from '../../src/base/sorted-map.ts';
 import type { Write } from '../protocol/requests.ts';
 import { KeyFilter, hashOf } from './key-filter.ts';

@@ -5,7 +5,7 @@
 import { KeyHeap } from '../../src/base/key-heap.ts';
 import type { Key } from '../../src/base/span.ts';
 import { prefixEnd } from '../../src/base/span.ts';
-import { TABLES_SPAN, indexPrefixOf } from '../../src/kv/keyspace.ts';
+import { TABLES_SPAN, indexPrefixOf } from '../../src/base/kv/keyspace.ts';
 import { ChunkBuilder } from '../../storage/codec/write-chunk.ts';
 import type { Write } from '../protocol/requests.ts';
 import { RunSource } from './write-run.ts';

@@ -9,7 +9,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { RowProgram } from '../../src/kv/kv-client.ts';
+import type { RowProgram } from '../../src/base/kv/kv-client.ts';
 import type { PrepareRequest, RangeReply, RunRequest, Write } from '../protocol/requests.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { GuardedKeys } from './latest-read-guard.ts';

@@ -12,7 +12,7 @@
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import { spanContains } from '../../src/base/span.ts';
-import { TABLES_SPAN, isFenceKey } from '../../src/kv/keyspace.ts';
+import { TABLES_SPAN, isFenceKey } from '../../src/base/kv/keyspace.ts';
 import type { RangeReply, SplitRequest, TransferRequest } from '../protocol/requests.ts';
 import { fenceBefore } from '../replica/apply.ts';
 import { isMerging } from '../replica/merge-marks.ts';

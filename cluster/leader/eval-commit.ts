@@ -28,7 +28,7 @@ import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { pointSpan, spanCovers } from '../../src/base/span.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { hasFilters } from '../protocol/filter-codec.ts';
 import type { PrepareRequest, RangeReply, Write } from '../protocol/requests.ts';
 import { isPublishedByAppends, oncePublished } from '../replica/publication.ts';

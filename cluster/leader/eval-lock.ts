@@ -25,7 +25,7 @@ import type { TxnId } from '../../src/base/ids.ts';
 import { txnNode } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { spanCovers } from '../../src/base/span.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
 import type {
@@ -38,7 +38,7 @@ import type {
   UnlockRequest,
 } from '../protocol/requests.ts';
 import { reached } from '../../src/base/probe.ts';
-import { tableSpan } from '../../src/kv/keyspace.ts';
+import { tableSpan } from '../../src/base/kv/keyspace.ts';
 import {
   areStillUnchanged,
   areUnchanged,

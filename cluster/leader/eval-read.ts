@@ -21,7 +21,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { isExistenceCheck, spanCovers } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
-import type { TableFence } from '../../src/kv/kv-client.ts';
+import type { TableFence } from '../../src/base/kv/kv-client.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type {
   GetRequest,

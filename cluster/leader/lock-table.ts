@@ -28,10 +28,10 @@ import type { NodeId, TxnId } from '../../src/base/ids.ts';
 import { txnNode } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { spanContains, spansOverlap } from '../../src/base/span.ts';
-import { isFenceKey } from '../../src/kv/keyspace.ts';
-import type { LockQueue } from '../../src/kv/lock-queue.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { excludes, includes } from '../../src/kv/lock-strength.ts';
+import { isFenceKey } from '../../src/base/kv/keyspace.ts';
+import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { excludes, includes } from '../../src/base/kv/lock-strength.ts';
 import type { LockWaits } from '../protocol/requests.ts';
 import type {
   EpochName,

@@ -6,7 +6,7 @@
 import type { TxnId } from '../../src/base/ids.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { isFenceKey, tableIdOf, tableSpan } from '../../src/kv/keyspace.ts';
+import { isFenceKey, tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
 import { fenceBefore } from '../replica/apply.ts';
 import type { TransferredLocks } from '../replica/transferred-locks.ts';
 import type { Replica } from '../replica/replica.ts';

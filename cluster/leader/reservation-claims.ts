@@ -2,7 +2,7 @@
 import type { TxnId } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, keyAfter, spanContains, spansOverlap } from '../../src/base/span.ts';
-import type { ReservationMode } from '../../src/kv/read-advisor.ts';
+import type { ReservationMode } from '../../src/base/kv/read-advisor.ts';
 
 /** Two claims that share more keys than this conflict whatever their filters say. */
 const FILTERED_KEYS_MAX = 256;

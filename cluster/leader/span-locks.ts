@@ -13,9 +13,9 @@
 import type { TxnId } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter, spanContains, spansOverlap } from '../../src/base/span.ts';
-import { indexPrefixOf } from '../../src/kv/keyspace.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { excludes } from '../../src/kv/lock-strength.ts';
+import { indexPrefixOf } from '../../src/base/kv/keyspace.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { excludes } from '../../src/base/kv/lock-strength.ts';
 import type { SpanLock } from '../replica/transferred-locks.ts';
 
 /**

@@ -3,7 +3,7 @@
  * merges, and discards stale replicas. On the leader of the system range, it also updates the clock acceptors.
  */
 import { KEY_MIN } from '../../src/base/span.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import type { Store } from '../store/store.ts';
 import type { RangeChanges } from './range-changes.ts';
 import type { MembershipAdmin } from './membership-admin.ts';

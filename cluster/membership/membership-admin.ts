@@ -4,9 +4,9 @@
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import { must } from '../../src/base/assert.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import { MembershipError } from '../../src/kv/membership-error.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import { acceptorsOf, isQuorum } from '../clock/acceptors.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';

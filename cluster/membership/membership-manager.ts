@@ -4,7 +4,7 @@
  * sent to every peer that has not confirmed it. The bootstrap record (version 0) is never sent.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import type { Transport } from '../transport/transport.ts';
 import { TransportError } from '../transport/transport.ts';
 import type { MembershipRecord } from './membership-record.ts';

@@ -7,7 +7,7 @@
 import type { NodeId } from '../../src/base/ids.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
-import { SYSTEM_SPAN } from '../../src/kv/keyspace.ts';
+import { SYSTEM_SPAN } from '../../src/base/kv/keyspace.ts';
 import type { Acceptors } from '../clock/acceptors.ts';
 import { acceptorsOf, firstAcceptors } from '../clock/acceptors.ts';
 

@@ -4,8 +4,8 @@
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import { MembershipError } from '../../src/kv/membership-error.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { isSettled } from '../protocol/range-descriptor.ts';
 import type { Store } from '../store/store.ts';
@@ -17,7 +17,7 @@ import { endMerge, mergeRanges, thawRange } from './range-merge.ts';
 import type { MovePorts } from './range-move.ts';
 import { moveRange, settleReplicas } from './range-move.ts';
 import type { MembershipAdmin } from './membership-admin.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 
 export interface RangeChangesPorts extends MovePorts {
   readonly env: Env;

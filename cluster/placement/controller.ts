@@ -6,7 +6,7 @@
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import { replicaNodesOf } from '../protocol/range-descriptor.ts';
 import type { NodeCall } from './node-calls.ts';
 import type { NodeKnowledge } from './node-knowledge.ts';

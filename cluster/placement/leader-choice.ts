@@ -10,7 +10,7 @@
  * transfer costs them. When all nodes are close together no node does, so leaders stay spread out.
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { isAt } from '../../src/kv/leader-preference.ts';
+import { isAt } from '../../src/base/kv/leader-preference.ts';
 
 export interface Voter {
   readonly nodeId: NodeId;

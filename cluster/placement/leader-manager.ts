@@ -9,9 +9,9 @@
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { Env } from '../../src/env/env.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import { TABLES_SPAN, tableSpan } from '../../src/kv/keyspace.ts';
+import type { Env } from '../../src/base/env/env.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { TABLES_SPAN, tableSpan } from '../../src/base/kv/keyspace.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import type { Distances } from '../transport/distances.ts';

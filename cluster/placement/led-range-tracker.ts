@@ -8,9 +8,9 @@
 import type { NodeId } from '../../src/base/ids.ts';
 import { rangeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { Env } from '../../src/env/env.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { Env } from '../../src/base/env/env.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { newRangeId, clearAutoSplitMarker } from '../gateway/range-ids.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 import type { RaftGroup } from '../store/raft-group.ts';

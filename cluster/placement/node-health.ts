@@ -4,7 +4,7 @@
  * failure. A flapping node therefore keeps its replicas, but receives no new ones for balancing.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { Clock } from '../../src/env/env.ts';
+import type { Clock } from '../../src/base/env/env.ts';
 import type { NodeView } from './planner/cluster-view.ts';
 
 interface Liveness {

@@ -6,16 +6,16 @@
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import type { Span } from '../../src/base/span.ts';
 import { KEY_MIN } from '../../src/base/span.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import type {
   ClusterAdmin,
   MembershipChanges,
   NodeOverview,
   RangeOverview,
-} from '../../src/kv/cluster-admin.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import { MembershipError } from '../../src/kv/membership-error.ts';
+} from '../../src/base/kv/cluster-admin.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import { autoSplitMarkerKey, clearAutoSplitMarker } from '../gateway/range-ids.ts';
 import type { RangeChanges } from '../membership/range-changes.ts';
 import type { MembershipAdmin } from '../membership/membership-admin.ts';

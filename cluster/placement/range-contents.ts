@@ -5,8 +5,8 @@
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/env/env.ts';
-import { TABLES_SPAN, tableIdOf, tableSpan } from '../../src/kv/keyspace.ts';
+import type { Scheduler } from '../../src/base/env/env.ts';
+import { TABLES_SPAN, tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';

@@ -4,9 +4,9 @@
  */
 import type { Span } from '../../src/base/span.ts';
 import { KEY_MIN, spansOverlap } from '../../src/base/span.ts';
-import { tableIdOf, tableSpan } from '../../src/kv/keyspace.ts';
-import type { LeaderPreferences } from '../../src/kv/leader-preference.ts';
-import type { TableCopies } from '../../src/kv/table-copies.ts';
+import { tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
+import type { LeaderPreferences } from '../../src/base/kv/leader-preference.ts';
+import type { TableCopies } from '../../src/base/kv/table-copies.ts';
 
 export interface RangeRules {
   readonly preferences: LeaderPreferences;

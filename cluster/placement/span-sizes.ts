@@ -5,8 +5,8 @@
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Span } from '../../src/base/span.ts';
 import { intersectSpans } from '../../src/base/span.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { Store } from '../store/store.ts';
 import type { CallPorts, NodeCall } from './node-calls.ts';
 import { nodeCall } from './node-calls.ts';

@@ -4,7 +4,7 @@
  * before a table row, and is never a row's key.
  */
 import type { Key, Span } from '../../src/base/span.ts';
-import { ROW_END, indexPrefixOf } from '../../src/kv/keyspace.ts';
+import { ROW_END, indexPrefixOf } from '../../src/base/kv/keyspace.ts';
 import type { Sample, KeyBounds } from './key-samples.ts';
 
 /** Summary of a range's current rows, excluding old versions. */

@@ -6,7 +6,7 @@ import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { ByteDecodeError } from '../../src/base/bytes.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { NewFence, TableFence } from '../../src/kv/kv-client.ts';
+import type { NewFence, TableFence } from '../../src/base/kv/kv-client.ts';
 import type { LockGrant, LogPosition, RangeRequest, Write } from './requests.ts';
 
 export function writeRoute(out: ByteWriter, request: RangeRequest): void {

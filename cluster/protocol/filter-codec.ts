@@ -7,7 +7,7 @@
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { ByteDecodeError } from '../../src/base/bytes.ts';
 import type { Span } from '../../src/base/span.ts';
-import type { FilteredRead } from '../../src/kv/read-filter.ts';
+import type { FilteredRead } from '../../src/base/kv/read-filter.ts';
 
 /** Once a request has this many bytes of filters, further filters are left out. */
 const FILTER_BYTES_MAX = 256 << 10;

@@ -8,7 +8,7 @@ import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { PackedRows, allOf } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import { msgpackCodec } from '../transport/body-codec.ts';
 import {
   readGrant,

@@ -8,7 +8,7 @@ import { ByteDecodeError } from '../../src/base/bytes.ts';
 import type { AttemptId, NodeId, TxnId } from '../../src/base/ids.ts';
 import { NODE_ID_MAX, nodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import { msgpackCodec } from '../transport/body-codec.ts';
 import {
   oneOf,

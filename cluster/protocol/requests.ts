@@ -9,10 +9,16 @@ import type { AttemptId, NodeId, TxnId } from '../../src/base/ids.ts';
 import type { DecodedColumns, PackedPart } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvRow, LockWait, NewFence, RowProgram, TableFence } from '../../src/kv/kv-client.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import type { FilteredRead } from '../../src/kv/read-filter.ts';
-import type { ReservationMode } from '../../src/kv/read-advisor.ts';
+import type {
+  KvRow,
+  LockWait,
+  NewFence,
+  RowProgram,
+  TableFence,
+} from '../../src/base/kv/kv-client.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import type { FilteredRead } from '../../src/base/kv/read-filter.ts';
+import type { ReservationMode } from '../../src/base/kv/read-advisor.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 
 interface Routed {

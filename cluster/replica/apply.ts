@@ -14,7 +14,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { pointSpan, spanContains } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
+import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import { chunkSpan } from '../../storage/codec/write-chunk.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';

@@ -20,10 +20,10 @@ import { isBroken } from '../../src/base/mutant.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, addMs, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Hlc } from '../clock/hlc.ts';
-import type { ProgramRunner } from '../../src/kv/kv-client.ts';
+import type { ProgramRunner } from '../../src/base/kv/kv-client.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { SuspendDetector } from '../clock/suspend-detector.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
@@ -43,7 +43,7 @@ import { deletesOf, holderKeys } from '../leader/pending-writes.ts';
 import type { VersionAges } from './age-marks.ts';
 import { isMerging } from './merge-marks.ts';
 import type { RangeState } from './range-state.ts';
-import type { FilterDecoder } from '../../src/kv/read-filter.ts';
+import type { FilterDecoder } from '../../src/base/kv/read-filter.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {

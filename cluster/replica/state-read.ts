@@ -13,7 +13,7 @@ import {
   spanContains,
 } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TABLES_SPAN, indexPrefixOf } from '../../src/kv/keyspace.ts';
+import { TABLES_SPAN, indexPrefixOf } from '../../src/base/kv/keyspace.ts';
 import { moved } from '../leader/replies.ts';
 import type {
   GetRequest,

@@ -11,7 +11,7 @@ import { ByteDecodeError } from '../../src/base/bytes.ts';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import { readList, readSpan, readSpans, writeSpan, writeSpans } from '../protocol/codec-parts.ts';
 
 /**

@@ -4,8 +4,8 @@
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Span } from '../../src/base/span.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import type { DroppedSpan, PurgeProgress, SpaceAdmin } from '../../src/kv/space-admin.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { DroppedSpan, PurgeProgress, SpaceAdmin } from '../../src/base/kv/space-admin.ts';
 import type { CallPorts, NodeCall } from '../placement/node-calls.ts';
 import { nodeCall } from '../placement/node-calls.ts';
 import { DroppedSpans } from './dropped-spans.ts';

@@ -7,8 +7,8 @@
  * availability. Measurements are up to 100 ms old, and a node whose disk does fill up still exits safely (LOG-2).
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { Env } from '../../src/env/env.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { Env } from '../../src/base/env/env.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { DiskSpace } from '../placement/disk-space.ts';
 import type { Transport } from '../transport/transport.ts';
 import { reserveOf } from './disk-shares.ts';

@@ -7,7 +7,7 @@
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import { intersectSpans, keyAfter } from '../../src/base/span.ts';
-import type { DroppedSpan } from '../../src/kv/space-admin.ts';
+import type { DroppedSpan } from '../../src/base/kv/space-admin.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';

@@ -13,7 +13,7 @@
 import type { Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp, minTimestamp, TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import type { Store } from '../store/store.ts';

@@ -6,7 +6,7 @@ import type { RangeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { ReplicaRemover } from './replica-removal.ts';
 import { installingBlob, rangesIn, stateBlob } from './local-blobs.ts';

@@ -11,7 +11,7 @@ import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { isBroken } from '../../src/base/mutant.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { Published } from '../leader/close-timestamp.ts';

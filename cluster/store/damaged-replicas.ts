@@ -20,7 +20,7 @@ import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { spanCovers } from '../../src/base/span.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { RangeReply } from '../protocol/requests.ts';
 import type { RaftGroup } from './raft-group.ts';

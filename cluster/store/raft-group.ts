@@ -16,7 +16,7 @@ import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import { DamagedEntry } from '../../storage/engine/engine.ts';
 import type { LogAppend, LogEntry, RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import { pickRoundRobin } from '../placement/leader-choice.ts';

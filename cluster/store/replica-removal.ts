@@ -11,7 +11,7 @@ import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Span } from '../../src/base/span.ts';
 import { spanOutside, spansOverlap } from '../../src/base/span.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import type { LocalWrite } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';

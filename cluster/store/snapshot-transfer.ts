@@ -23,7 +23,7 @@ import { isBroken } from '../../src/base/mutant.ts';
 import { reached } from '../../src/base/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import { spanContains, spansOverlap } from '../../src/base/span.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 import { decodeVersions, encodeVersions } from '../../storage/codec/version-codec.ts';
 import type { Installation } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';

@@ -15,7 +15,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/env/env.ts';
+import type { Scheduler } from '../../src/base/env/env.ts';
 import type { CollectCursor, Thresholds } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import { RangeFinder } from './range-finder.ts';

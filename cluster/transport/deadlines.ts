@@ -3,7 +3,7 @@
  * so one timer periodically sweeps all deadlines. A timeout fires up to `SWEEP_MS` late, and never early.
  */
 import { assert } from '../../src/base/assert.ts';
-import type { Clock, Scheduler } from '../../src/env/env.ts';
+import type { Clock, Scheduler } from '../../src/base/env/env.ts';
 
 /** Interval between sweeps, and thus the longest delay of a timeout. */
 const SWEEP_MS = 100;

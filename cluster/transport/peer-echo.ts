@@ -3,7 +3,7 @@
  * exchanges is used, because the slower ones include queueing delay.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { Clock } from '../../src/env/env.ts';
+import type { Clock } from '../../src/base/env/env.ts';
 import type { Transport } from './transport.ts';
 
 export interface PeerDistance {

@@ -13,7 +13,7 @@
  * The result is only a hint for routing and for giving up on calls. Safety does not depend on it.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { Env } from '../../src/env/env.ts';
+import type { Env } from '../../src/base/env/env.ts';
 
 export const PING_MS = 250;
 /**

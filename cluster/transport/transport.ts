@@ -23,7 +23,7 @@ import { rangeId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { Env, Introduction, Network } from '../../src/env/env.ts';
+import type { Env, Introduction, Network } from '../../src/base/env/env.ts';
 import type { BodyCodec, MethodCodec } from './body-codec.ts';
 import { MSGPACK } from './body-codec.ts';
 import type { Deadline } from './deadlines.ts';

@@ -4,8 +4,8 @@
  * and messages.
  */
 import { unreachable } from '../../src/base/assert.ts';
-import type { LockWait } from '../../src/kv/kv-client.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
+import type { LockWait } from '../../src/base/kv/kv-client.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { ResolvedAggregate, ResolvedSetFunction } from '../functions/function-types.ts';
 import type { RangeSupport } from '../functions/in-range.ts';

@@ -4,7 +4,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
-import { tableIdOf } from '../../src/kv/keyspace.ts';
+import { tableIdOf } from '../../src/base/kv/keyspace.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { Member } from '../catalog/inheritance-tree.ts';

@@ -9,7 +9,7 @@ import { keyAfter } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import type { DatabaseKeys } from './catalog-keys.ts';
 import { FIRST_KEYS } from './catalog-keys.ts';
 import { ROLES_ID } from './roles/roles-descriptor.ts';

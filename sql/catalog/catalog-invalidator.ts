@@ -5,8 +5,8 @@
  * the sender, so a node clears its caches whenever a peer reconnects.
  */
 import { run } from '../../src/base/steps.ts';
-import type { KvClient, TableFence } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { KvClient, TableFence } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from './roles/roles-descriptor.ts';
 import { newestAnywhere, newestIn } from './txn-catalog.ts';

@@ -25,7 +25,7 @@
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
-import { CATALOG_SPAN, encodeId } from '../../src/kv/keyspace.ts';
+import { CATALOG_SPAN, encodeId } from '../../src/base/kv/keyspace.ts';
 import { FIRST_DATABASE } from '../functions/databases.ts';
 
 const ROOT = CATALOG_SPAN.start;

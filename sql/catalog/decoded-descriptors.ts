@@ -1,5 +1,5 @@
 /** Remembers decoded descriptors, so that reading the whole catalog again decodes only those that have changed. */
-import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { Key } from '../../src/base/span.ts';
 import { decodeDescriptor } from './descriptor-codec.ts';
 import type { Descriptor } from './descriptors.ts';

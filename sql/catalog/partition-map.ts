@@ -6,7 +6,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
-import { indexPrefix } from '../../src/kv/keyspace.ts';
+import { indexPrefix } from '../../src/base/kv/keyspace.ts';
 import type { KeyColumn, KeyDecoder, KeyEncoder } from '../rowcodec/row-key.ts';
 import { compileKeyDecoder, compileKeyEncoder, encodeKeyPiece } from '../rowcodec/row-key.ts';
 import { compileRowDecoder, compileRowEncoder } from '../rowcodec/row-value.ts';

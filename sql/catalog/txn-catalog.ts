@@ -11,7 +11,7 @@
  * change.
  */
 import type { Key, Span } from '../../src/base/span.ts';
-import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../src/base/kv/kv-client.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';

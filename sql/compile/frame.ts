@@ -3,7 +3,7 @@
  * created each time a subquery or the right side of a lateral join is opened, and holds the correlated column values in
  * `outer`.
  */
-import type { KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
+import type { KvTxn, LockOptions } from '../../src/base/kv/kv-client.ts';
 import type { LockTarget } from '../algebra/rel.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { ChangeReader } from '../exec/operators/change-operator.ts';

@@ -4,8 +4,8 @@
  * 40001.
  */
 import { ScratchError } from '../../src/base/scratch.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import { MembershipError } from '../../src/kv/membership-error.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import { SqlError, serializationFailure } from './sql-error.ts';
 import { SQLSTATE } from './sqlstate.ts';
 

@@ -1,7 +1,7 @@
 /** Row readers that decode index entries without fetching the table row. See table-codec.ts for the entry format. */
 import type { PackedRows } from '../../src/base/packed-rows.ts';
-import { indexPrefix } from '../../src/kv/keyspace.ts';
-import type { KvRow } from '../../src/kv/kv-client.ts';
+import { indexPrefix } from '../../src/base/kv/keyspace.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { compileKeyDecoder } from '../rowcodec/row-key.ts';
 import type { Datum } from '../types/datum.ts';

@@ -2,7 +2,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import { asWritten } from '../catalog/exclusion.ts';
 import { indexedType } from '../catalog/index-classes.ts';
 import { SqlError } from '../errors/sql-error.ts';

@@ -23,7 +23,7 @@ import type { TableCodec } from './table-codec.ts';
 import { IndexCodec, codecOf, columnById, indexSpan, ordinalOf } from './table-codec.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { FencedKey, KvTxn } from '../../src/kv/kv-client.ts';
+import type { FencedKey, KvTxn } from '../../src/base/kv/kv-client.ts';
 import type { Member } from '../catalog/inheritance-tree.ts';
 import { columnIdIn, rowAt } from '../catalog/inheritance-tree.ts';
 import { codecsOf, leafFor } from './partition-routes.ts';

@@ -4,7 +4,7 @@ import type { PackedPart, PackedRows } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvReads } from '../../src/kv/kv-client.ts';
+import type { KvReads } from '../../src/base/kv/kv-client.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { DetailContext } from './constraint-details.ts';
 import { uniqueIndexBuildFailure } from './constraint-details.ts';

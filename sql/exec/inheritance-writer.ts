@@ -12,7 +12,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { run, wait } from '../../src/base/steps.ts';
-import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/inheritance-tree.ts';
 import { isPartitioned, membersOf, rowAt } from '../catalog/inheritance-tree.ts';

@@ -7,7 +7,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
 import { uniqueViolation } from '../errors/sql-error.ts';
 import type { Row } from '../types/datum.ts';

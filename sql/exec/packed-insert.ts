@@ -5,7 +5,7 @@
 import { eachMaybe } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import type { Row } from '../types/datum.ts';
 import type { TableCodec } from './table-codec.ts';
 

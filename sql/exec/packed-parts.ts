@@ -3,7 +3,7 @@ import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { allOf, packRows } from '../../src/base/packed-rows.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvCursor } from '../../src/kv/kv-client.ts';
+import type { KvCursor } from '../../src/base/kv/kv-client.ts';
 
 export function* eachPart(cursor: KvCursor, visit: (part: PackedPart) => Steps<void>): Steps<void> {
   try {

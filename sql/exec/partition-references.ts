@@ -6,8 +6,8 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
-import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/inheritance-tree.ts';
 import { isPartitioned, membersOf } from '../catalog/inheritance-tree.ts';

@@ -1,7 +1,7 @@
 /** Partition routing: finds the partition for a row, and checks partition constraints. */
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
-import { ROW_END, indexPrefix, tableIdOf } from '../../src/kv/keyspace.ts';
+import { ROW_END, indexPrefix, tableIdOf } from '../../src/base/kv/keyspace.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/inheritance-tree.ts';
 import { isPartitioned, membersById, ordinalsIn, rowAt } from '../catalog/inheritance-tree.ts';
@@ -9,7 +9,7 @@ import type { PartitionKey, PartitionPlacement } from '../catalog/inheritance.ts
 import { PartitionMap, indexOfKey, partitionMapOf, typesOfKey } from '../catalog/partition-map.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { DetailContext, RowShape } from './constraint-details.ts';
 import { keyText, rowDetail } from './constraint-details.ts';

@@ -11,8 +11,8 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter, prefixEnd } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvReads, KvRow, TableFence } from '../../src/kv/kv-client.ts';
-import { ROW_END } from '../../src/kv/keyspace.ts';
+import type { KvReads, KvRow, TableFence } from '../../src/base/kv/kv-client.ts';
+import { ROW_END } from '../../src/base/kv/keyspace.ts';
 import type { Yielder } from './operator.ts';
 
 /**

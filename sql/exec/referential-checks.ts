@@ -10,7 +10,7 @@
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { FencedKey } from '../../src/kv/kv-client.ts';
+import type { FencedKey } from '../../src/base/kv/kv-client.ts';
 import type { Row } from '../types/datum.ts';
 import type { Deferral } from './deferred-constraints.ts';
 import type { ForeignKeyLink, Reference } from './foreign-key-link.ts';

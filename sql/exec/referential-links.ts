@@ -3,7 +3,7 @@
  * each other.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import { SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
 import type { ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/inheritance-tree.ts';
 import { isPartitioned } from '../catalog/inheritance-tree.ts';

@@ -8,7 +8,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import type { KvReads, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
+import type { KvReads, KvTxn, LockOptions } from '../../src/base/kv/kv-client.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isCheckedAfterwards } from '../catalog/exclusion.ts';
 import { isPartitioned, ordinalsIn, tablesOf } from '../catalog/inheritance-tree.ts';

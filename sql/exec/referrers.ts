@@ -11,7 +11,7 @@
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { Member } from '../catalog/inheritance-tree.ts';
 import { columnIdIn, isPartitioned, membersOf } from '../catalog/inheritance-tree.ts';
 import type { Row } from '../types/datum.ts';

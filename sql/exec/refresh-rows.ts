@@ -8,7 +8,7 @@ import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';

@@ -17,8 +17,8 @@ import type { PackedPart, PackedRows, PackedValues } from '../../src/base/packed
 import { allOf, keyedValues } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { prefixEnd, prefixSpan } from '../../src/base/span.ts';
-import type { KvRow, TableFence } from '../../src/kv/kv-client.ts';
-import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
+import type { KvRow, TableFence } from '../../src/base/kv/kv-client.ts';
+import { ROW_END, indexPrefix } from '../../src/base/kv/keyspace.ts';
 import type { ColumnDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { includedColumns, usedOrdinals } from '../catalog/index-parts.ts';

@@ -13,8 +13,8 @@ import type { Key } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import { ROW_END, indexPrefix, tableSpan } from '../../src/kv/keyspace.ts';
-import type { KvClient, KvRow, SessionTxn, TableFence } from '../../src/kv/kv-client.ts';
+import { ROW_END, indexPrefix, tableSpan } from '../../src/base/kv/keyspace.ts';
+import type { KvClient, KvRow, SessionTxn, TableFence } from '../../src/base/kv/kv-client.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,

@@ -8,7 +8,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvClient, KvCursor, KvReads, KvRow } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvCursor, KvReads, KvRow } from '../../src/base/kv/kv-client.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import type { ColumnStatistics, KeyStatistics, TableStatistics } from '../catalog/statistics.ts';

@@ -15,7 +15,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { eachMaybe, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
+import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../src/base/kv/kv-client.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import {
   checkViolation,

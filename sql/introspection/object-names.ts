@@ -4,7 +4,7 @@
  */
 import type { Span } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
-import { indexPrefix } from '../../src/kv/keyspace.ts';
+import { indexPrefix } from '../../src/base/kv/keyspace.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';

@@ -6,7 +6,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { LongWork } from '../../src/base/long-work.ts';
-import type { KvCursor, KvRow, ScanOptions } from '../../src/kv/kv-client.ts';
+import type { KvCursor, KvRow, ScanOptions } from '../../src/base/kv/kv-client.ts';
 
 const BATCH_ROWS = 1000;
 /** A page is split when it has more rows than this. */

@@ -7,7 +7,7 @@ import type { Counters } from '../../src/base/counters.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { LongWork } from '../../src/base/long-work.ts';
-import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { TableCodec } from '../exec/table-codec.ts';
 import { codecOf } from '../exec/table-codec.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';

@@ -8,7 +8,7 @@ import type { Key } from '../../src/base/span.ts';
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import { SqlError, internalError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';

@@ -4,7 +4,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { ROW_END } from '../../src/kv/keyspace.ts';
+import { ROW_END } from '../../src/base/kv/keyspace.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { IndexBound, TableCodec } from '../exec/table-codec.ts';
@@ -14,7 +14,7 @@ import type { KeyColumn } from '../rowcodec/row-key.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import { elementOf } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { indexPrefix } from '../../src/kv/keyspace.ts';
+import { indexPrefix } from '../../src/base/kv/keyspace.ts';
 import { isSingle } from '../optimize/access-path.ts';
 import type { AccessPath, Bound, KeyPart } from '../optimize/access-path.ts';
 import type { CompileEnv } from '../compile/compile-scalar.ts';

@@ -7,7 +7,7 @@ import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Work } from '../../src/base/work.ts';
 import { wait } from '../../src/base/steps.ts';
-import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
+import { ROW_END, indexPrefix } from '../../src/base/kv/keyspace.ts';
 import type { Change } from '../algebra/change.ts';
 import type { ChangeRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';

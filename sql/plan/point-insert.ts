@@ -6,7 +6,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { eachMaybe, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { run } from '../../src/base/steps.ts';
-import type { FencedKey } from '../../src/kv/kv-client.ts';
+import type { FencedKey } from '../../src/base/kv/kv-client.ts';
 import type { InsertChange } from '../algebra/change.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { mayWait, someScalar, waitsItself } from '../algebra/walk.ts';

@@ -3,7 +3,13 @@
  * planner never waits for I/O: for a name that is not cached it throws `CatalogMiss`, and the session reads the catalog
  * and plans again. Plans are immutable and shared between sessions.
  */
-import type { KvClient, KvReads, KvTxn, LockOptions, TableFence } from '../../src/kv/kv-client.ts';
+import type {
+  KvClient,
+  KvReads,
+  KvTxn,
+  LockOptions,
+  TableFence,
+} from '../../src/base/kv/kv-client.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { RowKeySet } from '../exec/spill/row-key-set.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';

@@ -11,8 +11,8 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { run, wait } from '../../src/base/steps.ts';
-import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { internalError } from '../errors/sql-error.ts';
 import { CatalogCache } from '../catalog/catalog-cache.ts';
 import { BUILD_SPAN, buildKey } from '../catalog/catalog-keys.ts';

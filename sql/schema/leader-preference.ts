@@ -5,14 +5,14 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { NodeInfo } from '../../src/kv/kv-client.ts';
+import type { NodeInfo } from '../../src/base/kv/kv-client.ts';
 import {
   LEADER_PREFERENCES_KEY,
   decodePreferences,
   encodePreferences,
   isAt,
   readPlace,
-} from '../../src/kv/leader-preference.ts';
+} from '../../src/base/kv/leader-preference.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

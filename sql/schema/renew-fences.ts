@@ -3,8 +3,8 @@
  * points in time, or leave them empty. Their fences then disagree with the catalog and would reject every statement.
  */
 import type { Key } from '../../src/base/span.ts';
-import { CATALOG_SPAN } from '../../src/kv/keyspace.ts';
-import type { KvClient, LockOptions, SessionTxn } from '../../src/kv/kv-client.ts';
+import { CATALOG_SPAN } from '../../src/base/kv/keyspace.ts';
+import type { KvClient, LockOptions, SessionTxn } from '../../src/base/kv/kv-client.ts';
 import { isDescriptorKey } from '../catalog/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/descriptor-codec.ts';
 import { isFixedOid } from '../types/enumeration.ts';

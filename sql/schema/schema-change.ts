@@ -6,7 +6,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { NewFence } from '../../src/kv/kv-client.ts';
+import type { NewFence } from '../../src/base/kv/kv-client.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { keepsLabels } from '../types/enumeration.ts';

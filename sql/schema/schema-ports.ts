@@ -1,6 +1,6 @@
 /** The interfaces through which DDL statements use the session, the binder and the executor. */
 import type { Steps } from '../../src/base/steps.ts';
-import type { SessionTxn, LockOptions, NodeInfo } from '../../src/kv/kv-client.ts';
+import type { SessionTxn, LockOptions, NodeInfo } from '../../src/base/kv/kv-client.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import type { ResetVariable, SetVariable } from '../parser/ast-statement.ts';
 import type { Expr, Query } from '../parser/ast.ts';

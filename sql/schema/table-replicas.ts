@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import { TABLE_COPIES_KEY, decodeCopies, encodeCopies } from '../../src/kv/table-copies.ts';
+import { TABLE_COPIES_KEY, decodeCopies, encodeCopies } from '../../src/base/kv/table-copies.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isPartitioned } from '../catalog/inheritance-tree.ts';
 import { requirePermanentTable } from '../catalog/temporary/temporary-checks.ts';

@@ -9,19 +9,19 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type {
   AdvisoryLockStrength,
   KvAdvisoryLock,
   LockGroup,
-} from '../../src/kv/kv-advisory-lock.ts';
+} from '../../src/base/kv/kv-advisory-lock.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
 import type { AdvisoryHooks, AdvisoryLock } from '../functions/eval-context.ts';
 import type { SessionContext } from './session-context.ts';
 import { FIRST_DATABASE } from '../functions/databases.ts';
-import { LONG_NAMES } from '../../src/kv/kv-advisory-lock.ts';
+import { LONG_NAMES } from '../../src/base/kv/kv-advisory-lock.ts';
 
 type Scope = 'session' | 'transaction';
 

@@ -5,7 +5,7 @@
 import type { Counters } from '../../src/base/counters.ts';
 import type { LongWork } from '../../src/base/long-work.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import type { KvRow } from '../../src/kv/kv-client.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { CatalogCache } from '../catalog/catalog-cache.ts';
 import { seenFrom } from '../catalog/catalog-cache.ts';
 import type { CatalogView } from '../catalog/catalog-changes.ts';

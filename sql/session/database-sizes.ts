@@ -2,7 +2,7 @@
 import type { Span } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { run, wait } from '../../src/base/steps.ts';
-import { tableSpan } from '../../src/kv/keyspace.ts';
+import { tableSpan } from '../../src/base/kv/keyspace.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';
 import { ownedObject, privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import { READ_ALL_STATS } from '../catalog/roles/roles-descriptor.ts';

@@ -8,7 +8,7 @@ import type { NodeId } from '../../src/base/ids.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { sessionsOfNode } from './peer-sessions.ts';

@@ -7,15 +7,15 @@
  * that transaction and holds the `tuple` lock. Later waiters wait for the `tuple` lock.
  */
 import { must } from '../../src/base/assert.ts';
-import type { LockParty, LockQueue } from '../../src/kv/lock-queue.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { excludes } from '../../src/kv/lock-strength.ts';
-import { ADVISORY_LOCKS_SPAN, tableIdOf } from '../../src/kv/keyspace.ts';
+import type { LockParty, LockQueue } from '../../src/base/kv/lock-queue.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { excludes } from '../../src/base/kv/lock-strength.ts';
+import { ADVISORY_LOCKS_SPAN, tableIdOf } from '../../src/base/kv/keyspace.ts';
 import { spanContains } from '../../src/base/span.ts';
 import { FIRST_DATABASE } from '../functions/databases.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { NodeView, ReportedSession } from './peer-sessions.ts';
-import { LONG_NAMES } from '../../src/kv/kv-advisory-lock.ts';
+import { LONG_NAMES } from '../../src/base/kv/kv-advisory-lock.ts';
 
 const TABLE_MODES: Readonly<Record<LockStrength, string>> = {
   'key share': 'RowShareLock',

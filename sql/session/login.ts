@@ -8,7 +8,7 @@
 import { run } from '../../src/base/steps.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { ownedObject, privilegesOfRole, roleNamed } from '../catalog/roles/role-privileges.ts';
 import type { Database, Role, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';

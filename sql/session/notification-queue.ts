@@ -16,10 +16,10 @@
  */
 import type { Key } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
-import type { KvClient, KvTxn, LockOptions } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import type { KvAdvisoryLock } from '../../src/kv/kv-advisory-lock.ts';
-import { NOTIFICATIONS_SPAN } from '../../src/kv/keyspace.ts';
+import type { KvClient, KvTxn, LockOptions } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { KvAdvisoryLock } from '../../src/base/kv/kv-advisory-lock.ts';
+import { NOTIFICATIONS_SPAN } from '../../src/base/kv/keyspace.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Notification } from './session-api.ts';

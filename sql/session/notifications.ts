@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { KvTxn, SetAside } from '../../src/kv/kv-client.ts';
+import type { KvTxn, SetAside } from '../../src/base/kv/kv-client.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { EvaluationWait } from '../exec/evaluation-wait.ts';

@@ -3,7 +3,7 @@
  * terminates them on request. A node that does not respond in time appears to have no sessions.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { LockQueue } from '../../src/kv/lock-queue.ts';
+import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
 import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-descriptor.ts';
 import type { BackendSignal } from '../functions/eval-context.ts';

@@ -6,8 +6,8 @@
  * transaction, which also produces the right error if the sequence is exhausted or has changed.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';

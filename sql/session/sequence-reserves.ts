@@ -16,7 +16,7 @@ import { must } from '../../src/base/assert.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { KvClient, KvRow } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvRow } from '../../src/base/kv/kv-client.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { State, TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { decodeState, encodeState, numbersAfter, withoutUnused } from './sequence-numbers.ts';

@@ -5,8 +5,8 @@
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
 import type { DeferredPorts } from '../exec/deferred-constraints.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
-import type { TableUse } from '../../src/kv/lock-queue.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import type { TableUse } from '../../src/base/kv/lock-queue.ts';
 import type { TableLock } from './transaction-block.ts';
 import { TransactionBlock } from './transaction-block.ts';
 import type { CatalogCache } from '../catalog/catalog-cache.ts';

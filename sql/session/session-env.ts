@@ -1,5 +1,5 @@
 /**
- * The ports through which a session gets time, randomness and timers. `src/env` implements them, and tests supply
+ * The ports through which a session gets time, randomness and timers. `src/base/env` implements them, and tests supply
  * virtual ones.
  */
 import type { Timestamp } from '../../src/base/timestamp.ts';

@@ -6,7 +6,7 @@ import { cancellationOf } from '../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { CatalogInvalidator } from '../catalog/catalog-invalidator.ts';
 import { terminated } from './backend-signals.ts';
 import { FirstRuns } from './conflicts/first-runs.ts';

@@ -7,9 +7,9 @@
  * can be answered immediately completes without a promise.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { UpcomingLock } from '../../src/kv/kv-client.ts';
-import type { KvError } from '../../src/kv/kv-errors.ts';
-import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
+import type { UpcomingLock } from '../../src/base/kv/kv-client.ts';
+import type { KvError } from '../../src/base/kv/kv-errors.ts';
+import { SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
 import { fromKv } from '../errors/from-kv.ts';
 import {
   SqlError,

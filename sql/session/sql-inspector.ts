@@ -5,9 +5,9 @@
 import type { Key } from '../../src/base/span.ts';
 import { spanContains } from '../../src/base/span.ts';
 import { run } from '../../src/base/steps.ts';
-import { ADVISORY_LOCKS_SPAN, indexPrefixOf, tableIdOf } from '../../src/kv/keyspace.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import type { LockParty } from '../../src/kv/lock-queue.ts';
+import { ADVISORY_LOCKS_SPAN, indexPrefixOf, tableIdOf } from '../../src/base/kv/keyspace.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { LockParty } from '../../src/base/kv/lock-queue.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { newestAnywhere } from '../catalog/txn-catalog.ts';
 import { codecOf } from '../exec/table-codec.ts';

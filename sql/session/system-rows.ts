@@ -9,7 +9,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { Counters } from '../../src/base/counters.ts';
 import type { LongWork } from '../../src/base/long-work.ts';
-import type { KvCursor, TableFence } from '../../src/kv/kv-client.ts';
+import type { KvCursor, TableFence } from '../../src/base/kv/kv-client.ts';
 import { SortedRows } from '../introspection/sorted-rows.ts';
 import type { SystemTables } from '../introspection/system-catalog.ts';
 import { LatestTables, SystemCatalog } from '../introspection/system-catalog.ts';

@@ -12,7 +12,7 @@ import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { tableIdOf } from '../../src/kv/keyspace.ts';
+import { tableIdOf } from '../../src/base/kv/keyspace.ts';
 import type {
   SkipLockedOptions,
   SkipLockedResult,
@@ -30,13 +30,13 @@ import type {
   SetAside,
   TableFence,
   TxnStatement,
-} from '../../src/kv/kv-client.ts';
-import type { TableUse } from '../../src/kv/lock-queue.ts';
+} from '../../src/base/kv/kv-client.ts';
+import type { TableUse } from '../../src/base/kv/lock-queue.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { scanIn, valueIn } from '../catalog/temporary/temporary-rows.ts';
 import type { TemporaryMark, TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import { queryCanceled } from '../errors/sql-error.ts';
-import type { ReadFilter } from '../../src/kv/read-filter.ts';
+import type { ReadFilter } from '../../src/base/kv/read-filter.ts';
 
 type Fence = TableFence | undefined;
 type Value = Uint8Array | undefined;

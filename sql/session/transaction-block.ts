@@ -9,7 +9,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvMark, SessionTxn, SetAside } from '../../src/kv/kv-client.ts';
+import type { KvMark, SessionTxn, SetAside } from '../../src/base/kv/kv-client.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { DeferredMark, DeferredPorts } from '../exec/deferred-constraints.ts';

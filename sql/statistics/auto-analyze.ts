@@ -8,8 +8,8 @@
  * reported are lost when it stops.
  */
 import { run } from '../../src/base/steps.ts';
-import type { KvClient, KvTxn } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { CatalogCache } from '../catalog/catalog-cache.ts';
 import { MAINTENANCE_SPAN, statisticsKey, maintenanceKey } from '../catalog/catalog-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';

@@ -3,7 +3,7 @@
  * Client transactions never read or write these rows, so the rows cause no conflicts for them.
  */
 import type { Key } from '../../src/base/span.ts';
-import type { KvClient, KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
 import { MAINTENANCE_SPAN } from '../catalog/catalog-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Analyses } from '../catalog/statistics.ts';

@@ -6,8 +6,8 @@
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeAddress } from '../../cluster/membership/membership-record.ts';
-import { NodeDisk } from '../env/node/node-disk.ts';
-import { nodeRandom } from '../env/node/node-random.ts';
+import { NodeDisk } from '../base/env/node/node-disk.ts';
+import { nodeRandom } from '../base/env/node/node-random.ts';
 import type { NodeConfig, NodeSettings } from '../node/config.ts';
 import { ConfigError } from '../node/config.ts';
 import { openRecord } from '../node/member-record.ts';

@@ -9,7 +9,11 @@ import net from 'node:net';
 import path from 'node:path';
 import process from 'node:process';
 import { ConfigError } from '../node/config.ts';
-import { CertificateError, certificatesIn, formatTime } from '../env/node/certificate-files.ts';
+import {
+  CertificateError,
+  certificatesIn,
+  formatTime,
+} from '../base/env/node/certificate-files.ts';
 import type { IssuedPair, Lifetime } from './issue-certificate.ts';
 import { issueAuthority, issueForClient, issueForNode } from './issue-certificate.ts';
 import type { CertFlags, CertKind } from './cli/cluster-commands.ts';

@@ -4,10 +4,15 @@
  */
 import type { NodeAddress } from '../../cluster/membership/membership-record.ts';
 import { isOwnMachine } from '../base/ip-address.ts';
-import type { Logger } from '../env/env.ts';
-import type { JoinRequest, Cluster, JoinHandler, JoinResponse } from '../env/node/join-protocol.ts';
-import { KvError } from '../kv/kv-errors.ts';
-import { MembershipError } from '../kv/membership-error.ts';
+import type { Logger } from '../base/env/env.ts';
+import type {
+  JoinRequest,
+  Cluster,
+  JoinHandler,
+  JoinResponse,
+} from '../base/env/node/join-protocol.ts';
+import { KvError } from '../base/kv/kv-errors.ts';
+import { MembershipError } from '../base/kv/membership-error.ts';
 import type { NodeConfig } from '../node/config.ts';
 import { addressOf, formatMembers, membersOf } from '../node/members.ts';
 import { networkWarnings } from '../node/network-trust.ts';

@@ -16,7 +16,7 @@ import { newestMembership, planRecovery } from '../../cluster/recover/plan.ts';
 import { must } from '../base/assert.ts';
 import { QuorateError } from '../base/errors.ts';
 import { spansOverlap } from '../base/span.ts';
-import { CATALOG_SPAN } from '../kv/keyspace.ts';
+import { CATALOG_SPAN } from '../base/kv/keyspace.ts';
 import { decodeCheckedJson, encodeCheckedJson } from '../node/checked-json.ts';
 import { ConfigError } from '../node/config.ts';
 import { addressOf, membersOf } from '../node/members.ts';

@@ -2,9 +2,9 @@
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeAddress, MembershipRecord } from '../../cluster/membership/membership-record.ts';
-import type { Logger } from '../env/env.ts';
-import { NodeDisk } from '../env/node/node-disk.ts';
-import type { PeerCertificates } from '../env/node/peer-tls.ts';
+import type { Logger } from '../base/env/env.ts';
+import { NodeDisk } from '../base/env/node/node-disk.ts';
+import type { PeerCertificates } from '../base/env/node/peer-tls.ts';
 import type { NodeConfig } from '../node/config.ts';
 import { encodeConfig } from '../node/config.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';

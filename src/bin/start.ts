@@ -8,7 +8,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { nodeClock } from '../env/node/node-clock.ts';
+import { nodeClock } from '../base/env/node/node-clock.ts';
 import { makeDataDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import type { MemberConfig, NodeConfig } from '../node/config.ts';

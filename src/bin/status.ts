@@ -4,7 +4,7 @@ import process from 'node:process';
 import type { HttpAddress } from '../admin/query-node.ts';
 import { queryStatus } from '../admin/query-node.ts';
 import { ConfigError } from '../node/config.ts';
-import { formatTime } from '../env/node/certificate-files.ts';
+import { formatTime } from '../base/env/node/certificate-files.ts';
 import { formatSize } from '../node/memory-shares.ts';
 import { listedNodes } from './host-nodes.ts';
 import { readConfig } from './node-file.ts';

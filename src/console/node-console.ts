@@ -3,7 +3,7 @@
  * the existing connections, and manages the SQL prompt's sessions. It does no work until a client uses the console.
  */
 import { nodeId } from '../base/ids.ts';
-import type { HttpAnswer } from '../env/http.ts';
+import type { HttpAnswer } from '../base/env/http.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import { TransportError } from '../../cluster/transport/transport.ts';
 import type { SqlInspector } from '../../sql/session/sql-inspector.ts';

@@ -4,7 +4,7 @@
  */
 import type { AttemptId, TxnId } from '../base/ids.ts';
 import { attemptCounter, attemptTime, rangeId, txnNode } from '../base/ids.ts';
-import { tableIdOf } from '../kv/keyspace.ts';
+import { tableIdOf } from '../base/kv/keyspace.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import type { Command } from '../../cluster/replica/command.ts';
 import { commandKind, decodeCommand } from '../../cluster/replica/command.ts';

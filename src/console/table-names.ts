@@ -2,7 +2,7 @@
  * Caches the names of the tables in which ranges start. Building a cluster snapshot never waits for a name. A missing
  * name is read from the catalog in the background, and appears in a later snapshot.
  */
-import type { Env } from '../env/env.ts';
+import type { Env } from '../base/env/env.ts';
 import type { SqlInspector } from '../../sql/session/sql-inspector.ts';
 import { RANGES_MAX } from './bounds.ts';
 

@@ -98,7 +98,7 @@ export interface NodeSettings extends MemoryShares {
   readonly quietAfterMs: number;
   /** Absolute path of the certificate directory. If undefined, traffic between nodes is not encrypted. */
   readonly certs?: string | undefined;
-  /** The node's locality labels (see `src/kv/locality.ts`), if the operator has set any. */
+  /** The node's locality labels (see `src/base/kv/locality.ts`), if the operator has set any. */
   readonly locality?: string | undefined;
   /** How far a node's wall clock may be ahead of the other nodes' clocks and still be trusted (CLOCK-4). */
   readonly maxClockAheadMs: number;

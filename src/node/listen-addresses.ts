@@ -3,7 +3,7 @@
  * connect.
  */
 import { isOwnMachine, parseIp } from '../base/ip-address.ts';
-import type { ListenAddress } from '../env/sockets.ts';
+import type { ListenAddress } from '../base/env/sockets.ts';
 import type { NodeConfig } from './config.ts';
 import { ConfigError, isPort } from './config.ts';
 

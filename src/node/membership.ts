@@ -19,9 +19,9 @@
  */
 import type { NodeId } from '../base/ids.ts';
 import { isBroken } from '../base/mutant.ts';
-import type { Disk } from '../env/disk.ts';
-import type { Env } from '../env/env.ts';
-import { KvError } from '../kv/kv-errors.ts';
+import type { Disk } from '../base/env/disk.ts';
+import type { Env } from '../base/env/env.ts';
+import { KvError } from '../base/kv/kv-errors.ts';
 import type { MembershipManager } from '../../cluster/membership/membership-manager.ts';
 import { isBootstrapVersion } from '../../cluster/membership/membership-record.ts';
 import type { Transport } from '../../cluster/transport/transport.ts';

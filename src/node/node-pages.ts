@@ -5,8 +5,8 @@
  */
 import type { RoutePorts } from '../console/routes.ts';
 import { answerConsole, isConsolePath } from '../console/routes.ts';
-import type { Logger } from '../env/env.ts';
-import type { HttpAnswer, HttpRequest } from '../env/http.ts';
+import type { Logger } from '../base/env/env.ts';
+import type { HttpAnswer, HttpRequest } from '../base/env/http.ts';
 import type { PasswordClient, PasswordVerdict } from '../pgwire/login/password-login.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import { metricsOf } from './metrics.ts';

@@ -5,10 +5,10 @@
 import type { NetworkStatus, ProcessUsage } from '../admin/status.ts';
 import type { NodeId } from '../base/ids.ts';
 import type { ScratchFiles } from '../base/scratch.ts';
-import type { Disk } from '../env/disk.ts';
-import type { Env, Network } from '../env/env.ts';
-import type { Sockets } from '../env/sockets.ts';
-import type { KvClient } from '../kv/kv-client.ts';
+import type { Disk } from '../base/env/disk.ts';
+import type { Env, Network } from '../base/env/env.ts';
+import type { Sockets } from '../base/env/sockets.ts';
+import type { KvClient } from '../base/kv/kv-client.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { MembershipRecord } from '../../cluster/membership/membership-record.ts';
 import type { SessionFactory } from '../../sql/session/session-api.ts';

@@ -10,7 +10,7 @@ import type {
 import type { DescribedCounters } from '../base/counter-descriptions.ts';
 import { nodeId } from '../base/ids.ts';
 import { formatKey } from '../base/span.ts';
-import type { Env } from '../env/env.ts';
+import type { Env } from '../base/env/env.ts';
 import type { QuorumClock } from '../../cluster/clock/quorum-clock.ts';
 import type { ReplicaReport } from '../../cluster/placement/overview.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
@@ -23,7 +23,7 @@ import type { NodeConfig } from './config.ts';
 import type { Membership } from './membership.ts';
 import type { MemoryShares } from './memory-shares.ts';
 import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
-import { withoutValues } from '../kv/keyspace.ts';
+import { withoutValues } from '../base/kv/keyspace.ts';
 
 export interface NodeParts {
   readonly config: NodeConfig;

@@ -5,7 +5,7 @@
 import { parseIp } from '../base/ip-address.ts';
 import type { Caller } from '../console/calls.ts';
 import { isVisit } from '../console/routes.ts';
-import type { HttpAnswer, HttpRequest } from '../env/http.ts';
+import type { HttpAnswer, HttpRequest } from '../base/env/http.ts';
 
 const PROXY_HEADERS: readonly string[] = [
   'forwarded',

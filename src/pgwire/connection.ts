@@ -17,8 +17,8 @@
 import type { MaybePromise } from '../base/maybe-promise.ts';
 import { isPromise } from '../base/maybe-promise.ts';
 import type { Counters } from '../base/counters.ts';
-import type { Logger, Timer } from '../env/env.ts';
-import type { StreamSocket } from '../env/sockets.ts';
+import type { Logger, Timer } from '../base/env/env.ts';
+import type { StreamSocket } from '../base/env/sockets.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Session, SessionFactory } from '../../sql/session/session-api.ts';
 import { UTF8, textEncoding } from '../../sql/types/encoding.ts';

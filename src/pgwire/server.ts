@@ -8,8 +8,8 @@
 import { firstOfLargestGroup } from '../base/first-of-largest-group.ts';
 import type { IpRange } from '../base/ip-address.ts';
 import { parseRange } from '../base/ip-address.ts';
-import type { Env } from '../env/env.ts';
-import type { ListenAddress, Listener, Sockets, StreamSocket } from '../env/sockets.ts';
+import type { Env } from '../base/env/env.ts';
+import type { ListenAddress, Listener, Sockets, StreamSocket } from '../base/env/sockets.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { SessionFactory } from '../../sql/session/session-api.ts';
 import { Connection } from './connection.ts';

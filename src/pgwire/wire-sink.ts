@@ -5,8 +5,8 @@
  */
 import type { MaybePromise } from '../base/maybe-promise.ts';
 import type { Work } from '../base/work.ts';
-import type { Logger } from '../env/env.ts';
-import type { StreamSocket } from '../env/sockets.ts';
+import type { Logger } from '../base/env/env.ts';
+import type { StreamSocket } from '../base/env/sockets.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Notice, ResultColumn, ResultSink, Session } from '../../sql/session/session-api.ts';
 import type { Datum } from '../../sql/types/datum.ts';

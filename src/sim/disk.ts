@@ -5,9 +5,9 @@
  * Durability is tracked per file. Creating, renaming and removing a file are atomic and immediately durable.
  * `beforeChange` can delay a rename or removal.
  */
-import type { Disk, DiskFile } from '../env/disk.ts';
-import { DiskError } from '../env/disk.ts';
-import type { Random } from '../env/env.ts';
+import type { Disk, DiskFile } from '../base/env/disk.ts';
+import { DiskError } from '../base/env/disk.ts';
+import type { Random } from '../base/env/env.ts';
 import type { Delay } from './world.ts';
 
 interface Write {

@@ -3,7 +3,7 @@
  * selected for the run. Clock offsets are never healed.
  */
 import type { NodeId } from '../base/ids.ts';
-import type { Random } from '../env/env.ts';
+import type { Random } from '../base/env/env.ts';
 import type { NodeSettings } from '../node/config.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';

@@ -15,7 +15,7 @@ import { must } from '../base/assert.ts';
 import { Counters } from '../base/counters.ts';
 import type { NodeId } from '../base/ids.ts';
 import { nodeId } from '../base/ids.ts';
-import type { Random } from '../env/env.ts';
+import type { Random } from '../base/env/env.ts';
 
 interface Checkpoint {
   readonly index: number;

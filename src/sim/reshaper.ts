@@ -4,8 +4,8 @@
  * ranges merge. Any operation may fail, and only joins are awaited.
  */
 import type { NodeId } from '../base/ids.ts';
-import { KvError } from '../kv/kv-errors.ts';
-import { MembershipError } from '../kv/membership-error.ts';
+import { KvError } from '../base/kv/kv-errors.ts';
+import { MembershipError } from '../base/kv/membership-error.ts';
 import type { NodeSettings } from '../node/config.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import type { RangeDescriptor } from '../../cluster/protocol/range-descriptor.ts';

@@ -6,13 +6,13 @@
  */
 import process from 'node:process';
 import type { Probe } from '../base/probe.ts';
-import type { Random } from '../env/env.ts';
+import type { Random } from '../base/env/env.ts';
 import { nameOf } from '../check/anomaly.ts';
 import { checkTransactions, explain } from '../check/check-history.ts';
 import type { Transaction } from '../check/history.ts';
 import type { Key } from '../base/span.ts';
-import type { KvClient } from '../kv/kv-client.ts';
-import { KvError } from '../kv/kv-errors.ts';
+import type { KvClient } from '../base/kv/kv-client.ts';
+import { KvError } from '../base/kv/kv-errors.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { NodeSettings } from '../node/config.ts';
 import { ClockChecker } from './clock-checker.ts';

@@ -3,7 +3,7 @@
  */
 import type { BulkSizes } from '../base/bulk-sizes.ts';
 import { bulkSizes } from '../base/bulk-sizes.ts';
-import type { Random } from '../env/env.ts';
+import type { Random } from '../base/env/env.ts';
 import type { NodeSettings } from '../node/config.ts';
 
 const ROW_LOCKS = [0, 1, 2, 10, 30];

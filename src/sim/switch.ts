@@ -4,7 +4,7 @@
  * both nodes are notified.
  */
 import type { NodeId } from '../base/ids.ts';
-import type { Network, NetworkHandlers } from '../env/env.ts';
+import type { Network, NetworkHandlers } from '../base/env/env.ts';
 import type { SimWorld } from './world.ts';
 
 /** Delay before a node is notified that a peer is up or down. */

@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers';
 import { must } from '../base/assert.ts';
 import { Counters } from '../base/counters.ts';
 import { EPOCH_UNIX_MS } from '../base/timestamp.ts';
-import type { Clock, Env, Logger, Random, Scheduler } from '../env/env.ts';
+import type { Clock, Env, Logger, Random, Scheduler } from '../base/env/env.ts';
 
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0 || 1;

@@ -4,7 +4,7 @@
  * copies no data. Faults take effect immediately, and `settle` waits until the nodes have reacted to them.
  */
 import { must } from '../base/assert.ts';
-import type { Random } from '../env/env.ts';
+import type { Random } from '../base/env/env.ts';
 import { DatabaseError } from './database-error.ts';
 import { MemoryNetwork } from './memory-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';

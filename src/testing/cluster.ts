@@ -4,7 +4,7 @@
  * one at a time, in call order.
  */
 import { EPOCH_UNIX_MS, TICKS_PER_MS, TS_MAX } from '../base/timestamp.ts';
-import type { Random } from '../env/env.ts';
+import type { Random } from '../base/env/env.ts';
 import { checkGroups, checkNode } from './checks.ts';
 import { millisecondsOf } from './duration.ts';
 import { ClusterEndpoint } from './endpoint.ts';

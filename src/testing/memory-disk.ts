@@ -2,8 +2,8 @@
  * An in-memory disk on which every write is immediately durable. Copies are copy-on-write: they share a file's bytes
  * until one of them writes to it.
  */
-import type { Disk, DiskFile } from '../env/disk.ts';
-import { DiskError } from '../env/disk.ts';
+import type { Disk, DiskFile } from '../base/env/disk.ts';
+import { DiskError } from '../base/env/disk.ts';
 
 interface File {
   bytes: Buffer;

@@ -3,7 +3,7 @@
  * immediately, as with a connection reset.
  */
 import type { NodeId } from '../base/ids.ts';
-import type { Network, NetworkHandlers } from '../env/env.ts';
+import type { Network, NetworkHandlers } from '../base/env/env.ts';
 import type { Timeline } from './timeline.ts';
 
 interface Port {

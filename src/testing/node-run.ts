@@ -4,8 +4,8 @@
  */
 import { Counters } from '../base/counters.ts';
 import { nodeId } from '../base/ids.ts';
-import type { Env, Network, Random, Scheduler } from '../env/env.ts';
-import type { StreamSocket } from '../env/sockets.ts';
+import type { Env, Network, Random, Scheduler } from '../base/env/env.ts';
+import type { StreamSocket } from '../base/env/sockets.ts';
 import type { NodeConfig, NodeSettings } from '../node/config.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import { QuorateNode } from '../node/quorate-node.ts';

@@ -16,8 +16,8 @@
  */
 import { assert } from '../../src/base/assert.ts';
 import { isBroken } from '../../src/base/mutant.ts';
-import type { Disk } from '../../src/env/disk.ts';
-import { DiskError } from '../../src/env/disk.ts';
+import type { Disk } from '../../src/base/env/disk.ts';
+import { DiskError } from '../../src/base/env/disk.ts';
 import type {
   BatchOptions,
   Engine,

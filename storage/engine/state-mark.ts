@@ -5,7 +5,7 @@
  *
  * If the file does not exist, the engine is empty or has format version 1. The manual lists the format versions.
  */
-import type { Disk } from '../../src/env/disk.ts';
+import type { Disk } from '../../src/base/env/disk.ts';
 import { crc32Text } from '../codec/checksum.ts';
 import { EngineError } from './engine.ts';
 

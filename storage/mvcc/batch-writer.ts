@@ -9,7 +9,7 @@
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/env/env.ts';
+import type { Scheduler } from '../../src/base/env/env.ts';
 import type { EngineWrite } from '../engine/engine.ts';
 import type { BulkPart } from './bulk-rows.ts';
 import { spanOfPart } from './bulk-rows.ts';

@@ -22,7 +22,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { minTimestamp } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/env/env.ts';
+import type { Scheduler } from '../../src/base/env/env.ts';
 import type { Engine } from '../engine/engine.ts';
 import { yieldToEventLoop } from './batch-writer.ts';
 import { DeadRun } from './dead-run.ts';

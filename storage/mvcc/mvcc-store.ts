@@ -36,7 +36,7 @@ import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/env/env.ts';
+import type { Scheduler } from '../../src/base/env/env.ts';
 import { ChunkWrites, chunkSpan } from '../codec/write-chunk.ts';
 import type { Engine, EngineWrite } from '../engine/engine.ts';
 import { ignoreDamagedEntry } from '../engine/engine.ts';

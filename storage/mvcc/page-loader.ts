@@ -11,7 +11,7 @@ import { reached } from '../../src/base/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { pointSpan } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/env/env.ts';
+import type { Scheduler } from '../../src/base/env/env.ts';
 import { EngineError } from '../engine/engine.ts';
 import { yieldToEventLoop } from './batch-writer.ts';
 import type { PageSources } from './packed-scan.ts';

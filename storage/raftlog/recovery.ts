@@ -21,7 +21,7 @@ import type { RangeId } from '../../src/base/ids.ts';
 import { QuorateError } from '../../src/base/errors.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import type { Disk } from '../../src/env/disk.ts';
+import type { Disk } from '../../src/base/env/disk.ts';
 import { ChecksumIndex } from '../codec/checksum-index.ts';
 import type { EntryPlace, LogIndex } from './log-index.ts';
 import { RangeBuilder } from './range-builder.ts';

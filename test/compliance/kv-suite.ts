@@ -5,10 +5,14 @@
 import { describe, expect, it } from 'vitest';
 import type { Key } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
-import type { KvClient, KvReads, LockOptions, SessionTxn } from '../../src/kv/kv-client.ts';
-import type { AdvisoryLockWait, KvAdvisoryLock, LockGroup } from '../../src/kv/kv-advisory-lock.ts';
-import { SchemaMismatch } from '../../src/kv/kv-errors.ts';
-import { tablePrefix } from '../../src/kv/keyspace.ts';
+import type { KvClient, KvReads, LockOptions, SessionTxn } from '../../src/base/kv/kv-client.ts';
+import type {
+  AdvisoryLockWait,
+  KvAdvisoryLock,
+  LockGroup,
+} from '../../src/base/kv/kv-advisory-lock.ts';
+import { SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
+import { tablePrefix } from '../../src/base/kv/keyspace.ts';
 
 const WAIT: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
 const NONE = undefined;

@@ -3,7 +3,7 @@
  */
 import { afterEach } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { Setting } from '../sim/setting.ts';
 import { LocalKv } from '../support/local-kv.ts';
 import { kvSuite } from './kv-suite.ts';

@@ -8,7 +8,7 @@ import { checkTransactions } from '../../src/check/check-history.ts';
 import type { Operation } from '../../src/check/history.ts';
 import { TransactionCollector } from '../../src/check/history.ts';
 import type { WireClient } from '../../src/client/wire-client.ts';
-import type { Random } from '../../src/env/env.ts';
+import type { Random } from '../../src/base/env/env.ts';
 import { seededRandom } from '../../src/sim/world.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { sqlStateOf } from './bank-workload.ts';

@@ -9,9 +9,9 @@ import { nodeId, rangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { issueAuthority } from '../../src/bin/issue-certificate.ts';
 import { parseConnectionUrl } from '../../src/client/connection-url.ts';
-import type { Network, NetworkHandlers } from '../../src/env/env.ts';
-import { certificatesIn } from '../../src/env/node/certificate-files.ts';
-import { FrameSplitter } from '../../src/env/node/frame-splitter.ts';
+import type { Network, NetworkHandlers } from '../../src/base/env/env.ts';
+import { certificatesIn } from '../../src/base/env/node/certificate-files.ts';
+import { FrameSplitter } from '../../src/base/env/node/frame-splitter.ts';
 import {
   HELLO_BYTES_MAX,
   decodeHello,
@@ -19,7 +19,7 @@ import {
   encodeHello,
   encodeRefusal,
   helloProblem,
-} from '../../src/env/node/peer-hello.ts';
+} from '../../src/base/env/node/peer-hello.ts';
 import { SimSwitch } from '../../src/sim/switch.ts';
 import { SimClock, SimProcess, SimWorld } from '../../src/sim/world.ts';
 import { Transport } from '../../cluster/transport/transport.ts';

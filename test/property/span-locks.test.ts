@@ -10,9 +10,9 @@ import {
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
-import { ROW_END, indexPrefix } from '../../src/kv/keyspace.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { excludes } from '../../src/kv/lock-strength.ts';
+import { ROW_END, indexPrefix } from '../../src/base/kv/keyspace.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { excludes } from '../../src/base/kv/lock-strength.ts';
 
 const TXNS = ['a', 'b', 'c', 'd'] as TxnId[];
 /** The transactions that request span locks. */

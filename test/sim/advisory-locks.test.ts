@@ -4,8 +4,8 @@
  */
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import type { KvAdvisoryLock } from '../../src/kv/kv-advisory-lock.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
+import type { KvAdvisoryLock } from '../../src/base/kv/kv-advisory-lock.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { Setting } from './setting.ts';
 
 const NAME = '\x01advisory';

@@ -1,12 +1,12 @@
 /** Checks that the nodes' counters match the work that they did. */
 import { describe, expect, it } from 'vitest';
-import { watchProcess } from '../../src/env/node/process-usage.ts';
+import { watchProcess } from '../../src/base/env/node/process-usage.ts';
 import { must } from '../../src/base/assert.ts';
 import { descriptionOf } from '../../src/base/counter-descriptions.ts';
 import type { Key } from '../../src/base/span.ts';
 import { KEY_MAX } from '../../src/base/span.ts';
-import type { KvClient, KvTxn } from '../../src/kv/kv-client.ts';
-import { tablePrefix } from '../../src/kv/keyspace.ts';
+import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
+import { tablePrefix } from '../../src/base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/node/config.ts';
 import { CollectingSink } from '../../src/sim/collecting-sink.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';

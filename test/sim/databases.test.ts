@@ -10,7 +10,7 @@ import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { assert, must } from '../../src/base/assert.ts';
 import type { Span } from '../../src/base/span.ts';
 import { run } from '../../src/base/steps.ts';
-import { TABLES_SPAN } from '../../src/kv/keyspace.ts';
+import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 import { CollectingSink } from '../../src/sim/collecting-sink.ts';

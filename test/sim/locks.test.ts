@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { nodeId, rangeId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import { tablePrefix } from '../../src/kv/keyspace.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { tablePrefix } from '../../src/base/kv/keyspace.ts';
 import { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import { SimWorld } from '../../src/sim/world.ts';
 

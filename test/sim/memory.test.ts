@@ -5,7 +5,7 @@
 import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
-import { tablePrefix } from '../../src/kv/keyspace.ts';
+import { tablePrefix } from '../../src/base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/node/config.ts';
 import { EmbeddedCluster } from '../../src/sim/cluster.ts';
 import { SimWorld } from '../../src/sim/world.ts';

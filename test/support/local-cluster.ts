@@ -1,8 +1,8 @@
 /** The `ClusterAdmin` of a `LocalKv`: a single node that rejects membership changes. */
 import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
-import type { ClusterAdmin } from '../../src/kv/cluster-admin.ts';
-import type { KvClient } from '../../src/kv/kv-client.ts';
-import { MembershipError } from '../../src/kv/membership-error.ts';
+import type { ClusterAdmin } from '../../src/base/kv/cluster-admin.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { MembershipError } from '../../src/base/kv/membership-error.ts';
 
 export function localCluster(kv: Pick<KvClient, 'nodes' | 'listRanges'>): ClusterAdmin {
   const refuse = (): Promise<void> =>

@@ -5,12 +5,12 @@
  */
 import type { Key } from '../../src/base/span.ts';
 import { KEY_MIN } from '../../src/base/span.ts';
-import { isFenceKey } from '../../src/kv/keyspace.ts';
-import type { LockParty, LockQueue } from '../../src/kv/lock-queue.ts';
-import { KvError } from '../../src/kv/kv-errors.ts';
-import type { LockGroup } from '../../src/kv/kv-advisory-lock.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { excludes, includes } from '../../src/kv/lock-strength.ts';
+import { isFenceKey } from '../../src/base/kv/keyspace.ts';
+import type { LockParty, LockQueue } from '../../src/base/kv/lock-queue.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { LockGroup } from '../../src/base/kv/kv-advisory-lock.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { excludes, includes } from '../../src/base/kv/lock-strength.ts';
 
 /** A transaction or advisory lock that owns locks. A higher `order` means younger. */
 export interface LockOwner {

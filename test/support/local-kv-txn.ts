@@ -1,6 +1,6 @@
 /**
  * A transaction of `LocalKv`. Writes are buffered with an undo log, so a savepoint mark is just a log length. Reads are
- * recorded as spans. See src/kv/kv-client.ts for the contract of each method.
+ * recorded as spans. See src/base/kv/kv-client.ts for the contract of each method.
  */
 import { BTree } from './btree.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
@@ -18,7 +18,7 @@ import {
 } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
-import { fenceKey, tableSpan } from '../../src/kv/keyspace.ts';
+import { fenceKey, tableSpan } from '../../src/base/kv/keyspace.ts';
 import type {
   BeginOptions,
   SkipLockedOptions,
@@ -34,13 +34,13 @@ import type {
   SessionTxn,
   SetAside,
   TableFence,
-} from '../../src/kv/kv-client.ts';
-import type { LockGroup } from '../../src/kv/kv-advisory-lock.ts';
-import type { TableUse } from '../../src/kv/lock-queue.ts';
-import type { LockStrength } from '../../src/kv/lock-strength.ts';
-import { KvError, ReadConflict, isStaleSnapshot } from '../../src/kv/kv-errors.ts';
+} from '../../src/base/kv/kv-client.ts';
+import type { LockGroup } from '../../src/base/kv/kv-advisory-lock.ts';
+import type { TableUse } from '../../src/base/kv/lock-queue.ts';
+import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { KvError, ReadConflict, isStaleSnapshot } from '../../src/base/kv/kv-errors.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
-import type { FilteredRead, ReadFilter } from '../../src/kv/read-filter.ts';
+import type { FilteredRead, ReadFilter } from '../../src/base/kv/read-filter.ts';
 
 type Undo = () => void;
 

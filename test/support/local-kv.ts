@@ -1,5 +1,5 @@
 /**
- * An in-process `KvClient`, which serves as the executable specification of src/kv/kv-client.ts. It has MVCC versions
+ * An in-process `KvClient`, which serves as the executable specification of src/base/kv/kv-client.ts. It has MVCC versions
  * in a sorted map, snapshots by timestamp, FIFO locks with deadlock detection, read validation at commit, and schema
  * fences. Its range directory only records splits.
  *
@@ -9,7 +9,7 @@
  * Not implemented: shared locks for retried transactions (which only help progress), two-phase commit, and garbage
  * collection.
  */
-import type { SpaceAdmin } from '../../src/kv/space-admin.ts';
+import type { SpaceAdmin } from '../../src/base/kv/space-admin.ts';
 import { BTree } from './btree.ts';
 import { nodeId, rangeId } from '../../src/base/ids.ts';
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
@@ -31,22 +31,22 @@ import type {
   ScanOptions,
   SessionTxn,
   TableFence,
-} from '../../src/kv/kv-client.ts';
+} from '../../src/base/kv/kv-client.ts';
 import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,
   KvAdvisoryLock,
-} from '../../src/kv/kv-advisory-lock.ts';
-import type { LockQueue } from '../../src/kv/lock-queue.ts';
-import { KvError, SchemaMismatch } from '../../src/kv/kv-errors.ts';
+} from '../../src/base/kv/kv-advisory-lock.ts';
+import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
+import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
 import { LocalAdvisoryLock } from './local-kv-advisory-locks.ts';
 import { LocalLocks } from './local-kv-locks.ts';
 import type { LockOwner } from './local-kv-locks.ts';
 import { LocalTxn } from './local-kv-txn.ts';
 import type { LocalStore } from './local-kv-txn.ts';
 import { localCluster } from './local-cluster.ts';
-import type { FilterDecoder, FilteredRead, VersionsOf } from '../../src/kv/read-filter.ts';
-import { isUnaffected } from '../../src/kv/read-filter.ts';
+import type { FilterDecoder, FilteredRead, VersionsOf } from '../../src/base/kv/read-filter.ts';
+import { isUnaffected } from '../../src/base/kv/read-filter.ts';
 
 export interface Version {
   readonly ts: Timestamp;

@@ -3,13 +3,13 @@
  * cluster.
  */
 import { Counters } from '../../src/base/counters.ts';
-import type { LogFields } from '../../src/env/env.ts';
-import { nodeClock } from '../../src/env/node/node-clock.ts';
-import { nodeRandom } from '../../src/env/node/node-random.ts';
-import { nodeScheduler } from '../../src/env/node/node-scheduler.ts';
-import { clientSockets } from '../../src/env/node/tcp-sockets.ts';
-import type { ServerCertificates } from '../../src/env/node/tls-upgrade.ts';
-import type { Sockets, StreamSocket } from '../../src/env/sockets.ts';
+import type { LogFields } from '../../src/base/env/env.ts';
+import { nodeClock } from '../../src/base/env/node/node-clock.ts';
+import { nodeRandom } from '../../src/base/env/node/node-random.ts';
+import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
+import { clientSockets } from '../../src/base/env/node/tcp-sockets.ts';
+import type { ServerCertificates } from '../../src/base/env/node/tls-upgrade.ts';
+import type { Sockets, StreamSocket } from '../../src/base/env/sockets.ts';
 import type { LoginHost } from '../../src/pgwire/login/client-login.ts';
 import { parseHba } from '../../src/pgwire/login/hba-file.ts';
 import { SqlServer } from '../../src/pgwire/server.ts';

@@ -2,7 +2,7 @@
 import { TEXT } from '../../sql/types/sql-type.ts';
 import { run, wait } from '../../src/base/steps.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import { CatalogCache } from '../../sql/catalog/catalog-cache.ts';
 import { alterTable } from '../../sql/schema/alter-table.ts';
 import { createTableWithInheritance } from '../../sql/schema/inheritance-create.ts';

@@ -21,7 +21,7 @@ import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { isExistenceCheck } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { tableIdOf } from '../../src/kv/keyspace.ts';
+import { tableIdOf } from '../../src/base/kv/keyspace.ts';
 import { compileRowDecoder } from '../../sql/rowcodec/row-value.ts';
 import type { Datum } from '../../sql/types/datum.ts';
 import { INT4, TEXT } from '../../sql/types/sql-type.ts';

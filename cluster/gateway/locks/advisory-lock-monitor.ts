@@ -18,8 +18,8 @@
 import type { NodeId, TxnId } from '../../../src/base/ids.ts';
 import { txnNode } from '../../../src/base/ids.ts';
 import { reached } from '../../../src/base/probe.ts';
-import type { Env } from '../../../src/env/env.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+import type { Env } from '../../../src/base/env/env.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Acceptors } from '../../clock/acceptors.ts';
 import { allAcceptors, isQuorum } from '../../clock/acceptors.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';

@@ -12,11 +12,14 @@ import type { TxnId } from '../../../src/base/ids.ts';
 import { ATTEMPT_ID_LENGTH } from '../../../src/base/ids.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { prefixSpan } from '../../../src/base/span.ts';
-import type { HeldAdvisoryLock, AdvisoryLockStrength } from '../../../src/kv/kv-advisory-lock.ts';
-import { advisoryLockNameLength } from '../../../src/kv/kv-advisory-lock.ts';
-import type { KvRow, KvTxn } from '../../../src/kv/kv-client.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
-import { ADVISORY_LOCKS_SPAN } from '../../../src/kv/keyspace.ts';
+import type {
+  HeldAdvisoryLock,
+  AdvisoryLockStrength,
+} from '../../../src/base/kv/kv-advisory-lock.ts';
+import { advisoryLockNameLength } from '../../../src/base/kv/kv-advisory-lock.ts';
+import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { ADVISORY_LOCKS_SPAN } from '../../../src/base/kv/keyspace.ts';
 import { ClusterTxn } from '../cluster-txn.ts';
 import type { TxnServices } from '../txn-services.ts';
 

@@ -19,8 +19,8 @@ import type {
   AdvisoryLockStrength,
   AdvisoryLockWait,
   KvAdvisoryLock,
-} from '../../../src/kv/kv-advisory-lock.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+} from '../../../src/base/kv/kv-advisory-lock.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { Grants } from './grants.ts';
 import type { AdvisoryLockRecords } from './advisory-lock-records.ts';
 import { advisoryLockKey } from './advisory-lock-records.ts';

@@ -30,11 +30,11 @@ import {
   spanHasAll,
   spansOverlap,
 } from '../../../src/base/span.ts';
-import type { LockGroup } from '../../../src/kv/kv-advisory-lock.ts';
-import type { LockStrength } from '../../../src/kv/lock-strength.ts';
-import { includes } from '../../../src/kv/lock-strength.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
-import { TABLES_SPAN, tableSpan } from '../../../src/kv/keyspace.ts';
+import type { LockGroup } from '../../../src/base/kv/kv-advisory-lock.ts';
+import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+import { includes } from '../../../src/base/kv/lock-strength.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { TABLES_SPAN, tableSpan } from '../../../src/base/kv/keyspace.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
 import type { FenceUnlock } from './unlock.ts';

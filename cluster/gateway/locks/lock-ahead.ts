@@ -8,9 +8,9 @@
  */
 import type { Key, Span } from '../../../src/base/span.ts';
 import { spanHasAll } from '../../../src/base/span.ts';
-import type { TableFence, UpcomingLock } from '../../../src/kv/kv-client.ts';
-import type { LockStrength } from '../../../src/kv/lock-strength.ts';
-import { includes } from '../../../src/kv/lock-strength.ts';
+import type { TableFence, UpcomingLock } from '../../../src/base/kv/kv-client.ts';
+import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+import { includes } from '../../../src/base/kv/lock-strength.ts';
 
 /** A request takes no further statements once it has this many keys. */
 const KEYS_MAX = 48;

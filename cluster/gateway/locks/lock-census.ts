@@ -10,7 +10,7 @@
 import { Cancellation } from '../../../src/base/cancellation.ts';
 import { ChurnMap } from '../../../src/base/churn-map.ts';
 import type { NodeId, RangeId, TxnId } from '../../../src/base/ids.ts';
-import type { LockGroup } from '../../../src/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../../src/base/kv/kv-advisory-lock.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeSender } from '../routing/range-sender.ts';
 import type { Transport } from '../../transport/transport.ts';

@@ -8,7 +8,7 @@
 import { must } from '../../../src/base/assert.ts';
 import { ChurnMap } from '../../../src/base/churn-map.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
-import type { Clock } from '../../../src/env/env.ts';
+import type { Clock } from '../../../src/base/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { BlockersReply, BlockersRequest, LockWaits } from '../../protocol/requests.ts';
 import type { SendResult, RangeRouter } from '../routing/range-router.ts';

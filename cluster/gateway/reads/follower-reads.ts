@@ -18,9 +18,9 @@ import type { SendOptions } from '../routing/range-router.ts';
 import type { LogPosition, RangeReply, ReadReply } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
-import type { LockQueue } from '../../../src/kv/lock-queue.ts';
+import type { LockQueue } from '../../../src/base/kv/lock-queue.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { meterOf } from '../../../src/kv/meter.ts';
+import { meterOf } from '../../../src/base/kv/meter.ts';
 import { meterRequest } from '../metering.ts';
 
 /** Access to this node's replicas, both leaders and followers. */

@@ -15,15 +15,15 @@ import { sizeOfPart, unpacked } from '../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { keyAfter } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { Env } from '../../../src/env/env.ts';
+import type { Env } from '../../../src/base/env/env.ts';
 import type {
   KvClient,
   KvCursor,
   KvRow,
   ScanRunner,
   TableFence,
-} from '../../../src/kv/kv-client.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+} from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { TransportError } from '../../transport/transport.ts';
 

@@ -15,7 +15,7 @@
 import type { NodeId } from '../../../src/base/ids.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { minTimestamp } from '../../../src/base/timestamp.ts';
-import type { Env } from '../../../src/env/env.ts';
+import type { Env } from '../../../src/base/env/env.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';

@@ -12,9 +12,9 @@ import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { Admission, TxnEnd } from '../contention-gate.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { meterOf } from '../../../src/kv/meter.ts';
+import { meterOf } from '../../../src/base/kv/meter.ts';
 import { meterRound } from '../metering.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 
 /**
  * How long an exported snapshot stays protected after its transaction has ended. That gives the node of a transaction

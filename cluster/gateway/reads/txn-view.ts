@@ -6,8 +6,8 @@
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
-import type { KvCursor, KvReads, ScanOptions, TableFence } from '../../../src/kv/kv-client.ts';
-import type { ReadFilter } from '../../../src/kv/read-filter.ts';
+import type { KvCursor, KvReads, ScanOptions, TableFence } from '../../../src/base/kv/kv-client.ts';
+import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import type { WriteBuffer } from '../write-buffer.ts';
 
 export type Found = readonly (Uint8Array | undefined)[];

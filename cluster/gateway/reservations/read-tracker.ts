@@ -4,11 +4,11 @@
  */
 import type { Key, Span } from '../../../src/base/span.ts';
 import { spanContains } from '../../../src/base/span.ts';
-import { tableIdOf } from '../../../src/kv/keyspace.ts';
-import type { LockOptions, TableFence, TxnStatement } from '../../../src/kv/kv-client.ts';
-import type { ReadConflict } from '../../../src/kv/kv-errors.ts';
-import { excludes } from '../../../src/kv/lock-strength.ts';
-import type { ReadAdvisor, ReservationMode } from '../../../src/kv/read-advisor.ts';
+import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import type { LockOptions, TableFence, TxnStatement } from '../../../src/base/kv/kv-client.ts';
+import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
+import { excludes } from '../../../src/base/kv/lock-strength.ts';
+import type { ReadAdvisor, ReservationMode } from '../../../src/base/kv/read-advisor.ts';
 
 /** Only the first reads of a transaction are tracked, and only the first keys and spans of each. */
 const READS_MAX = 128;

@@ -23,16 +23,16 @@ import {
 } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../../src/base/timestamp.ts';
-import type { Timer } from '../../../src/env/env.ts';
-import { tableSpan } from '../../../src/kv/keyspace.ts';
-import type { TableFence } from '../../../src/kv/kv-client.ts';
-import { KvError, ReadConflict } from '../../../src/kv/kv-errors.ts';
+import type { Timer } from '../../../src/base/env/env.ts';
+import { tableSpan } from '../../../src/base/kv/keyspace.ts';
+import type { TableFence } from '../../../src/base/kv/kv-client.ts';
+import { KvError, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
 import type {
   ReadAdvisor,
   ReservationAdvice,
   ReservationMode,
-} from '../../../src/kv/read-advisor.ts';
-import type { ReadFilter } from '../../../src/kv/read-filter.ts';
+} from '../../../src/base/kv/read-advisor.ts';
+import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeReply, ReadReply, Reservation } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';

@@ -16,8 +16,8 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
-import type { Env } from '../../../src/env/env.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+import type { Env } from '../../../src/base/env/env.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { RangeDirectory } from './range-directory.ts';
 import type {
@@ -28,7 +28,7 @@ import type {
   Unrouted,
 } from '../../protocol/requests.ts';
 import type { RangeSender } from './range-sender.ts';
-import type { Meter } from '../../../src/kv/meter.ts';
+import type { Meter } from '../../../src/base/kv/meter.ts';
 
 /** How long a statement looks for a leader before it fails with `unavailable`. */
 export const FIND_LEADER_MS = 4000;

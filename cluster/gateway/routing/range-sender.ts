@@ -7,7 +7,7 @@ import type { Counters } from '../../../src/base/counters.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Clock, Env } from '../../../src/env/env.ts';
+import type { Clock, Env } from '../../../src/base/env/env.ts';
 import type { Deadline } from '../../transport/deadlines.ts';
 import { Deadlines } from '../../transport/deadlines.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -15,7 +15,7 @@ import { TransportError } from '../../transport/transport.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult, SendOptions } from './range-router.ts';
 import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
-import { meterOf } from '../../../src/kv/meter.ts';
+import { meterOf } from '../../../src/base/kv/meter.ts';
 import { meterRequest, meterRound } from '../metering.ts';
 import type { Span } from '../../../src/base/span.ts';
 

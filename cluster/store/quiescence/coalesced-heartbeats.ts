@@ -4,7 +4,7 @@
  * only changes, so a node that misses one wakes all the ranges.
  */
 import type { NodeId, RangeId } from '../../../src/base/ids.ts';
-import type { Env, Random } from '../../../src/env/env.ts';
+import type { Env, Random } from '../../../src/base/env/env.ts';
 import type { Transport } from '../../transport/transport.ts';
 
 export const HEARTBEAT_METHOD = 'quiet.beat';

@@ -13,8 +13,8 @@ import {
   positionOf,
 } from '../../../src/base/sorted-map.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
-import { indexPrefixOf } from '../../../src/kv/keyspace.ts';
-import type { KvCursor, KvRow, ScanOptions } from '../../../src/kv/kv-client.ts';
+import { indexPrefixOf } from '../../../src/base/kv/keyspace.ts';
+import type { KvCursor, KvRow, ScanOptions } from '../../../src/base/kv/kv-client.ts';
 
 /** The memory overhead of an entry, in addition to its key and value. */
 const ENTRY_BYTES = 64;

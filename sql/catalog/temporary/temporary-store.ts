@@ -6,7 +6,7 @@
  * ends, because its marks may keep the replaced values alive.
  */
 import type { Key } from '../../../src/base/span.ts';
-import { indexPrefix } from '../../../src/kv/keyspace.ts';
+import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { NameEntry } from '../descriptor-codec.ts';

@@ -7,7 +7,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { ScanPieces } from '../../../src/kv/scan-programs.ts';
+import type { ScanPieces } from '../../../src/base/kv/scan-programs.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 import { readRow } from '../spill/datum-codec.ts';

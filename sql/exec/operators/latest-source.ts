@@ -12,7 +12,7 @@ import type {
   LatestScan,
   ScanOptions,
   TableFence,
-} from '../../../src/kv/kv-client.ts';
+} from '../../../src/base/kv/kv-client.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { RowSource } from './scan-operators.ts';
 

@@ -6,8 +6,8 @@
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvRow } from '../../../src/kv/kv-client.ts';
-import type { ReadFilter } from '../../../src/kv/read-filter.ts';
+import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Predicate } from '../operator.ts';

@@ -13,9 +13,9 @@ import type {
   KvTxn,
   LockedRow,
   LockOptions,
-} from '../../../src/kv/kv-client.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
-import type { ReadFilter } from '../../../src/kv/read-filter.ts';
+} from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -15,9 +15,9 @@
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { tableSpan } from '../../../src/kv/keyspace.ts';
-import type { SkipLockedOptions, KvTxn, LockOptions } from '../../../src/kv/kv-client.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+import { tableSpan } from '../../../src/base/kv/keyspace.ts';
+import type { SkipLockedOptions, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';

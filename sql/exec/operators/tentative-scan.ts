@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvRow } from '../../../src/kv/kv-client.ts';
+import type { KvRow } from '../../../src/base/kv/kv-client.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';

@@ -4,7 +4,7 @@
  */
 import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
 import type { Key } from '../../../src/base/span.ts';
-import type { KvKeySet, KvTxn } from '../../../src/kv/kv-client.ts';
+import type { KvKeySet, KvTxn } from '../../../src/base/kv/kv-client.ts';
 
 /** Memory overhead of one key in a `Set`, in addition to its characters. */
 const ENTRY_BYTES = 60;

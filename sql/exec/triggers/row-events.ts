@@ -5,7 +5,7 @@
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Key } from '../../../src/base/span.ts';
-import type { FencedKey } from '../../../src/kv/kv-client.ts';
+import type { FencedKey } from '../../../src/base/kv/kv-client.ts';
 import { run } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ordinalsIn, rowAt } from '../../catalog/inheritance-tree.ts';

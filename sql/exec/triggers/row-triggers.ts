@@ -2,7 +2,7 @@
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvReads } from '../../../src/kv/kv-client.ts';
+import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import type { Row } from '../../types/datum.ts';

@@ -6,7 +6,7 @@
  * A cutoff passes only through nodes that turn each input row into at most one output row, without side effects.
  */
 import type { Steps } from '../../../src/base/steps.ts';
-import { attempt } from '../../../src/kv/read-filter.ts';
+import { attempt } from '../../../src/base/kv/read-filter.ts';
 import type { ProjectItem, SortKeyRel } from '../../algebra/rel.ts';
 import { isVolatile, mayWait } from '../../algebra/walk.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';

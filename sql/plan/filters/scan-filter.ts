@@ -6,8 +6,8 @@
  * The shape is built on the first execution in a transaction. A filter is encoded only when it is sent or needed.
  */
 import { must } from '../../../src/base/assert.ts';
-import type { ReadFilter } from '../../../src/kv/read-filter.ts';
-import { attempt } from '../../../src/kv/read-filter.ts';
+import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
+import { attempt } from '../../../src/base/kv/read-filter.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import {

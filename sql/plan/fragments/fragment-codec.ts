@@ -9,7 +9,7 @@
  * test/unit/sql/plan/fragments.test.ts lists those fields.
  */
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import type { TableFence } from '../../../src/kv/kv-client.ts';
+import type { TableFence } from '../../../src/base/kv/kv-client.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
 import { resolveAggregate } from '../../functions/aggregates.ts';

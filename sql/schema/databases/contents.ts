@@ -7,7 +7,7 @@ import type { Key } from '../../../src/base/span.ts';
 import { prefixSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { indexPrefix } from '../../../src/kv/keyspace.ts';
+import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import type { CatalogPart } from '../../catalog/catalog-keys.ts';
 import { DatabaseKeys, FIRST_OBJECT_ID, PARTS } from '../../catalog/catalog-keys.ts';
 import { buildKey, databaseKey, owningDatabaseKey } from '../../catalog/catalog-keys.ts';
@@ -22,7 +22,7 @@ import type { SchemaEditor } from '../schema-change.ts';
 import type { Renumbering } from './renumbering.ts';
 import { renumbered, renumberedDescriptor } from './renumbering.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
-import type { NewFence } from '../../../src/kv/kv-client.ts';
+import type { NewFence } from '../../../src/base/kv/kv-client.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { removeReplicaCount, inheritReplicaCount } from '../table-replicas.ts';
 

@@ -2,7 +2,7 @@
  * A statement that a client has run in a transaction block. The read set remembers it for each of its reads, so that a
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
-import type { TxnStatement } from '../../../src/kv/kv-client.ts';
+import type { TxnStatement } from '../../../src/base/kv/kv-client.ts';
 import type { CurrentUser } from '../session-user.ts';
 import type { StatementAdvisor } from './statement-advisor.ts';
 

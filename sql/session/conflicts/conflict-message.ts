@@ -11,8 +11,8 @@ import {
   spanContains,
   spanCovers,
 } from '../../../src/base/span.ts';
-import { CATALOG_SPAN, ROW_END, indexPrefix, tableIdOf } from '../../../src/kv/keyspace.ts';
-import { ReadConflict, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
+import { CATALOG_SPAN, ROW_END, indexPrefix, tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import { ReadConflict, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { SqlError } from '../../errors/sql-error.ts';

@@ -3,8 +3,8 @@
  * (conflict-message.ts) and `pg_stat_conflicts` both report this.
  */
 import type { Steps } from '../../../src/base/steps.ts';
-import { tableIdOf } from '../../../src/kv/keyspace.ts';
-import { KvError, ReadConflict, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
+import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import { KvError, ReadConflict, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { newestIn } from '../../catalog/txn-catalog.ts';
 import { SqlError } from '../../errors/sql-error.ts';

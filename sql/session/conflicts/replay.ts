@@ -10,7 +10,7 @@ import { must } from '../../../src/base/assert.ts';
 import { reached } from '../../../src/base/probe.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../src/kv/kv-errors.ts';
+import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../src/base/kv/kv-errors.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { Yielder } from '../../exec/operator.ts';

@@ -10,8 +10,8 @@ import type {
   ReadAdvisor,
   ReadOutcome,
   ReservationAdvice,
-} from '../../../src/kv/read-advisor.ts';
-import type { ReadConflict } from '../../../src/kv/kv-errors.ts';
+} from '../../../src/base/kv/read-advisor.ts';
+import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
 import { md5Hex } from '../../functions/md5.ts';
 import type { Statement } from '../../parser/ast-statement.ts';
 import { liftLiterals } from '../../parser/literals.ts';

@@ -6,7 +6,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Work } from '../../../src/base/work.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Statement } from '../../parser/ast-statement.ts';

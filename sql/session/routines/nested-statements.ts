@@ -5,7 +5,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvReads } from '../../../src/kv/kv-client.ts';
+import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';

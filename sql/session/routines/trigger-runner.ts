@@ -1,7 +1,7 @@
 /** Fires the triggers of one session: their conditions, and their functions with NEW, OLD and the TG_ variables. */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import type { KvReads } from '../../../src/kv/kv-client.ts';
+import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';

@@ -6,7 +6,12 @@
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
 import type { Key } from '../../../src/base/span.ts';
-import type { KvClient, LatestGet, LatestScan, TableFence } from '../../../src/kv/kv-client.ts';
+import type {
+  KvClient,
+  LatestGet,
+  LatestScan,
+  TableFence,
+} from '../../../src/base/kv/kv-client.ts';
 import type { Execution } from '../../plan/statement-planner.ts';
 
 class NotBatchable extends QuorateError<'not_together'> {

@@ -8,8 +8,8 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { SessionTxn } from '../../../src/kv/kv-client.ts';
-import { SchemaMismatch } from '../../../src/kv/kv-errors.ts';
+import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { TxnCatalog } from '../../catalog/txn-catalog.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

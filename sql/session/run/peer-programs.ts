@@ -7,9 +7,14 @@
  */
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import { run } from '../../../src/base/steps.ts';
-import { CheckedWrites } from '../../../src/kv/checked-writes.ts';
-import type { KvTxn, LockOptions, ProgramRunner, TableFence } from '../../../src/kv/kv-client.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+import { CheckedWrites } from '../../../src/base/kv/checked-writes.ts';
+import type {
+  KvTxn,
+  LockOptions,
+  ProgramRunner,
+  TableFence,
+} from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { ReceivedProgram, encodeResult, runProgram } from './row-program.ts';
 import { LruCache } from '../lru-cache.ts';

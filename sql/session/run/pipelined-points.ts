@@ -8,7 +8,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { run, wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import type { Execution, PlannedInsert } from '../../plan/statement-planner.ts';
 import type { LeaderWrite } from './row-program.ts';
 import { checkedInsertOf } from './row-program.ts';

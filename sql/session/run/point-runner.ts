@@ -10,7 +10,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { run, wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { liftLiterals } from '../../parser/literals.ts';

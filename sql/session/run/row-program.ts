@@ -14,9 +14,9 @@
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import { CheckedWrites, WriteRecorder } from '../../../src/kv/checked-writes.ts';
-import type { KvTxn, RowProgram, TableFence } from '../../../src/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
+import { CheckedWrites, WriteRecorder } from '../../../src/base/kv/checked-writes.ts';
+import type { KvTxn, RowProgram, TableFence } from '../../../src/base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type {

@@ -9,14 +9,14 @@
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvMark } from '../../../src/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../src/kv/kv-errors.ts';
+import type { KvMark } from '../../../src/base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CatalogMark } from '../../catalog/txn-catalog.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
-import { meterOf } from '../../../src/kv/meter.ts';
+import { meterOf } from '../../../src/base/kv/meter.ts';
 import { cancellationOf } from '../../../src/base/cancellation.ts';
 
 const RESTARTS_MAX = 20;

@@ -6,8 +6,13 @@
 import type { Key } from '../../../src/base/span.ts';
 import { run } from '../../../src/base/steps.ts';
 import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { KvTxn, LockOptions, TableFence, UpcomingLock } from '../../../src/kv/kv-client.ts';
-import { ProgramTxn, notInProgram, suspendForever } from '../../../src/kv/program-txn.ts';
+import type {
+  KvTxn,
+  LockOptions,
+  TableFence,
+  UpcomingLock,
+} from '../../../src/base/kv/kv-client.ts';
+import { ProgramTxn, notInProgram, suspendForever } from '../../../src/base/kv/program-txn.ts';
 import type { Execution, Plan } from '../../plan/statement-planner.ts';
 import { gatewayProgramContext } from '../no-session.ts';
 import type { UpcomingStatement } from '../session-api.ts';

@@ -2,11 +2,11 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvCursor } from '../../../src/kv/kv-client.ts';
+import type { KvCursor } from '../../../src/base/kv/kv-client.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { SchemaMismatch } from '../../../src/kv/kv-errors.ts';
+import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { BinaryCopyWriter } from '../../exec/copy-binary.ts';
 import { copyFrom } from '../../exec/copy-from.ts';
 import type { CopyFormat } from '../../exec/copy-options.ts';

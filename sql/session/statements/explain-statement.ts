@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { Meter, Usage } from '../../../src/kv/meter.ts';
+import { Meter, Usage } from '../../../src/base/kv/meter.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { Explain } from '../../parser/ast-statement.ts';

@@ -6,14 +6,14 @@ import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, formatKey } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { tableIdOf, tableSpan } from '../../../src/kv/keyspace.ts';
-import type { RangeOverview } from '../../../src/kv/cluster-admin.ts';
-import type { LeaderPreferences } from '../../../src/kv/leader-preference.ts';
+import { tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
+import type { RangeOverview } from '../../../src/base/kv/cluster-admin.ts';
+import type { LeaderPreferences } from '../../../src/base/kv/leader-preference.ts';
 import {
   LEADER_PREFERENCES_KEY,
   decodePreferences,
   isAt,
-} from '../../../src/kv/leader-preference.ts';
+} from '../../../src/base/kv/leader-preference.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -5,8 +5,8 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { LockStrength } from '../../../src/kv/lock-strength.ts';
-import { KvError } from '../../../src/kv/kv-errors.ts';
+import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -4,7 +4,7 @@
  * ranges, as in `SHOW RANGES`.
  */
 import type { Key } from '../../base/span.ts';
-import type { Env } from '../../env/env.ts';
+import type { Env } from '../../base/env/env.ts';
 import { nodeOfProcess } from '../../pgwire/process-ids.ts';
 import type { SqlInspector } from '../../../sql/session/sql-inspector.ts';
 import type { Activity, RangeLoad, RunningStatement, SlowStatement } from '../api.ts';

@@ -5,8 +5,8 @@
  */
 import { must } from '../../base/assert.ts';
 import { withPort } from '../../base/ip-address.ts';
-import type { Scheduler } from '../../env/env.ts';
-import type { Encryption, SocketHandlers, StreamSocket } from '../../env/sockets.ts';
+import type { Scheduler } from '../../base/env/env.ts';
+import type { Encryption, SocketHandlers, StreamSocket } from '../../base/env/sockets.ts';
 import type { Caller } from '../calls.ts';
 
 export interface InnerClient {

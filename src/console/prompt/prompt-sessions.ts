@@ -3,7 +3,7 @@
  * opened it, and is closed after an idle timeout. It logs in like any other client, so SQL privileges alone determine
  * what it may do.
  */
-import type { Timer } from '../../env/env.ts';
+import type { Timer } from '../../base/env/env.ts';
 import type { PasswordClient } from '../../pgwire/login/password-login.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type {

@@ -11,8 +11,8 @@ import type { IpAddress, IpRange } from '../../base/ip-address.ts';
 import { parseIp } from '../../base/ip-address.ts';
 import { answerToHttp } from '../../base/wrong-port.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import type { Env } from '../../env/env.ts';
-import type { Encryption, StreamSocket } from '../../env/sockets.ts';
+import type { Env } from '../../base/env/env.ts';
+import type { Encryption, StreamSocket } from '../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type {
   Applicant,

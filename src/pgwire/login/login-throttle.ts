@@ -3,7 +3,7 @@
  * check from that address is delayed, even a successful one, so that timing tells an attacker nothing. Other addresses
  * are not affected, and no client is ever locked out. Failure counts decay with time, which needs no timer.
  */
-import type { Clock } from '../../env/env.ts';
+import type { Clock } from '../../base/env/env.ts';
 import type { IpAddress } from '../../base/ip-address.ts';
 
 const FIRST_WAIT_MS = 10;

@@ -3,7 +3,7 @@
  * between them.
  */
 import { must } from '../../base/assert.ts';
-import type { Random } from '../../env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import { seededRandom } from '../../sim/world.ts';
 
 export type Fault =

@@ -1,5 +1,5 @@
 /** Fuzzer for the files that `quorate import` reads: delimited text, JSON Lines and workbooks. */
-import type { Random } from '../../../src/env/env.ts';
+import type { Random } from '../../../src/base/env/env.ts';
 import { ImportError } from '../../../src/import/import-error.ts';
 import { importFile } from '../../../src/import/import-file.ts';
 import { ProgressLine } from '../../../src/import/progress-line.ts';

@@ -8,7 +8,7 @@ import { SplitDecider } from '../../../cluster/placement/split-decider.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../src/base/span.ts';
-import { ROW_END, indexPrefix } from '../../../src/kv/keyspace.ts';
+import { ROW_END, indexPrefix } from '../../../src/base/kv/keyspace.ts';
 
 const ALL = { start: KEY_MIN, end: KEY_MAX };
 const LIMITS = { rangeBytes: 1000, busyRequests: 1000 };

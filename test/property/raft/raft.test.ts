@@ -9,7 +9,7 @@ import type { Entry, Message } from '../../../cluster/raft/messages.ts';
 import { membersOf, quorumValue, voteResult } from '../../../cluster/raft/quorum.ts';
 import { ByteDecodeError } from '../../../src/base/bytes.ts';
 import { nodeId } from '../../../src/base/ids.ts';
-import type { Random } from '../../../src/env/env.ts';
+import type { Random } from '../../../src/base/env/env.ts';
 import { withBroken } from '../../../src/sim/mutants.ts';
 import { seededRandom } from '../../../src/sim/world.ts';
 import type { ClusterOptions } from '../../../src/sim/raft-cluster.ts';

@@ -6,8 +6,8 @@ import process from 'node:process';
 import tls from 'node:tls';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { issueAuthority, issueForNode } from '../../../src/bin/issue-certificate.ts';
-import type { HttpServer } from '../../../src/env/node/http-server.ts';
-import { serveHttp } from '../../../src/env/node/http-server.ts';
+import type { HttpServer } from '../../../src/base/env/node/http-server.ts';
+import { serveHttp } from '../../../src/base/env/node/http-server.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
 const life = { nowMs: Date.now(), days: 9 };

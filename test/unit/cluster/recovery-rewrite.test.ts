@@ -15,7 +15,7 @@ import { makeAttemptId, nodeId, rangeId } from '../../../src/base/ids.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_MAX } from '../../../src/base/timestamp.ts';
-import { nodeScheduler } from '../../../src/env/node/node-scheduler.ts';
+import { nodeScheduler } from '../../../src/base/env/node/node-scheduler.ts';
 import { MemEngine } from '../../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 

@@ -8,10 +8,10 @@ import tls from 'node:tls';
 import pg from 'pg';
 import { afterEach, expect, it } from 'vitest';
 import { issueAuthority, issueForNode } from '../../../src/bin/issue-certificate.ts';
-import type { HttpHandler } from '../../../src/env/http.ts';
-import type { HttpServer, HttpServerOptions } from '../../../src/env/node/http-server.ts';
-import { serveHttp } from '../../../src/env/node/http-server.ts';
-import { RefusalLog } from '../../../src/env/node/refusal-log.ts';
+import type { HttpHandler } from '../../../src/base/env/http.ts';
+import type { HttpServer, HttpServerOptions } from '../../../src/base/env/node/http-server.ts';
+import { serveHttp } from '../../../src/base/env/node/http-server.ts';
+import { RefusalLog } from '../../../src/base/env/node/refusal-log.ts';
 import { silentLogger } from '../../../src/sim/world.ts';
 import { httpRequest } from '../../support/http-client.ts';
 

@@ -10,7 +10,7 @@ import {
   issueForClient,
   issueForNode,
 } from '../../../src/bin/issue-certificate.ts';
-import { NodeCertificates } from '../../../src/env/node/node-certificates.ts';
+import { NodeCertificates } from '../../../src/base/env/node/node-certificates.ts';
 import { silentLogger } from '../../../src/sim/world.ts';
 
 const NOW = Date.UTC(2026, 11, 24, 12);

@@ -14,7 +14,7 @@ import {
   issueForClient,
   issueForNode,
 } from '../../../src/bin/issue-certificate.ts';
-import type { PeerCertificates } from '../../../src/env/node/peer-tls.ts';
+import type { PeerCertificates } from '../../../src/base/env/node/peer-tls.ts';
 import type { Endpoint } from '../../support/tcp-endpoints.ts';
 import { freePort } from '../../support/free-ports.ts';
 import { LOOPBACK, startEndpoint, stopEndpoints, until } from '../../support/tcp-endpoints.ts';

@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Counters } from '../../../src/base/counters.ts';
-import { pinoLogger } from '../../../src/env/node/pino-logger.ts';
+import { pinoLogger } from '../../../src/base/env/node/pino-logger.ts';
 
 let dir = '';
 

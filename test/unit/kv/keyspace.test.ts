@@ -8,7 +8,7 @@ import {
   indexPrefix,
   isFenceKey,
   tablePrefix,
-} from '../../../src/kv/keyspace.ts';
+} from '../../../src/base/kv/keyspace.ts';
 
 const id = fc.integer({ min: 1, max: 2 ** 40 });
 const columns = fc.string({

@@ -7,7 +7,7 @@ import {
   indexPrefix,
   tablePrefix,
   withoutValues,
-} from '../../../src/kv/keyspace.ts';
+} from '../../../src/base/kv/keyspace.ts';
 
 it('strips column values and advisory lock names from keys', () => {
   const index = indexPrefix(70_000, 2);

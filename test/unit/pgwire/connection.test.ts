@@ -5,10 +5,10 @@
 import { serialize } from 'pg-protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Counters } from '../../../src/base/counters.ts';
-import { nodeClock } from '../../../src/env/node/node-clock.ts';
-import { nodeRandom } from '../../../src/env/node/node-random.ts';
-import { nodeScheduler } from '../../../src/env/node/node-scheduler.ts';
-import type { SocketHandlers, StreamSocket } from '../../../src/env/sockets.ts';
+import { nodeClock } from '../../../src/base/env/node/node-clock.ts';
+import { nodeRandom } from '../../../src/base/env/node/node-random.ts';
+import { nodeScheduler } from '../../../src/base/env/node/node-scheduler.ts';
+import type { SocketHandlers, StreamSocket } from '../../../src/base/env/sockets.ts';
 import { SqlServer } from '../../../src/pgwire/server.ts';
 import { silentLogger } from '../../../src/sim/world.ts';
 import { Planner } from '../../../sql/plan/planner.ts';

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { PING_MS, PeerMonitor, SILENT_MS } from '../../../cluster/transport/peer-monitor.ts';
 import { nodeId } from '../../../src/base/ids.ts';
-import type { Env } from '../../../src/env/env.ts';
+import type { Env } from '../../../src/base/env/env.ts';
 
 const B = nodeId(2);
 let now = 0;

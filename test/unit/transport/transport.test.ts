@@ -4,7 +4,7 @@ import { Cancellation } from '../../../src/base/cancellation.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import { nodeId, rangeId } from '../../../src/base/ids.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { Network, NetworkHandlers } from '../../../src/env/env.ts';
+import type { Network, NetworkHandlers } from '../../../src/base/env/env.ts';
 import type { Handler } from '../../../cluster/transport/transport.ts';
 import { Transport, TransportError } from '../../../cluster/transport/transport.ts';
 import { SimSwitch } from '../../../src/sim/switch.ts';

@@ -3,7 +3,7 @@
  * braces is a value that the client sends either as a literal or as a parameter.
  */
 import { must } from '../../../base/assert.ts';
-import type { Random } from '../../../env/env.ts';
+import type { Random } from '../../../base/env/env.ts';
 import type { Row, Tables } from './tables.ts';
 import { POINTS, STATES, TASK_IDS, TEAMS } from './tables.ts';
 

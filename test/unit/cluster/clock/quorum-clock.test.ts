@@ -12,7 +12,7 @@ import type { NodeId } from '../../../../src/base/ids.ts';
 import { nodeId } from '../../../../src/base/ids.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../../../src/base/timestamp.ts';
-import type { Env, Logger } from '../../../../src/env/env.ts';
+import type { Env, Logger } from '../../../../src/base/env/env.ts';
 import { firstAcceptors } from '../../../../cluster/clock/acceptors.ts';
 
 const silent: Logger = {

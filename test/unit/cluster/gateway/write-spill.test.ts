@@ -6,7 +6,7 @@ import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
 import { ScratchError } from '../../../../src/base/scratch.ts';
 import type { Key, Span } from '../../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
-import { indexPrefix, indexPrefixOf } from '../../../../src/kv/keyspace.ts';
+import { indexPrefix, indexPrefixOf } from '../../../../src/base/kv/keyspace.ts';
 import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
 import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
 

@@ -15,8 +15,8 @@ import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { TS_ZERO } from '../../../../src/base/timestamp.ts';
 import { thenMaybe } from '../../../../src/base/maybe-promise.ts';
-import type { KvTxn } from '../../../../src/kv/kv-client.ts';
-import { KvError } from '../../../../src/kv/kv-errors.ts';
+import type { KvTxn } from '../../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../../src/base/kv/kv-errors.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const a = key('\x10\x01\x05a');

@@ -3,7 +3,7 @@ import { readRequest, writeRequest } from '../../../../cluster/protocol/request-
 import { ByteReader, ByteWriter } from '../../../../src/base/bytes.ts';
 import { key, pointSpan } from '../../../../src/base/span.ts';
 import { TS_ZERO } from '../../../../src/base/timestamp.ts';
-import type { FilteredRead } from '../../../../src/kv/read-filter.ts';
+import type { FilteredRead } from '../../../../src/base/kv/read-filter.ts';
 
 function encoded(filters: readonly FilteredRead['filter'][]): Buffer {
   const spans = filters.map((filter, i) => ({ ...pointSpan(key(String(i))), filter }));

@@ -9,7 +9,7 @@ import type { Key } from '../../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { addMs } from '../../../../src/base/timestamp.ts';
-import { nodeScheduler } from '../../../../src/env/node/node-scheduler.ts';
+import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
 import { encodeChunk } from '../../../../storage/codec/write-chunk.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';

@@ -15,7 +15,7 @@ import {
 } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { TS_ZERO, addMs } from '../../../../src/base/timestamp.ts';
-import { tablePrefix } from '../../../../src/kv/keyspace.ts';
+import { tablePrefix } from '../../../../src/base/kv/keyspace.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const a = key('\x10\x01\x05a');

@@ -10,7 +10,7 @@ import { RaftGroup } from '../../../../cluster/store/raft-group.ts';
 import { raftOptionsOf } from '../../../../src/node/raft-settings.ts';
 import { DEFAULT_SETTINGS } from '../../../../src/node/config.ts';
 import { SimDisk } from '../../../../src/sim/disk.ts';
-import { nodeClock } from '../../../../src/env/node/node-clock.ts';
+import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
 import { silentLogger } from '../../../../src/sim/world.ts';
 import type { OpenedLog } from '../../../../storage/raftlog/raft-log-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';

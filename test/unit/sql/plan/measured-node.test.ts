@@ -7,7 +7,7 @@ import type { Batch, Operator } from '../../../../sql/exec/operator.ts';
 import { explained } from '../../../../sql/plan/explained.ts';
 import { measured } from '../../../../sql/plan/measured-node.ts';
 import type { PlanNode } from '../../../../sql/plan/plan-node.ts';
-import { Meter, Usage } from '../../../../src/kv/meter.ts';
+import { Meter, Usage } from '../../../../src/base/kv/meter.ts';
 
 let nowMs = 0;
 const clock = { monotonicMs: (): number => nowMs };

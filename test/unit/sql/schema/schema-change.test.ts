@@ -5,7 +5,7 @@ import { CatalogCache } from '../../../../sql/catalog/catalog-cache.ts';
 import { TableWriter } from '../../../../sql/exec/table-writer.ts';
 import { codecOf } from '../../../../sql/exec/table-codec.ts';
 import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
-import type { KvTxn } from '../../../../src/kv/kv-client.ts';
+import type { KvTxn } from '../../../../src/base/kv/kv-client.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import type { Datum } from '../../../../sql/types/datum.ts';
 import { LocalKv } from '../../../support/local-kv.ts';

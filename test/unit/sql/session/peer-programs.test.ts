@@ -7,10 +7,14 @@ import { describe, expect, it } from 'vitest';
 import type { Work } from '../../../../src/base/work.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { Counters } from '../../../../src/base/counters.ts';
-import type { ProgramRunner, RowProgram, SchemaListener } from '../../../../src/kv/kv-client.ts';
-import { nodeClock } from '../../../../src/env/node/node-clock.ts';
-import { nodeRandom } from '../../../../src/env/node/node-random.ts';
-import { nodeScheduler } from '../../../../src/env/node/node-scheduler.ts';
+import type {
+  ProgramRunner,
+  RowProgram,
+  SchemaListener,
+} from '../../../../src/base/kv/kv-client.ts';
+import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
+import { nodeRandom } from '../../../../src/base/env/node/node-random.ts';
+import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
 import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
 import { silentLogger } from '../../../../src/sim/world.ts';
 import { Planner } from '../../../../sql/plan/planner.ts';

@@ -1,11 +1,11 @@
 /** Tests the cancellation of pipelined statements. */
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/kv/kv-errors.ts';
-import type { LatestGet } from '../../../../src/kv/kv-client.ts';
+import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import type { LatestGet } from '../../../../src/base/kv/kv-client.ts';
 import { Counters } from '../../../../src/base/counters.ts';
-import { nodeClock } from '../../../../src/env/node/node-clock.ts';
-import { nodeRandom } from '../../../../src/env/node/node-random.ts';
-import { nodeScheduler } from '../../../../src/env/node/node-scheduler.ts';
+import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
+import { nodeRandom } from '../../../../src/base/env/node/node-random.ts';
+import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
 import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
 import { silentLogger } from '../../../../src/sim/world.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';

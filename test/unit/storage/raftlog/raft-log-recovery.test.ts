@@ -13,7 +13,7 @@ import {
   encodeSegmentHeader,
 } from '../../../../storage/raftlog/segment-header.ts';
 import { SimDisk } from '../../../../src/sim/disk.ts';
-import { nodeClock } from '../../../../src/env/node/node-clock.ts';
+import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../../src/sim/world.ts';
 
 const RANGE = rangeId(1);

@@ -18,7 +18,7 @@ import { SegmentPool, segmentName, segmentNumber } from '../../../../storage/raf
 import { ChecksumIndex } from '../../../../storage/codec/checksum-index.ts';
 import { crc32 } from '../../../../storage/codec/checksum.ts';
 import { SimDisk } from '../../../../src/sim/disk.ts';
-import { nodeClock } from '../../../../src/env/node/node-clock.ts';
+import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../../src/sim/world.ts';
 import { ManualScheduler, settle } from '../../../support/manual-scheduler.ts';
 

@@ -1,0 +1,51 @@
+/**
+ * The interface through which SQL administers the cluster: membership, the replication factor, and the status of nodes
+ * and ranges.
+ */
+import type { Span } from '../span.ts';
+import type { NodeInfo, RangeInfo } from './kv-client.ts';
+
+export interface NodeOverview extends NodeInfo {
+  /** `HOST:PORT` at which other nodes connect to this one. */
+  readonly address: string;
+  readonly state: 'active' | 'leaving' | 'dead';
+  /** Number of ranges that list this node as a replica. */
+  readonly replicas: number;
+  readonly leaders: number;
+}
+
+/**
+ * Status of a range, or of a span of keys that no live node has. For such a span, the range id, generation and replicas
+ * are unknown.
+ */
+export interface RangeOverview
+  extends Span, Partial<Pick<RangeInfo, 'rangeId' | 'generation' | 'replicas'>> {
+  readonly leader: RangeInfo['leader'];
+  /** Undefined if the range has no leader to report its size. */
+  readonly sizeBytes: number | undefined;
+  /**
+   * The operation in progress on the range, or the reason why it is blocked. Undefined if the range needs no action.
+   */
+  readonly why: string | undefined;
+}
+
+/**
+ * Changes to the membership record. Each method resolves once the change is committed, and replicas move afterwards in
+ * the background. The methods throw `MembershipError` or `KvError`.
+ */
+export interface MembershipChanges {
+  /**
+   * Starts removing a node. With `isReplaced`, this is allowed even if too few nodes would remain: its replicas then
+   * wait for a new node to join.
+   */
+  decommission(id: number, options: { readonly isReplaced: boolean }): Promise<void>;
+  recommission(id: number): Promise<void>;
+  setCopies(copies: number): Promise<void>;
+}
+
+export interface ClusterAdmin {
+  readonly membership: MembershipChanges;
+  showNodes(): Promise<readonly NodeOverview[]>;
+  /** Lists the ranges that overlap `span`, including those that have lost their quorum. */
+  showRanges(span: Span, signal: AbortSignal): Promise<readonly RangeOverview[]>;
+}

@@ -1,0 +1,99 @@
+/**
+ * Layout of the single ordered key space. All keys are below 0xff, and the first byte selects the area:
+ * - 0x01: system keys, such as the membership record and the next range id
+ * - 0x02: catalog rows
+ * - 0x03: advisory locks
+ * - 0x04: notifications
+ * - 0x10: tables
+ *
+ * The key of a row or index entry is:
+ *
+ *   0x10 <table id> <index id> <order-preserving columns> 0x01
+ *
+ * An id is a length byte followed by that many big-endian bytes, so ids sort numerically and contain few zero bytes.
+ *
+ * Every row key ends in `ROW_END`, and no split key does. The start of a range is therefore never a row key, and can
+ * store the schema fence of the table in which the range begins (see `fenceKey`).
+ */
+import type { Key, Span } from '../span.ts';
+import { prefixSpan } from '../span.ts';
+
+export const SYSTEM_SPAN: Span = { start: '\x01' as Key, end: '\x02' as Key };
+export const CATALOG_SPAN: Span = { start: '\x02' as Key, end: '\x03' as Key };
+export const ADVISORY_LOCKS_SPAN: Span = { start: '\x03' as Key, end: '\x04' as Key };
+export const NOTIFICATIONS_SPAN: Span = { start: '\x04' as Key, end: '\x05' as Key };
+export const TABLES_SPAN: Span = { start: '\x10' as Key, end: '\x11' as Key };
+export const ROW_END = '\x01';
+
+/** Encodes an id as a length byte and the fewest big-endian bytes, so that byte order matches numeric order. */
+export function encodeId(id: number): string {
+  let text = '';
+  for (let rest = id; rest > 0; rest = Math.floor(rest / 256)) {
+    text = String.fromCharCode(rest % 256) + text;
+  }
+  return String.fromCharCode(text.length) + text;
+}
+
+export function tablePrefix(tableId: number): Key {
+  return tableSpan(tableId).start;
+}
+
+/** Returns the id of the table that a key belongs to, or undefined if the key is outside `TABLES_SPAN`. */
+export function tableIdOf(key: Key): number | undefined {
+  if (key < TABLES_SPAN.start || key >= TABLES_SPAN.end) return undefined;
+  let id = 0;
+  for (let i = 2; i < 2 + key.charCodeAt(1); i++) id = id * 256 + key.charCodeAt(i);
+  return id;
+}
+
+/** Capacity of the cache of table spans. They are cached because every request needs its table's span. */
+const SPANS_MAX = 4096;
+const spans = new Map<number, Span>();
+
+export function tableSpan(tableId: number): Span {
+  let span = spans.get(tableId);
+  if (span === undefined) {
+    span = prefixSpan(('\x10' + encodeId(tableId)) as Key);
+    if (spans.size >= SPANS_MAX) spans.clear();
+    spans.set(tableId, span);
+  }
+  return span;
+}
+
+export function indexPrefix(tableId: number, indexId: number): Key {
+  return (tablePrefix(tableId) + encodeId(indexId)) as Key;
+}
+
+/**
+ * Returns the prefix that a key shares with all keys of its index, or undefined if the key is outside `TABLES_SPAN`.
+ */
+export function indexPrefixOf(key: Key): Key | undefined {
+  if (key < TABLES_SPAN.start || key >= TABLES_SPAN.end) return undefined;
+  const indexAt = 2 + key.charCodeAt(1);
+  return key.slice(0, indexAt + 1 + key.charCodeAt(indexAt)) as Key;
+}
+
+/** Returns the prefix of a key that contains no user data: no column values and no advisory lock name. */
+export function withoutValues(key: Key): Key {
+  if (key.startsWith(ADVISORY_LOCKS_SPAN.start)) return ADVISORY_LOCKS_SPAN.start;
+  const hasIndex = key.length > 2 + key.charCodeAt(1);
+  return (hasIndex ? indexPrefixOf(key) : undefined) ?? key;
+}
+
+/**
+ * Returns the key of a table's schema fence in the range that begins at `rangeStart`. That is the table's prefix, or
+ * `rangeStart` if the table began in an earlier range. It is never a row key.
+ */
+export function fenceKey(tableId: number, rangeStart: Key): Key {
+  const prefix = tablePrefix(tableId);
+  return rangeStart > prefix ? rangeStart : prefix;
+}
+
+/**
+ * Checks whether a key could be a schema fence in the range that begins at `rangeStart`. Returns false for every row
+ * key.
+ */
+export function isFenceKey(key: Key, rangeStart: Key): boolean {
+  // A table prefix is exactly 0x10, a length byte and the id. Row keys are longer.
+  return key === rangeStart || key.length === 2 + key.charCodeAt(1);
+}

@@ -1,0 +1,628 @@
+/**
+ * The transactional key-value interface, which is the only boundary between SQL and the cluster. SQL sees keys, values,
+ * snapshots, locks and an atomic commit. Ranges and clocks are hidden, apart from the administrative calls at the end
+ * of `KvClient`.
+ *
+ * There are two implementations: the cluster's transaction coordinator, and `test/support/local-kv.ts`, which serves as
+ * the executable specification.
+ *
+ * Every `KvTxn` and every latest read is strictly serializable. Calls on one `KvTxn` must not overlap: await each
+ * before making the next. The exception is `rollback`, which may be called at any time.
+ */
+import type { MaybePromise } from '../maybe-promise.ts';
+import type { DecodedColumns, PackedPart } from '../packed-rows.ts';
+import type { Key, Span } from '../span.ts';
+import type { NodeId, RangeId } from '../ids.ts';
+import type { Timestamp } from '../timestamp.ts';
+import type { LockQueue, TableUse } from './lock-queue.ts';
+import type {
+  HeldAdvisoryLock,
+  AdvisoryLockOptions,
+  KvAdvisoryLock,
+  LockGroup,
+} from './kv-advisory-lock.ts';
+import type { LockStrength } from './lock-strength.ts';
+import type { FilterDecoder, ReadFilter } from './read-filter.ts';
+import type { ReadAdvisor } from './read-advisor.ts';
+import type { ScanPieces } from './scan-programs.ts';
+import type { SpaceAdmin } from './space-admin.ts';
+import type { ClusterAdmin } from './cluster-admin.ts';
+
+export interface KvRow {
+  readonly key: Key;
+  /** Must not be modified, by either side, once it has been passed on. */
+  readonly value: Uint8Array;
+}
+
+/**
+ * Identifies the table that a request accesses, and the schema version that the request was planned with. The leader
+ * checks the version against the table's schema fence (TXN-3, TXN-4, TXN-7).
+ */
+export interface TableFence {
+  readonly tableId: number;
+  readonly version: number;
+}
+
+/** A new version of a table's schema. Version 0 means that the table is dropped. */
+export interface NewFence extends TableFence {
+  /**
+   * True for a purely additive change, such as a new index. Reads made under the previous version stay valid and
+   * complete.
+   */
+  readonly keepsReads: boolean;
+  /**
+   * True if no session can be using the table, because its database is being created or dropped. The change then takes
+   * no table lock and sends no cache invalidation. The fence check still catches a transaction that does use the table.
+   */
+  readonly isUnused?: boolean;
+}
+
+export interface ScanOptions {
+  readonly reverse?: boolean;
+  /** Maximum number of rows that the caller needs. No batch is larger than this. */
+  readonly limit?: number;
+  /** The rows that the caller will probably need. The first batch is no larger, and later batches grow. */
+  readonly expectedRows?: number | undefined;
+  /** The rows and columns that the caller depends on (TXN-20). The scan still returns every row. */
+  readonly filter?: ReadFilter | undefined;
+}
+
+/**
+ * Returns the rows of a scan in batches, in key order, overlaid with the transaction's own writes. Must be closed
+ * unless it is read to the end.
+ */
+export interface KvCursor {
+  /**
+   * Returns the next batch, which is never empty, or undefined at the end. Throws `schema_mismatch`, `unavailable` or
+   * `cancelled`.
+   */
+  next(): MaybePromise<readonly KvRow[] | undefined>;
+  /**
+   * Returns the next rows in packed form, as many as are available at once, for large scans. Absent if the cursor's
+   * source does not store packed rows. With `decodedOf`, a part may have decoded columns instead of rows, and the
+   * caller must then read the rest of the cursor in the same way.
+   */
+  nextPacked?(decodedOf?: DecodedColumns): MaybePromise<readonly PackedPart[] | undefined>;
+  close(): void;
+}
+
+export type LockWait = 'block' | 'nowait';
+
+export interface LockOptions {
+  readonly strength: LockStrength;
+  readonly wait: LockWait;
+  /**
+   * How long a `block` request waits before it fails with `lock_timeout`. 0 means no limit, but deadlocks are still
+   * detected.
+   */
+  readonly timeoutMs: number;
+  /**
+   * True if the keys are for rows about to be inserted, so no contention is expected. Deferred statements on other
+   * tables then need not run first.
+   */
+  readonly isClaim?: boolean;
+  /**
+   * Extra keys to read along with the locked rows, without locking them. Their values follow the locked rows in the
+   * result.
+   */
+  readonly alsoRead?: readonly Key[];
+  /** Returns keys that the caller is about to read. The request may fetch them too, to save another one. */
+  readonly prefetch?: (() => readonly FencedKey[]) | undefined;
+}
+
+/** A key, with the schema version that its table must have. */
+export interface FencedKey {
+  readonly key: Key;
+  readonly table: TableFence;
+}
+
+/** The per-statement options of a transaction. */
+export interface TxnStatement {
+  /** A statement without an advisor takes no reservations. */
+  readonly advisor?: ReadAdvisor | undefined;
+  /**
+   * Returns the locks that the client's next statements will request, in order. It may be set only while a statement
+   * runs that makes a single lock request.
+   */
+  readonly upcomingLocks?: (() => Iterable<UpcomingLock>) | undefined;
+}
+
+export interface UpcomingLock {
+  readonly keys: readonly Key[];
+  readonly table: TableFence;
+  readonly strength: LockStrength;
+}
+
+/** Options of `KvTxn.lockSkipLocked`, which implements `SKIP LOCKED`. */
+export interface SkipLockedOptions {
+  readonly strength: LockStrength;
+  /** Maximum number of rows to lock, or Infinity for no limit. */
+  readonly limit: number;
+  /**
+   * Tests whether the row at `index` of the keys still qualifies with its newest value. A rejected row is not locked.
+   * The function may be called more than once for a row. If it is undefined, a row that has changed since the snapshot
+   * causes `snapshot_moved`.
+   */
+  readonly accepts: ((index: number, value: Uint8Array) => boolean) | undefined;
+}
+
+export interface SkipLockedResult {
+  /** Positions, in the request's keys, of the keys that were locked. */
+  readonly taken: readonly number[];
+  /** Number of keys examined before the limit was reached. */
+  readonly tried: number;
+}
+
+export interface LockedRow {
+  readonly key: Key;
+  /**
+   * The newest committed value, overlaid with the transaction's own writes. Undefined if there is no row, in which case
+   * the absence is added to the read set.
+   */
+  readonly value: Uint8Array | undefined;
+}
+
+/** A position in a transaction's writes, reads and locks that it can roll back to. */
+export interface KvMark {
+  readonly writeSeq: number;
+  readonly readCount: number;
+  readonly lockCount: number;
+}
+
+/**
+ * A set of keys that spills to disk, so it can be very large. It is closed when its transaction ends, if not before.
+ */
+export interface KvKeySet {
+  has(k: Key): boolean;
+  add(k: Key): void;
+  close(): void;
+}
+
+/** The read-only subset of a transaction. */
+export type KvReads = Pick<KvTxn, 'get' | 'getMany' | 'scan'>;
+
+export interface BeginOptions {
+  /** The session's `txn_max_bytes` setting, which limits the size of the transaction's writes. */
+  readonly txnMaxBytes: number;
+  /**
+   * True if the session recently had a serialization conflict. The transaction then waits for admission control
+   * (`contention-gate.ts`).
+   */
+  readonly hasLostLately?: boolean;
+  /**
+   * Cancels the transaction's calls. The transaction stays usable afterwards, once `listenTo` has given it a new
+   * signal.
+   */
+  readonly signal: AbortSignal;
+  /** The lock group of the transaction's session, used for deadlock detection. */
+  readonly group?: LockGroup;
+  /**
+   * Timestamp for a historical read. It must not be later than `KvClient.now`. The snapshot is protected from garbage
+   * collection from the start of the transaction, and one that is already too old fails with `too_old`.
+   *
+   * The transaction takes no locks. It may write only if this is the `snapshotTs` of another transaction, and then
+   * behaves as if it had begun together with that transaction.
+   */
+  readonly asOf?: Timestamp | undefined;
+}
+
+/** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */
+export interface LeaderReads {
+  /**
+   * Checks whether pushdown is possible and would spread the work: the transaction has written nothing, and several
+   * nodes lead ranges in `span`.
+   */
+  maySpread(span: Span): boolean;
+  /**
+   * Runs `program` over the spans at the snapshot, ignoring the transaction's own writes. The spans must be in key
+   * order, and are added to the read set in full.
+   */
+  scan(
+    spans: readonly Span[],
+    table: TableFence,
+    program: Uint8Array,
+    filter?: ReadFilter,
+  ): MaybePromise<ScanPieces>;
+}
+
+export interface KvTxn {
+  /** Absent for the restricted transactions that run row programs. */
+  readonly snapshotTs?: Timestamp | undefined;
+  /**
+   * Reads a key at the snapshot, overlaid with the transaction's own writes. The key is added to the read set whether
+   * or not it has a value. `filter` has the same meaning as in `ScanOptions`.
+   *
+   * The first call that needs a snapshot takes it. The snapshot includes every commit published before the transaction
+   * began.
+   */
+  get(
+    k: Key,
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<Uint8Array | undefined>;
+  /** Reads several keys like `get`, batched into few requests. The values are in the order of `keys`. */
+  getMany(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]>;
+  /**
+   * Checks which keys have a row at the snapshot, overlaid with the transaction's own writes. For a row that exists,
+   * only an existence check is added to the read set (TXN-18). A concurrent update of the row is then no conflict, but
+   * a delete is.
+   */
+  haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]>;
+  /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */
+  wrote(k: Key): boolean;
+  /** Scans a span at the snapshot. Only the part of the span that was actually read is added to the read set. */
+  scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor;
+
+  /** Scan pushdown to range leaders. Absent in implementations that have no cluster behind them. */
+  readonly atLeaders?: LeaderReads;
+
+  /**
+   * Locks keys and reads their newest values. If a value is newer than the snapshot, all earlier reads are validated at
+   * its timestamp and the snapshot advances to it (TXN-13).
+   *
+   * If that validation fails, the call throws `snapshot_moved` for a read made since the last `mark`, and `conflict`
+   * for an older read. It can also throw `deadlock`, `lock_timeout` or `lock_not_available`.
+   */
+  lock(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]>;
+
+  /**
+   * Implements `SKIP LOCKED`: goes through the keys in order, locks those that no other transaction has locked, and
+   * reads their newest values. It waits only for transactions whose commit is being decided.
+   *
+   * The snapshot advances, and the call can fail, as with `lock`. It also throws `snapshot_moved` if a row has changed
+   * and `options.accepts` is undefined.
+   */
+  lockSkipLocked(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: SkipLockedOptions,
+  ): MaybePromise<SkipLockedResult>;
+
+  /** Buffers a write. This transaction's reads see it immediately, and other transactions see it after the commit. */
+  put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void>;
+  delete(k: Key, table: TableFence | undefined): MaybePromise<void>;
+  /** Buffers a batch of packed rows, all from one index, as if by `put`. Absent in transactions that write few rows. */
+  putPacked?(part: PackedPart, table: TableFence): MaybePromise<void>;
+  /** Creates a key set for a statement that has to remember its rows. Absent in transactions that write few rows. */
+  newKeySet?(): KvKeySet | undefined;
+  /**
+   * Sets a table's schema version in every range that overlaps the table. It first waits for other schema changes and
+   * for transactions that hold row locks in the table. Then it advances the snapshot past their commits and buffers the
+   * fence writes.
+   *
+   * No other transaction can write to the table until this one ends. This transaction's own requests may use either
+   * version from now on.
+   */
+  bumpFence(fence: NewFence, options: LockOptions): Promise<void>;
+
+  /**
+   * Checks whether statements on this table's rows should be deferred to the commit, which pays off when its row locks
+   * are heavily contended.
+   */
+  mayDefer(table: TableFence): boolean;
+  /**
+   * Tries to defer a statement, so that it runs at its row's leader as part of the commit (TXN-17). If this returns
+   * true, the transaction commits only if the statement changes exactly one row. If it returns false, the caller must
+   * run the statement now.
+   */
+  tryDefer(program: RowProgram): boolean;
+
+  /** Marks the start of a statement or savepoint. */
+  mark(): KvMark;
+  /**
+   * Discards the writes made and releases the locks taken since `mark`. The read set and the snapshot are kept. The
+   * reads since `mark` lose their filters, because an error may have come from a row that a filter excludes. It may be
+   * called after any failed call.
+   */
+  rollbackTo(mark: KvMark): void;
+  /**
+   * Resolves once other transactions can take the locks released so far, or their leader is unreachable. Never rejects.
+   */
+  whenUnlocked(): MaybePromise<void>;
+  /** The `readCount` that a mark taken now would have. */
+  readonly readCount: number;
+  /**
+   * Removes the reads made since `mark` from the read set, optionally only those inside `within`. The caller guarantees
+   * that no visible result depends on them.
+   */
+  forgetReads(mark: Pick<KvMark, 'readCount'>, within?: Span): void;
+  /**
+   * Restarts a statement whose results the client has not seen. Discards both the writes and the reads since `mark`,
+   * and advances the snapshot to the present. Throws `conflict` if the reads before `mark` are no longer valid there.
+   */
+  restart(mark: KvMark): Promise<void>;
+
+  /**
+   * Commits, and resolves once the transaction is durable on a quorum and its timestamp is published. Throws
+   * `conflict`, `too_large`, `ambiguous` (outcome unknown) or `unavailable` (certainly not committed).
+   *
+   * A transaction without writes and locks simply ends, because everything it read is already published.
+   */
+  commit(): MaybePromise<Timestamp>;
+  /**
+   * Aborts the transaction and releases its locks. It is idempotent, never throws, and may be called at any time, even
+   * after a failure.
+   */
+  rollback(): void;
+  /** Sets the signal that cancels later calls. An aborted signal cannot be reused, so it must be replaced. */
+  listenTo(signal: AbortSignal): void;
+}
+
+/** State that has been set aside for the replay of a transaction. Exactly one of the methods must be called. */
+export interface SetAside {
+  /** Keeps what the replay has done, and frees the old state. */
+  keep(): void;
+  /** Drops what the replay has done, and restores the old state. */
+  undo(): void;
+}
+
+/** A transaction that belongs to a client session, which may fetch one query's rows across several statements. */
+export interface SessionTxn extends KvTxn {
+  /** Identifies the transaction in lock queues (see `LockParty`). */
+  readonly txnId: string;
+  readonly hasWrites: boolean;
+  /** Undefined until the transaction's first read. */
+  readonly snapshotTs: Timestamp | undefined;
+  /**
+   * Takes the snapshot if there is none yet, and keeps it from advancing, so that other transactions can share it
+   * through `asOf`. A call that would have to advance it throws `conflict`, except that `lockTable` in `key share` mode
+   * just takes the lock. A transaction begun with `asOf` behaves this way from the start.
+   */
+  pinSnapshot(): MaybePromise<Timestamp>;
+  /** Attributes the following reads to `statement`, which a `ReadConflict` on one of them reports back. */
+  beginStatement(statement: TxnStatement): void;
+  /**
+   * Commits like `KvTxn.commit`. If `mayReplay` is true, the transaction stays open and keeps its locks after an error
+   * for which `isStaleSnapshot` is true. The caller must then call `beginReplay` or `rollback`.
+   */
+  commit(mayReplay?: boolean): MaybePromise<Timestamp>;
+  /**
+   * Sets aside all reads and writes, and advances the snapshot to the present (TXN-21). The transaction keeps its
+   * locks, so an earlier mark's `lockCount` stays valid. Its other fields are valid again only after `undo`.
+   */
+  beginReplay(): Promise<SetAside>;
+  tableUses(): readonly TableUse[];
+  /** Returns a stable view for reading, which does not see the writes that the transaction makes after this call. */
+  view(): KvReads;
+  putPacked(part: PackedPart, table: TableFence): MaybePromise<void>;
+  /**
+   * Buffers packed rows like `putPacked`, in a transaction begun with `asOf`. The parts must be non-empty and in key
+   * order.
+   *
+   * Keys that other transactions have written since the snapshot may be skipped, and the result is then false. The
+   * transaction commits only if none of the remaining keys was written since. May throw `conflict`.
+   */
+  putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean>;
+  /**
+   * Takes the table lock that `bumpFence` takes for a schema change. A transaction that changes rows implicitly holds
+   * this lock in `share` mode.
+   */
+  lockTable(tableId: number, options: LockOptions): Promise<void>;
+}
+
+/**
+ * A single-row statement compiled to a function of its transaction. It can run at the row's leader and commit in one
+ * request (`KvClient.runAtLeader`), or run as part of its transaction's commit (`KvTxn.tryDefer`).
+ */
+export interface RowProgram {
+  /** The only table that the program writes. */
+  readonly table: TableFence;
+  /** How long to wait for row locks. 0 means no limit. */
+  readonly lockTimeoutMs: number;
+  /**
+   * Runs the statement, accessing data only through `txn`. It may be called several times, and starts from the
+   * beginning each time. Returns false if the statement cannot run this way, fails, or changes nothing.
+   *
+   * If a call on `txn` would have to wait, that run is abandoned and never resumed.
+   */
+  run(txn: KvTxn): MaybePromise<boolean>;
+  /**
+   * Serializes the program for the `ProgramRunner` of another node. Returns undefined if the program depends on session
+   * state.
+   */
+  encode(): Uint8Array | undefined;
+  /**
+   * True if the statement returns a row. The program keeps the result of its latest run. After a commit, that is the
+   * result of the run that committed.
+   */
+  readonly hasResult?: boolean;
+  /** Takes over the result of a run on another node. */
+  setResult?(bytes: Uint8Array): void;
+  /** Like `run`, but uses only what `encode` sends, and cannot be canceled. It recovers a result that was lost. */
+  repeat?(txn: KvTxn): MaybePromise<boolean>;
+}
+
+export type SchemaListener = (table: TableFence | undefined) => Promise<void>;
+
+/**
+ * Runs a row program that another node has encoded, with the same contract as `RowProgram.run`. A program that has a
+ * result returns it, encoded, instead of true.
+ */
+export type ProgramRunner = (program: Uint8Array, txn: KvTxn) => MaybePromise<boolean | Uint8Array>;
+
+/**
+ * Runs an encoded scan program over a cursor and returns its encoded result, or undefined if it cannot run the program.
+ * It stops early only if no further row can affect the result.
+ */
+export type ScanRunner = (
+  program: Uint8Array,
+  rows: KvCursor,
+  signal: AbortSignal,
+) => Promise<Uint8Array | undefined>;
+
+export interface LatestGet {
+  readonly key: Key;
+  /** Omitted for a catalog row. */
+  readonly table?: TableFence;
+}
+
+export interface LatestScanOptions extends ScanOptions {
+  /** Requests packed rows, because thousands are expected. Only for forward scans without a limit. */
+  readonly isPacked?: boolean;
+}
+
+export interface LatestScan {
+  readonly rows: readonly KvRow[];
+  /** May be returned instead of `rows` if the caller set `isPacked`. */
+  readonly parts?: readonly PackedPart[];
+  /** False if one request could not return all rows. The caller must then repeat the scan as a snapshot read. */
+  readonly isComplete: boolean;
+}
+
+export interface RangeInfo {
+  readonly rangeId: RangeId;
+  readonly generation: number;
+  readonly start: Key;
+  readonly end: Key;
+  readonly replicas: readonly NodeId[];
+  readonly leader: NodeId | undefined;
+  /** Approximate bytes of live and old versions at the leader. */
+  readonly sizeBytes: number;
+}
+
+/** This node's view of a cluster member. */
+export interface NodeInfo {
+  readonly nodeId: NodeId;
+  readonly isUp: boolean;
+  /** The locality that the node last reported (see `locality.ts`). */
+  readonly locality: string | undefined;
+}
+
+export interface KvClient {
+  readonly nodeId: NodeId;
+  /**
+   * Begins a transaction. This costs nothing until the first read, lock or write. The quorum clock is gathered for the
+   * snapshot when one is first needed (TXN-1).
+   */
+  begin(options: BeginOptions): SessionTxn;
+  /**
+   * Reads the newest committed value from the key's leader, under its lease (TXN-3). Only for statements in autocommit
+   * mode.
+   */
+  latestGet(k: Key, table: TableFence, signal: AbortSignal): MaybePromise<Uint8Array | undefined>;
+  /**
+   * Performs several latest reads atomically, in one request. Returns undefined if that is not possible, and the caller
+   * must then read the keys one by one.
+   *
+   * With `isNonTransactional` the values are still the newest, but the read has no place in the serial order of
+   * transactions. It then does not make the range's next write wait for the quorum clock.
+   */
+  latestGets(
+    gets: readonly LatestGet[],
+    signal: AbortSignal,
+    isNonTransactional?: boolean,
+  ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined>;
+  /**
+   * Performs a latest read of a span (TXN-3). If one request to one leader is not enough, the result's `isComplete` is
+   * false.
+   */
+  latestScan(
+    span: Span,
+    table: TableFence,
+    options: LatestScanOptions,
+    signal: AbortSignal,
+  ): MaybePromise<LatestScan>;
+
+  /**
+   * Runs the program and commits it, in one request to one leader. Returns false if it had no effect, and the caller
+   * must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`.
+   */
+  runAtLeader(program: RowProgram, signal: AbortSignal): MaybePromise<boolean>;
+  /**
+   * Pipelines several programs of one client, each as with `runAtLeader` (TXN-15). A program commits only if all
+   * earlier ones do, and is serialized after them. If a result is false, neither that program nor any later one had an
+   * effect.
+   */
+  runAllAtLeader(programs: readonly RowProgram[], signal: AbortSignal): Promise<boolean>[];
+  /** Registers the function that runs row programs sent by other nodes. */
+  onProgram(runner: ProgramRunner): void;
+  onScanProgram(runner: ScanRunner): void;
+  /** Registers the function that decodes read filters. Until then, reads are validated by their whole spans. */
+  onReadFilter(decoder: FilterDecoder): void;
+
+  /**
+   * Registers a listener for cache invalidation. It is called with the new version (0 if dropped) when another node
+   * changes a table's schema, and that node waits for it to finish. It is called with undefined when invalidations may
+   * have been missed.
+   */
+  onSchemaChange(listener: SchemaListener): void;
+  /**
+   * Returns the ids of the objects whose schema changes this node has learned of since `ts`. It is only a hint, which
+   * may omit changes or include earlier ones.
+   */
+  schemaChangesSince(ts: Timestamp): readonly number[];
+  /**
+   * Returns true only if no key in the spans was written between the snapshots `from` and `to`. It may return false
+   * for other reasons too, such as a later write or a snapshot that is too old.
+   */
+  isUnchanged(
+    spans: readonly Span[],
+    from: Timestamp,
+    to: Timestamp,
+    signal: AbortSignal,
+  ): Promise<boolean>;
+
+  /**
+   * Sends a request to all other nodes, or to node `only`, and returns the replies that arrive within a short timeout.
+   * Requests and replies are plain data.
+   */
+  askPeers(question: unknown, only?: NodeId): Promise<readonly unknown[]>;
+  /** Like `askPeers` for one node. Returns undefined if no reply arrives. The node handles the request at most once. */
+  askPeer(node: NodeId, question: unknown, timeoutMs?: number): Promise<unknown>;
+  /** Returns the presumed leader of the key's range, if one is known. It is only a hint, and may be stale. */
+  leaderOf(k: Key): NodeId | undefined;
+  /** Registers the handler for the requests of other nodes. It may return a promise. */
+  onQuestion(answerer: (question: unknown) => unknown): void;
+
+  /** Creates a handle for the advisory lock `name`, without acquiring the lock. See `KvAdvisoryLock`. */
+  advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock;
+  /**
+   * Terminates the sessions whose advisory locks this node can no longer guarantee. Call it before a session that holds
+   * such locks does anything.
+   */
+  checkAdvisoryLocks(): void;
+  /** Lists all advisory locks held in the cluster. */
+  listAdvisoryLocks(): Promise<readonly HeldAdvisoryLock[]>;
+
+  /** Lists the locks that have waiters, in the ranges that this node leads. */
+  lockQueues(): readonly LockQueue[];
+  /**
+   * Returns the ids under which this node's sessions hold or await locks. The map's key is the session's `group`, or
+   * for a `runAtLeader` request the `Cancellation` of its signal.
+   */
+  txnIds(): ReadonlyMap<unknown, readonly string[]>;
+
+  /** Triggers the `onWake` listeners of all other nodes. Delivery is best effort. */
+  wakeNodes(): void;
+  onWake(listener: () => void): void;
+
+  /** Returns the current reading of this node's hybrid logical clock. */
+  now(): Timestamp;
+  /**
+   * Returns the newest closed timestamp, at which this node can serve historical reads (`BeginOptions.asOf`) from its
+   * own replicas.
+   */
+  closedTime(): Timestamp;
+  /**
+   * Returns an integer that is unique across the cluster and increases on each node. Used for hidden row ids, for
+   * example.
+   */
+  uniqueInt(): bigint;
+  /** Splits the range that contains `k`, so that a range begins at `k`. Does nothing if one already does. */
+  splitAt(k: Key, signal: AbortSignal): Promise<void>;
+  listRanges(span: Span, signal: AbortSignal): Promise<RangeInfo[]>;
+  /** Estimates the bytes that one replica of a span occupies, including old versions. */
+  sizeOf(span: Span): Promise<number>;
+  transferLeader(range: RangeId, to: NodeId, signal: AbortSignal): Promise<void>;
+  nodes(): readonly NodeInfo[];
+  readonly cluster: ClusterAdmin;
+  readonly space: SpaceAdmin;
+}

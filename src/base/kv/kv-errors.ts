@@ -1,0 +1,104 @@
+/**
+ * Errors that the key-value layer reports to SQL. `sql/errors/from-kv.ts` is the only place that translates them to
+ * SQLSTATE codes.
+ */
+import { QuorateError } from '../errors.ts';
+import type { ErrorFlags } from '../errors.ts';
+import type { Key, Span } from '../span.ts';
+
+export type KvErrorCode =
+  /** A serialization conflict, such as failed read validation or a lost lock. Retry the transaction (40001). */
+  | 'conflict'
+  /**
+   * The snapshot must advance, but rows that this statement read have changed. Restart the statement (see
+   * `KvTxn.restart`).
+   */
+  | 'snapshot_moved'
+  /** Chosen as the victim of a deadlock (40P01). */
+  | 'deadlock'
+  /** COMMIT may or may not have taken effect (40003). */
+  | 'ambiguous'
+  /** A lock was not granted within the timeout, or immediately with `NOWAIT` (55P03). */
+  | 'lock_timeout'
+  | 'lock_not_available'
+  /** A table's schema version differs from the one that the statement was planned with. Thrown as `SchemaMismatch`. */
+  | 'schema_mismatch'
+  /** The range has no quorum or no leader. The request certainly had no effect (58000). */
+  | 'unavailable'
+  /** The transaction's writes exceed `txn_max_bytes` (54000). */
+  | 'too_large'
+  /** The transaction has reached a leader's limit on row locks (54000). */
+  | 'too_many_locks'
+  /** A replica's disk has too little free space for the transaction's writes (53100). */
+  | 'disk_full'
+  /** The snapshot is below the GC threshold ("snapshot too old", 72000). */
+  | 'too_old'
+  | 'cancelled';
+
+export class KvError extends QuorateError<KvErrorCode> {
+  override readonly name: string = 'KvError';
+
+  constructor(code: KvErrorCode, message: string, flags?: Partial<ErrorFlags>, cause?: unknown) {
+    super(code, message, { ...DEFAULT_FLAGS[code], ...flags }, cause);
+  }
+}
+
+/** A serialization conflict: another transaction changed data that this one read. */
+export class ReadConflict extends KvError {
+  override readonly name = 'ReadConflict';
+  /** A key inside the invalidated read. Undefined if the leader did not report one, as older releases do not. */
+  readonly key: Key | undefined;
+  /** The value that was passed to `SessionTxn.beginStatement` for the statement that made the read, if it is known. */
+  readonly statement: object | undefined;
+  /** The invalidated read: a scanned span, a single key or an existence check. */
+  readonly read: Span | undefined;
+  /** If `key` is undefined, the ids of all tables that the transaction has read. */
+  readonly tableIds: readonly number[];
+
+  constructor(key?: Key, statement?: object, read?: Span, tableIds: readonly number[] = []) {
+    super('conflict', 'another transaction changed data that this transaction read');
+    this.key = key;
+    this.statement = statement;
+    this.read = read;
+    this.tableIds = tableIds;
+  }
+}
+
+/** The schema fence of table `tableId` has a different version than the request expected. */
+export class SchemaMismatch extends KvError {
+  override readonly name = 'SchemaMismatch';
+  readonly tableId: number;
+  /** The version in effect at the request's timestamp, or 0 if the table did not exist or was dropped. */
+  readonly foundVersion: number;
+
+  constructor(tableId: number, foundVersion: number) {
+    super('schema_mismatch', `table ${tableId} has schema version ${foundVersion}`);
+    this.tableId = tableId;
+    this.foundVersion = foundVersion;
+  }
+}
+
+/**
+ * Returns whether the error only says that the transaction's snapshot or schema is out of date. The same work may then
+ * succeed at a newer snapshot, under the locks that the transaction still holds (`SessionTxn.beginReplay`).
+ */
+export function isStaleSnapshot(error: unknown): error is KvError {
+  if (error instanceof ReadConflict || error instanceof SchemaMismatch) return true;
+  return error instanceof KvError && error.code === 'snapshot_moved';
+}
+
+const DEFAULT_FLAGS: Readonly<Record<KvErrorCode, Partial<ErrorFlags>>> = {
+  conflict: { retry: 'transaction' },
+  snapshot_moved: { retry: 'statement' },
+  deadlock: { retry: 'transaction' },
+  ambiguous: { ambiguous: true },
+  lock_timeout: {},
+  lock_not_available: {},
+  schema_mismatch: { retry: 'statement' },
+  unavailable: {},
+  too_large: {},
+  too_many_locks: {},
+  disk_full: {},
+  too_old: {},
+  cancelled: {},
+};

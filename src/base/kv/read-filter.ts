@@ -1,0 +1,116 @@
+/**
+ * Read filters (TXN-20). A filter tells validation which rows and columns of a span a statement depends on, so that
+ * other writes to the span are no conflict. SQL creates and decodes filters. The key-value layer treats them as bytes.
+ *
+ * A filter may always be ignored. The read then depends on its whole span.
+ */
+import { isBroken } from '../mutant.ts';
+import { reached } from '../probe.ts';
+import type { Key, Span } from '../span.ts';
+import { readOutside, readWithin } from '../span.ts';
+
+export interface ReadFilter {
+  /**
+   * Equal for filters with the same conditions, parameter values and columns. It is computed on first use, and leaves
+   * out the cutoff of `ORDER BY ... LIMIT`, which is known only after the read.
+   */
+  readonly identity: string;
+  /**
+   * Serializes the filter for a `FilterDecoder`. Returns undefined if it is too large. A later call may return a filter
+   * that matches fewer rows, but never one that matches more.
+   */
+  encode(): Uint8Array | undefined;
+}
+
+/** A span or an existence check in a read set. An existence check has no filter. */
+export interface FilteredRead extends Span {
+  readonly filter?: Pick<ReadFilter, 'encode'> | undefined;
+}
+
+/** A decoded filter. Its methods are synchronous, do a bounded amount of work, and may throw. */
+export interface RowMatcher {
+  /** Returns the key of the row that a stored entry belongs to. That is `key` itself, except in a secondary index. */
+  rowKeyOf(key: Key, value: Uint8Array): Key;
+  /** Returns false only if the row has no effect on the statement's result. */
+  matches(key: Key, value: Uint8Array): boolean;
+  /** Returns true only if two versions of a row are identical in every column that the statement used. */
+  hasSameColumns(before: Uint8Array, after: Uint8Array): boolean;
+}
+
+/** Decodes a filter, which may come from another release. Throws or returns undefined if that is not possible. */
+export type FilterDecoder = (bytes: Uint8Array) => RowMatcher | undefined;
+
+/**
+ * Returns the value of a key at the snapshot, followed by all its newer values, with undefined for "no row". Returns
+ * undefined if they are not all known.
+ */
+export type VersionsOf = (key: Key) => readonly (Uint8Array | undefined)[] | undefined;
+
+/**
+ * Returns whether the writes to `key` since the snapshot leave a filtered read valid. An error in the filter counts as
+ * a conflict, and is never shown.
+ *
+ * An entry of a secondary index is judged by its row, which must not match in any version. The read then depends on a
+ * row that is not in the read set, so the row's key is added to `indexedRows`. A caller that cannot protect such rows
+ * passes undefined, and a changed entry is then a conflict.
+ */
+export function isUnaffected(
+  matcher: RowMatcher,
+  key: Key,
+  versionsOf: VersionsOf,
+  indexedRows: Set<Key> | undefined,
+): boolean {
+  const versions = versionsOf(key);
+  if (versions === undefined) return false;
+  const rowKeys = attempt(() => {
+    return new Set(versions.flatMap((value) => (value ? [matcher.rowKeyOf(key, value)] : [])));
+  });
+  if (rowKeys === undefined) return false;
+  if (rowKeys.has(key)) return attempt(() => isSameRow(matcher, key, versions)) === true;
+  for (const rowKey of rowKeys) {
+    const rows = indexedRows?.add(rowKey) && versionsOf(rowKey);
+    if (rows === undefined || attempt(() => noneMatches(matcher, rowKey, rows)) !== true) {
+      return false;
+    }
+    reached('filter: a changed index entry was judged by its row');
+  }
+  return true;
+}
+
+type Versions = readonly (Uint8Array | undefined)[];
+
+/** The columns that the conditions test count as used, so a row with the same columns still matches. */
+function isSameRow(matcher: RowMatcher, key: Key, [before, ...newer]: Versions): boolean {
+  if (before === undefined || isBroken('TXN-20 old row') || !matcher.matches(key, before)) {
+    return noneMatches(matcher, key, newer);
+  }
+  return newer.every((after) => after !== undefined && matcher.hasSameColumns(before, after));
+}
+
+function noneMatches(matcher: RowMatcher, key: Key, versions: Versions): boolean {
+  return versions.every((value) => value === undefined || !matcher.matches(key, value));
+}
+
+/** Returns undefined if the filter fails, for whatever reason. */
+export function attempt<T>(useFilter: () => T): T | undefined {
+  try {
+    return useFilter();
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the part of a read that lies in the range, with the read's filter. */
+export function filteredWithin(read: FilteredRead, range: Span): FilteredRead | undefined {
+  const part = readWithin(read, range);
+  return part && withFilterOf(read, part);
+}
+
+/** Returns the parts of a read that lie outside the range, with the read's filter. */
+export function filteredOutside(read: FilteredRead, range: Span): FilteredRead[] {
+  return readOutside(read, range).map((part) => withFilterOf(read, part));
+}
+
+function withFilterOf({ filter }: FilteredRead, part: Span): FilteredRead {
+  return filter === undefined ? part : { start: part.start, end: part.end, filter };
+}

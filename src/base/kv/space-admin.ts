@@ -1,0 +1,29 @@
+/** The interface through which the SQL layer reclaims disk space on all nodes. */
+import type { NodeId } from '../ids.ts';
+import type { Span } from '../span.ts';
+import type { Timestamp } from '../timestamp.ts';
+
+/** Keys that are never written again, and that no snapshot at or above `ts` reads. */
+export interface DroppedSpan extends Span {
+  readonly ts: Timestamp;
+}
+
+export interface PurgeProgress {
+  /** For each span, whether all nodes that answered have removed it. */
+  readonly isRemoved: readonly boolean[];
+  /** The members that did not answer, because they are down or run an older version. */
+  readonly silent: readonly NodeId[];
+}
+
+export interface SpaceAdmin {
+  /**
+   * Asks every node to remove the spans as soon as no snapshot below their timestamps is allowed. Does not wait for that.
+   * The spans replace those of the previous call, so the caller repeats the ones that are not removed yet.
+   */
+  purge(spans: readonly DroppedSpan[]): Promise<PurgeProgress>;
+  /**
+   * Resolves when the live nodes have freed the data that no snapshot can read any more. Compaction is forced within
+   * `spans`, or everywhere if `spans` is undefined. Elsewhere it runs only if it is worth the cost. Throws `cancelled`.
+   */
+  vacuum(spans: readonly Span[] | undefined, signal: AbortSignal): Promise<void>;
+}
