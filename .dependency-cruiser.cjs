@@ -78,11 +78,7 @@ module.exports = {
       '^(src/base/([^/]+$|env/)|node_modules/(pino|@types)|node:|[a-z0-9_/]+$)',
     ),
     only('raft', '^cluster/raft/', '^(src/base/[^/]+$|src/base/env/env\\.ts|cluster/raft/)'),
-    only(
-      'cluster',
-      '^cluster/',
-      '^(src/base/|storage/|cluster/|node_modules/(msgpackr|@types))',
-    ),
+    only('cluster', '^cluster/', '^(src/base/|storage/|cluster/|node_modules/(msgpackr|@types))'),
     {
       name: 'leaders-and-replicas-know-no-gateway',
       severity: 'error',
@@ -124,7 +120,11 @@ module.exports = {
       from: { pathNot: '^sql/parser/' },
       to: { path: 'node_modules/chevrotain' },
     },
-    only('pgwire', '^src/pgwire/', '^(src/base/([^/]+$|env/)|src/pgwire/|sql/(session|types|errors)/)'),
+    only(
+      'pgwire',
+      '^src/pgwire/',
+      '^(src/base/([^/]+$|env/)|src/pgwire/|sql/(session|types|errors)/)',
+    ),
     {
       name: 'simulation-is-imported-by-its-commands-only',
       severity: 'error',

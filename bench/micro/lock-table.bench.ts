@@ -8,7 +8,7 @@ import type { TxnId } from '../../src/base/ids.ts';
 import { makeAttemptId, nodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { codecOf } from '../../sql/exec/table-codec.ts';
+import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import { ACCOUNTS_TABLE, accountNumbers, accountRow, cycle } from './accounts.ts';
 
 const codec = codecOf(ACCOUNTS_TABLE);

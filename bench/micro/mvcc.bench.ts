@@ -14,7 +14,7 @@ import { KEY_MAX, pointSpan } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { LevelEngine } from '../../storage/engine/level-engine.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
-import { codecOf } from '../../sql/exec/table-codec.ts';
+import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import { ACCOUNTS_TABLE, accountRow, cycle } from './accounts.ts';
 import { immediateScheduler } from './immediate-scheduler.ts';
 

@@ -13,7 +13,7 @@ import { makeAttemptId, nodeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { DEFAULT_SETTINGS } from '../../src/node/config.ts';
 import { raftOptionsOf } from '../../src/node/raft-settings.ts';
-import { codecOf } from '../../sql/exec/table-codec.ts';
+import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import { ACCOUNTS_TABLE, accountNumbers, accountRow, cycle } from './accounts.ts';
 
 const codec = codecOf(ACCOUNTS_TABLE);

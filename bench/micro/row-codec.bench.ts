@@ -4,7 +4,7 @@
  */
 import { bench, describe } from 'vitest';
 import type { Key } from '../../src/base/span.ts';
-import { codecOf } from '../../sql/exec/table-codec.ts';
+import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import type { KeyColumn } from '../../sql/rowcodec/row-key.ts';
 import { compileKeyDecoder, compileKeyEncoder } from '../../sql/rowcodec/row-key.ts';
 import type { Datum } from '../../sql/types/datum.ts';

@@ -26,9 +26,9 @@ import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { Rel, RelColumn } from '../algebra/rel.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { ParameterTypes } from './parameters.ts';
-import type { RelationAccess, PrivilegesPort } from './access-log.ts';
-import { addScalarReads, implicit } from './column-reads.ts';
-import type { QueryNotes } from './query-notes.ts';
+import type { RelationAccess, PrivilegesPort } from './access/access-log.ts';
+import { addScalarReads, implicit } from './access/column-reads.ts';
+import type { QueryNotes } from './queries/query-notes.ts';
 import type { Scope, ScopeColumn } from './scope.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
@@ -37,7 +37,7 @@ import type { Volatility } from '../functions/function-types.ts';
 import type { Variables } from './variables.ts';
 import { runsQueries } from '../functions/tablefunc/table-functions.ts';
 import { takesSqlQuery } from '../functions/search/query-functions.ts';
-import { RepeatedOperands } from './repeated-operands.ts';
+import { RepeatedOperands } from './expressions/repeated-operands.ts';
 
 /** A bound query, as seen by the enclosing part of the statement. */
 export interface BoundQuery {

@@ -8,7 +8,7 @@ import type { TypeOfColumn } from '../parser/ast-routine.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { categoryOf, displayName, isUnknown, opaqueTypeByName } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
-import { bindTypeName } from './rows.ts';
+import { bindTypeName } from './expressions/rows.ts';
 import { notSupported } from '../errors/sql-error.ts';
 
 /** Resolves a declared type. With `isOfRows` (`%ROWTYPE`), the name refers to a relation or a composite type. */

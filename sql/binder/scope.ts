@@ -10,8 +10,8 @@ import type { AggregateCallRel, RelColumn, SharedQuery, WorkingRel } from '../al
 import type { ColumnRef, CommonTableExpr } from '../parser/ast.ts';
 import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
-import type { SetCallCollector } from './set-calls.ts';
-import type { WindowCollector } from './windows.ts';
+import type { SetCallCollector } from './calls/set-calls.ts';
+import type { WindowCollector } from './queries/windows.ts';
 import { missingColumn, missingTable } from './missing-name.ts';
 import type { KnownTables } from './missing-name.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';

@@ -8,7 +8,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast.ts';
 import { columnRefs } from '../parser/column-names.ts';
 import type { BindContext } from './bind-context.ts';
-import { ExpressionBinder } from './expression-binder.ts';
+import { ExpressionBinder } from './expressions/expression-binder.ts';
 import type { ScopeColumn, ScopeTable } from './scope.ts';
 import { Scope } from './scope.ts';
 

@@ -6,7 +6,7 @@ import { isBuiltInType, typesOf } from '../catalog/type-names.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast.ts';
 import { isUserRange, userTypeName } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { isSystemFunctionName } from './routine-calls.ts';
+import { isSystemFunctionName } from './calls/routine-calls.ts';
 
 /**
  * Returns the expression with a schema added to the name of each user-defined type and function that occurs in `types`.

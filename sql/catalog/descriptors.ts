@@ -108,7 +108,7 @@ export interface IndexDescriptor {
   readonly method?: Exclude<IndexMethod, 'btree'> | undefined;
   /**
    * True for an inverted index, which has an entry for each key extracted from a row's values
-   * (sql/exec/inverted-keys.ts).
+   * (sql/exec/indexes/inverted-keys.ts).
    */
   readonly isInverted?: true | undefined;
   /** The storage parameters from WITH (...), each as `name=value`. They have no effect. */

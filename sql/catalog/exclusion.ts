@@ -8,7 +8,7 @@ export function isExclusion({ columns }: IndexDescriptor): boolean {
   return columns[0]?.exclusion !== undefined;
 }
 
-/** Checks whether the index's constraint is verified after the rows are written (see sql/exec/key-rechecks.ts). */
+/** Checks whether the index's constraint is verified after the rows are written (see sql/exec/constraints/key-rechecks.ts). */
 export function isCheckedAfterwards(index: IndexDescriptor): boolean {
   return index.timing !== undefined || isExclusion(index);
 }

@@ -5,7 +5,7 @@
 import type { Scalar } from '../algebra/scalar.ts';
 import type { Rel } from '../algebra/rel.ts';
 import { mapInputs, mapScalars, operandsOf, rewriteScalar, someScalar } from '../algebra/walk.ts';
-import { constant, FALSE, TRUE } from '../binder/coerce.ts';
+import { constant, FALSE, TRUE } from '../binder/expressions/coerce.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { EvalContext, Offloader } from '../functions/eval-context.ts';
 import { unreachable } from '../../src/base/assert.ts';

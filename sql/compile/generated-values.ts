@@ -1,6 +1,6 @@
 /** Generated columns: binds their expressions over a table's row and computes their values. */
 import type { Scalar } from '../algebra/scalar.ts';
-import { coerceToColumn } from '../binder/coerce.ts';
+import { coerceToColumn } from '../binder/expressions/coerce.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

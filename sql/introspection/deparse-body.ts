@@ -2,8 +2,8 @@
  * Deparses a routine's resolved SQL-standard body with the current names of the objects that it uses, so that a dump
  * can recreate the routine.
  */
-import { dataStatementsOf } from '../binder/inlining.ts';
-import { outputName } from '../binder/output-name.ts';
+import { dataStatementsOf } from '../binder/calls/inlining.ts';
+import { outputName } from '../binder/queries/output-name.ts';
 import type { Descriptor, ViewUse } from '../catalog/descriptors.ts';
 import { asRelation, columnsByName } from '../catalog/descriptors.ts';
 import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines.ts';

@@ -13,8 +13,8 @@ import type {
 import { asRelation, columnsByName, typeKeyName } from '../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { isInput, routineKeyName } from '../catalog/routines.ts';
-import { QueryNotes } from '../binder/query-notes.ts';
-import { queryOf } from '../binder/views.ts';
+import { QueryNotes } from '../binder/queries/query-notes.ts';
+import { queryOf } from '../binder/queries/views.ts';
 import { bindForDescription } from './view-binding.ts';
 
 type Find = (id: number) => Descriptor | undefined;

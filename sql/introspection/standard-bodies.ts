@@ -3,7 +3,7 @@
  * functions and types. A dump can then recreate the routine under any search path, and can order it after the objects
  * that it uses.
  */
-import { statementsOf } from '../binder/inlining.ts';
+import { statementsOf } from '../binder/calls/inlining.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { functionsCalled } from '../catalog/system/function-rows.ts';
 import { CLASS } from '../catalog/system/oids.ts';

@@ -1,7 +1,7 @@
 /** Determines whether a relation or column is updatable, for `information_schema` and `pg_relation_is_updatable`. */
-import { outputName } from '../binder/output-name.ts';
-import { analyzeUpdatability } from '../binder/view-writes.ts';
-import { queryOf } from '../binder/views.ts';
+import { outputName } from '../binder/queries/output-name.ts';
+import { analyzeUpdatability } from '../binder/changes/view-writes.ts';
+import { queryOf } from '../binder/queries/views.ts';
 import type { RelationDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';

@@ -1,8 +1,8 @@
 /** Binds the stored query of a view without a session, for catalog functions and rows that describe the view. */
 import type { BoundQuery } from '../binder/bind-context.ts';
-import type { QueryNotes } from '../binder/query-notes.ts';
+import type { QueryNotes } from '../binder/queries/query-notes.ts';
 import { Scope } from '../binder/scope.ts';
-import { queryOf } from '../binder/views.ts';
+import { queryOf } from '../binder/queries/views.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { SYSTEM_ONLY } from '../catalog/collations.ts';
 import type { Descriptor, ViewDescriptor } from '../catalog/descriptors.ts';

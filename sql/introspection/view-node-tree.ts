@@ -2,7 +2,7 @@
  * Builds `pg_rewrite.ev_action`, which is a view's query in PostgreSQL's `pg_node_tree` format. Tools such as PostgREST
  * read its target list to find the keys behind the view's columns. The tree has no expressions and no range table.
  */
-import { QueryNotes } from '../binder/query-notes.ts';
+import { QueryNotes } from '../binder/queries/query-notes.ts';
 import type { BoundQuery } from '../binder/bind-context.ts';
 import type { Descriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';

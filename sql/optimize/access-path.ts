@@ -15,7 +15,7 @@ import type {
 import { scalarKey } from '../algebra/scalar-key.ts';
 import type { ScanRel, SortKeyRel } from '../algebra/rel.ts';
 import { columnsIn, isVolatile } from '../algebra/walk.ts';
-import { constant } from '../binder/coerce.ts';
+import { constant } from '../binder/expressions/coerce.ts';
 import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';

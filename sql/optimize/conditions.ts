@@ -2,8 +2,8 @@
 import type { BinaryScalar, LogicalScalar, Scalar } from '../algebra/scalar.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import { isVolatile, mayWait } from '../algebra/walk.ts';
-import { TRUE } from '../binder/coerce.ts';
-import { and } from '../binder/predicates.ts';
+import { TRUE } from '../binder/expressions/coerce.ts';
+import { and } from '../binder/expressions/predicates.ts';
 
 /** Flattens nested ANDs into a list of conjuncts. */
 export function conjunctsOf(condition: Scalar | undefined): readonly Scalar[] {

@@ -8,7 +8,7 @@ import { keyOfTid, keysOfTids, keyUnderCtid, orderedTid, rowKeyOf } from '../alg
 import type { Rel } from '../algebra/rel.ts';
 import type { BinaryScalar, InScalar, Scalar } from '../algebra/scalar.ts';
 import { mapInputs, mapScalars, rewriteScalar, scalarsOf, someScalar } from '../algebra/walk.ts';
-import { constant } from '../binder/coerce.ts';
+import { constant } from '../binder/expressions/coerce.ts';
 import type { BinaryOperator } from '../functions/function-types.ts';
 import { resolveBinary } from '../functions/operators.ts';
 import { listArray } from '../types/array.ts';

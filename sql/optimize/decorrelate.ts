@@ -18,7 +18,7 @@ import {
   someScalar,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
-import { and } from '../binder/predicates.ts';
+import { and } from '../binder/expressions/predicates.ts';
 import { conjunctsOf, isEquality, isHashable } from './conditions.ts';
 import { orderJoins } from './join-order.ts';
 import { filtered } from './push-filters.ts';

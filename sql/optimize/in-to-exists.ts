@@ -16,7 +16,7 @@ import {
   rewriteScalar,
   someInRel,
 } from '../algebra/walk.ts';
-import { TRUE } from '../binder/coerce.ts';
+import { TRUE } from '../binder/expressions/coerce.ts';
 import { BOOL } from '../types/sql-type.ts';
 import { rowsOf } from './cardinality.ts';
 import { isEquality } from './conditions.ts';

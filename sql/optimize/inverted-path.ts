@@ -1,7 +1,7 @@
 /**
  * Finds the scan conditions that inverted (GIN) indexes can serve, using ordinary indexes for OR branches where needed.
  * The number of rows per key is not estimated. The executor discovers it while reading the posting lists
- * (sql/exec/postings.ts), which wastes little work if the index does not help.
+ * (sql/exec/indexes/postings.ts), which wastes little work if the index does not help.
  */
 import { must } from '../../src/base/assert.ts';
 import type { ScanRel } from '../algebra/rel.ts';

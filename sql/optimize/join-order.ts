@@ -12,7 +12,7 @@ import type { BinaryScalar, ColumnId, ColumnScalar, Scalar } from '../algebra/sc
 import type { JoinRel, Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { columnsIn, freeColumns, isVolatile, mapInputs, mayWait } from '../algebra/walk.ts';
-import { and } from '../binder/predicates.ts';
+import { and } from '../binder/expressions/predicates.ts';
 import type { RequestedOrder } from './access-path.ts';
 import { chooseAccess } from './access-path.ts';
 import { distinctOf, distinctTogether, rowsPerLeftRow, rowsOf } from './cardinality.ts';

@@ -2,7 +2,7 @@
 import type { Rel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { mapInputs, mapScalars, rewriteScalar } from '../algebra/walk.ts';
-import { constant } from '../binder/coerce.ts';
+import { constant } from '../binder/expressions/coerce.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 

@@ -3,7 +3,7 @@
  * that contain an address.
  */
 import type { Scalar } from '../algebra/scalar.ts';
-import { callOf } from '../binder/call-of.ts';
+import { callOf } from '../binder/calls/call-of.ts';
 import { listArray } from '../types/array.ts';
 import type { Datum } from '../types/datum.ts';
 import { INET, packIp, unpackIp } from '../types/modules/inet.ts';

@@ -19,7 +19,7 @@ import {
   termCount,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
-import { and } from '../binder/predicates.ts';
+import { and } from '../binder/expressions/predicates.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { unreachable } from '../../src/base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';

@@ -19,7 +19,7 @@ import {
   rewriteScalar,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
-import { and } from '../binder/predicates.ts';
+import { and } from '../binder/expressions/predicates.ts';
 import { rowsOf } from './cardinality.ts';
 import { conjunctsOf, isHashable } from './conditions.ts';
 import { filtered, hasCorrelatedSubquery, split } from './push-filters.ts';

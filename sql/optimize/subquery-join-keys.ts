@@ -7,7 +7,7 @@ import type { FilterRel, JoinRel, ProjectItem, Rel } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
 import { columnsIn, hasSubquery, isVolatile, mapInputs } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
-import { and } from '../binder/predicates.ts';
+import { and } from '../binder/expressions/predicates.ts';
 import { conjunctsOf, isEquality, isHashable } from './conditions.ts';
 import { filtered } from './push-filters.ts';
 

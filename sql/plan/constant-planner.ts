@@ -15,12 +15,12 @@ import {
   isImmutable,
 } from '../algebra/walk.ts';
 import type { BindContext } from '../binder/bind-context.ts';
-import { bindTarget } from '../binder/from.ts';
-import { bindTime } from '../binder/as-of.ts';
-import { coerceToColumn, tryCoerce } from '../binder/coerce.ts';
-import { ExpressionBinder } from '../binder/expression-binder.ts';
-import { bindTopQuery } from '../binder/query.ts';
-import { QueryNotes } from '../binder/query-notes.ts';
+import { bindTarget } from '../binder/queries/from.ts';
+import { bindTime } from '../binder/queries/as-of.ts';
+import { coerceToColumn, tryCoerce } from '../binder/expressions/coerce.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
+import { bindTopQuery } from '../binder/queries/query.ts';
+import { QueryNotes } from '../binder/queries/query-notes.ts';
 import { Scope } from '../binder/scope.ts';
 import type {
   CheckDescriptor,
@@ -54,7 +54,7 @@ import type { Datum } from '../types/datum.ts';
 import { hasTypeDefinition } from '../types/enumeration.ts';
 import { displayName, formatType } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { TableCheck } from './change-writing.ts';
+import type { TableCheck } from './changes/change-writing.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeSchemas } from '../binder/type-schemas.ts';

@@ -1,6 +1,6 @@
 /** Validates and rewrites the default and the check constraints that the catalog stores for a domain. */
-import { tryCoerce } from '../binder/coerce.ts';
-import { ExpressionBinder } from '../binder/expression-binder.ts';
+import { tryCoerce } from '../binder/expressions/coerce.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { Scope } from '../binder/scope.ts';
 import { bindDomainCondition, contextOf } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';

@@ -33,7 +33,7 @@ import {
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import { and } from '../binder/predicates.ts';
+import { and } from '../binder/expressions/predicates.ts';
 import { DistinctOperator, SetOperator } from '../exec/operators/hash-operators.ts';
 import {
   AppendOperator,
@@ -54,33 +54,33 @@ import { deferSubqueryFilters } from '../optimize/semi-joins.ts';
 import { withSubqueryKey } from '../optimize/subquery-join-keys.ts';
 import { isSingle } from '../optimize/access-path.ts';
 import type { RequestedOrder } from '../optimize/access-path.ts';
-import { buildAggregate, precomputed } from './build-aggregate.ts';
-import { buildJoin } from './build-join.ts';
-import { buildChangeNode } from './change-plan.ts';
-import type { TableCheck } from './change-writing.ts';
-import { addLockColumns, buildLock, candidatesGoal, isSkipping } from './build-lock.ts';
-import { oneTimeFilter } from './one-time-filter.ts';
-import { buildProjectSet } from './build-project-set.ts';
-import { buildInput, buildKeyed } from './build-keyed.ts';
-import { withAdaptiveCache } from './adaptive-cache.ts';
-import type { ScanNode } from './build-scan.ts';
-import type { SharedPlan } from './build-shared.ts';
-import { buildRecursion, buildWorking } from './build-recursion.ts';
-import { buildShared, buildWith } from './build-shared.ts';
-import { buildWindow, comesInOrder } from './build-window.ts';
-import { buildScan } from './build-scan.ts';
-import type { Subplan } from './build-subquery.ts';
-import { compileSubquery, planSubquery } from './build-subquery.ts';
+import { buildAggregate, precomputed } from './build/build-aggregate.ts';
+import { buildJoin } from './build/build-join.ts';
+import { buildChangeNode } from './changes/change-plan.ts';
+import type { TableCheck } from './changes/change-writing.ts';
+import { addLockColumns, buildLock, candidatesGoal, isSkipping } from './build/build-lock.ts';
+import { oneTimeFilter } from './build/one-time-filter.ts';
+import { buildProjectSet } from './build/build-project-set.ts';
+import { buildInput, buildKeyed } from './build/build-keyed.ts';
+import { withAdaptiveCache } from './build/adaptive-cache.ts';
+import type { ScanNode } from './build/build-scan.ts';
+import type { SharedPlan } from './build/build-shared.ts';
+import { buildRecursion, buildWorking } from './build/build-recursion.ts';
+import { buildShared, buildWith } from './build/build-shared.ts';
+import { buildWindow, comesInOrder } from './build/build-window.ts';
+import { buildScan } from './build/build-scan.ts';
+import type { Subplan } from './build/build-subquery.ts';
+import { compileSubquery, planSubquery } from './build/build-subquery.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
-import { limitCost, sortCost, widthOf } from './explain-costs.ts';
-import type { ExplainedSubplan } from './explained.ts';
+import { limitCost, sortCost, widthOf } from './explain/explain-costs.ts';
+import type { ExplainedSubplan } from './explain/explained.ts';
 import type { PushedReduction } from './fragments/distribute-scan.ts';
-import type { Instruments } from './measured-node.ts';
-import { measured } from './measured-node.ts';
+import type { Instruments } from './explain/measured-node.ts';
+import { measured } from './explain/measured-node.ts';
 import type { PlanNode } from './plan-node.ts';
-import { readExtremes } from './extremes.ts';
+import { readExtremes } from './build/extremes.ts';
 import { OuterColumns, RowEnv, evaluateIn, predicateIn } from '../compile/row-env.ts';
-import { pointLimit, pointProject, pointValues } from './point-plan.ts';
+import { pointLimit, pointProject, pointValues } from './points/point-plan.ts';
 import {
   compileRows,
   LateLimitOperator,
@@ -89,14 +89,14 @@ import {
   rowCounts,
   ValueRows,
   compileSetCalls,
-} from './row-sources.ts';
-import { setAsJoin } from './repeated-joins.ts';
-import { formatScalar, formatSortKey } from './format-scalar.ts';
-import { compileSortKeys } from './sort-keys.ts';
-import type { InheritanceBuilder } from './build-inheritance.ts';
-import { buildInheritanceScan } from './build-inheritance.ts';
+} from './build/row-sources.ts';
+import { setAsJoin } from './build/repeated-joins.ts';
+import { formatScalar, formatSortKey } from './explain/format-scalar.ts';
+import { compileSortKeys } from './build/sort-keys.ts';
+import type { InheritanceBuilder } from './build/build-inheritance.ts';
+import { buildInheritanceScan } from './build/build-inheritance.ts';
 import { mayOffload } from '../compile/costly-calls.ts';
-import { withCostlyColumns } from './costly-columns.ts';
+import { withCostlyColumns } from './build/costly-columns.ts';
 import type { CutoffRequest } from './filters/cutoff.ts';
 import { cutoffBelow, requestCutoff, withCutoff } from './filters/cutoff.ts';
 import type { RowGoal } from './row-goal.ts';

@@ -8,9 +8,9 @@ import type { Operator } from '../exec/operator.ts';
 import type { RuntimeFilter } from '../exec/vectors/row-tests.ts';
 import type { Row } from '../types/datum.ts';
 import type { Frame } from '../compile/frame.ts';
-import type { Explained } from './explained.ts';
+import type { Explained } from './explain/explained.ts';
 import type { OpenDistributedScan } from './fragments/distribute-scan.ts';
-import type { PointSource } from './point-plan.ts';
+import type { PointSource } from './points/point-plan.ts';
 
 export interface PlanNode extends Explained {
   readonly columns: readonly ColumnId[];

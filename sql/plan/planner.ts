@@ -19,14 +19,14 @@ import {
   someInRel,
   writesState,
 } from '../algebra/walk.ts';
-import { withAccessControl } from '../binder/access-control.ts';
-import { bindChange } from '../binder/any-change.ts';
+import { withAccessControl } from '../binder/access/access-control.ts';
+import { bindChange } from '../binder/changes/any-change.ts';
 import { BindContext } from '../binder/bind-context.ts';
-import type { Bound, BoundReturning } from '../binder/changes.ts';
-import type { UnderlyingRow } from '../binder/current-rows.ts';
-import { withRowKeys } from '../binder/current-rows.ts';
+import type { Bound, BoundReturning } from '../binder/changes/changes.ts';
+import type { UnderlyingRow } from '../binder/changes/current-rows.ts';
+import { withRowKeys } from '../binder/changes/current-rows.ts';
 import { ParameterTypes } from '../binder/parameters.ts';
-import { bindQuery, bindTopQuery } from '../binder/query.ts';
+import { bindQuery, bindTopQuery } from '../binder/queries/query.ts';
 import type { ScopeColumn } from '../binder/scope.ts';
 import type { TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
@@ -37,28 +37,28 @@ import { isBounded } from '../optimize/access-path.ts';
 import { withParameters } from '../optimize/known-parameters.ts';
 import { STAGE_ROWS, optimize } from '../optimize/optimizer.ts';
 import type { ResultColumn } from '../session/session-api.ts';
-import { avoidsLockWaits } from './build-lock.ts';
-import type { ChangeNode } from './change-plan.ts';
-import type { ScanNode } from './build-scan.ts';
-import { buildChange, returnedRows, scansIn, tableOf } from './change-plan.ts';
-import type { TableCheck } from './change-writing.ts';
-import type { Changed } from './change-rows.ts';
-import type { SharedPlan } from './build-shared.ts';
+import { avoidsLockWaits } from './build/build-lock.ts';
+import type { ChangeNode } from './changes/change-plan.ts';
+import type { ScanNode } from './build/build-scan.ts';
+import { buildChange, returnedRows, scansIn, tableOf } from './changes/change-plan.ts';
+import type { TableCheck } from './changes/change-writing.ts';
+import type { Changed } from './changes/change-rows.ts';
+import type { SharedPlan } from './build/build-shared.ts';
 import {
   closeCachedRows,
   withCacheCleanup,
   materializeRows,
   runWithModifyingCtes,
-} from './build-shared.ts';
+} from './build/build-shared.ts';
 import { ConstantPlanner } from './constant-planner.ts';
 import type { Compiled, Frame } from '../compile/frame.ts';
 import { pointFrame, rootFrame } from '../compile/frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import { evaluateIn } from '../compile/row-env.ts';
-import { explained } from './explained.ts';
+import { explained } from './explain/explained.ts';
 import { PlanBuilder } from './plan-builder.ts';
-import type { PointSource } from './point-plan.ts';
-import { commandTagPrefix, pointProject } from './point-plan.ts';
+import type { PointSource } from './points/point-plan.ts';
+import { commandTagPrefix, pointProject } from './points/point-plan.ts';
 import type {
   CursorKey,
   Execution,
@@ -71,18 +71,18 @@ import type {
 import { withNamedReturning } from '../binder/named-oids.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
 import { tablesOf } from '../catalog/inheritance-tree.ts';
-import { treeOfChange } from './inheritance-writing.ts';
+import { treeOfChange } from './changes/inheritance-writing.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { materializedOf, requirePopulated } from '../catalog/table-kinds.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isTableOfView } from '../catalog/triggered-views.ts';
-import { checksNewRows } from '../exec/referential-work.ts';
+import { checksNewRows } from '../exec/constraints/referential-work.ts';
 import { runStoredRoutinesIn } from '../compile/stored-context.ts';
 import { MANY_ROWS } from './row-goal.ts';
 import { StoredCalls } from './stored-calls.ts';
-import { checkStoredCalls } from './write-calls.ts';
-import { bindInsert } from '../binder/insert.ts';
-import { LongListFound } from '../binder/long-lists.ts';
+import { checkStoredCalls } from './changes/write-calls.ts';
+import { bindInsert } from '../binder/changes/insert.ts';
+import { LongListFound } from '../binder/expressions/long-lists.ts';
 import { mentionsCtid } from '../algebra/ctid.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {

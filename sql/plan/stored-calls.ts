@@ -10,7 +10,7 @@ import type { Work } from '../../src/base/work.ts';
 import { runToCompletion } from '../../src/base/work.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import { ParameterTypes } from '../binder/parameters.ts';
-import { bindQuery } from '../binder/query.ts';
+import { bindQuery } from '../binder/queries/query.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';

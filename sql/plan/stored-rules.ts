@@ -2,7 +2,7 @@
  * Checks which functions an index, a generated column or a partition key may call, as far as their bodies reveal it
  * without running them.
  */
-import { isSystemFunctionName } from '../binder/routine-calls.ts';
+import { isSystemFunctionName } from '../binder/calls/routine-calls.ts';
 import { routinesAmong, routinesOf } from '../catalog/called-routines.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesEmbeddedIn } from '../catalog/embedded-types.ts';

@@ -6,12 +6,16 @@
 import type { Scalar } from '../algebra/scalar.ts';
 import { isVolatile } from '../algebra/walk.ts';
 import type { BindContext } from '../binder/bind-context.ts';
-import { tryCoerce } from '../binder/coerce.ts';
-import { ExpressionBinder } from '../binder/expression-binder.ts';
-import { onlyExpression } from '../binder/inlining.ts';
-import { fieldNamed } from '../binder/rows.ts';
+import { tryCoerce } from '../binder/expressions/coerce.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
+import { onlyExpression } from '../binder/calls/inlining.ts';
+import { fieldNamed } from '../binder/expressions/rows.ts';
 import { Scope } from '../binder/scope.ts';
-import { checkedIfDomain, withPartWritten, writtenPartType } from '../binder/written-parts.ts';
+import {
+  checkedIfDomain,
+  withPartWritten,
+  writtenPartType,
+} from '../binder/changes/written-parts.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast.ts';

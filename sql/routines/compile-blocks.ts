@@ -1,6 +1,6 @@
 /** Compiles PL/pgSQL blocks, including their declarations and exception handlers, and the IF and CASE statements. */
 import { must } from '../../src/base/assert.ts';
-import { isCollatable } from '../binder/collations.ts';
+import { isCollatable } from '../binder/expressions/collations.ts';
 import { bindVariableType } from '../binder/declared-types.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -4,7 +4,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import { bindProcedureCall } from '../binder/routine-calls.ts';
+import { bindProcedureCall } from '../binder/calls/routine-calls.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr, FunctionCall } from '../parser/ast.ts';
@@ -21,7 +21,7 @@ import type { Outcome, Runnable } from './statement.ts';
 import { StaticStatement, dynamicStatement, inStatement } from './statement.ts';
 import { outcomeOf, withStatement } from './statement.ts';
 import { assignAll, assignRow } from './targets.ts';
-import { ExpressionBinder } from '../binder/expression-binder.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { Scope } from '../binder/scope.ts';
 import { textOf } from './conversions.ts';
 import { reportExtraCheck } from './language-options.ts';

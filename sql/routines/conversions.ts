@@ -3,7 +3,7 @@
  * representation.
  */
 import { must } from '../../src/base/assert.ts';
-import { tryCoerce } from '../binder/coerce.ts';
+import { tryCoerce } from '../binder/expressions/coerce.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import { compileIn, contextOf, frameOf } from '../compile/row-expressions.ts';
 import type { EvalContext } from '../functions/eval-context.ts';

@@ -5,9 +5,9 @@
 import type { Scalar } from '../algebra/scalar.ts';
 import { mayWait, someScalar } from '../algebra/walk.ts';
 import type { BindContext } from '../binder/bind-context.ts';
-import { resolveUnknownAsText } from '../binder/coerce.ts';
-import { ExpressionBinder } from '../binder/expression-binder.ts';
-import { onlyExpression } from '../binder/inlining.ts';
+import { resolveUnknownAsText } from '../binder/expressions/coerce.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
+import { onlyExpression } from '../binder/calls/inlining.ts';
 import { Scope } from '../binder/scope.ts';
 import { areRepeatable } from '../compile/costly-calls.ts';
 import { NO_ROW } from '../compile/frame.ts';

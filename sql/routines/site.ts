@@ -6,7 +6,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { BindContext } from '../binder/bind-context.ts';
-import { fieldNamed } from '../binder/rows.ts';
+import { fieldNamed } from '../binder/expressions/rows.ts';
 import type { Variables } from '../binder/variables.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

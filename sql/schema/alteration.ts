@@ -14,7 +14,7 @@ import type { Reference } from './foreign-keys.ts';
 import { updateReferencedTables, verifyReference } from './foreign-keys.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
-import { codecOf } from '../exec/table-codec.ts';
+import { codecOf } from '../exec/tables/table-codec.ts';
 import { requireExecuteOnIndex } from './roles/execute-privileges.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;

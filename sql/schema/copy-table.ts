@@ -12,7 +12,7 @@ import type {
 } from '../catalog/descriptors.ts';
 import { columnsByName, typeKeyName, typeOf } from '../catalog/descriptors.ts';
 import type { TableBuilder } from '../catalog/table-builder.ts';
-import { outputName } from '../binder/output-name.ts';
+import { outputName } from '../binder/queries/output-name.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { LikeClause, LikeOption, SequenceOption } from '../parser/ast-schema.ts';

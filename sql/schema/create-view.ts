@@ -4,7 +4,7 @@
  * reads is renamed.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { whyCheckOptionIsInvalid } from '../binder/view-writes.ts';
+import { whyCheckOptionIsInvalid } from '../binder/changes/view-writes.ts';
 import { BOOLEAN_VIEW_OPTIONS, booleanOf } from '../catalog/view-options.ts';
 import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -19,7 +19,7 @@ import { checkColumnType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { schemaOfNew } from './temporary-objects.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
-import { queryOf } from '../binder/views.ts';
+import { queryOf } from '../binder/queries/views.ts';
 
 export function* createView(editor: SchemaEditor, statement: CreateView): Steps<void> {
   const options = viewOptionsOf(statement);

@@ -2,7 +2,7 @@
  * Online index builds for large tables. The index is in the catalog from the start, so all writes maintain it, but no
  * query reads it until it is complete (`IndexDescriptor.isBuilding`).
  *
- * The backfill consists of many small transactions (see sql/exec/index-filler.ts), so a failure does not roll it back.
+ * The backfill consists of many small transactions (see sql/exec/indexes/index-filler.ts), so a failure does not roll it back.
  * Instead, the session that runs it keeps the index's *build key* locked throughout. An unfinished index whose build
  * key is unlocked has been abandoned. It is dropped by the leader of the catalog's range, or by the next statement that
  * needs its name.

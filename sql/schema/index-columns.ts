@@ -13,7 +13,7 @@ import { findCollation } from './find-collation.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { operatorClassOf } from './index-methods.ts';
-import { outputName } from '../binder/output-name.ts';
+import { outputName } from '../binder/queries/output-name.ts';
 import { typesNamedTransitively } from './named-types.ts';
 import { withConfigurations } from './search-lookup.ts';
 import { withEmbeddedTypes } from '../catalog/embedded-types.ts';

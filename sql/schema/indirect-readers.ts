@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { StoredNames } from '../catalog/stored-names.ts';
-import { queryOf } from '../binder/views.ts';
+import { queryOf } from '../binder/queries/views.ts';
 import type { Descriptor, TableDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { definitionOf, kindOf } from '../catalog/table-kinds.ts';

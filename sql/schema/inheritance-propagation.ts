@@ -10,7 +10,7 @@ import { childIdsOf, columnIdIn, isPartitioned, placementIn } from '../catalog/i
 import type { PartitionKey } from '../catalog/inheritance.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { partitionBoundTest } from '../exec/partition-routes.ts';
+import { partitionBoundTest } from '../exec/tables/partition-routes.ts';
 import type { Alteration } from './alteration.ts';
 import { alterWith } from './alteration.ts';
 import { inheritCheck } from './inheritance-checks.ts';

@@ -9,7 +9,7 @@ import { TableBuilder } from '../catalog/table-builder.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
 import { TEMPORARY_SCHEMA, isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
-import { canMatchRowsBy } from '../exec/refresh-rows.ts';
+import { canMatchRowsBy } from '../exec/tables/refresh-rows.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { CreateTableAs } from '../parser/ast-schema.ts';
 import type { Refresh } from '../parser/ast-maintenance.ts';

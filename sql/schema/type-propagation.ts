@@ -7,7 +7,7 @@
  * labels by rank and to fields by id.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { queryOf } from '../binder/views.ts';
+import { queryOf } from '../binder/queries/views.ts';
 import { StoredNames } from '../catalog/stored-names.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { typeKeyName, typeOf } from '../catalog/descriptors.ts';

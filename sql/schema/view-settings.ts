@@ -1,6 +1,6 @@
 /** The ALTER VIEW actions that change a view's column defaults and options, leaving its query as it is. */
 import type { Steps } from '../../src/base/steps.ts';
-import { queryOf } from '../binder/views.ts';
+import { queryOf } from '../binder/queries/views.ts';
 import type { ViewDescriptor } from '../catalog/descriptors.ts';
 import { rejectTemporaryDependency } from '../catalog/temporary/temporary-checks.ts';
 import { SqlError } from '../errors/sql-error.ts';

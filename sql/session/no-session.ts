@@ -5,7 +5,7 @@
  */
 import type { Addresses } from '../functions/socket-address.ts';
 import { internalError } from '../errors/sql-error.ts';
-import type { RelatedTables } from '../exec/referential-work.ts';
+import type { RelatedTables } from '../exec/constraints/referential-work.ts';
 import type {
   AdvisoryHooks,
   CatalogLookups,

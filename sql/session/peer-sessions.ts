@@ -9,8 +9,8 @@ import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../catalog/roles/roles-
 import type { BackendSignal } from '../functions/eval-context.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { LearnedQuestion } from './conflicts/learned-reads.ts';
-import type { NumbersQuestion, UnusedQuestion } from './sequence-questions.ts';
-import type { ReleaseQuestion, ReserveQuestion } from './sequence-reserves.ts';
+import type { NumbersQuestion, UnusedQuestion } from './sequences/sequence-questions.ts';
+import type { ReleaseQuestion, ReserveQuestion } from './sequences/sequence-reserves.ts';
 import type { SessionEncryption } from './session-api.ts';
 import type { KnownSession, SessionActivity, SharedState } from './session-context.ts';
 import type { StatementStatsFilter } from './stats/statement-stats.ts';

@@ -29,8 +29,8 @@ import { answerPeer } from './peer-sessions.ts';
 import { PlanCache } from './run/plan-cache.ts';
 import { PointTexts } from './run/point-texts.ts';
 import { UnnamedStatements } from './run/unnamed-statements.ts';
-import { SequenceAllocator } from './sequence-allocator.ts';
-import { SequenceReserves } from './sequence-reserves.ts';
+import { SequenceAllocator } from './sequences/sequence-allocator.ts';
+import { SequenceReserves } from './sequences/sequence-reserves.ts';
 import type {
   Applicant,
   ClientRules,

@@ -54,7 +54,7 @@ import type {
   UpcomingStatement,
 } from './session-api.ts';
 import type { SessionActivity, SessionContext } from './session-context.ts';
-import type { SequenceState } from './sequence-state.ts';
+import type { SequenceState } from './sequences/sequence-state.ts';
 import type { SessionTimer } from './session-env.ts';
 import { StatementRunner } from './statements/statement-runner.ts';
 import type { Job, RunMode } from './statements/statement-runner.ts';

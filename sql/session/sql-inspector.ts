@@ -10,7 +10,7 @@ import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { LockParty } from '../../src/base/kv/lock-queue.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { newestAnywhere } from '../catalog/txn-catalog.ts';
-import { codecOf } from '../exec/table-codec.ts';
+import { codecOf } from '../exec/tables/table-codec.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import type { NodeDatabases } from './node-databases.ts';
 import { allNodes } from './peer-sessions.ts';

@@ -15,7 +15,7 @@ import { MAINTENANCE_SPAN, statisticsKey, maintenanceKey } from '../catalog/cata
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { AutoStatistics } from '../catalog/statistics.ts';
 import { newestById } from '../catalog/txn-catalog.ts';
-import { statisticsOf } from '../exec/table-sample.ts';
+import { statisticsOf } from '../exec/tables/table-sample.ts';
 import { analyzeThreshold } from '../schema/storage-parameters.ts';
 import type { SessionEnv, SessionTimer } from '../session/session-env.ts';
 import type { ChangeCounts } from './change-counts.ts';

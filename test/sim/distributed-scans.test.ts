@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, it, vi } from 'vitest';
 import { LeaderScans } from '../../cluster/gateway/reads/leader-scans.ts';
-import * as sampling from '../../sql/exec/table-sample.ts';
+import * as sampling from '../../sql/exec/tables/table-sample.ts';
 import { simulate } from '../../src/sim/simulation.ts';
 import type { Workload } from '../../src/sim/workload.ts';
 import { bank } from '../../src/sim/workloads/bank.ts';

@@ -14,7 +14,7 @@ import { createSequence } from '../../sql/schema/sequence-change.ts';
 import type { TableDescriptor } from '../../sql/catalog/descriptors.ts';
 import { ObjectIds } from '../../sql/schema/object-ids.ts';
 import { TxnCatalog } from '../../sql/catalog/txn-catalog.ts';
-import { TableRewrite } from '../../sql/exec/table-rewrite.ts';
+import { TableRewrite } from '../../sql/exec/tables/table-rewrite.ts';
 import { parseStatements } from '../../sql/parser/parse.ts';
 import { printExpression } from '../../sql/parser/print.ts';
 import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';

@@ -7,8 +7,8 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { BATCH_ROWS } from '../operator.ts';
-import type { Postings } from '../postings.ts';
-import { PROBE_ROWS, countBelow } from '../postings.ts';
+import type { Postings } from '../indexes/postings.ts';
+import { PROBE_ROWS, countBelow } from '../indexes/postings.ts';
 import type { BitmapInputs } from './bitmap-scan.ts';
 
 /** A posting list, and the range of encoded primary keys to read from it. */

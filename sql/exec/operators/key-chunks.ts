@@ -3,7 +3,7 @@
  * widest row that recent requests returned. This is a guess about speed and memory; results do not depend on it.
  */
 import type { KvRow } from '../../../src/base/kv/kv-client.ts';
-import type { TableCodec } from '../table-codec.ts';
+import type { TableCodec } from '../tables/table-codec.ts';
 import { isVariableSize } from '../../types/datum-size.ts';
 
 const REQUEST_BYTES = 4 << 20;

@@ -11,7 +11,7 @@ import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Predicate } from '../operator.ts';
-import { IndexCodec } from '../table-codec.ts';
+import { IndexCodec } from '../tables/table-codec.ts';
 import type { RowSource, ScanSpec } from './scan-operators.ts';
 import { decodeRow } from './scan-operators.ts';
 import { noteFetchedRows } from './key-chunks.ts';

@@ -16,7 +16,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import type { Deferral, DeferredConstraints } from '../deferred-constraints.ts';
+import type { Deferral, DeferredConstraints } from '../constraints/deferred-constraints.ts';
 import { MemoryBudget, rowBytes } from '../memory-budget.ts';
 import type { ExecPorts } from '../operator.ts';
 import { Yielder } from '../operator.ts';

@@ -12,8 +12,8 @@ import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Row } from '../../types/datum.ts';
-import { codecOf } from '../table-codec.ts';
-import type { RowWriter } from '../table-writer.ts';
+import { codecOf } from '../tables/table-codec.ts';
+import type { RowWriter } from '../tables/table-writer.ts';
 import type { TriggerHost } from './trigger-host.ts';
 
 type Verb = 'updated' | 'deleted';

@@ -7,9 +7,9 @@ import { wait } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';
-import type { TableCodec } from '../table-codec.ts';
-import { codecOf } from '../table-codec.ts';
-import type { RowApprover, RowWriter } from '../table-writer.ts';
+import type { TableCodec } from '../tables/table-codec.ts';
+import { codecOf } from '../tables/table-codec.ts';
+import type { RowApprover, RowWriter } from '../tables/table-writer.ts';
 import { ApprovingTriggers } from './row-triggers.ts';
 import type { ChangeScope } from './statement-triggers.ts';
 

@@ -19,7 +19,7 @@ import { frameOf } from '../../compile/row-expressions.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import { compareKeys } from '../../exec/key-order.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
-import { IndexCodec } from '../../exec/table-codec.ts';
+import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { KeyColumn } from '../../rowcodec/row-key.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
@@ -29,7 +29,7 @@ import { datumBytes } from '../../types/datum-size.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { FRAGMENT_FORMAT, jsonReplacer, jsonReviver } from '../fragments/fragment-codec.ts';
-import { compileSortKeys } from '../sort-keys.ts';
+import { compileSortKeys } from '../build/sort-keys.ts';
 
 const FORMAT = 1;
 const READ_FILTER_BYTES_MAX = 16 << 10;

@@ -25,7 +25,7 @@ import { mayOffload } from '../../compile/costly-calls.ts';
 import type { Compiled, Frame } from '../../compile/frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
-import { codecOf, keyColumnsOf } from '../../exec/table-codec.ts';
+import { codecOf, keyColumnsOf } from '../../exec/tables/table-codec.ts';
 import { isPlainComparison, resolveBinary } from '../../functions/operators.ts';
 import { TEXT_ARRAY } from '../../functions/text-lists.ts';
 import { keyKeepsValue } from '../../rowcodec/row-key.ts';

@@ -11,12 +11,12 @@ import type { RowSource, ScanInput } from '../../exec/operators/scan-operators.t
 import { ScanOperator } from '../../exec/operators/scan-operators.ts';
 import { SortOperator } from '../../exec/operators/sort-operator.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
-import { codecOf } from '../../exec/table-codec.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
 import { ScanColumns } from '../../exec/vectors/scan-columns.ts';
 import { partialOf } from '../../functions/partial-aggregates.ts';
-import { compileCall, groupColumns } from '../aggregate-calls.ts';
-import { scanConditions } from '../scan-conditions.ts';
-import { compileSortKeys } from '../sort-keys.ts';
+import { compileCall, groupColumns } from '../build/aggregate-calls.ts';
+import { scanConditions } from '../scans/scan-conditions.ts';
+import { compileSortKeys } from '../build/sort-keys.ts';
 import type { Fragment, Reduction } from './fragment.ts';
 
 /** The span of a table over which a fragment runs, and the source of its rows. */

@@ -5,11 +5,11 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
-import { tryCoerce } from '../../binder/coerce.ts';
+import { tryCoerce } from '../../binder/expressions/coerce.ts';
 import { bindDeclaredType } from '../../binder/declared-types.ts';
-import { ExpressionBinder } from '../../binder/expression-binder.ts';
-import { QueryNotes } from '../../binder/query-notes.ts';
-import { rowOfOutputs } from '../../binder/routine-choice.ts';
+import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
+import { QueryNotes } from '../../binder/queries/query-notes.ts';
+import { rowOfOutputs } from '../../binder/calls/routine-choice.ts';
 import { Scope } from '../../binder/scope.ts';
 import type { ResolvedBody, RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
 import { ROUTINE_DEFAULTS, isInput, isOutput, isPolymorphic } from '../../catalog/routines.ts';

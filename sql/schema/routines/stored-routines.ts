@@ -22,7 +22,7 @@ import { calleeIds } from '../../catalog/derived-routines.ts';
 import { updateTriggerRoutineVersion } from '../triggers/stored-triggers.ts';
 import { propagateToCallers } from './routine-callers.ts';
 import { findOverloads, routinesInSchema } from './overloads.ts';
-import { systemOverloads } from '../../binder/system-overloads.ts';
+import { systemOverloads } from '../../binder/calls/system-overloads.ts';
 
 export function areSameTypes(a: readonly SqlType[], b: readonly SqlType[]): boolean {
   return a.length === b.length && a.every((type, i) => typeOid(type) === typeOid(must(b[i])));

@@ -6,7 +6,7 @@
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { Portal } from '../run/portal.ts';
-import type { SequenceMark } from '../sequence-state.ts';
+import type { SequenceMark } from '../sequences/sequence-state.ts';
 import type { SessionMemory } from '../session-memory.ts';
 import type { BlockStart } from '../transaction-block.ts';
 import type { BlockStatement } from './block-statement.ts';

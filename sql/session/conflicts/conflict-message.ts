@@ -17,8 +17,8 @@ import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import { RETRY_HINT } from '../../errors/sql-error.ts';
-import { keyText } from '../../exec/constraint-details.ts';
-import { IndexCodec } from '../../exec/table-codec.ts';
+import { keyText } from '../../exec/constraints/constraint-details.ts';
+import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { compileKeyDecoder, keyKeepsValue } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext } from '../session-context.ts';

@@ -8,7 +8,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { datumBytes } from '../../exec/memory-budget.ts';
-import type { RowWriter } from '../../exec/table-writer.ts';
+import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Row } from '../../types/datum.ts';
 

@@ -8,7 +8,7 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { BindContext } from '../../binder/bind-context.ts';
 import { ParameterTypes } from '../../binder/parameters.ts';
-import { bindQuery } from '../../binder/query.ts';
+import { bindQuery } from '../../binder/queries/query.ts';
 import type { Variables } from '../../binder/variables.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { CatalogMark } from '../../catalog/txn-catalog.ts';

@@ -2,9 +2,9 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { bindVariableType } from '../../binder/declared-types.ts';
-import { ExpressionBinder } from '../../binder/expression-binder.ts';
-import { bindProcedureCall } from '../../binder/routine-calls.ts';
-import { rowOfOutputs } from '../../binder/routine-choice.ts';
+import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
+import { bindProcedureCall } from '../../binder/calls/routine-calls.ts';
+import { rowOfOutputs } from '../../binder/calls/routine-choice.ts';
 import { Scope } from '../../binder/scope.ts';
 import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
 import { isPolymorphic, resolvedBodyOf } from '../../catalog/routines.ts';

@@ -8,7 +8,7 @@ import { recordOf, rowTypeOf } from '../../catalog/row-types.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import { compileIn, frameOf } from '../../compile/row-expressions.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
-import { emptyRow } from '../../exec/table-writer.ts';
+import { emptyRow } from '../../exec/tables/table-writer.ts';
 import type { Firing } from '../../exec/triggers/trigger-host.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import { parseExpression } from '../../parser/parse.ts';

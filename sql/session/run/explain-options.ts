@@ -2,7 +2,7 @@
 import { SqlError, errorPosition } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { StorageParameter } from '../../parser/ast-schema.ts';
-import type { ExplainFormat } from '../../plan/explain-formats.ts';
+import type { ExplainFormat } from '../../plan/explain/explain-formats.ts';
 
 export interface ExplainOptions {
   readonly format: ExplainFormat;

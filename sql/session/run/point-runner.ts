@@ -1,5 +1,5 @@
 /**
- * The fast path for single-row statements that specify their key (sql/plan/point-plan.ts). It uses plain calls from
+ * The fast path for single-row statements that specify their key (sql/plan/points/point-plan.ts). It uses plain calls from
  * message to response, and no promise unless something has to wait. Other statements, and those that
  * need a second attempt, take the general path (planned-runner.ts).
  *

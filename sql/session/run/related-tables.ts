@@ -5,9 +5,9 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import type { DeferredConstraints } from '../../exec/deferred-constraints.ts';
-import type { RelatedTables } from '../../exec/referential-work.ts';
-import type { CompiledCheck } from '../../exec/table-writer.ts';
+import type { DeferredConstraints } from '../../exec/constraints/deferred-constraints.ts';
+import type { RelatedTables } from '../../exec/constraints/referential-work.ts';
+import type { CompiledCheck } from '../../exec/tables/table-writer.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext } from '../session-context.ts';

@@ -12,7 +12,7 @@ import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { writeRow } from '../../exec/spill/datum-codec.ts';
-import { codecOf } from '../../exec/table-codec.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
 import { decodeProgram } from '../../plan/fragments/fragment-codec.ts';
 import { openFragment } from '../../plan/fragments/open-fragment.ts';
 import { NO_SESSION, leaderContext } from '../no-session.ts';

@@ -5,7 +5,7 @@ import { isPartition } from '../../catalog/inheritance-tree.ts';
 import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TimedConstraint } from '../../exec/deferred-constraints.ts';
+import type { TimedConstraint } from '../../exec/constraints/deferred-constraints.ts';
 import type { SetConstraints } from '../../parser/ast-statement.ts';
 import type { QualifiedName } from '../../parser/ast.ts';
 import { checkDeferred } from './deferred-checks.ts';

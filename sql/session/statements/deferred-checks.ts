@@ -2,7 +2,7 @@
  * Runs a transaction's deferred constraint checks and triggers, at COMMIT or when SET CONSTRAINTS makes them immediate.
  */
 import type { Steps } from '../../../src/base/steps.ts';
-import { ReferentialWork } from '../../exec/referential-work.ts';
+import { ReferentialWork } from '../../exec/constraints/referential-work.ts';
 import { execPorts, lockOptions } from '../run/execution.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';

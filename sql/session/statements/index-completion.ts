@@ -9,8 +9,8 @@ import { BuildLock, abandonIndex, publishIndex } from '../../schema/index-build.
 import { newestById } from '../../catalog/txn-catalog.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { fillIndex } from '../../exec/index-filler.ts';
-import type { IndexCodec } from '../../exec/table-codec.ts';
+import { fillIndex } from '../../exec/indexes/index-filler.ts';
+import type { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { execPorts } from '../run/execution.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';

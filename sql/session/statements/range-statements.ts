@@ -17,8 +17,8 @@ import {
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { columnById, indexSpan, keyColumnsOf } from '../../exec/table-codec.ts';
-import { codecOf } from '../../exec/table-codec.ts';
+import { columnById, indexSpan, keyColumnsOf } from '../../exec/tables/table-codec.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';

@@ -5,8 +5,8 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { changeRows, fillRows } from '../../exec/refresh-rows.ts';
-import { TableWriter } from '../../exec/table-writer.ts';
+import { changeRows, fillRows } from '../../exec/tables/refresh-rows.ts';
+import { TableWriter } from '../../exec/tables/table-writer.ts';
 import type { CreateTableAs } from '../../parser/ast-schema.ts';
 import type { Refresh } from '../../parser/ast-maintenance.ts';
 import type { Query } from '../../parser/ast.ts';

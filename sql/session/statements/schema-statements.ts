@@ -29,7 +29,7 @@ import { renameSchema } from '../../schema/rename-schema.ts';
 import { alterSequence, createSequence } from '../../schema/sequence-change.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { ordinalsOf } from '../../exec/table-codec.ts';
+import { ordinalsOf } from '../../exec/tables/table-codec.ts';
 import type { AlterTable } from '../../parser/ast-schema.ts';
 import type { PolicyStatement } from '../../parser/ast-policy.ts';
 import type { RoleStatement } from '../../parser/ast-roles.ts';

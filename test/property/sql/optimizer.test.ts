@@ -6,7 +6,7 @@
 import fc from 'fast-check';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { TableStatistics } from '../../../sql/catalog/statistics.ts';
-import * as sampling from '../../../sql/exec/table-sample.ts';
+import * as sampling from '../../../sql/exec/tables/table-sample.ts';
 import * as decorrelation from '../../../sql/optimize/decorrelate.ts';
 import * as optimizer from '../../../sql/optimize/optimizer.ts';
 import type { Session } from '../../../sql/session/session-api.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { CopyOptions } from '../../../../sql/parser/ast-statement.ts';
-import type { TextCopyFormat } from '../../../../sql/exec/copy-options.ts';
-import { resolveCopyOptions } from '../../../../sql/exec/copy-options.ts';
-import { CopyReader } from '../../../../sql/exec/copy-reader.ts';
+import type { TextCopyFormat } from '../../../../sql/exec/copy/copy-options.ts';
+import { resolveCopyOptions } from '../../../../sql/exec/copy/copy-options.ts';
+import { CopyReader } from '../../../../sql/exec/copy/copy-reader.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
-import { copyHeader, copyLineWriter } from '../../../../sql/exec/copy-writer.ts';
+import { copyHeader, copyLineWriter } from '../../../../sql/exec/copy/copy-writer.ts';
 
 const NONE: CopyOptions = {
   format: undefined,

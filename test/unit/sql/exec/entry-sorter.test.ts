@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { EntrySorter } from '../../../../sql/exec/entry-sorter.ts';
+import { EntrySorter } from '../../../../sql/exec/indexes/entry-sorter.ts';
 import { allOf, unpacked } from '../../../../src/base/packed-rows.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { run } from '../../../../src/base/steps.ts';

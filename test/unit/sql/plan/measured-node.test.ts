@@ -4,8 +4,8 @@ import { run } from '../../../../src/base/steps.ts';
 import type { Steps } from '../../../../src/base/steps.ts';
 import type { Frame } from '../../../../sql/compile/frame.ts';
 import type { Batch, Operator } from '../../../../sql/exec/operator.ts';
-import { explained } from '../../../../sql/plan/explained.ts';
-import { measured } from '../../../../sql/plan/measured-node.ts';
+import { explained } from '../../../../sql/plan/explain/explained.ts';
+import { measured } from '../../../../sql/plan/explain/measured-node.ts';
 import type { PlanNode } from '../../../../sql/plan/plan-node.ts';
 import { Meter, Usage } from '../../../../src/base/kv/meter.ts';
 

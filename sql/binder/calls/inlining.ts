@@ -1,0 +1,254 @@
+/**
+ * Inlines SQL functions whose body is a single expression, as long as this does not change the result. Inlining lets
+ * the optimizer fold the body's constants and use indexes for its conditions.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Scalar } from '../../algebra/scalar.ts';
+import {
+  looksUpObjectNames,
+  isImmutable,
+  isVolatile,
+  mayWait,
+  someScalar,
+} from '../../algebra/walk.ts';
+import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
+import { isInput, labelOf, resolvedBodyOf } from '../../catalog/routines.ts';
+import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
+import type { RowStatement } from '../../parser/ast-change.ts';
+import type { Expr, Query } from '../../parser/ast.ts';
+import type { ParsedStatement, Statement } from '../../parser/ast-statement.ts';
+import { parseStatements } from '../../parser/parse.ts';
+import { parseBody } from '../../parser/plpgsql/parse-body.ts';
+import { asStatements } from '../../parser/standard-body.ts';
+import { resolveUnknownAsText, tryCoerce } from '../expressions/coerce.ts';
+import type { ExprBinder } from '../expressions/expr-binder.ts';
+import { fieldNamed } from '../expressions/rows.ts';
+import { Scope } from '../scope.ts';
+import type { Variables } from '../variables.ts';
+import { signatureOf } from './routine-scalars.ts';
+
+interface BodyStatement {
+  readonly text: string;
+  readonly parsed: ParsedStatement;
+}
+
+const bodies = new WeakMap<RoutineDescriptor, readonly BodyStatement[]>();
+
+/** Returns the parsed statements of a SQL-language routine. The result is cached. */
+export function statementsOf(routine: RoutineDescriptor): readonly BodyStatement[] {
+  let statements = bodies.get(routine);
+  if (statements === undefined) {
+    const { standardPath, body } = routine;
+    const text =
+      standardPath === undefined ? body : (resolvedBodyOf(routine)?.sql ?? asStatements(body));
+    statements = parseStatements(text).map((parsed) => ({ text, parsed }));
+    bodies.set(routine, statements);
+  }
+  return statements;
+}
+
+/** Returns the statements of a SQL-standard body. Throws if one is not a query or a data-modifying statement. */
+export function dataStatementsOf(routine: RoutineDescriptor): readonly (Query | RowStatement)[] {
+  return statementsOf(routine).map(({ parsed: { statement } }) => {
+    switch (statement.kind) {
+      case 'query':
+      case 'insert':
+      case 'update':
+      case 'delete':
+      case 'merge':
+        return statement;
+      default:
+        throw notSupported(
+          `${statement.kind.toUpperCase()} is not yet supported in unquoted SQL function body`,
+        );
+    }
+  });
+}
+
+/** Returns the expression of a bare `SELECT expression` without subqueries, or undefined for any other statement. */
+export function onlyExpression(statement: Statement): Expr | undefined {
+  if (statement.kind !== 'query' || statement.body.kind !== 'select') return undefined;
+  const { body, orderBy, limit, offset, locking } = statement;
+  const { items, from, where, groupBy, having, distinct } = body;
+  const clauses = [statement.with, limit, offset, where, groupBy, having, distinct];
+  const isBare = clauses.every((clause) => clause === undefined);
+  const [item, other] = items;
+  if (!isBare || from.length + orderBy.length + locking.length > 0) return undefined;
+  if (item?.kind !== 'select expr' || other !== undefined || hasQuery(item.expr)) return undefined;
+  return item.expr.kind === 'field' && item.expr.name === undefined ? undefined : item.expr;
+}
+
+function hasQuery(node: unknown): boolean {
+  if (typeof node !== 'object' || node === null) return false;
+  return ('kind' in node && node.kind === 'query') || Object.values(node).some(hasQuery);
+}
+
+/** Returns the function's body with the arguments substituted, or undefined if the function must be called. */
+export function tryInline(
+  binder: ExprBinder,
+  call: RoutineCall,
+  args: readonly Scalar[],
+): Scalar | undefined {
+  const { routine, result } = call;
+  const { language, returnsSet, isStrict, isSecurityDefiner, settings, standardPath } = routine;
+  const isPlain = !returnsSet && !isStrict && !isSecurityDefiner && settings.length === 0;
+  if (language !== 'sql' || !isPlain || result.fields !== undefined) return undefined;
+  const uses = args.map(() => 0);
+  // Bind a SQL-standard body without catalog names, because this session's search path does not apply to it.
+  const scalar = boundBody(
+    binder,
+    call,
+    argumentsOf(routine, args, uses),
+    standardPath === undefined,
+  );
+  const isAsOften = args.every((arg, i) => uses[i] === 1 || canSubstitute(arg, must(uses[i])));
+  return scalar !== undefined && isAsOften && matchesDeclaredVolatility(routine, scalar, args)
+    ? scalar
+    : undefined;
+}
+
+/**
+ * Binds a call that carries the function's body, for an immutable, single-expression function that cannot be inlined.
+ * Such a call is evaluated without a session, as index expressions must be. Returns undefined if the function must be
+ * called normally.
+ */
+export function tryEmbedBody(
+  binder: ExprBinder,
+  call: RoutineCall,
+  args: readonly Scalar[],
+): Scalar | undefined {
+  const { routine, result } = call;
+  const { volatility, isStrict, isSecurityDefiner, settings, standardPath } = routine;
+  const isPlain = !isSecurityDefiner && settings.every(([name]) => name === 'search_path');
+  if (volatility !== 'immutable' || !isPlain || result.fields !== undefined) return undefined;
+  const parameters = args.map(({ type }, index): Scalar => ({ kind: 'parameter', type, index }));
+  const variables = argumentsOf(routine, parameters);
+  const hasNames = standardPath === undefined && settings.length === 0;
+  const body = boundBody(binder, call, variables, hasNames);
+  if (body === undefined || isVolatile(body) || mayWait(body) || someScalar(body, needsSession)) {
+    return undefined;
+  }
+  const impl = (): never => {
+    throw internalError('an inlined function cannot be called directly');
+  };
+  const fn = { ...signatureOf(call, args), routine: undefined, isStrict, impl };
+  return { kind: 'call', type: result, fn, args, body };
+}
+
+/** Returns true if the expression needs the session for more than formatting settings. */
+function needsSession(scalar: Scalar): boolean {
+  if (looksUpObjectNames(scalar)) return true;
+  if (scalar.kind !== 'call' || scalar.fn.volatility === 'immutable') return false;
+  return !FORMATTING.test(scalar.fn.name);
+}
+
+const FORMATTING =
+  /^(array_to_|concat|format$|quote_|unaccent|to_(char|date|number|timestamp|json)|jsonb?_build_|row_to_json|date_(part|trunc)|extract|timezone)/;
+
+/**
+ * Binds a function's body as one expression. Returns undefined if that is not possible, so that the normal call reports
+ * any error.
+ */
+function boundBody(
+  binder: ExprBinder,
+  { routine, result }: RoutineCall,
+  variables: Variables,
+  hasNames: boolean,
+): Scalar | undefined {
+  try {
+    const expr = expressionOf(routine);
+    const ctx = expr && binder.ctx.inRoutine(routine, variables, hasNames);
+    if (expr === undefined || ctx === undefined) return undefined;
+    const placed = binder.within(new Scope(), ctx).placed(expr);
+    return tryCoerce(
+      ctx,
+      { ...placed, scalar: resolveUnknownAsText(ctx, placed) },
+      result,
+      'assignment',
+    );
+  } catch (error) {
+    if (error instanceof SqlError) return undefined;
+    throw error;
+  }
+}
+
+const expressions = new WeakMap<RoutineDescriptor, Expr | undefined>();
+
+/** Returns the single expression of a routine's body, or undefined if the body is more than that. */
+function expressionOf(routine: RoutineDescriptor): Expr | undefined {
+  if (!expressions.has(routine)) {
+    const only = routine.language === 'sql' ? onlyStatement(routine) : onlyReturned(routine);
+    expressions.set(routine, only && onlyExpression(only.parsed.statement));
+  }
+  return expressions.get(routine);
+}
+
+function onlyStatement(routine: RoutineDescriptor): BodyStatement | undefined {
+  const [only, other] = statementsOf(routine);
+  return other === undefined ? only : undefined;
+}
+
+/** Returns the RETURN expression of a PL/pgSQL body that has no other statement. */
+function onlyReturned({ body, returnsSet }: RoutineDescriptor): BodyStatement | undefined {
+  try {
+    const { block } = parseBody(body, {
+      names: undefined,
+      slotCount: 0,
+      returns: 'value',
+      returnsSet,
+    });
+    const [only, other] = block.statements;
+    const isBare = block.declarations.length === 0 && block.exceptions === undefined;
+    return isBare && only?.kind === 'return' && other === undefined ? only.value : undefined;
+  } catch (error) {
+    // The body was parsed without variables. A body that fails to parse that way is more than a single RETURN.
+    if (error instanceof SqlError) return undefined;
+    throw error;
+  }
+}
+
+/** Exposes a call's arguments as the variables of the routine's body. `uses` counts the references to each argument. */
+export function argumentsOf(
+  routine: RoutineDescriptor,
+  args: readonly Scalar[],
+  uses = args.map(() => 0),
+): Variables {
+  const names = routine.parameters.filter(isInput).map(({ name }) => name);
+  const placeOf = (name = ''): number =>
+    name.startsWith('$') ? Number(name.slice(1)) - 1 : names.indexOf(name);
+  return {
+    types: [],
+    conflict: 'use_column',
+    named(written) {
+      const isLabelled = written[0] === labelOf(routine) && placeOf(written[1]) >= 0;
+      const [name, ...fields] = written.slice(isLabelled ? 1 : 0);
+      const at = placeOf(name);
+      if (args[at] !== undefined) uses[at] = must(uses[at]) + 1;
+      return fields.reduce<Scalar | undefined>(
+        (row, field) => row && fieldNamed(row, field),
+        args[at],
+      );
+    },
+  };
+}
+
+/** Returns true if evaluating `arg` `times` times instead of once is cheap and has no visible effect. */
+function canSubstitute(arg: Scalar, times: number): boolean {
+  if (times === 0) return !isVolatile(arg) && !mayWait(arg);
+  if (arg.kind === 'cast' && arg.cast.isImmutable)
+    return arg.operand.kind !== 'cast' && canSubstitute(arg.operand, times);
+  return arg.kind === 'constant' || arg.kind === 'parameter' || arg.kind === 'column';
+}
+
+/**
+ * Returns false if the body is more volatile than the function declares. Such a function is not inlined, so that its
+ * declared volatility applies.
+ */
+function matchesDeclaredVolatility(
+  { volatility }: RoutineDescriptor,
+  body: Scalar,
+  args: readonly Scalar[],
+): boolean {
+  if (volatility === 'immutable') return isImmutable(body) || !args.every(isImmutable);
+  return volatility === 'volatile' || !isVolatile(body) || args.some(isVolatile);
+}

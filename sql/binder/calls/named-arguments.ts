@@ -1,0 +1,50 @@
+/** Reorders named arguments, as in `make_interval(1, days => 10)`, into the parameter order of a built-in function. */
+import { undefinedFunction } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { parameterNames } from '../../functions/parameter-names.ts';
+import type { Expr, FunctionCall } from '../../parser/ast.ts';
+import type { BindContext } from '../bind-context.ts';
+
+export function argumentsInOrder(ctx: BindContext, call: FunctionCall): readonly Expr[] {
+  if (call.argNames.length === 0) return call.args;
+  const parameters = parameterNames(call.name);
+  if (parameters === undefined) {
+    throw ctx.refused('named arguments are not supported for this function', call.position);
+  }
+  checkArgumentNames(ctx, call);
+  const { names, missing: value } = parameters;
+  const ordered: (Expr | undefined)[] = [];
+  for (const [i, arg] of call.args.entries()) {
+    const name = call.argNames[i];
+    const place = name === undefined ? i : names.indexOf(name);
+    if (place < 0 || ordered[place] !== undefined) throw missing(ctx, call);
+    ordered[place] = arg;
+  }
+  return Array.from(ordered, (arg) => {
+    if (arg !== undefined) return arg;
+    if (value === undefined) throw missing(ctx, call);
+    return { kind: 'string', value, position: call.position };
+  });
+}
+
+export function checkArgumentNames(ctx: BindContext, { args, argNames }: FunctionCall): void {
+  for (const [i, { position }] of args.entries()) {
+    const name = argNames[i];
+    if (name === undefined && argNames.slice(0, i).some((each) => each !== undefined)) {
+      const message = 'positional argument cannot follow named argument';
+      throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, position);
+    }
+    if (name !== undefined && argNames.indexOf(name) < i) {
+      throw ctx.error(
+        SQLSTATE.SYNTAX_ERROR,
+        `argument name "${name}" used more than once`,
+        position,
+      );
+    }
+  }
+}
+
+function missing(ctx: BindContext, { name, argNames, position }: FunctionCall): Error {
+  const shown = argNames.map((each) => each ?? '?').join(', ');
+  return undefinedFunction(`${name}(${shown})`).at(ctx.text, position);
+}

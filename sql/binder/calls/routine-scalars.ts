@@ -1,0 +1,47 @@
+/** Builds the scalar expression for a call of a user-defined routine from arguments that are already bound. */
+import type { Scalar } from '../../algebra/scalar.ts';
+import type { RoutineCall } from '../../catalog/routines.ts';
+import type { ResolvedSetFunction, ScalarImpl } from '../../functions/function-types.ts';
+import type { BindContext } from '../bind-context.ts';
+import { isVolatile, someScalar } from '../../algebra/walk.ts';
+
+export function routineScalar(
+  ctx: BindContext,
+  call: RoutineCall,
+  args: readonly Scalar[],
+): Scalar {
+  const { isStrict, volatility } = call.routine;
+  ctx.noteRoutineCall(volatility);
+  // Inside a routine, statement parameters are the routine's variables, so their values can change.
+  const varies = ({ kind }: Scalar): boolean =>
+    kind === 'column' ||
+    kind === 'subquery' ||
+    kind === 'tested' ||
+    (kind === 'parameter' && ctx.variables !== undefined);
+  const isInvariant =
+    volatility === 'immutable' && args.every((arg) => !isVolatile(arg) && !someScalar(arg, varies));
+  const made = isInvariant ? { ...call, isInvariant } : call;
+  const impl: ScalarImpl = (values, evalContext) => evalContext.callRoutine(made, values);
+  return {
+    kind: 'call',
+    type: call.result,
+    fn: { ...signatureOf(call, args), isStrict, impl },
+    args,
+  };
+}
+
+export function signatureOf(
+  call: RoutineCall,
+  args: readonly Scalar[],
+): Omit<ResolvedSetFunction, 'rows'> {
+  const { schema, name, volatility } = call.routine;
+  return {
+    // The name is schema-qualified, so that it cannot be mistaken for the name of a built-in function.
+    name: `${schema}.${name}`,
+    routine: call.routine,
+    argTypes: args.map(({ type }) => type),
+    argCasts: args.map(() => undefined),
+    resultType: call.result,
+    volatility,
+  };
+}

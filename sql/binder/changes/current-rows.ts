@@ -1,0 +1,126 @@
+/**
+ * Implements WHERE CURRENT OF. A cursor's rows get extra hidden columns with the keys of the table rows that they come
+ * from. UPDATE and DELETE then look up the key of the last fetched row. As in PostgreSQL, this works for the tables
+ * that the query locks or, if it locks none, for a single table that is read without sorting.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';
+import type { Scalar } from '../../algebra/scalar.ts';
+import { isSystemRelation } from '../../catalog/system/system-table.ts';
+import { resolveBinary } from '../../functions/operators.ts';
+import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
+import { columnScalar } from '../bind-context.ts';
+import { constant } from '../expressions/coerce.ts';
+import { implicit } from '../access/column-reads.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+
+/** Describes the table row that underlies each row of a cursor. `columns` hold its key. */
+export interface UnderlyingRow {
+  readonly tableId: number;
+  readonly columns: readonly RelColumn[];
+  readonly isLocked: boolean;
+  /**
+   * Whether the table has partitions or children. `columns` is then just the stored key, which also identifies the
+   * row's own table.
+   */
+  readonly isInTree: boolean;
+}
+
+interface WithKeys {
+  readonly rel: Rel;
+  readonly behind: readonly UnderlyingRow[];
+}
+
+/** Adds the keys of the underlying table rows to a cursor query's output. */
+export function withRowKeys(rel: Rel): WithKeys {
+  return passKeys(rel, undefined) ?? { rel, behind: [] };
+}
+
+/**
+ * Passes row keys up through `rel`, or returns undefined if it cannot provide any. `locked` has the key column ids of
+ * the scans that an enclosing lock covers.
+ */
+function passKeys(rel: Rel, locked: ReadonlySet<number> | undefined): WithKeys | undefined {
+  switch (rel.kind) {
+    case 'scan': {
+      const isMeant = locked === undefined || locked.has(rel.keyColumn.id);
+      const [isLocked, isInTree] = [locked !== undefined, rel.tree !== undefined];
+      if (!isMeant || rel.asOf !== undefined || isSystemRelation(rel.table)) return undefined;
+      if (isInTree && !isLocked) return undefined;
+      const columns = isInTree ? [rel.keyColumn] : keyOf(rel);
+      const behind = { tableId: rel.table.id, columns, isLocked, isInTree };
+      return { rel, behind: [behind] };
+    }
+    case 'lock':
+      return over(rel, new Set(rel.targets.map(({ keyColumn }) => keyColumn.id)));
+    case 'filter':
+    case 'limit':
+    case 'with':
+      return over(rel, locked);
+    case 'sort':
+      return locked === undefined ? undefined : over(rel, locked);
+    case 'join': {
+      if (locked === undefined) return undefined;
+      const [left, right] = [passKeys(rel.left, locked), passKeys(rel.right, locked)];
+      return {
+        rel: { ...rel, left: left?.rel ?? rel.left, right: right?.rel ?? rel.right },
+        behind: [...(left?.behind ?? []), ...(right?.behind ?? [])],
+      };
+    }
+    case 'project': {
+      const found = passKeys(rel.input, locked);
+      if (found === undefined) return undefined;
+      const own = new Set(rel.items.map(({ column }) => column.id));
+      const missing = found.behind
+        .flatMap(({ columns }) => columns)
+        .filter(({ id }) => !own.has(id));
+      const items = missing.map((column) => ({ column, expr: columnScalar(column) }));
+      return { ...found, rel: { ...rel, input: found.rel, items: [...rel.items, ...items] } };
+    }
+    default:
+      return undefined;
+  }
+}
+
+function over(
+  rel: Extract<Rel, { readonly input: Rel }>,
+  locked: ReadonlySet<number> | undefined,
+): WithKeys | undefined {
+  const found = passKeys(rel.input, locked);
+  return found === undefined ? undefined : { ...found, rel: { ...rel, input: found.rel } };
+}
+
+function keyOf({ table, columns }: ScanRel): readonly RelColumn[] {
+  return table.primary.columns.map(({ columnId }) =>
+    must(columns[table.columns.findIndex(({ id }) => id === columnId)]),
+  );
+}
+
+/** Builds the condition that a scanned row is the cursor's current row. */
+export function isCurrentRow(scan: ScanRel, cursor: string): Scalar {
+  const { id, name } = scan.table;
+  if (scan.tree !== undefined) {
+    const message = 'WHERE CURRENT OF on a table with partitions or children is not supported';
+    throw notSupported(message, 'Select the row by its primary key instead.');
+  }
+  const operands = keyOf(scan).map((column, i): Scalar => {
+    const { type } = column;
+    const value: Scalar = {
+      kind: 'call',
+      type,
+      args: [constant(TEXT, cursor), constant(INT4, i)],
+      fn: {
+        name: 'current of',
+        argTypes: [TEXT, INT4],
+        argCasts: [undefined, undefined],
+        resultType: type,
+        isStrict: true,
+        volatility: 'stable',
+        impl: (_args, ctx) => ctx.currentRow(cursor, { id, name })[i] ?? null,
+      },
+    };
+    const operator = resolveBinary('=', type, type);
+    return { kind: 'binary', type: BOOL, operator, left: columnScalar(column), right: value };
+  });
+  return implicit({ kind: 'and', type: BOOL, operands });
+}

@@ -1,0 +1,266 @@
+/**
+ * Binds GROUP BY and aggregation. It determines the grouping expressions, and checks that expressions evaluated after
+ * grouping use only those and aggregates (error 42803).
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { ColumnId, ColumnScalar, Scalar } from '../../algebra/scalar.ts';
+import type {
+  AggregateCallRel,
+  AggregateRel,
+  ProjectItem,
+  Rel,
+  SetMark,
+} from '../../algebra/rel.ts';
+import { scalarKey } from '../../algebra/scalar-key.ts';
+import { freeColumns, rewriteScalar, someInRel, someScalar } from '../../algebra/walk.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { INT4 } from '../../types/sql-type.ts';
+import type { BindContext } from '../bind-context.ts';
+import { columnScalar } from '../bind-context.ts';
+import type { GroupingSet } from './grouping-sets.ts';
+import type { AggregateCollector, GroupingCall, Scope, ScopeTable } from '../scope.ts';
+import { outputIds } from '../../algebra/rel.ts';
+import type { ResolvedAggregate } from '../../functions/function-types.ts';
+import type { Datum } from '../../types/datum.ts';
+
+const DIRECT = 'Direct arguments of an ordered-set aggregate must use only grouped columns.';
+
+/** The aggregation of one query level, with a way to rewrite the expressions that are evaluated after it. */
+export interface Grouped {
+  /**
+   * Builds the aggregate relation. Call it last, because `above` may add columns that depend on a grouped primary key.
+   */
+  rel(): AggregateRel;
+  /** Rewrites an expression in terms of grouping columns and aggregates. `position` is used for errors. */
+  above(scalar: Scalar, position: number): Scalar;
+}
+
+export function groupRows(
+  ctx: BindContext,
+  input: Rel,
+  parts: {
+    readonly scope: Scope;
+    readonly sets: readonly GroupingSet[];
+    readonly collector: AggregateCollector;
+    /**
+     * Columns of this query level that may be used only if they are grouped. Results of set-returning functions are not
+     * included.
+     */
+    readonly local: ReadonlySet<ColumnId>;
+  },
+): Grouped {
+  const { scope, collector, local } = parts;
+  const keysOfSets = parts.sets.map((set) => new Set(set.map(scalarKey)));
+  const groups = new Map<string, ProjectItem>();
+  const isGrouped = new Set<ColumnId>();
+  const given = outputIds(input);
+  const group = (expr: Scalar): void => {
+    const key = scalarKey(expr);
+    if (groups.has(key)) return;
+    // A column of an outer query gets a new id, so that it still counts as an outer reference.
+    const column =
+      expr.kind === 'column' && given.has(expr.id)
+        ? { id: expr.id, name: expr.name, type: expr.type }
+        : ctx.newColumn('group', expr.type);
+    groups.set(key, { column, expr });
+    isGrouped.add(column.id);
+  };
+  parts.sets.flat().forEach(group);
+  const inAll = [...groups].flatMap(([key, { expr }]) => {
+    return expr.kind === 'column' && keysOfSets.every((set) => set.has(key)) ? [expr.id] : [];
+  });
+  // Some columns that depend on the primary key cannot simply be added to the groups. Equal keys do not imply equal
+  // values in an inheritance tree, and the values may have no equality operator. Such a column takes its value from the
+  // first row of the group.
+  const carried = new Map<ColumnId, ColumnScalar>();
+  for (const { column, isUnique } of dependentColumns(input, scope, new Set(inAll))) {
+    const key = scalarKey(column);
+    if (groups.has(key)) continue;
+    if (isUnique && keysOfSets.length === 1) {
+      group(column);
+      for (const set of keysOfSets) set.add(key);
+    } else carried.set(column.id, column);
+  }
+  const firstValues = new Map<ColumnId, AggregateCallRel>();
+  const carry = (id: ColumnId): boolean => {
+    const column = carried.get(id);
+    if (column !== undefined) firstValues.set(id, firstValueOf(column));
+    return column !== undefined;
+  };
+  const marks = collector.groupings.map((call): SetMark => {
+    return { column: call.column, values: groupingValues(ctx, call, groups, keysOfSets) };
+  });
+  const sets = {
+    members: keysOfSets.map((set) => [...groups.keys()].map((key) => set.has(key))),
+    marks: [{ column: ctx.newColumn('set', INT4), values: [...keysOfSets.keys()] }, ...marks],
+  };
+  const aggregates = new Set([...collector.calls, ...marks].map((call) => call.column.id));
+
+  const above = (scalar: Scalar, position: number, detail?: string): Scalar =>
+    rewriteScalar(
+      scalar,
+      (part) => {
+        const known = groups.get(scalarKey(part));
+        if (known !== undefined) return columnScalar(known.column);
+        if (
+          part.kind !== 'column' ||
+          aggregates.has(part.id) ||
+          !local.has(part.id) ||
+          carry(part.id)
+        ) {
+          return undefined;
+        }
+        throw ungrouped(ctx, scope, part, position, detail);
+      },
+      (query) => {
+        for (const id of freeColumns(query)) {
+          if (!local.has(id) || isGrouped.has(id) || carry(id)) continue;
+          throw ungroupedInside(ctx, scope, id, positionIn(query, id) ?? position);
+        }
+        return query;
+      },
+    );
+  const calls = collector.calls.map((call, i) => {
+    const position = must(collector.positions[i]);
+    return call.direct === undefined
+      ? call
+      : { ...call, direct: call.direct.map((arg) => above(arg, position, DIRECT)) };
+  });
+  const rel = (): AggregateRel => ({
+    kind: 'aggregate',
+    input,
+    calls: [...calls, ...firstValues.values()],
+    groupBy: [...groups.values()],
+    sets: keysOfSets.length > 1 || marks.length > 0 ? sets : undefined,
+  });
+  return { rel, above };
+}
+
+/**
+ * Returns an aggregate call that yields the column's value in the first row of each group, under the column's own id.
+ */
+function firstValueOf(scalar: ColumnScalar): AggregateCallRel {
+  const { id, name, type } = scalar;
+  const aggregate: ResolvedAggregate = {
+    name: 'first value',
+    argTypes: [type],
+    argCasts: [undefined],
+    resultType: type,
+    isStrict: false,
+    keepsRows: false,
+    stepFloats: undefined,
+    init: () => undefined,
+    step: (state, [value = null]) => (state === undefined ? value : state),
+    merge: (state, other) => (state === undefined ? other : state),
+    final: (state) => (state ?? null) as Datum,
+  };
+  const column = { id, name, type };
+  return { column, aggregate, args: [scalar], filter: undefined, isDistinct: false, orderBy: [] };
+}
+
+/**
+ * Returns the result of a GROUPING call for each set. It has one bit for each argument, the last being the lowest. A
+ * bit is 1 if the set does not include that argument.
+ */
+function groupingValues(
+  ctx: BindContext,
+  { args }: GroupingCall,
+  groups: ReadonlyMap<string, ProjectItem>,
+  sets: readonly ReadonlySet<string>[],
+): number[] {
+  const keys = args.map(({ scalar, position }) => {
+    const key = scalarKey(scalar);
+    if (groups.has(key)) return key;
+    const message =
+      'arguments to GROUPING must be grouping expressions of the associated query level';
+    throw ctx.error(SQLSTATE.GROUPING_ERROR, message, position);
+  });
+  return sets.map((set) => keys.reduce((bits, key) => bits * 2 + (set.has(key) ? 0 : 1), 0));
+}
+
+/** Yields the columns that are functionally dependent on a grouped primary key (PostgreSQL manual, section 7.2.3). */
+function* dependentColumns(
+  rel: Rel,
+  scope: Scope,
+  isGrouped: ReadonlySet<ColumnId>,
+): Iterable<{ readonly column: ColumnScalar; readonly isUnique: boolean }> {
+  // Look through the projections that FROM adds for JOIN USING and `tableoid`. The projection of a subquery or view
+  // hides its tables' keys.
+  const isWithinFrom =
+    rel.kind === 'project' &&
+    rel.items.some(({ column }) => baseTableOf(scope, column.id) !== undefined);
+  if (rel.kind === 'filter' || rel.kind === 'project set' || isWithinFrom) {
+    yield* dependentColumns(rel.input, scope, isGrouped);
+  }
+  if (rel.kind === 'join') {
+    yield* dependentColumns(rel.left, scope, isGrouped);
+    if (rel.joinKind !== 'semi' && rel.joinKind !== 'anti') {
+      yield* dependentColumns(rel.right, scope, isGrouped);
+    }
+  }
+  if (rel.kind !== 'scan' || !rel.table.hasPrimaryKey) return;
+  const keyIds = rel.table.primary.columns.map(({ columnId }) => {
+    const ordinal = rel.table.columns.findIndex((column) => column.id === columnId);
+    return rel.columns[ordinal]?.id ?? -1;
+  });
+  if (!keyIds.every((id) => isGrouped.has(id))) return;
+  for (const column of rel.columns) {
+    if (!isGrouped.has(column.id))
+      yield { column: columnScalar(column), isUnique: rel.tree === undefined };
+  }
+  for (const { column } of baseTableOf(scope, must(keyIds[0]))?.hidden ?? []) {
+    yield { column: columnScalar(column), isUnique: false };
+  }
+}
+
+/** Returns the table that has this column, if FROM names that table directly. */
+function baseTableOf({ tables }: Scope, id: ColumnId): ScopeTable | undefined {
+  return tables.find(({ relation, columns }) => {
+    return relation?.kind === 'table' && columns.some(({ column }) => column.id === id);
+  });
+}
+
+function ungrouped(
+  ctx: BindContext,
+  scope: Scope,
+  column: ColumnScalar,
+  position: number,
+  detail: string | undefined,
+): Error {
+  const name = qualifiedColumnName(scope.tables, column.id) ?? column.name;
+  const message =
+    `column "${name}" must appear in the GROUP BY clause ` + 'or be used in an aggregate function';
+  const at = column.position >= 0 ? column.position : position;
+  return ctx.error(SQLSTATE.GROUPING_ERROR, message, at, detail === undefined ? {} : { detail });
+}
+
+function ungroupedInside(ctx: BindContext, scope: Scope, id: ColumnId, position: number): Error {
+  return ctx.error(
+    SQLSTATE.GROUPING_ERROR,
+    `subquery uses ungrouped column "${qualifiedColumnName(scope.tables, id) ?? ''}" from outer query`,
+    position,
+  );
+}
+
+/** Returns the text position of the first reference to a column in a query. */
+function positionIn(query: Rel, id: ColumnId): number | undefined {
+  let position: number | undefined;
+  const isColumn = (scalar: Scalar): boolean => {
+    if (scalar.kind === 'column' && scalar.id === id && scalar.position >= 0) {
+      position = scalar.position;
+    }
+    return position !== undefined;
+  };
+  someInRel(query, (scalar) => someScalar(scalar, isColumn));
+  return position;
+}
+
+function qualifiedColumnName(tables: readonly ScopeTable[], id: ColumnId): string | undefined {
+  for (const table of tables) {
+    const found = [...table.columns, ...(table.hidden ?? [])].find(
+      (column) => column.column.id === id,
+    );
+    if (found !== undefined) return `${table.alias}.${found.name}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,318 @@
+/**
+ * Enforces exclusion constraints. Rows are written first, and then the index is searched for rows that conflict with
+ * them. The search joins the read set, so if two concurrent transactions add conflicting rows, one of them aborts,
+ * wherever the rows are stored.
+ *
+ * Index entries are sorted by the `=` columns, and then by the lower bound of a range or network column. If the
+ * constraint compares nothing else, a conflict between any two rows implies a conflict between two adjacent entries.
+ * One of those two is new, or the entry between them has been removed. It is therefore enough to check the neighbors of
+ * each written entry.
+ *
+ * With other operators, the check reads all entries that the `=` columns and the next column do not rule out. Geometric
+ * types have no order, so for them it scans the table.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { prefixEnd, prefixSpan } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { KvRow, KvTxn, ScanOptions } from '../../../src/base/kv/kv-client.ts';
+import { indexedType } from '../../catalog/index-classes.ts';
+import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
+import { resolveBinary } from '../../functions/operators.ts';
+import { compileKeyDecoder, encodeKeyPiece } from '../../rowcodec/row-key.ts';
+import type { KeyDecoder } from '../../rowcodec/row-key.ts';
+import { comparatorFor, isComparable } from '../../types/compare.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import { lowerBound, rangeOf, spanOf, upperBound } from '../../types/ranges/range.ts';
+import { categoryOf, representationOf } from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { IndexCodec, codecOf } from '../tables/table-codec.ts';
+import type { Yielder } from '../operator.ts';
+
+/**
+ * The keys of two rows that together violate the constraint. The newer row comes first, if it is known which that is.
+ */
+export type Conflict = readonly [Key, Key];
+
+/** The key of a row and its values in the columns of the constraint. */
+interface Entry {
+  readonly key: Key;
+  readonly values: Row;
+}
+
+interface Term {
+  readonly operator: string;
+  readonly type: SqlType;
+  readonly holds: (a: Datum, b: Datum) => boolean;
+}
+
+/**
+ * When at least `SWEPT_ROWS_MIN` rows are checked, one index scan replaces the per-row lookups. The scan gives up after
+ * `SWEPT_PER_ROW` entries per checked row.
+ */
+const SWEPT_ROWS_MIN = 50;
+const SWEPT_PER_ROW = 50;
+
+const known = new WeakMap<IndexCodec, Exclusion>();
+
+export function exclusionOf(index: IndexCodec): Exclusion {
+  let exclusion = known.get(index);
+  if (exclusion === undefined) known.set(index, (exclusion = new Exclusion(index)));
+  return exclusion;
+}
+
+class Exclusion {
+  readonly #index: IndexCodec;
+  readonly #terms: readonly Term[];
+  /** The number of leading index columns that are compared with `=`. */
+  readonly #equalityColumnCount: number;
+  readonly #isOrdered: boolean;
+  /** Whether comparing adjacent index entries is enough to find a conflict. */
+  readonly #neighborsSuffice: boolean;
+  readonly #decode: KeyDecoder;
+
+  constructor(codec: IndexCodec) {
+    const { table, index, columns } = codec;
+    this.#index = codec;
+    this.#terms = index.columns.map((column): Term => {
+      const { operator } = must(column.exclusion);
+      const type = indexedType(table, column);
+      const { impl } = resolveBinary(operator, type, type);
+      const holds = (a: Datum, b: Datum): boolean => impl(a, b, FOLD_CONTEXT) === true;
+      return { operator, type, holds };
+    });
+    const [next, ...others] = this.#terms.filter(({ operator }) => operator !== '=');
+    this.#equalityColumnCount = this.#terms.filter(({ operator }) => operator === '=').length;
+    this.#isOrdered = index.isInverted !== true;
+    const isInterval = next?.type.name === 'range' || (next && categoryOf(next.type) === 'I');
+    const isLast = next?.operator === '&&' && isInterval === true && others.length === 0;
+    this.#neighborsSuffice = this.#isOrdered && (next === undefined || isLast);
+    this.#decode = compileKeyDecoder(columns, [...columns.keys()]);
+  }
+
+  /** Returns the key of a stored row that conflicts with `row`, which has not been written yet. */
+  *findConflictingKey(txn: KvTxn, row: Row): Steps<Key | undefined> {
+    const values = this.#valuesOf(row);
+    if (values === undefined) return undefined;
+    if (!this.#neighborsSuffice)
+      return (yield* this.#findConflictingRow(txn, values, undefined))?.key;
+    const around = yield* this.#neighbors(txn, values, 1);
+    return around.find((entry) => this.#conflicts(values, entry.values))?.key;
+  }
+
+  /**
+   * Looks for a conflict that involves one of `rows`. They have been written, and may have been updated or deleted
+   * since.
+   */
+  *conflict(txn: KvTxn, rows: readonly Row[], yielder: Yielder): Steps<Conflict | undefined> {
+    const all = rows.map((row) => this.#valuesOf(row)).filter((values) => values !== undefined);
+    if (this.#neighborsSuffice && all.length >= SWEPT_ROWS_MIN) {
+      const groups = all.map((values) => this.#prefixOf(values, this.#equalityColumnCount));
+      const start = groups.reduce((least, group) => (group < least ? group : least));
+      const last = groups.reduce((most, group) => (group > most ? group : most));
+      const span = { start, end: prefixEnd(last) };
+      const found = yield* this.#sweep(txn, span, all.length * SWEPT_PER_ROW, yielder);
+      if (found !== 'too many') return found;
+    }
+    for (const values of all) {
+      const found = yield* this.#conflictAt(txn, values);
+      if (found !== undefined) return found;
+      yield* yielder.after(SWEPT_PER_ROW);
+    }
+    return undefined;
+  }
+
+  /** Looks for a conflict between any two rows of the table. */
+  *anyConflict(txn: KvTxn, yielder: Yielder): Steps<Conflict | undefined> {
+    const whole = this.#spanOf([], 0);
+    if (this.#neighborsSuffice) {
+      const found = yield* this.#sweep(txn, whole, Infinity, yielder);
+      return found === 'too many' ? undefined : found && [found[1], found[0]];
+    }
+    const cursor = txn.scan(whole, codecOf(this.#index.table).fence);
+    try {
+      for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+        for (const { key, values } of this.#entriesOf(rows)) {
+          const other = values.includes(null)
+            ? undefined
+            : yield* this.#findConflictingRow(txn, values, key);
+          if (other !== undefined) return [key, other.key];
+          yield* yielder.after(SWEPT_PER_ROW);
+        }
+      }
+      return undefined;
+    } finally {
+      cursor.close();
+    }
+  }
+
+  *#conflictAt(txn: KvTxn, values: Row): Steps<Conflict | undefined> {
+    const isOwn = (entry: Entry): boolean => this.#isSame(values, entry.values);
+    if (this.#neighborsSuffice) {
+      const pair = this.#firstPair(yield* this.#neighbors(txn, values, 2));
+      if (pair === undefined) return undefined;
+      const [earlier, later] = pair;
+      return isOwn(earlier) && !isOwn(later) ? [earlier.key, later.key] : [later.key, earlier.key];
+    }
+    const options = this.#isOrdered ? { limit: 1 } : {};
+    const own = yield* this.#find(txn, this.#spanOf(values, values.length), options, isOwn);
+    const other = own && (yield* this.#findConflictingRow(txn, values, own.key));
+    return own && other && [own.key, other.key];
+  }
+
+  /** Returns the index entry just before the position of `values`, and up to `count` entries from that position on. */
+  *#neighbors(txn: KvTxn, values: Row, count: number): Steps<Entry[]> {
+    const group = this.#spanOf(values, this.#equalityColumnCount);
+    const at = this.#prefixOf(values, values.length);
+    const around: Entry[] = [];
+    const back = { reverse: true, limit: 1 };
+    yield* this.#find(txn, { start: group.start, end: at }, back, (one) => around.push(one) > 0);
+    const all = around.length + count;
+    const from = { start: at, end: group.end };
+    yield* this.#find(txn, from, { limit: count }, (one) => around.push(one) === all);
+    return around;
+  }
+
+  *#sweep(
+    txn: KvTxn,
+    span: Span,
+    most: number,
+    yielder: Yielder,
+  ): Steps<Conflict | 'too many' | undefined> {
+    const cursor = txn.scan(span, codecOf(this.#index.table).fence);
+    try {
+      let entries: Entry[] = [];
+      let count = 0;
+      for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+        entries = [...entries.slice(-1), ...this.#entriesOf(rows)];
+        const [earlier, later] = this.#firstPair(entries) ?? [];
+        if (earlier !== undefined && later !== undefined) return [later.key, earlier.key];
+        count += rows.length;
+        if (count > most) return 'too many';
+        yield* yielder.after(rows.length);
+      }
+      return undefined;
+    } finally {
+      cursor.close();
+    }
+  }
+
+  #firstPair(entries: readonly Entry[]): readonly [Entry, Entry] | undefined {
+    for (const [i, later] of entries.entries()) {
+      const earlier = entries[i - 1];
+      if (earlier && this.#conflicts(earlier.values, later.values)) return [earlier, later];
+    }
+    return undefined;
+  }
+
+  /** Finds a row that conflicts with `values`, ignoring the row whose key is `own`. */
+  *#findConflictingRow(txn: KvTxn, values: Row, own: Key | undefined): Steps<Entry | undefined> {
+    const isWanted = (entry: Entry): boolean =>
+      entry.key !== own && this.#conflicts(values, entry.values);
+    for (const span of this.#candidates(values)) {
+      const found = yield* this.#find(txn, span, {}, isWanted);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  #candidates(values: Row): Span[] {
+    const group = this.#spanOf(values, this.#equalityColumnCount);
+    const next = this.#isOrdered ? this.#terms[this.#equalityColumnCount] : undefined;
+    if (next?.operator === '<>') {
+      const same = this.#spanOf(values, this.#equalityColumnCount + 1);
+      return [
+        { start: group.start, end: same.start },
+        { start: same.end, end: group.end },
+      ];
+    }
+    const isAscending = this.#index.columns[this.#equalityColumnCount]?.isDescending === false;
+    if (next?.type.name !== 'range' || !isAscending) return [group];
+    const span = spanOf(values[this.#equalityColumnCount] ?? null);
+    if (span === undefined) return [];
+    if (span.upper.value === null) return [group];
+    // Bounds the scan by the greatest possible range that starts at or before the upper bound of the given range.
+    const last = rangeOf({
+      lower: lowerBound(span.upper.value, false),
+      upper: upperBound(null, false),
+    });
+    const { end } = this.#spanOf(
+      values.with(this.#equalityColumnCount, last),
+      this.#equalityColumnCount + 1,
+    );
+    return [{ start: group.start, end }];
+  }
+
+  #conflicts(a: Row, b: Row): boolean {
+    return this.#terms.every(({ holds }, i) => {
+      const [x = null, y = null] = [a[i], b[i]];
+      return x !== null && y !== null && holds(x, y);
+    });
+  }
+
+  #isSame(a: Row, b: Row): boolean {
+    return this.#terms.every(({ type }, i) => {
+      const [x = null, y = null] = [a[i], b[i]];
+      return (
+        x !== null &&
+        y !== null &&
+        comparatorFor(isComparable(type) ? type : representationOf(type))(x, y) === 0
+      );
+    });
+  }
+
+  /**
+   * Returns the row's values in the constraint columns, or undefined if the row cannot conflict: it has a NULL there,
+   * or the partial index excludes it.
+   */
+  #valuesOf(row: Row): Row | undefined {
+    const values = this.#index.has(row) ? this.#index.values(row) : undefined;
+    return values?.includes(null) === false ? values : undefined;
+  }
+
+  #prefixOf(values: Row, count: number): Key {
+    const { prefix, columns } = this.#index;
+    const pieces = columns.slice(0, count).map((of, i) => encodeKeyPiece(of, values[i] ?? null));
+    return (prefix + pieces.join('')) as Key;
+  }
+
+  /**
+   * Returns the index span whose entries match the first `count` values. For an unordered index it is the whole table.
+   */
+  #spanOf(values: Row, count: number): Span {
+    if (!this.#isOrdered) return codecOf(this.#index.table).span;
+    return prefixSpan(this.#prefixOf(values, count));
+  }
+
+  *#find(
+    txn: KvTxn,
+    span: Span,
+    options: ScanOptions,
+    isWanted: (entry: Entry) => boolean,
+  ): Steps<Entry | undefined> {
+    if (span.start >= span.end) return undefined;
+    const cursor = txn.scan(span, codecOf(this.#index.table).fence, options);
+    try {
+      for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+        const found = this.#entriesOf(rows).find(isWanted);
+        if (found !== undefined) return found;
+      }
+      return undefined;
+    } finally {
+      cursor.close();
+    }
+  }
+
+  #entriesOf(rows: readonly KvRow[]): Entry[] {
+    const codec = codecOf(this.#index.table);
+    return rows.map((row) => {
+      if (!this.#isOrdered) {
+        return { key: row.key, values: this.#valuesOf(codec.readRow(row)) ?? [null] };
+      }
+      const values: Datum[] = [];
+      this.#decode(row.key, this.#index.prefix.length, values);
+      return { key: codec.keyOfPieces(IndexCodec.primaryPieces(row)), values };
+    });
+  }
+}

@@ -1,0 +1,280 @@
+/**
+ * A foreign key, bound to specific versions of its two tables. It maps a referencing row to the unique index key of the
+ * referenced row, and a referenced row to the index span that holds its referencing rows.
+ */
+import type { Key, Span } from '../../../src/base/span.ts';
+import { must } from '../../../src/base/assert.ts';
+import type {
+  ForeignKeyDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../../catalog/descriptors.ts';
+import { isPlainIndex, referencedIndex } from '../../catalog/descriptors.ts';
+import { SqlError, internalError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { ReadContext } from '../../types/format-context.ts';
+import { mustFindCast } from '../../types/casts.ts';
+import type { KeyConversion } from '../../types/key-conversion.ts';
+import { keyConversion } from '../../types/key-conversion.ts';
+import type { DetailContext } from './constraint-details.ts';
+import { keyText } from './constraint-details.ts';
+import type { TableCodec } from '../tables/table-codec.ts';
+import { IndexCodec, codecOf, columnById, indexSpan, ordinalOf } from '../tables/table-codec.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { FencedKey, KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { Member } from '../../catalog/inheritance-tree.ts';
+import { columnIdIn, rowAt } from '../../catalog/inheritance-tree.ts';
+import { codecsOf, leafFor } from '../tables/partition-routes.ts';
+
+/**
+ * The target of a referencing row: the key of a unique index entry, or one of these cases.
+ * - `nothing`: a foreign key column is NULL, so no check is needed.
+ * - `mixed`: only some columns are NULL, which MATCH FULL forbids.
+ * - `impossible`: no row of the referenced table can have an equal key.
+ */
+export type Reference = { readonly key: Key } | 'nothing' | 'mixed' | 'impossible';
+
+/** An index of the referencing table whose leading columns are foreign key columns. */
+interface Access {
+  readonly index: IndexDescriptor;
+  readonly codec: IndexCodec;
+  /** For each leading index column, its position in the foreign key. */
+  readonly places: readonly number[];
+}
+
+export class ForeignKeyLink {
+  readonly key: ForeignKeyDescriptor;
+  readonly from: TableDescriptor;
+  readonly to: TableDescriptor;
+  /** Ordinals of the referencing columns. `toOrdinals` has the referenced columns in the same order. */
+  readonly fromOrdinals: readonly number[];
+  readonly toOrdinals: readonly number[];
+  readonly #toReferenced: readonly KeyConversion[];
+  readonly #toReferencing: readonly (KeyConversion | undefined)[];
+  /** The partition tree, if the referenced table is partitioned. */
+  readonly tree: Member | undefined;
+  readonly #keyOf: (row: Row) => Key | undefined;
+  readonly #access: Access | undefined;
+
+  constructor(
+    from: TableDescriptor,
+    key: ForeignKeyDescriptor,
+    to: TableDescriptor,
+    tree?: Member,
+  ) {
+    this.tree = tree;
+    this.key = key;
+    this.from = from;
+    this.to = to;
+    this.fromOrdinals = key.columnIds.map((id) => ordinalOf(from, id));
+    this.toOrdinals = key.referencedColumnIds.map((id) => ordinalOf(to, id));
+    const types = key.columnIds.map((id, i) => ({
+      from: columnById(from, id).type,
+      to: columnById(to, must(key.referencedColumnIds[i])).type,
+    }));
+    this.#toReferenced = types.map((type) => must(keyConversion(type.from, type.to)));
+    this.#toReferencing = types.map((type) => keyConversion(type.to, type.from));
+    this.#keyOf = tree === undefined ? keyOfIndex(to, key) : keyInPartition(tree, key);
+    this.#access = this.#chooseAccess(codecOf(from));
+  }
+
+  /** Returns the key that a row of the referencing table references. */
+  referenceOf(row: Row, ctx: ReadContext): Reference {
+    const { fromOrdinals } = this;
+    const nulls = fromOrdinals.filter((ordinal) => (row[ordinal] ?? null) === null).length;
+    if (nulls > 0) {
+      return nulls < fromOrdinals.length && this.key.match === 'full' ? 'mixed' : 'nothing';
+    }
+    const referenced: Datum[] = new Array<Datum>(this.to.columns.length).fill(null);
+    for (const [i, ordinal] of fromOrdinals.entries()) {
+      const value = this.#toReferenced[i]?.apply(row[ordinal] ?? null, ctx);
+      if (value === undefined) return 'impossible';
+      referenced[must(this.toOrdinals[i])] = value;
+    }
+    const key = this.#keyOf(referenced);
+    return key === undefined ? 'impossible' : { key };
+  }
+
+  /** Adds the referenced table's schema version to a referenced key. That table must not be partitioned. */
+  fenced(key: Key): FencedKey {
+    return { key, table: codecOf(this.to).fence };
+  }
+
+  /** Returns, for each key, whether the referenced table has a row with it. */
+  *haveRows(txn: KvTxn, keys: readonly Key[]): Steps<readonly boolean[]> {
+    const { to: table, tree } = this;
+    if (tree === undefined) return yield* wait(txn.haveRows(keys, codecOf(table).fence));
+    const codecAt = codecsOf({ table, tree });
+    const there = new Set<Key>();
+    for (const codec of new Set(keys.map(codecAt))) {
+      const own = keys.filter((key) => codecAt(key) === codec);
+      const found = yield* wait(txn.haveRows(own, codec.fence));
+      for (const [i, key] of own.entries()) if (found[i] === true) there.add(key);
+    }
+    return keys.map((key) => there.has(key));
+  }
+
+  /** Returns the unique index key of a row of the referenced table, or undefined if no row can reference it. */
+  keyOf(row: Row): Key | undefined {
+    const isNull = this.toOrdinals.some((ordinal) => (row[ordinal] ?? null) === null);
+    return isNull ? undefined : this.#keyOf(row);
+  }
+
+  /**
+   * Returns a copy of the referencing `row` that points to `referenced`. The key values go through assignment casts.
+   */
+  redirected(row: Row, referenced: Row, ctx: ReadContext): Datum[] {
+    const after = [...row];
+    for (const [i, ordinal] of this.fromOrdinals.entries()) {
+      const place = must(this.toOrdinals[i]);
+      const value = referenced[place] ?? null;
+      const [from, to] = [must(this.to.columns[place]), must(this.from.columns[ordinal])];
+      const cast = mustFindCast(from.type, to.type, 'assignment');
+      after[ordinal] = value === null ? null : cast.apply(value, ctx);
+    }
+    return after;
+  }
+
+  /** Whether an index can find the referencing rows, so that no full table scan is needed. */
+  get isIndexed(): boolean {
+    return this.#access !== undefined;
+  }
+
+  /** Whether the index covers all foreign key columns, so that every entry in `spanFor` is a referencing row. */
+  get isCovered(): boolean {
+    return this.#access?.places.length === this.key.columnIds.length;
+  }
+
+  /**
+   * Returns the index span in which to look for rows that reference `referenced`, or undefined if there can be none.
+   */
+  spanFor(referenced: Row, ctx: ReadContext): Span | undefined {
+    const access = must(this.#access);
+    const values: Datum[] = [];
+    for (const place of access.places) {
+      const value = referenced[must(this.toOrdinals[place])] ?? null;
+      const converted = value === null ? undefined : this.#toReferencing[place]?.apply(value, ctx);
+      if (converted === undefined) return undefined;
+      values.push(converted);
+    }
+    const bound = { values, isInclusive: true };
+    return indexSpan(access.codec.prefix, access.codec.columns, bound, bound);
+  }
+
+  /** The secondary index used to find referencing rows. Undefined if the table rows are read directly. */
+  get secondaryIndex(): IndexCodec | undefined {
+    const { index, codec } = this.#access ?? {};
+    return index === this.from.primary ? undefined : codec;
+  }
+
+  /** Chooses the index of the referencing table that starts with the most foreign key columns. */
+  #chooseAccess({ table, indexes }: TableCodec): Access | undefined {
+    const isExact = this.#toReferenced.every((each) => each.isExact);
+    if (!isExact) return undefined;
+    let best: Access | undefined;
+    for (const codec of [new IndexCodec(table, table.primary), ...indexes]) {
+      const { index } = codec;
+      if (index.isBuilding === true || !isPlainIndex(index)) continue;
+      const places: number[] = [];
+      for (const { columnId } of index.columns) {
+        const place = this.key.columnIds.indexOf(columnId);
+        if (place < 0) break;
+        places.push(place);
+      }
+      if (places.length > (best?.places.length ?? 0)) best = { index, codec, places };
+    }
+    return best;
+  }
+
+  /* ---------- errors ---------- */
+
+  notPresent(row: Row, ctx: ReadContext & DetailContext): SqlError {
+    const { from, key, to } = this;
+    const detail =
+      this.referenceOf(row, ctx) === 'mixed'
+        ? 'MATCH FULL does not allow mixing of null and nonnull key values.'
+        : `${describeKey(from, this.fromOrdinals, row, ctx)} is not present in table "${to.name}".`;
+    const message = `insert or update on table "${from.name}" violates foreign key constraint "${key.name}"`;
+    return this.#violation(message, detail);
+  }
+
+  stillReferenced(referenced: Row, ctx: DetailContext): SqlError {
+    const { from, key, to } = this;
+    const shown = describeKey(to, this.toOrdinals, referenced, ctx);
+    const message =
+      `update or delete on table "${to.name}" violates foreign key constraint "${key.name}" ` +
+      `on table "${from.name}"`;
+    return this.#violation(message, `${shown} is still referenced from table "${from.name}".`);
+  }
+
+  #violation(message: string, detail: string): SqlError {
+    const { schema, name: table } = this.from;
+    const constraint = this.key.name;
+    return new SqlError(SQLSTATE.FOREIGN_KEY_VIOLATION, message, {
+      schema,
+      table,
+      constraint,
+      detail,
+    });
+  }
+}
+
+/** Returns a function that computes a row's key in the unique index that the foreign key references. */
+function keyOfIndex(table: TableDescriptor, key: ForeignKeyDescriptor): (row: Row) => Key {
+  const index = referencedIndex(table, key.referencedColumnIds);
+  if (index === undefined) throw internalError(`no unique index for foreign key ${key.name}`);
+  const codec = codecOf(table);
+  if (index === table.primary) return (row) => codec.primaryKey(row);
+  const entries = must(codec.indexes.find((other) => other.index === index));
+  return (row) => must(entries.entry(row, '')).key;
+}
+
+/**
+ * Returns a function that computes a row's key in the referenced unique index of its partition. That function returns
+ * undefined if no partition accepts the row.
+ */
+function keyInPartition(tree: Member, key: ForeignKeyDescriptor): (row: Row) => Key | undefined {
+  const known = new Map<Member, (row: Row) => Key>();
+  return (row) => {
+    const leaf = leafFor(tree, row);
+    if (leaf === undefined) return undefined;
+    let keyOf = known.get(leaf);
+    if (keyOf === undefined) {
+      const ids = key.referencedColumnIds.map((id) => columnIdIn(leaf.table, tree.table, id));
+      known.set(leaf, (keyOf = keyOfIndex(leaf.table, { ...key, referencedColumnIds: ids })));
+    }
+    return keyOf(rowAt(row, leaf.ordinals));
+  };
+}
+
+/** `Key (a)=(1)`, or only `Key` if the user may not read the values. */
+function describeKey(
+  table: TableDescriptor,
+  ordinals: readonly number[],
+  row: Row,
+  ctx: DetailContext,
+): string {
+  const own = ordinals.map((ordinal) => must(table.columns[ordinal]));
+  const columns = own.map(({ id }) => ({ columnId: id, isDescending: false, isNullsFirst: false }));
+  const values = ordinals.map((ordinal) => row[ordinal] ?? null);
+  const text = keyText(table, { columns, types: own.map(({ type }) => type), values }, ctx);
+  return text === undefined ? 'Key' : `Key ${text}`;
+}
+
+const links = new WeakMap<ForeignKeyDescriptor, ForeignKeyLink>();
+
+/** Returns the link for a foreign key. It is cached for as long as the descriptors stay the same. */
+export function linkOf(
+  from: TableDescriptor,
+  key: ForeignKeyDescriptor,
+  to: TableDescriptor,
+  tree?: Member,
+): ForeignKeyLink {
+  const known = links.get(key);
+  if (known?.from === from && known.to === to && known.tree === tree) return known;
+  const link = new ForeignKeyLink(from, key, to, tree);
+  links.set(key, link);
+  return link;
+}

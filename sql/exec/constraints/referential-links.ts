@@ -1,0 +1,121 @@
+/**
+ * Finds the foreign keys from and to a table, and makes sure that the descriptors of the two tables are consistent with
+ * each other.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { ForeignKeyDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Member } from '../../catalog/inheritance-tree.ts';
+import { isPartitioned } from '../../catalog/inheritance-tree.ts';
+import { currentPartitionTree } from './partition-references.ts';
+import type { ForeignKeyLink } from './foreign-key-link.ts';
+import { linkOf } from './foreign-key-link.ts';
+import type { ReferentialPorts, RelatedTables } from './referential-work.ts';
+
+export class ReferentialLinks {
+  readonly #ports: Pick<ReferentialPorts, 'tables' | 'txn'>;
+  #trees: Map<TableDescriptor, Member> | undefined;
+
+  constructor(ports: Pick<ReferentialPorts, 'tables' | 'txn'>) {
+    this.#ports = ports;
+  }
+
+  /** Returns the foreign keys that the table's own rows must satisfy, in creation order. */
+  *outgoing(table: TableDescriptor): Steps<ForeignKeyLink[]> {
+    const links: ForeignKeyLink[] = [];
+    for (const key of table.foreignKeys) links.push(yield* this.#linkFrom(table, key));
+    return links.sort(byCreation);
+  }
+
+  /**
+   * Returns the foreign keys that reference the table, in creation order. The copies that partitions inherit are left
+   * out, because an action must run on the whole partitioned table to be able to move rows.
+   */
+  *incoming(table: TableDescriptor): Steps<ForeignKeyLink[]> {
+    const { tables } = this.#ports;
+    const referring = [table];
+    for (const { tableId, version } of table.referencedBy ?? []) {
+      const from = yield* tables.byId(tableId);
+      // An outdated descriptor of the referencing table may lack foreign keys, and this table's schema fence would not
+      // reveal that.
+      if (from === undefined || from.version < version) {
+        if (from === undefined) tables.forget(table.id);
+        throw new SchemaMismatch(tableId, version);
+      }
+      if (from.id !== table.id) referring.push(from);
+    }
+    const links: ForeignKeyLink[] = [];
+    for (const from of referring) {
+      for (const key of from.foreignKeys) {
+        if (key.referencedTableId !== table.id || key.parentOid !== undefined) continue;
+        links.push(linkOf(from, key, table, yield* this.treeOf(table)));
+      }
+    }
+    return links.sort(byCreation);
+  }
+
+  /** Returns the current version of a foreign key, or undefined if the constraint or its table has been dropped. */
+  *current(tableId: number, oid: number | undefined): Steps<ForeignKeyLink | undefined> {
+    // Drop the cached partition trees, because a partition may have changed even if its parent has not.
+    this.#trees = undefined;
+    const from = yield* this.#ports.tables.byId(tableId);
+    const key = from?.foreignKeys.find((each) => each.oid === oid);
+    return from === undefined || key === undefined ? undefined : yield* this.#linkFrom(from, key);
+  }
+
+  /** Returns the partition tree of the table, or undefined if it is not partitioned. */
+  *treeOf(table: TableDescriptor): Steps<Member | undefined> {
+    if (!isPartitioned(table)) return undefined;
+    const { tables, txn } = this.#ports;
+    this.#trees ??= new Map();
+    const tree = this.#trees.get(table) ?? (yield* currentPartitionTree(table, tables, txn));
+    this.#trees.set(table, tree);
+    return tree;
+  }
+
+  *#linkFrom(table: TableDescriptor, key: ForeignKeyDescriptor): Steps<ForeignKeyLink> {
+    const { tables } = this.#ports;
+    const { referencedTableId: id } = key;
+    if (id === table.id) return linkOf(table, key, table, yield* this.treeOf(table));
+    const to = yield* tables.byId(id);
+    if (to !== undefined && agree(table, to)) {
+      return linkOf(table, key, to, yield* this.treeOf(to));
+    }
+    // The two descriptors disagree about the foreign key, so one of them is outdated.
+    tables.forget(table.id);
+    throw new SchemaMismatch(id, to?.version ?? 0);
+  }
+}
+
+/**
+ * Returns the foreign keys that the table's new rows must satisfy, without waiting. Returns undefined if a referenced
+ * table is partitioned, or its descriptor is not cached or is outdated.
+ */
+export function cachedLinksFrom(
+  table: TableDescriptor,
+  tables: RelatedTables,
+): ForeignKeyLink[] | undefined {
+  const links: ForeignKeyLink[] = [];
+  if (table.foreignKeys.length === 0 || !areReferencesEnforced(table, tables)) return links;
+  for (const key of table.foreignKeys) {
+    const to = key.referencedTableId === table.id ? table : tables.cached(key.referencedTableId);
+    if (to === undefined || isPartitioned(to) || (to !== table && !agree(table, to)))
+      return undefined;
+    links.push(linkOf(table, key, to));
+  }
+  return links;
+}
+
+export function areReferencesEnforced(table: TableDescriptor, tables: RelatedTables): boolean {
+  return table.ignoresForeignKeys !== true && !tables.triggers.isReplica;
+}
+
+/** Returns whether the referenced table's descriptor knows this version of the referencing table. */
+function agree(from: TableDescriptor, to: TableDescriptor): boolean {
+  const referrer = to.referencedBy?.find(({ tableId }) => tableId === from.id);
+  return referrer !== undefined && referrer.version <= from.version;
+}
+
+function byCreation(a: ForeignKeyLink, b: ForeignKeyLink): number {
+  return (a.key.oid ?? 0) - (b.key.oid ?? 0);
+}

@@ -1,0 +1,260 @@
+/**
+ * Coordinates the foreign keys, deferrable constraints and triggers of one statement.
+ *
+ * A table's writer reports each row to a watcher (triggers/row-events.ts). The watcher queues events
+ * (triggers/event-queue.ts) for the handlers in referential-checks.ts, referential-actions.ts, key-rechecks.ts and
+ * triggers/.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { KvReads, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
+import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { isCheckedAfterwards } from '../../catalog/exclusion.ts';
+import { isPartitioned, ordinalsIn, tablesOf } from '../../catalog/inheritance-tree.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { Deferral, DeferredConstraints, DueEvents } from './deferred-constraints.ts';
+import { hasReferencedAncestor, referencedAncestors } from './partition-references.ts';
+import type { ForeignKeyLink } from './foreign-key-link.ts';
+import { KeyRecheck, currentIndex } from './key-rechecks.ts';
+import type { ExecPorts } from '../operator.ts';
+import { ReferentialActionHandler } from './referential-actions.ts';
+import { ReferenceCheck } from './referential-checks.ts';
+import { ReferentialLinks, areReferencesEnforced } from './referential-links.ts';
+import { codecOf } from '../tables/table-codec.ts';
+import type { CompiledCheck, RowWatcher } from '../tables/table-writer.ts';
+import type { EventHandler } from '../triggers/event-queue.ts';
+import { EventQueue } from '../triggers/event-queue.ts';
+import type { IncomingKey, TableConstraints } from '../triggers/row-events.ts';
+import { RowEvents } from '../triggers/row-events.ts';
+import { AfterRowTrigger } from '../triggers/row-triggers.ts';
+import type { TableChange } from '../triggers/statement-triggers.ts';
+import { ChangeGroups, ChangeScope } from '../triggers/statement-triggers.ts';
+import type { TriggerHost } from '../triggers/trigger-host.ts';
+import { isStatementError } from '../triggers/trigger-host.ts';
+
+/** Access to tables that a statement does not name, but reaches through foreign keys or triggers. */
+export interface RelatedTables {
+  /** Returns the table's descriptor as the transaction sees it. */
+  byId(id: number): Steps<TableDescriptor | undefined>;
+  /** Returns the newest descriptor of the table that this node has cached. */
+  cached(id: number): TableDescriptor | undefined;
+  /** Drops the cached descriptor of a table, because it may be outdated. */
+  forget(id: number): void;
+  /** Reports that `rows` rows of the table have been written. */
+  countChanges(id: number, rows: number): void;
+  checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
+  defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
+  readonly triggers: TriggerHost;
+  /** The deferred constraint checks of the transaction. */
+  readonly deferred: DeferredConstraints;
+}
+
+export interface ReferentialPorts extends ExecPorts {
+  readonly txn: KvTxn;
+  readonly lock: LockOptions;
+  readonly isInBlock: boolean;
+  readonly ctx: EvalContext;
+  readonly tables: RelatedTables;
+  /** Reads the tables as they were before the statement. Used by trigger functions that are not volatile. */
+  readonly reads?: KvReads | undefined;
+  /** Whether the statement has several data-modifying parts, through WITH or MERGE. */
+  readonly hasSeveralChanges?: boolean;
+  readonly newRowId: () => bigint;
+}
+
+/** The per-statement state that event handlers use. */
+export type EventContext = Omit<ReferentialWork, 'finish' | 'fireDeferred'>;
+
+/** Whether an insert into the table has to run constraint checks or triggers afterwards. */
+export function checksNewRows(table: TableDescriptor): boolean {
+  if (table.triggers !== undefined) return true;
+  return table.foreignKeys.length > 0 || table.indexes.some(isCheckedAfterwards);
+}
+
+/** Whether changing a key of the table has to run constraint checks, referential actions or triggers afterwards. */
+export function checksKeys(table: TableDescriptor): boolean {
+  return checksNewRows(table) || table.referencedBy !== undefined || hasReferencedAncestor(table);
+}
+
+/** Whether any foreign key references the table, including one of its own or one to a partitioned ancestor. */
+export function isReferredTo(table: TableDescriptor): boolean {
+  const { id, foreignKeys, referencedBy } = table;
+  if (hasReferencedAncestor(table)) return true;
+  return referencedBy !== undefined || foreignKeys.some((key) => key.referencedTableId === id);
+}
+
+export class ReferentialWork {
+  readonly ports: ReferentialPorts;
+  readonly queue: EventQueue;
+  readonly links: ReferentialLinks;
+  readonly groups: ChangeGroups;
+  readonly #constraints = new Map<TableDescriptor, TableConstraints>();
+  readonly #actions: ReferentialActionHandler[] = [];
+  /** The number of rows that referential actions have written, by table id. */
+  #counts: Map<number, number> | undefined;
+  #mayRemoveRows: boolean;
+  #hasTriggers = false;
+
+  constructor(ports: ReferentialPorts) {
+    this.ports = ports;
+    this.queue = new EventQueue(ports);
+    this.links = new ReferentialLinks(ports);
+    this.groups = new ChangeGroups(ports);
+    this.#mayRemoveRows = ports.hasSeveralChanges === true;
+  }
+
+  /** Whether the statement itself may delete or update rows. Statements in its triggers do not count. */
+  get mayRemoveRows(): boolean {
+    return this.#mayRemoveRows;
+  }
+
+  /** Whether any table that the statement has started to modify has triggers. */
+  get hasTriggers(): boolean {
+    return this.#hasTriggers;
+  }
+
+  scopeOf(change: TableChange): ChangeScope {
+    this.#hasTriggers ||= tablesOf(change).some(({ triggers }) => triggers !== undefined);
+    this.#mayRemoveRows ||= change.events.some((event) => event !== 'insert');
+    return new ChangeScope(change, this.ports, this.queue, this.groups);
+  }
+
+  /** Creates the watcher that queues events for the rows written to `table` within `scope`. */
+  *watcherOf(scope: ChangeScope, table: TableDescriptor): Steps<RowWatcher> {
+    return new RowEvents(this, scope, table, yield* this.constraintsOf(table));
+  }
+
+  /**
+   * Returns the handlers for the table's constraints. Throws `SchemaMismatch` if the descriptor of a related table is
+   * outdated.
+   */
+  *constraintsOf(table: TableDescriptor): Steps<TableConstraints> {
+    const known = this.#constraints.get(table);
+    if (known !== undefined) return known;
+    const indexes = isPartitioned(table) ? [] : codecOf(table).indexes;
+    const links = isPartitioned(table) ? [] : yield* this.links.outgoing(table);
+    const constraints = {
+      incoming: yield* this.#incomingKeys(table),
+      outgoing: this.#isEnforced(table) ? links.map((link) => new ReferenceCheck(this, link)) : [],
+      keys: indexes
+        .filter(({ index }) => isCheckedAfterwards(index))
+        .map((codec) => ({
+          isPrimary: codec.index.isPrimaryKey === true,
+          recheck: new KeyRecheck(this, codec),
+        })),
+    };
+    this.#constraints.set(table, constraints);
+    return constraints;
+  }
+
+  *#incomingKeys(table: TableDescriptor): Steps<IncomingKey[]> {
+    const above = hasReferencedAncestor(table)
+      ? yield* referencedAncestors(table, this.ports.tables)
+      : [];
+    const keys: IncomingKey[] = [];
+    for (const referenced of [table, ...above]) {
+      const links = yield* this.links.incoming(referenced);
+      for (const link of this.#isEnforced(referenced) ? links : []) {
+        const places = referenced === table ? undefined : ordinalsIn(table, referenced);
+        keys.push({
+          referenced,
+          ordinals: link.toOrdinals.map((ordinal) => places?.[ordinal] ?? ordinal),
+          onDelete: this.#actionOf(link, 'delete'),
+          onUpdate: this.#actionOf(link, 'update'),
+        });
+      }
+    }
+    return keys;
+  }
+
+  /**
+   * Returns the handler for a foreign key action. All partitions of the referenced table share one, and with it its
+   * search cache.
+   */
+  #actionOf(link: ForeignKeyLink, cause: 'delete' | 'update'): ReferentialActionHandler {
+    const known = this.#actions.find((each) => each.link === link && each.cause === cause);
+    const handler = known ?? new ReferentialActionHandler(this, link, cause);
+    if (known === undefined) this.#actions.push(handler);
+    return handler;
+  }
+
+  #isEnforced(table: TableDescriptor): boolean {
+    return areReferencesEnforced(table, this.ports.tables);
+  }
+
+  /**
+   * Reports a row that a referential action has written to all action handlers, so that their caches stay up to date.
+   */
+  noteWritten(tableId: number, key: Key, row: Row): void {
+    if (this.queue.isRunning) for (const each of this.#actions) each.noteWritten(tableId, key, row);
+  }
+
+  /**
+   * Counts rows written by referential actions. They are reported to the session only at the end, so that until then
+   * every write that the session knows of comes from a routine.
+   */
+  countChanges(tableId: number, rows: number): void {
+    this.#counts ??= new Map();
+    this.#counts.set(tableId, (this.#counts.get(tableId) ?? 0) + rows);
+  }
+
+  /** Fires the queued events. */
+  finish(): Steps<void> {
+    return this.#run(this.ports.tables.deferred);
+  }
+
+  *#run(deferred: DeferredConstraints | undefined): Steps<void> {
+    const { tables } = this.ports;
+    try {
+      yield* this.queue.run(deferred);
+    } catch (error) {
+      // If rows that earlier triggers have buffered contain a duplicate key, that error came first and takes
+      // precedence.
+      if (isStatementError(error)) yield* tables.triggers.settle();
+      throw error;
+    } finally {
+      for (const action of this.#actions) action.close();
+      this.groups.close();
+    }
+    if (this.queue.isRunning) yield* tables.triggers.settle();
+    for (const [tableId, rows] of this.#counts ?? []) tables.countChanges(tableId, rows);
+  }
+
+  /** Fires deferred events in their original order. */
+  *fireDeferred({ groups, events }: DueEvents): Steps<void> {
+    const handlers = new Map<Datum | undefined, EventHandler | undefined>();
+    for (const { deferral, first } of groups) handlers.set(first, yield* this.#handlerOf(deferral));
+    for (let at = must(groups[0]).first; at < events.count; at++) {
+      const event = events.peek(at) ?? (yield* events.get(at));
+      const handler = handlers.get(event.at(-1));
+      if (handler instanceof ReferenceCheck) yield* handler.resume(event[0] as Key);
+      else if (handler !== undefined) this.queue.add(handler, event.slice(0, -1));
+      if (this.queue.isSelectionDue) yield* this.queue.select();
+      yield* this.queue.yielder.after(1);
+    }
+    yield* this.#run(undefined);
+  }
+
+  /** Returns a handler for a deferred event, or undefined if its constraint or table has been dropped. */
+  *#handlerOf(deferral: Deferral): Steps<EventHandler | undefined> {
+    const { table: id, constraint } = deferral;
+    if (deferral.kind === 'key') {
+      const index = yield* currentIndex(this.ports.tables, id, constraint.oid);
+      return index && new KeyRecheck(this, index);
+    }
+    if (deferral.kind === 'trigger') {
+      const table = yield* this.ports.tables.byId(id);
+      const trigger = table?.triggers?.find((each) => each.constraint?.oid === constraint.oid);
+      if (table === undefined || trigger === undefined) return undefined;
+      // WHEN was evaluated before the event was deferred.
+      return new AfterRowTrigger(this, table, { ...trigger, when: undefined }, deferral.cause);
+    }
+    const link = yield* this.links.current(id, constraint.oid);
+    if (link === undefined) return undefined;
+    return deferral.kind === 'reference'
+      ? new ReferenceCheck(this, link)
+      : this.#actionOf(link, deferral.cause);
+  }
+}

@@ -1,0 +1,270 @@
+/**
+ * Finds the rows that reference a given row through a foreign key, by index or by scanning the referencing table.
+ *
+ * One search serves many events: it also finds the referencing rows for later events in the queue, and caches them.
+ * Each answer is still exact at the time it is used:
+ *
+ * - A cached row that the transaction has written is read again.
+ * - Rows that referential actions write are added to the cache (`noteWritten`).
+ * - The cache is dropped when a routine writes to the table.
+ */
+import type { Key, Span } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { Member } from '../../catalog/inheritance-tree.ts';
+import { columnIdIn, isPartitioned, membersOf } from '../../catalog/inheritance-tree.ts';
+import type { Row } from '../../types/datum.ts';
+import { ForeignKeyLink } from './foreign-key-link.ts';
+import { KeyMap } from '../key-map.ts';
+import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
+import type { EventContext } from './referential-work.ts';
+import { IndexCodec, codecOf } from '../tables/table-codec.ts';
+
+/** A table that holds referencing rows: the table of the foreign key, or one of its partitions. */
+interface ReferencingTable {
+  readonly link: ForeignKeyLink;
+  /** Set if the table is a partition. */
+  readonly member: Member | undefined;
+}
+
+export interface Referrer {
+  readonly holder: ReferencingTable;
+  readonly key: Key;
+  /** The referencing row, in the column layout of `holder`. */
+  readonly row: Row;
+}
+
+/** Receives a referencing row and the key that it references. Returns false to end the search. */
+type Visit = (referrer: Referrer, referenced: Key) => boolean;
+
+/** Passes the referenced rows of the current and later events to `visit`, until it returns false. */
+export type UpcomingRows = (visit: (row: Row) => boolean) => Steps<void>;
+
+/** Up to this many referenced rows are looked up in the index one by one. For more, the table is scanned once. */
+const SEARCHES_MAX = 1000;
+
+export class Referrers {
+  readonly #context: EventContext;
+  readonly #link: ForeignKeyLink;
+  readonly #referencingTables: ReadonlyMap<number, ReferencingTable>;
+  readonly #upcoming: UpcomingRows;
+  readonly #budget: MemoryBudget;
+  /** The referencing rows of each referenced key. A list may contain duplicates, and rows that have changed since. */
+  readonly #cache = new KeyMap<Referrer[]>();
+  /** The referenced keys whose lists `noteWritten` has appended to, and which must be sorted again before use. */
+  readonly #unordered = new Set<Key>();
+  /** The trigger host's `writeCount` when the cache was last known to be complete. */
+  #writeCount = 0;
+  /** How many referenced rows the next search covers. It shrinks when a cache was useless or too large. */
+  #window = Infinity;
+
+  /** `tree` is the partition tree of the referencing table, if that is partitioned. */
+  constructor(
+    context: EventContext,
+    link: ForeignKeyLink,
+    tree: Member | undefined,
+    upcoming: UpcomingRows,
+  ) {
+    this.#context = context;
+    this.#link = link;
+    this.#referencingTables = referencingTablesOf(link, tree);
+    this.#upcoming = upcoming;
+    this.#budget = MemoryBudget.forUnspillable('foreign key check', context.ports);
+  }
+
+  /** Passes each row that currently references `key` to `visit`, which must not write. */
+  *each(key: Key, referenced: Row, visit: Visit, limit?: 1): Steps<void> {
+    if (this.#isOutdated()) this.#dropCache(1);
+    if (this.#cache.get(key) === undefined) yield* this.#fillCache(limit && key);
+    const cached = this.#cache.get(key);
+    if (cached === undefined) {
+      yield* this.#search([referenced], (each) => each === key, visit, limit);
+      return;
+    }
+    const { ports, queue } = this.#context;
+    let previous: Key | undefined;
+    if (this.#unordered.delete(key)) cached.sort(byKey);
+    for (const listed of cached) {
+      if (listed.key === previous) continue;
+      previous = listed.key;
+      const isWritten = ports.txn.wrote(listed.key);
+      const referrer = isWritten ? yield* this.#readAgain(listed, key) : listed;
+      if (referrer !== undefined && !visit(referrer, key)) return;
+      if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
+    }
+  }
+
+  /** Adds a row that a referential action has written to the cache, if it references a cached key. */
+  noteWritten(tableId: number, key: Key, row: Row): void {
+    const holder = this.#referencingTables.get(tableId);
+    if (holder === undefined || this.#budget.isEmpty) return;
+    const referenced = this.#referenceOf(holder, row);
+    if (referenced === undefined || this.#cache.get(referenced) === undefined) return;
+    this.#unordered.add(referenced);
+    if (!this.#tryCache({ holder, key, row }, referenced)) this.#dropCache(this.#cache.size / 4);
+  }
+
+  close(): void {
+    this.#dropCache(this.#window);
+  }
+
+  #isOutdated(): boolean {
+    const host = this.#context.ports.tables.triggers;
+    const since = this.#writeCount;
+    this.#writeCount = host.writeCount;
+    if (host.writeCount === since || this.#budget.isEmpty) return false;
+    return [...this.#referencingTables.keys()].some((id) => host.hasWritten(id, since));
+  }
+
+  #dropCache(window: number): void {
+    this.#cache.clear();
+    this.#unordered.clear();
+    this.#budget.reset();
+    this.#window = window;
+  }
+
+  /**
+   * Prefetches the referencing rows for the upcoming events. The cache stays empty if there is only one key to search
+   * for, or no memory for more. The search also stops at the first row that references `forbidden`, because the
+   * statement is then about to fail.
+   */
+  *#fillCache(forbidden: Key | undefined): Steps<void> {
+    this.#dropCache(this.#window);
+    while (this.#window >= 2) {
+      const rows: Row[] = [];
+      let count = 0;
+      yield* this.#upcoming((row) => {
+        const key = this.#link.keyOf(row);
+        if (key === undefined || this.#cache.get(key) !== undefined) return true;
+        if (!this.#budget.tryAdd(datumBytes(key))) return false;
+        this.#cache.set(key, []);
+        if (rows.length <= SEARCHES_MAX) rows.push(row);
+        return ++count < this.#window;
+      });
+      if (count < 2) {
+        this.#dropCache(this.#window);
+        return;
+      }
+      const isWanted = (key: Key): boolean => this.#cache.get(key) !== undefined;
+      const seen = { isForbidden: false };
+      const visit: Visit = (referrer, referenced) =>
+        !(seen.isForbidden = referenced === forbidden) && this.#tryCache(referrer, referenced);
+      if (yield* this.#search(rows, isWanted, visit)) break;
+      if (seen.isForbidden) {
+        this.#dropCache(this.#window);
+        return;
+      }
+      this.#dropCache(count / 4);
+    }
+    this.#window = Math.max(1, this.#window) * 2;
+  }
+
+  #tryCache(referrer: Referrer, referenced: Key): boolean {
+    const list = this.#cache.get(referenced);
+    if (list === undefined) return true;
+    list.push(referrer);
+    return this.#budget.tryAdd(rowBytes(referrer.row) + datumBytes(referrer.key));
+  }
+
+  /** Reads a cached row again. Returns undefined if it has been deleted or now references another key. */
+  *#readAgain({ holder, key }: Referrer, referenced: Key): Steps<Referrer | undefined> {
+    const codec = codecOf(holder.link.from);
+    const value = yield* wait(this.#context.ports.txn.get(key, codec.fence));
+    if (value === undefined) return undefined;
+    const row = codec.readRow({ key, value });
+    return this.#referenceOf(holder, row) === referenced ? { holder, key, row } : undefined;
+  }
+
+  #referenceOf({ link }: ReferencingTable, row: Row): Key | undefined {
+    const reference = link.referenceOf(row, this.#context.ports.ctx);
+    return typeof reference === 'object' ? reference.key : undefined;
+  }
+
+  /**
+   * Searches for the rows that reference `rows`, and returns false if `visit` stopped the search. With more than
+   * `SEARCHES_MAX` rows it scans the table and relies on `isWanted`, so `rows` need not be complete.
+   */
+  *#search(
+    rows: readonly Row[],
+    isWanted: (referenced: Key) => boolean,
+    visit: Visit,
+    limit?: 1,
+  ): Steps<boolean> {
+    const { ports, queue } = this.#context;
+    for (const holder of this.#referencingTables.values()) {
+      const { link } = holder;
+      const codec = codecOf(link.from);
+      const usesIndex = link.isIndexed && rows.length <= SEARCHES_MAX;
+      const spans = usesIndex ? rows.map((row) => link.spanFor(row, ports.ctx)) : [codec.span];
+      const isSecondary = usesIndex && link.secondaryIndex !== undefined;
+      const options = limit !== undefined && usesIndex && link.isCovered ? { limit } : {};
+      for (const span of distinct(spans)) {
+        const cursor = ports.txn.scan(span, codec.fence, options);
+        try {
+          for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
+            for (const stored of isSecondary ? yield* this.#rowsOf(link, batch) : batch) {
+              const row = codec.readRow(stored);
+              const referenced = this.#referenceOf(holder, row);
+              const isFound = referenced !== undefined && isWanted(referenced);
+              if (isFound && !visit({ holder, key: stored.key, row }, referenced)) return false;
+              if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
+            }
+          }
+        } finally {
+          cursor.close();
+        }
+        yield* queue.yielder.after(1);
+      }
+    }
+    return true;
+  }
+
+  /** Fetches the rows that index entries point to. */
+  *#rowsOf({ from }: ForeignKeyLink, entries: readonly KvRow[]): Steps<KvRow[]> {
+    const codec = codecOf(from);
+    const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
+    const values = yield* wait(this.#context.ports.txn.getMany(keys, codec.fence));
+    return keys.flatMap((key, i) => {
+      const value = values[i];
+      return value === undefined ? [] : [{ key, value }];
+    });
+  }
+}
+
+function byKey(a: Referrer, b: Referrer): number {
+  return a.key < b.key ? -1 : Number(a.key > b.key);
+}
+
+/** Removes duplicate spans. Referenced rows can share a span if the index has only some columns of the foreign key. */
+function distinct(spans: readonly (Span | undefined)[]): Iterable<Span> {
+  return new Map(
+    spans.flatMap((span) => (span === undefined ? [] : [[span.start, span]])),
+  ).values();
+}
+
+const referencingPartitions = new WeakMap<
+  ForeignKeyLink,
+  { readonly tree: Member; readonly holders: ReadonlyMap<number, ReferencingTable> }
+>();
+
+/** Returns the tables that store referencing rows, by table id. */
+function referencingTablesOf(
+  link: ForeignKeyLink,
+  tree: Member | undefined,
+): ReadonlyMap<number, ReferencingTable> {
+  const { from, key, to } = link;
+  if (tree === undefined) return new Map([[from.id, { link, member: undefined }]]);
+  const known = referencingPartitions.get(link);
+  if (known?.tree === tree) return known.holders;
+  const holders = new Map<number, ReferencingTable>();
+  for (const member of membersOf(tree)) {
+    const { table } = member;
+    if (isPartitioned(table)) continue;
+    const columnIds = key.columnIds.map((id) => columnIdIn(table, from, id));
+    const own = new ForeignKeyLink(table, { ...key, columnIds }, to, link.tree);
+    holders.set(table.id, { link: own, member });
+  }
+  referencingPartitions.set(link, { tree, holders });
+  return holders;
+}

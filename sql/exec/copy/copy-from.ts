@@ -1,0 +1,191 @@
+/**
+ * Executes COPY ... FROM STDIN. Input rows are completed with defaults and inserted in batches, without row locks.
+ * Memory use is bounded by the batch and the transaction's write buffer. The next chunk is requested only after the
+ * previous one is processed, which applies backpressure to the client. Errors report their location: `COPY t, line 3,
+ * column a: "x"`.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { ReadContext } from '../../types/format-context.ts';
+import { BinaryCopyInput } from './copy-binary.ts';
+import type { CopyInput, CopyRow } from './copy-input.ts';
+import type { CopyFormat } from './copy-options.ts';
+import { TextCopyInput } from './copy-text-input.ts';
+import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
+import type { ExecPorts, Predicate } from '../operator.ts';
+import { Yielder, ROWS_PER_WRITE } from '../operator.ts';
+import type { RowWriter } from '../tables/table-writer.ts';
+import { emptyRow } from '../tables/table-writer.ts';
+import type { TriggerHost } from '../triggers/trigger-host.ts';
+import { withBufferedInserts } from '../triggers/trigger-host.ts';
+import { BatchMeter, WRITE_BATCH } from '../batch-meter.ts';
+
+export interface CopyTarget {
+  readonly writer: RowWriter;
+  /** The table ordinals of the input's columns, in input order. */
+  readonly ordinals: readonly number[];
+  /** The columns that are filled with their default values. */
+  readonly defaults: readonly { readonly ordinal: number; readonly evaluate: () => Datum }[];
+  readonly where: Predicate | undefined;
+  readonly triggers: Pick<TriggerHost, 'unwritten'>;
+}
+
+interface CopyPorts extends ExecPorts {
+  readonly format: ReadContext;
+  readonly warn: (message: string, hint: string) => void;
+}
+
+/** Returns the number of rows inserted. */
+export function* copyFrom(
+  target: CopyTarget,
+  data: AsyncIterable<Uint8Array>,
+  format: CopyFormat,
+  ports: CopyPorts,
+): Steps<number> {
+  const { table } = target.writer;
+  const columns = target.ordinals.flatMap((ordinal) => table.columns[ordinal] ?? []);
+  const source = { table: table.name, columns, values: ports.format };
+  const input =
+    format.format === 'binary'
+      ? new BinaryCopyInput(source, format)
+      : new TextCopyInput(source, format);
+  const chunks = data[Symbol.asyncIterator]();
+  const yielder = new Yielder(ports, ROWS_PER_WRITE);
+  const inserter = new Inserter(target, input);
+  try {
+    for (;;) {
+      const chunk = yield* nextChunk(chunks, input);
+      if (chunk.done === true) input.finish();
+      else input.push(chunk.value);
+      yield* insertRows(inserter, yielder);
+      if (chunk.done === true) break;
+      yield* yielder.after(1);
+    }
+    yield* inserter.flush();
+    const doubt = input.warning();
+    if (doubt !== undefined) ports.warn(doubt.message, doubt.hint);
+    return inserter.count;
+  } finally {
+    // Close the stream even after an error, so that the session does not wait for the rest of the client's data.
+    if (chunks.return !== undefined) yield* wait(chunks.return());
+  }
+}
+
+class Inserter {
+  readonly #target: CopyTarget;
+  readonly #input: CopyInput;
+  readonly #empty: readonly Datum[];
+  readonly #meter = new BatchMeter({}, WRITE_BATCH);
+  #rows: Datum[][] = [];
+  #lines: number[] = [];
+  count = 0;
+
+  constructor(target: CopyTarget, input: CopyInput) {
+    this.#target = target;
+    this.#input = input;
+    this.#empty = emptyRow(target.writer.table);
+  }
+
+  /** Reads rows until the batch is full. Returns false if the input runs out first. */
+  fill(): boolean {
+    while (!this.#meter.isFull) {
+      const read = this.#input.next();
+      if (read === undefined) return false;
+      this.#rows.push(this.#meter.add(this.#rowOf(read)));
+      this.#lines.push(read.line);
+    }
+    return true;
+  }
+
+  #rowOf({ values }: CopyRow): Datum[] {
+    const { ordinals } = this.#target;
+    const row = this.#empty.slice();
+    for (let i = 0; i < ordinals.length; i++) row[ordinals[i] ?? 0] = values[i] ?? null;
+    return row;
+  }
+
+  /** Inserts the rows that have been read so far. */
+  *flush(): Steps<void> {
+    const read = this.#rows;
+    const lines = this.#lines;
+    this.#meter.reset();
+    this.#rows = [];
+    this.#lines = [];
+    const { defaults, where, writer, triggers } = this.#target;
+    if (defaults.length === 0 && where === undefined && writer.approver === undefined) {
+      return yield* this.#write(
+        read.map((row) => writer.completed(row)),
+        lines,
+      );
+    }
+    const made = { rows: [] as Row[], lines: [] as number[] };
+    const flush = (): Steps<void> => this.#write(made.rows.splice(0), made.lines.splice(0));
+    const keep = (row: Row, at: number): void => {
+      made.rows.push(writer.completed(row));
+      made.lines.push(lines[at] ?? 0);
+    };
+    yield* withBufferedInserts(triggers, { flush }, this.#prepareRows(read, keep));
+    yield* flush();
+  }
+
+  /** Applies defaults, the WHERE clause and BEFORE triggers to the rows, and passes the remaining ones to `keep`. */
+  *#prepareRows(read: readonly Datum[][], keep: (row: Row, at: number) => void): Steps<void> {
+    const { defaults, where, writer } = this.#target;
+    const isWanted = (row: Datum[]): boolean => {
+      for (const { ordinal, evaluate } of defaults) row[ordinal] = evaluate();
+      return where === undefined || where(row);
+    };
+    const { approver } = writer;
+    if (approver === undefined) {
+      return yield* evaluatingEach([...read.entries()], ([at, row]) => {
+        if (isWanted(row)) keep(row, at);
+      });
+    }
+    for (const [at, row] of read.entries()) {
+      if (!(yield* evaluating(() => isWanted(row), read.length - at))) continue;
+      const approved = yield* approver.insert(row);
+      if (approved !== undefined) keep(approved, at);
+    }
+  }
+
+  *#write(rows: readonly Row[], lines: readonly number[]): Steps<void> {
+    if (rows.length === 0) return;
+    const { writer } = this.#target;
+    try {
+      yield* writer.insert(rows, false);
+    } catch (error) {
+      if (!(error instanceof SqlError)) throw error;
+      const failed = writer.failedRow;
+      const isEmpty = this.#target.ordinals.every((ordinal) => rows[failed]?.[ordinal] === null);
+      throw this.#input.withRowLocation(error, lines[failed] ?? 0, isEmpty);
+    }
+    this.count += rows.length;
+  }
+}
+
+function* nextChunk(
+  chunks: AsyncIterator<Uint8Array>,
+  input: CopyInput,
+): Steps<IteratorResult<Uint8Array>> {
+  try {
+    return yield* wait(chunks.next());
+  } catch (error) {
+    throw error instanceof SqlError ? input.withLocation(error) : error;
+  }
+}
+
+/** Inserts the received rows in full batches. A partial batch waits for more input. */
+function* insertRows(inserter: Inserter, yielder: Yielder): Steps<void> {
+  try {
+    while (inserter.fill()) {
+      yield* inserter.flush();
+      yield* yielder.after(WRITE_BATCH.rows);
+    }
+  } catch (error) {
+    // Insert the earlier rows first. One of them may fail too, and the first error must be the one reported.
+    if (error instanceof SqlError) yield* inserter.flush();
+    throw error;
+  }
+}

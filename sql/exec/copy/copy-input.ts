@@ -1,0 +1,39 @@
+/** The input of COPY FROM in any format. It takes bytes in arbitrary chunks and produces rows of values. */
+import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
+import type { SqlError } from '../../errors/sql-error.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { ReadContext } from '../../types/format-context.ts';
+
+export interface CopyRow {
+  /** The 1-based number of the line on which the row ends, or the row's number in the binary format. */
+  readonly line: number;
+  /** The values of the columns that COPY reads, in input order. */
+  readonly values: readonly Datum[];
+}
+
+/**
+ * Rows are parsed one at a time, so that the first of several errors is reported. Every error includes its location in
+ * the data.
+ */
+export interface CopyInput {
+  push(chunk: Uint8Array): void;
+  /** Signals that all input has been pushed. */
+  finish(): void;
+  /** Returns the next row, or undefined if more input is needed or the data has ended. */
+  next(): CopyRow | undefined;
+  /** Adds the current location to an error that interrupted the client's data stream. */
+  withLocation(error: SqlError): SqlError;
+  /**
+   * Adds the location to an error from inserting the row of `line`. `isEmpty` means that all of its values are NULL.
+   */
+  withRowLocation(error: SqlError, line: number, isEmpty: boolean): SqlError;
+  /** Returns a warning about input that was read successfully but looks wrong, if any. */
+  warning(): { readonly message: string; readonly hint: string } | undefined;
+}
+
+export interface CopySource {
+  readonly table: string;
+  /** The columns that COPY reads, in input order. */
+  readonly columns: readonly ColumnDescriptor[];
+  readonly values: ReadContext;
+}

@@ -1,0 +1,162 @@
+/** Validates the options of COPY by PostgreSQL's rules and fills in their defaults. */
+import type { CopyOptions, Copy } from '../../parser/ast-statement.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { TextEncoding } from '../../types/encoding.ts';
+import { UTF8, encodingName, textEncoding } from '../../types/encoding.ts';
+
+export interface BinaryCopyFormat {
+  readonly format: 'binary';
+  readonly encoding: TextEncoding;
+}
+
+export interface TextCopyFormat {
+  readonly format: 'text' | 'csv';
+  readonly delimiter: string;
+  readonly null: string;
+  readonly header: boolean | 'match';
+  readonly encoding: TextEncoding;
+  readonly quote: string;
+  readonly escape: string;
+  /** The names of the FORCE_QUOTE columns, or '*' for all. CSV only. */
+  readonly forceQuote: '*' | ReadonlySet<string>;
+  readonly forceNotNull: ReadonlySet<string>;
+  readonly forceNull: ReadonlySet<string>;
+}
+
+export type CopyFormat = TextCopyFormat | BinaryCopyFormat;
+
+/**
+ * Validates the options and returns the format. `encoding` is the client's encoding, which applies unless the ENCODING
+ * option is given.
+ */
+export function resolveCopyOptions(
+  options: CopyOptions,
+  direction: Copy['direction'],
+  encoding: TextEncoding = UTF8,
+): CopyFormat {
+  const format = options.format ?? 'text';
+  const dataEncoding = options.encoding === undefined ? encoding : encodingOf(options.encoding);
+  if (format === 'binary') {
+    checkBinary(options, direction);
+    return { format, encoding: dataEncoding };
+  }
+  const isCsv = format === 'csv';
+  const delimiter = options.delimiter ?? (isCsv ? ',' : '\t');
+  const nullText = options.null ?? (isCsv ? '' : '\\N');
+  const quote = options.quote ?? '"';
+  checkDelimiter(delimiter, isCsv);
+  checkNull(nullText, delimiter);
+  checkCsvOnly(options, isCsv, direction);
+  if (isCsv) checkCsv(delimiter, nullText, quote, options.escape ?? quote);
+  if (options.header === 'match' && direction === 'to') {
+    throw new SqlError(
+      SQLSTATE.INVALID_PARAMETER_VALUE,
+      'cannot use "match" with HEADER in COPY TO',
+    );
+  }
+  return {
+    format,
+    delimiter,
+    null: nullText,
+    header: options.header ?? false,
+    encoding: dataEncoding,
+    quote,
+    escape: options.escape ?? quote,
+    forceQuote:
+      options.forceQuote === '*' ? '*' : new Set(options.forceQuote.map((column) => column.name)),
+    forceNotNull: new Set(options.forceNotNull.map((column) => column.name)),
+    forceNull: new Set(options.forceNull.map((column) => column.name)),
+  };
+}
+
+function encodingOf(text: string): TextEncoding {
+  const name = encodingName(text);
+  if (name === undefined) {
+    const isUtf16 = /^(utf|ucs)\W?(16|2)/i.test(text);
+    throw new SqlError(
+      SQLSTATE.INVALID_PARAMETER_VALUE,
+      'argument to option "encoding" must be a valid encoding name',
+      { hint: isUtf16 ? 'UTF-16 is not supported. Save the file as UTF-8.' : undefined },
+    );
+  }
+  const encoding = textEncoding(name);
+  if (encoding !== undefined) return encoding;
+  throw notSupported(`COPY in encoding "${name}" is not supported`, 'Save the file as UTF-8.');
+}
+
+function checkBinary(options: CopyOptions, direction: Copy['direction']): void {
+  const given = { DELIMITER: options.delimiter, NULL: options.null };
+  for (const [name, value] of Object.entries(given)) {
+    if (value === undefined) continue;
+    throw new SqlError(SQLSTATE.SYNTAX_ERROR, `cannot specify ${name} in BINARY mode`);
+  }
+  if (options.header !== undefined && options.header !== false) {
+    throw notSupported('cannot specify HEADER in BINARY mode');
+  }
+  checkCsvOnly(options, false, direction);
+}
+
+function checkDelimiter(delimiter: string, isCsv: boolean): void {
+  if (!isOneByte(delimiter)) {
+    throw notSupported('COPY delimiter must be a single one-byte character');
+  }
+  if (delimiter === '\n' || delimiter === '\r') {
+    throw invalid('COPY delimiter cannot be newline or carriage return');
+  }
+  if (!isCsv && /[\\.a-z0-9]/.test(delimiter)) {
+    throw invalid(`COPY delimiter cannot be "${delimiter}"`);
+  }
+}
+
+function checkNull(nullText: string, delimiter: string): void {
+  if (/[\r\n]/.test(nullText)) {
+    throw invalid('COPY null representation cannot use newline or carriage return');
+  }
+  if (nullText.includes(delimiter)) {
+    throw invalid('COPY delimiter character must not appear in the NULL specification');
+  }
+}
+
+function checkCsvOnly(options: CopyOptions, isCsv: boolean, direction: Copy['direction']): void {
+  const hasForceQuote = options.forceQuote === '*' || options.forceQuote.length > 0;
+  if (!isCsv) {
+    if (options.quote !== undefined) throw notSupported('COPY quote available only in CSV mode');
+    if (options.escape !== undefined) throw notSupported('COPY escape available only in CSV mode');
+    if (hasForceQuote) throw notSupported('COPY force quote available only in CSV mode');
+    if (options.forceNotNull.length > 0) {
+      throw notSupported('COPY force not null available only in CSV mode');
+    }
+    if (options.forceNull.length > 0) {
+      throw notSupported('COPY force null available only in CSV mode');
+    }
+  }
+  if (hasForceQuote && direction === 'from') {
+    throw notSupported('COPY force quote only available using COPY TO');
+  }
+  if (direction === 'to') {
+    if (options.forceNotNull.length > 0) {
+      throw notSupported('COPY force not null only available using COPY FROM');
+    }
+    if (options.forceNull.length > 0) {
+      throw notSupported('COPY force null only available using COPY FROM');
+    }
+  }
+}
+
+function checkCsv(delimiter: string, nullText: string, quote: string, escape: string): void {
+  if (!isOneByte(quote)) throw notSupported('COPY quote must be a single one-byte character');
+  if (!isOneByte(escape)) throw notSupported('COPY escape must be a single one-byte character');
+  if (delimiter === quote) throw invalid('COPY delimiter and quote must be different');
+  if (nullText.includes(quote)) {
+    throw invalid('CSV quote character must not appear in the NULL specification');
+  }
+}
+
+function isOneByte(text: string): boolean {
+  return text.length === 1 && text.charCodeAt(0) < 128;
+}
+
+function invalid(message: string): SqlError {
+  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+}

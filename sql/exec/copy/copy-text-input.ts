@@ -1,0 +1,108 @@
+/**
+ * The input of COPY FROM in the text and CSV formats. Each field is parsed with the text input function of its column's
+ * type.
+ */
+import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Datum } from '../../types/datum.ts';
+import { isStringCategory } from '../../types/sql-type.ts';
+import { decodeText } from '../../types/text-format.ts';
+import { warningForHeader } from './copy-advice.ts';
+import { CopyErrors } from './copy-errors.ts';
+import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
+import type { TextCopyFormat } from './copy-options.ts';
+import type { CopyRecord } from './copy-reader.ts';
+import { CopyReader } from './copy-reader.ts';
+
+export class TextCopyInput implements CopyInput {
+  readonly #source: CopySource;
+  readonly #format: TextCopyFormat;
+  readonly #reader: CopyReader;
+  readonly #errors: CopyErrors;
+
+  constructor(source: CopySource, format: TextCopyFormat) {
+    const { table, columns } = source;
+    const names = columns.map((column) => column.name);
+    this.#source = source;
+    this.#format = format;
+    this.#reader = new CopyReader(format, names);
+    this.#errors = new CopyErrors(table, columns, format, this.#reader);
+  }
+
+  push(chunk: Uint8Array): void {
+    this.#reader.push(chunk);
+  }
+
+  finish(): void {
+    this.#reader.finish();
+  }
+
+  next(): CopyRow | undefined {
+    const record = this.#nextRecord();
+    return record === undefined ? undefined : { line: record.line, values: this.#valuesOf(record) };
+  }
+
+  withLocation(error: SqlError): SqlError {
+    return this.#errors.ofInput(error);
+  }
+
+  withRowLocation(error: SqlError, line: number, isEmpty: boolean): SqlError {
+    return this.#errors.ofRow(error, line, isEmpty);
+  }
+
+  /** Returns a warning if the skipped header line looks wrong. */
+  warning(): ReturnType<typeof warningForHeader> {
+    const { header } = this.#reader;
+    if (header === undefined) return undefined;
+    const { table, columns } = this.#source;
+    // A string column accepts any text, so at least one column of another type is needed to recognize a data row.
+    const isTelling = columns.some(({ type }) => !isStringCategory(type));
+    return warningForHeader({ format: this.#format, table, columns }, header, (fields) =>
+      columns.every((column, i) => isTelling && this.#isValidFor(column, fields[i] ?? null)),
+    );
+  }
+
+  #isValidFor({ type }: ColumnDescriptor, field: string | null): boolean {
+    try {
+      if (field !== null) decodeText(type, field, this.#source.values);
+      return true;
+    } catch (error) {
+      if (error instanceof SqlError) return false;
+      throw error;
+    }
+  }
+
+  #nextRecord(): CopyRecord | undefined {
+    try {
+      return this.#reader.next();
+    } catch (error) {
+      throw error instanceof SqlError ? this.#errors.ofReading(error) : error;
+    }
+  }
+
+  #valuesOf(record: CopyRecord): Datum[] {
+    const { fields } = record;
+    const { columns } = this.#source;
+    if (fields.length > columns.length) {
+      throw this.#errors.ofRecord(bad('extra data after last expected column'), record);
+    }
+    return columns.map((column, i) => {
+      const field = fields[i];
+      if (field === undefined) {
+        throw this.#errors.ofRecord(bad(`missing data for column "${column.name}"`), record);
+      }
+      if (field === null) return null;
+      try {
+        return decodeText(column.type, field, this.#source.values);
+      } catch (error) {
+        if (!(error instanceof SqlError)) throw error;
+        throw this.#errors.ofValue(error, record, column, field);
+      }
+    });
+  }
+}
+
+function bad(message: string): SqlError {
+  return new SqlError(SQLSTATE.BAD_COPY_FILE_FORMAT, message);
+}

@@ -1,0 +1,61 @@
+/**
+ * The format of an index entry's value. It holds the encoded primary key columns (the "pieces") of the row, and the
+ * INCLUDE columns if the index has any.
+ *
+ * - Without INCLUDE: only the pieces.
+ * - With INCLUDE: the byte 0xff (no piece starts with it), the length of the pieces in four bytes, the pieces, and the
+ *   INCLUDE columns in the row value format.
+ */
+import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
+import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';
+import type { ValueColumn } from '../../rowcodec/row-value.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+
+const WITH_COLUMNS = 0xff;
+const HEAD_BYTES = 5;
+
+/**
+ * Returns a function that encodes an entry's value as a binary string. `columns` are the INCLUDE columns, and
+ * `ordinals` their positions in the row.
+ */
+export function entryValueEncoder(
+  columns: readonly ColumnDescriptor[],
+  ordinals: readonly number[],
+): (row: Row, pieces: string) => string {
+  if (columns.length === 0) return (_row, pieces) => pieces;
+  const encode = compileRowEncoder(valueColumns(columns), ordinals);
+  const head = Buffer.alloc(HEAD_BYTES, WITH_COLUMNS);
+  return (row, pieces) => {
+    head.writeUInt32BE(pieces.length, 1);
+    return head.latin1Slice() + pieces + encode(row).latin1Slice();
+  };
+}
+
+/** Extracts the encoded primary key columns from the entry value that lies between `start` and `end`. */
+export function piecesIn(bytes: Buffer, start = 0, end = bytes.length): string {
+  if (bytes[start] !== WITH_COLUMNS) return bytes.latin1Slice(start, end);
+  return bytes.latin1Slice(start + HEAD_BYTES, endOfPieces(bytes, start));
+}
+
+/** Returns a decoder that writes each INCLUDE column to its slot of `out`. Columns with a negative slot are skipped. */
+export function includedReader(
+  columns: readonly ColumnDescriptor[],
+  slots: readonly number[],
+): (bytes: Buffer, out: Datum[], start?: number, end?: number) => void {
+  const decode = compileRowDecoder(valueColumns(columns), slots);
+  return (bytes, out, start = 0, end = bytes.length) =>
+    decode(bytes, out, endOfPieces(bytes, start), end);
+}
+
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+function endOfPieces(bytes: Buffer, start: number): number {
+  return start + HEAD_BYTES + bytes.readUInt32BE(start + 1);
+}
+
+/** `missing` is always null, because every index entry stores all INCLUDE columns. */
+function valueColumns(columns: readonly ColumnDescriptor[]): ValueColumn[] {
+  return columns.map(({ id, type }) => ({ id, type, missing: null }));
+}

@@ -1,0 +1,187 @@
+/**
+ * Backfills the index of a large table while other transactions write to it (online index build).
+ *
+ * Most entries are written in sorted batches (sorted-fill.ts). For the rest, this file scans the table in a series of
+ * transactions, each of which indexes a batch of rows at its own snapshot. Concurrent writers maintain the index
+ * themselves (index-build.ts), so inserts and deletes need no special care. A batch is retried if one of its rows
+ * changes before it commits. After each such conflict the batch shrinks, until it can commit.
+ *
+ * The scan also takes over if another schema change alters the table during the backfill.
+ */
+import { reached } from '../../../src/base/probe.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { keyAfter, prefixSpan } from '../../../src/base/span.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { IndexBuild } from '../../schema/index-build.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { newestById } from '../../catalog/txn-catalog.ts';
+import type { DetailContext } from '../constraints/constraint-details.ts';
+import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
+import { visitEntries } from './index-entries.ts';
+import { Yielder } from '../operator.ts';
+import { eachPart } from '../tables/packed-parts.ts';
+import type { FillPorts } from './sorted-fill.ts';
+import { fillSorted, isRetryableAbort } from './sorted-fill.ts';
+import { IndexCodec, codecOf } from '../tables/table-codec.ts';
+import { asBuffer, piecesIn } from './entry-values.ts';
+
+const BATCH_ROWS_MAX = 4000;
+const TXN_BYTES = 64 << 20;
+
+/** Backfills the index. Returns false if it has been dropped. Throws 23505 if a unique index has a duplicate key. */
+export function* fillIndex(ports: FillPorts, build: IndexBuild): Steps<boolean> {
+  const known = yield* findIndex(ports, build);
+  if (known === undefined) return false;
+  const { index } = known;
+  ports.onProgress?.(index, 0);
+  const { rest, hasLeftOut } = yield* fillSorted(ports, index);
+  if (rest !== undefined && !(yield* fillRest(ports, build, rest))) return false;
+  if (!index.index.isUnique || (rest === undefined && !hasLeftOut)) return true;
+  while (!(yield* hasAllRows(ports, build))) {
+    if (!(yield* fillRest(ports, build, index.prefix))) return false;
+  }
+  return true;
+}
+
+/**
+ * Checks that every row has its entry in a unique index. While a row has no entry yet, a second row may take its key,
+ * and deleting the first row then removes the entry of the second. An entry never exists without its row, so comparing
+ * the counts is enough.
+ */
+function* hasAllRows(ports: FillPorts, build: IndexBuild): Steps<boolean> {
+  const known = yield* findIndex(ports, build);
+  if (known === undefined) return false;
+  const { span, fence } = codecOf(known.table);
+  const txn = ports.kv.begin({ txnMaxBytes: 0, signal: ports.signal });
+  const yielder = new Yielder(ports);
+  let missing = 0;
+  try {
+    yield* eachPart(txn.scan(span, fence), (part) => {
+      visitEntries(known.index, part, () => missing++);
+      return yielder.after(part.to - part.from);
+    });
+    yield* eachPart(txn.scan(prefixSpan(known.index.prefix), fence), ({ from, to }) => {
+      missing -= to - from;
+      return yielder.after(to - from);
+    });
+    return missing === 0;
+  } catch (error) {
+    if (error instanceof SchemaMismatch) return false;
+    throw error;
+  } finally {
+    txn.rollback();
+  }
+}
+
+/**
+ * Scans the table and writes the index entries whose keys are at or above `rest`. Returns false if the index was
+ * dropped.
+ */
+function* fillRest(ports: FillPorts, build: IndexBuild, rest: Key): Steps<boolean> {
+  reached('index: the remaining entries were backfilled row by row');
+  let known = yield* findIndex(ports, build);
+  let from: Key | undefined;
+  let rowCount = 0;
+  for (let rows = BATCH_ROWS_MAX; known !== undefined;) {
+    const { table, index } = known;
+    const { start, end } = prefixSpan(indexPrefix(table.id, table.primary.id));
+    const span: Span = { start: from ?? start, end };
+    ports.onProgress?.(index, rowCount);
+    try {
+      const { last, count } = yield* fillBatch(ports, { table, index, span, rows, rest });
+      if (last === undefined) return true;
+      from = keyAfter(last);
+      rowCount += count;
+      rows = Math.min(rows * 2, BATCH_ROWS_MAX);
+    } catch (error) {
+      if (error instanceof SchemaMismatch) {
+        const now = yield* findIndex(ports, build);
+        // A new primary index id means that the table was rewritten, and the rewrite has filled this index too.
+        if (now?.table.primary.id !== table.primary.id) return now !== undefined;
+        known = now;
+      } else if (isRetryableAbort(error)) {
+        rows = Math.max(1, rows >> 2);
+      } else throw error;
+    }
+    yield* wait(ports.pause());
+  }
+  return false;
+}
+
+interface IndexVersion {
+  readonly table: TableDescriptor;
+  readonly index: IndexCodec;
+}
+
+function* findIndex({ kv, signal }: FillPorts, build: IndexBuild): Steps<IndexVersion | undefined> {
+  const table = yield* newestById(kv, build.tableId, signal);
+  if (table?.kind !== 'table') return undefined;
+  const index = table.indexes.find(({ id }) => id === build.indexId);
+  return index === undefined ? undefined : { table, index: new IndexCodec(table, index) };
+}
+
+interface FillBatch extends IndexVersion {
+  readonly span: Span;
+  readonly rows: number;
+  readonly rest: Key;
+}
+
+interface Filled {
+  readonly count: number;
+  /** Key of the last row that the batch indexed. Undefined if no rows were left. */
+  readonly last: Key | undefined;
+}
+
+function* fillBatch({ kv, signal, format }: FillPorts, batch: FillBatch): Steps<Filled> {
+  const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+  try {
+    const { table, span } = batch;
+    const cursor = txn.scan(span, codecOf(table).fence, { limit: batch.rows });
+    let last: Key | undefined;
+    let count = 0;
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      yield* writeEntries(txn, batch, rows, format);
+      last = rows.at(-1)?.key;
+      count += rows.length;
+    }
+    if (last !== undefined) yield* wait(txn.commit());
+    return { last, count };
+  } finally {
+    txn.rollback();
+  }
+}
+
+function* writeEntries(
+  txn: KvTxn,
+  { table, index, rest }: FillBatch,
+  rows: readonly KvRow[],
+  format: DetailContext,
+): Steps<void> {
+  const codec = codecOf(table);
+  const entries = rows.flatMap((kvRow) => {
+    const row = codec.readRow(kvRow);
+    const pieces = codec.piecesOfKey(kvRow.key);
+    const isExclusive = index.isExclusive(row);
+    return index
+      .entries(row, pieces)
+      .filter(({ key }) => key >= rest)
+      .map(({ key, value }) => ({ row, pieces, isExclusive, key, value }));
+  });
+  const exclusive = entries.filter((entry) => entry.isExclusive);
+  const keys = exclusive.map((entry) => entry.key);
+  const there = keys.length === 0 ? [] : yield* wait(txn.getMany(keys, codec.fence));
+  const owners = new Map<Key, string>();
+  for (const [i, { key, pieces, row }] of exclusive.entries()) {
+    const value = there[i];
+    const owner = owners.get(key) ?? (value === undefined ? pieces : piecesIn(asBuffer(value)));
+    if (owner !== pieces) {
+      throw uniqueIndexBuildFailure(table, index.index, row, format);
+    }
+    owners.set(key, pieces);
+  }
+  for (const { key, value } of entries) yield* wait(txn.put(key, value, codec.fence));
+}

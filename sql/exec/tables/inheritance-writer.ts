@@ -1,0 +1,469 @@
+/**
+ * Writes rows through the parent of an inheritance or partition tree (tuple routing). Rows arrive in the parent's
+ * column layout. Each is written by the ordinary writer of the table that it belongs to. A row whose partition key
+ * changes is deleted from the old partition and inserted into the new one.
+ *
+ * Before a row is routed through a partitioned table, that table's schema fence is read. The commit then fails if a
+ * partition was attached or detached in the meantime. In a transaction block the writer takes a shared lock instead,
+ * which makes such a schema change wait.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { run, wait } from '../../../src/base/steps.ts';
+import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Member } from '../../catalog/inheritance-tree.ts';
+import { isPartitioned, membersOf, rowAt } from '../../catalog/inheritance-tree.ts';
+import { SqlError, notSupported, viewViolation } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { RowShapes } from '../constraints/constraint-details.ts';
+import { rowDetail } from '../constraints/constraint-details.ts';
+import {
+  checkPartitionConstraint,
+  leafFor,
+  memberAt,
+  noPartition,
+  noRowKey,
+  partitionFor,
+  decodeInParentLayout,
+} from './partition-routes.ts';
+import type { TableCodec } from './table-codec.ts';
+import { codecOf } from './table-codec.ts';
+import type {
+  RowApprover,
+  RowConflict,
+  RowWriter,
+  TableWriter,
+  WriterPorts,
+} from './table-writer.ts';
+import { rowOfRoot } from '../triggers/statement-triggers.ts';
+import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
+
+/** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
+export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
+  readonly shapes: RowShapes;
+  writerOf(table: TableDescriptor): Steps<TableWriter>;
+  newRowId(): bigint;
+  /** Reports that `rows` rows of a table have been written. */
+  count(tableId: number, rows: number): void;
+}
+
+/** A row in the column layout of the member table that stores it, with the writer of that table. */
+interface Routed {
+  readonly member: Member;
+  readonly writer: TableWriter;
+  readonly row: Row;
+}
+
+/** The inserted rows that go to one member table. `places` holds the position of each in the whole batch. */
+interface MemberBatch {
+  readonly writer: TableWriter;
+  readonly rows: Row[];
+  readonly places: number[];
+}
+
+interface Failure {
+  readonly place: number;
+  readonly error: SqlError;
+}
+
+export class InheritanceWriter implements RowWriter {
+  readonly table: TableDescriptor;
+  readonly approver: RowApprover | undefined;
+  failedRow = 0;
+  readonly #tree: Member;
+  readonly #ports: InheritanceWriterPorts;
+  readonly #writers = new Map<Member, TableWriter>();
+  /** The partitioned tables whose schema fence this writer has already read or locked. */
+  readonly #fenced = new Set<Member>();
+  /**
+   * Rows returned by BEFORE UPDATE triggers, kept until they are written because they have columns that the parent
+   * lacks.
+   */
+  readonly #approved = new Map<Key, Row>();
+  /** Rows that have been deleted from their old partition but not yet inserted into the new one, by old key. */
+  readonly #erased = new Map<Key, Routed>();
+  /** The row that was last passed to `conflictOf`, for ON CONFLICT. */
+  #proposed: (Routed & { readonly given: Row }) | undefined;
+  /** The rows of the last insert or update. */
+  #written: readonly Omit<Routed, 'member'>[] = [];
+
+  constructor(tree: Member, ports: InheritanceWriterPorts) {
+    this.table = tree.table;
+    this.#tree = tree;
+    this.#ports = ports;
+    this.approver = mayChangeRows(tree) ? this.#approverOfMembers() : undefined;
+  }
+
+  /**
+   * Returns an approver that runs the BEFORE triggers of the member table that stores the row, in that table's layout.
+   */
+  #approverOfMembers(): RowApprover {
+    return {
+      insert: (row) => this.#approveInsert(row, 'insert'),
+      update: (...asked) => this.#approveUpdate(...asked),
+      remove: (key, before) => this.#approveRemoval(key, before),
+      hasErased: (key) => this.#erased.has(key),
+    };
+  }
+
+  *#approveInsert(given: Row, command: keyof RowShapes): Steps<Row | undefined> {
+    const { member, writer, row } = yield* this.#placed(given, command);
+    const approved = writer.approver ? yield* writer.approver.insert(row) : row;
+    if (approved === undefined) return undefined;
+    const own = writer.completed(approved);
+    const made = rowOfRoot(this.table, member, own);
+    if (leafFor(this.#tree, made) === member) return withHidden(this.table, made, given);
+    const isOfParent = member.table.triggers?.some(({ parentOid }) => parentOid !== undefined);
+    const { format, shapes } = this.#ports;
+    if (isOfParent !== true) checkPartitionConstraint(member.table, own, format, shapes[command]);
+    const message =
+      'moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported';
+    throw notSupported(message);
+  }
+
+  *#approveUpdate(
+    key: Key,
+    before: Row,
+    after: Row,
+    beforeErase: () => Steps<void>,
+  ): Steps<Row | undefined> {
+    const from = yield* this.#stored(key, before);
+    const { member, writer, row } = from;
+    const given = changed(member, row, after);
+    const approved = writer.approver
+      ? yield* writer.approver.update(key, row, given, beforeErase)
+      : given;
+    if (approved === undefined) return undefined;
+    if (writer.approver && member.ordinals.includes(-1)) this.#approved.set(key, approved);
+    const own = hasLocalGeneratedColumn(this.table, member) ? writer.completed(approved) : approved;
+    const made = withHidden(this.table, rowOfRoot(this.table, member, own), after);
+    if (this.#stays(member, made) || this.#proposed !== undefined) return made;
+    // A row that changes partition also fires DELETE and INSERT triggers. If only the insert is skipped, the row is
+    // lost.
+    if (!(yield* this.#approveRemoval(key, before))) return undefined;
+    if (leafFor(this.#tree, made)?.table.triggers === undefined)
+      return yield* this.#approveInsert(made, 'update');
+    // The BEFORE INSERT triggers of the new partition must not find the row in the old one.
+    yield* beforeErase();
+    yield* wait(writer.erase(key, row));
+    this.#erased.set(key, from);
+    const moved = yield* this.#approveInsert(made, 'update');
+    if (moved !== undefined) return moved;
+    this.#erased.delete(key);
+    this.#approved.delete(key);
+    writer.reportRemoved(row);
+    yield* wait(writer.afterWrite());
+    this.#ports.count(member.table.id, 1);
+    return undefined;
+  }
+
+  #stays(member: Member, row: Row): boolean {
+    return !isPartitioned(this.table) || leafFor(this.#tree, row) === member;
+  }
+
+  *#approveRemoval(key: Key, before: Row): Steps<boolean> {
+    const { writer, row } = yield* this.#stored(key, before);
+    return writer.approver === undefined || (yield* writer.approver.remove(key, row));
+  }
+
+  completed(row: Row): Row {
+    return codecOf(this.table).withGenerated(row);
+  }
+
+  codecAt(key: Key): TableCodec {
+    return codecOf(memberAt(this.#tree, key).table);
+  }
+
+  keyOf(row: Row): Key {
+    const { member, writer, given, row: own } = must(this.#proposed);
+    return writer.keyOf(row === given ? own : changed(member, own, row));
+  }
+
+  writtenKey(_row: Row, index: number): Key {
+    const { writer, row } = must(this.#written[index]);
+    return writer.keyOf(row);
+  }
+
+  rowOf(found: KvRow): Datum[] {
+    return decodeInParentLayout({ table: this.table, tree: this.#tree }, found);
+  }
+
+  /**
+   * Checks only the WITH CHECK OPTION conditions of views. Table constraints are checked once the row has been routed.
+   */
+  checkRow(row: Row, command: keyof RowShapes = 'insert'): void {
+    const { checks, format, shapes } = this.#ports;
+    for (const { name, holds } of checks) {
+      if (holds(row)) continue;
+      throw viewViolation(name, rowDetail(this.table, row, format, shapes[command]));
+    }
+  }
+
+  /** Routes and inserts the rows. If several of them fail, the error of the first in input order is thrown. */
+  *insert(rows: readonly Row[], locks: boolean): Steps<void> {
+    const shares = new Map<Member, MemberBatch>();
+    const ordered: Routed[] = [];
+    let failure: Failure | undefined;
+    for (const [place, given] of rows.entries()) {
+      try {
+        const routed = yield* this.#routed(given, 'insert');
+        const { member, writer, row } = routed;
+        yield* evaluating(() => this.checkRow(given));
+        ordered.push(routed);
+        const share = shares.get(member) ?? { writer, rows: [], places: [] };
+        shares.set(member, share);
+        share.rows.push(row);
+        share.places.push(place);
+      } catch (error) {
+        if (!(error instanceof SqlError)) throw error;
+        failure = { place, error };
+        break;
+      }
+    }
+    this.#written = ordered;
+    const all = [...shares.values()];
+    // A CHECK may call a routine that writes, so all of them run before the first key is read.
+    for (const share of all) failure = (yield* checkConstraints(share, failure)) ?? failure;
+    for (const share of all) failure = (yield* checkUniqueKeys(share, locks, failure)) ?? failure;
+    if (failure !== undefined) {
+      this.failedRow = failure.place;
+      throw failure.error;
+    }
+    if (all.length > 1 && all.some(({ writer }) => writer.isWatched)) {
+      // Triggers and foreign key checks fire in the order of the rows, whatever their partitions.
+      for (const { writer, row } of ordered) yield* writer.putNew([row]);
+    } else {
+      for (const share of all) yield* share.writer.putNew(share.rows);
+    }
+    for (const share of all) {
+      this.#ports.count(share.writer.table.id, share.rows.length);
+      yield* wait(share.writer.afterWrite());
+    }
+  }
+
+  *conflictOf(
+    given: Row,
+    arbiters: ReadonlySet<number> | undefined,
+    locks: boolean,
+  ): Steps<RowConflict | undefined> {
+    const { member, writer, row } = yield* this.#routed(given, 'insert');
+    this.#proposed = { member, writer, row, given };
+    yield* evaluating(() => writer.checkRow(row));
+    return yield* writer.conflictOf(
+      row,
+      arbiters && this.#partitionIndexIds(arbiters, member),
+      locks,
+    );
+  }
+
+  /** Maps the index ids `ids` of the root table to the ids of the corresponding indexes of a partition. */
+  #partitionIndexIds(ids: ReadonlySet<number>, { table }: Member): ReadonlySet<number> {
+    const down = (table.family?.places ?? []).map(({ parentId }) => parentId).reverse();
+    const path = [...down.slice(down.indexOf(this.table.id) + 1), table.id];
+    let member = this.#tree;
+    let indexes = [this.table.primary, ...this.table.indexes].filter(({ id }) => ids.has(id));
+    for (const id of path) {
+      member = must(member.children.find((child) => child.table.id === id));
+      const oids = indexes.map(({ oid }) => oid);
+      const all = [member.table.primary, ...member.table.indexes];
+      indexes = all.filter(({ parentOid }) => parentOid !== undefined && oids.includes(parentOid));
+    }
+    if (indexes.length > 0) return new Set(indexes.map(({ id }) => id));
+    throw new SqlError(
+      SQLSTATE.INVALID_COLUMN_REFERENCE,
+      'there is no unique or exclusion constraint matching the ON CONFLICT specification',
+    );
+  }
+
+  insertChecked(): MaybePromise<void> {
+    const { writer, row } = must(this.#proposed);
+    this.#written = [{ writer, row }];
+    this.#ports.count(writer.table.id, 1);
+    return writer.insertChecked(row);
+  }
+
+  *update(key: Key, before: Row, after: Row): Steps<void> {
+    const from = this.#erased.get(key) ?? (yield* this.#stored(key, before));
+    const { member, writer, row } = from;
+    const isStaying = !this.#erased.has(key) && this.#stays(member, after);
+    const own = this.#approved.get(key) ?? row;
+    this.#approved.delete(key);
+    if (isStaying) {
+      const stored = writer.completed(changed(member, own, after));
+      this.#written = [{ writer, row: stored }];
+      yield* writer.update(key, row, stored);
+    } else yield* this.#move(key, from, after);
+    yield* evaluating(() => this.checkRow(after, 'update'));
+    this.#ports.count(member.table.id, 1);
+  }
+
+  *#move(key: Key, from: Routed, after: Row): Steps<void> {
+    if (this.#proposed !== undefined) {
+      throw notSupported('invalid ON UPDATE specification').with({
+        detail: 'The result tuple would appear in a different partition than the original tuple.',
+      });
+    }
+    const { writer, row } = yield* this.#routed(after, 'update');
+    if (!this.#erased.delete(key)) yield* wait(from.writer.erase(key, from.row));
+    from.writer.reportRemoved(from.row, { table: writer.table, row });
+    yield* wait(from.writer.afterWrite());
+    yield* evaluating(() => writer.checkRow(row, 'update'));
+    this.#written = [{ writer, row }];
+    yield* writer.insert([row], false, true);
+    this.#ports.count(writer.table.id, 1);
+  }
+
+  remove(key: Key, before: Row): MaybePromise<void> {
+    return run(this.#remove(key, before));
+  }
+
+  *#remove(key: Key, before: Row): Steps<void> {
+    const { writer, row } = yield* this.#stored(key, before);
+    yield* wait(writer.remove(key, row));
+    this.#ports.count(writer.table.id, 1);
+  }
+
+  /**
+   * Returns a stored row in its own table's layout. The row is read again if that table has columns that the parent
+   * lacks.
+   */
+  *#stored(key: Key, given: Row): Steps<Routed> {
+    const member = memberAt(this.#tree, key);
+    const writer = yield* this.#writerOf(member);
+    if (isPartitioned(this.table)) yield* this.#checkFence(this.#tree);
+    const { ordinals } = member;
+    if (!ordinals.includes(-1)) return { member, writer, row: rowAt(given, ordinals) };
+    const value = yield* wait(this.#ports.txn.get(key, writer.codec.fence));
+    return {
+      member,
+      writer,
+      row: writer.rowOf({ key, value: must(value, 'a locked row has no value') }),
+    };
+  }
+
+  /** Routes a new row to its table and computes its generated columns. */
+  *#routed(given: Row, command: keyof RowShapes): Steps<Routed> {
+    const { member, writer, row } = yield* this.#placed(given, command);
+    return { member, writer, row: writer.completed(row) };
+  }
+
+  /**
+   * Routes a new row without computing its generated columns. BEFORE triggers get the row in this form, because they
+   * may still fix a value on which a generated column would fail.
+   */
+  *#placed(given: Row, command: keyof RowShapes): Steps<Routed> {
+    const { format, shapes } = this.#ports;
+    let member = this.#tree;
+    while (isPartitioned(member.table)) {
+      yield* this.#checkFence(member);
+      if (member === this.#tree)
+        checkPartitionConstraint(this.table, given, format, shapes[command]);
+      const next = partitionFor(member, given);
+      if (next === undefined)
+        throw noPartition(member.table, rowAt(given, member.ordinals), format);
+      member = next;
+    }
+    const row = rowAt(given, member.ordinals);
+    // The target table may need a hidden row id that neither the parent nor the row's old partition has.
+    const rowId = member.table.columns.findIndex(({ isHidden }) => isHidden);
+    if (rowId >= 0) row[rowId] ??= this.#ports.newRowId();
+    return { member, writer: yield* this.#writerOf(member), row };
+  }
+
+  *#checkFence(member: Member): Steps<void> {
+    if (this.#fenced.has(member)) return;
+    const { txn, lock, isInBlock } = this.#ports;
+    const key = noRowKey(member.table);
+    const { fence } = codecOf(member.table);
+    if (isInBlock) yield* wait(txn.lock([key], fence, { ...lock, strength: 'key share' }));
+    else yield* wait(txn.get(key, fence));
+    this.#fenced.add(member);
+  }
+
+  *#writerOf(member: Member): Steps<TableWriter> {
+    let writer = this.#writers.get(member);
+    if (writer === undefined) {
+      writer = yield* this.#ports.writerOf(member.table);
+      this.#writers.set(member, writer);
+    }
+    return writer;
+  }
+}
+
+/** Checks the constraints of the rows that precede the `earlier` failure, and returns the first new failure. */
+function* checkConstraints(
+  share: MemberBatch,
+  earlier: Failure | undefined,
+): Steps<Failure | undefined> {
+  let at = 0;
+  try {
+    yield* evaluatingEach(rowsBefore(share, earlier), (row) => {
+      share.writer.checkRow(row);
+      at++;
+    });
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    return { place: must(share.places[at]), error };
+  }
+}
+
+/** Checks the unique keys of the rows that precede the `earlier` failure, and returns the first new failure. */
+function* checkUniqueKeys(
+  share: MemberBatch,
+  locks: boolean,
+  earlier: Failure | undefined,
+): Steps<Failure | undefined> {
+  const { writer, places } = share;
+  const rows = rowsBefore(share, earlier);
+  try {
+    if (rows.length > 0) yield* writer.checkNew(rows, locks, true);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    return { place: places[writer.failedRow] ?? 0, error };
+  }
+}
+
+function rowsBefore({ rows, places }: MemberBatch, failure: Failure | undefined): readonly Row[] {
+  return failure === undefined ? rows : rows.filter((_, i) => must(places[i]) < failure.place);
+}
+
+const changingTrees = new WeakMap<Member, boolean>();
+
+/** Whether a trigger or generated column of a table in the tree may change a row before it is stored. */
+function mayChangeRows(tree: Member): boolean {
+  const mayChange =
+    changingTrees.get(tree) ??
+    membersOf(tree).some(
+      (member) =>
+        member.table.triggers !== undefined || hasLocalGeneratedColumn(tree.table, member),
+    );
+  changingTrees.set(tree, mayChange);
+  return mayChange;
+}
+
+/** Whether a table below the root computes a column that the root has as an ordinary one. */
+function hasLocalGeneratedColumn(
+  { columns }: TableDescriptor,
+  { table, ordinals }: Member,
+): boolean {
+  return table.columns.some(({ generatedSql }, i) => {
+    const inRoot = columns[ordinals[i] ?? -1];
+    return generatedSql !== undefined && inRoot !== undefined && inRoot.generatedSql === undefined;
+  });
+}
+
+/** Returns `row` with the hidden columns of `was`, because a parent and its members do not share row ids. */
+function withHidden({ columns }: TableDescriptor, row: Row, was: Row): Row {
+  return row.map((value, i) => (columns[i]?.isHidden === true ? (was[i] ?? null) : value));
+}
+
+/** Returns the member's row `own`, with each column that the root also has replaced from the root's row `values`. */
+function changed({ ordinals }: Member, own: Row, values: Row): Row {
+  return ordinals.map((ordinal, i) => (ordinal < 0 ? own[i] : values[ordinal]) ?? null);
+}

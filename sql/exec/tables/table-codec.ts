@@ -1,0 +1,442 @@
+/**
+ * Encodes table rows as key-value pairs, and decodes them. There is one codec per table descriptor.
+ *
+ * Every key starts with the table id and the index id, and ends with an end marker. A "piece" is one encoded key
+ * column.
+ *
+ * - Primary index: the key holds the primary key pieces. The value holds the other columns, and any key column whose
+ *   key encoding is lossy.
+ * - Unique index: the key holds the index columns. The value holds the primary key pieces.
+ * - Non-unique index, or a unique index entry with a NULL: the key holds the index columns followed by the primary key
+ *   pieces. The value holds the primary key pieces.
+ *
+ * Primary key pieces are copied between keys unchanged, so going from an index entry to its row needs no decoding.
+ * INCLUDE columns are also stored in the value: see entry-values.ts.
+ */
+import type { PackedPart, PackedRows, PackedValues } from '../../../src/base/packed-rows.ts';
+import { allOf, keyedValues } from '../../../src/base/packed-rows.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { prefixEnd, prefixSpan } from '../../../src/base/span.ts';
+import type { KvRow, TableFence } from '../../../src/base/kv/kv-client.ts';
+import { ROW_END, indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import type {
+  ColumnDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../../catalog/descriptors.ts';
+import { isPlainIndex } from '../../catalog/descriptors.ts';
+import { includedColumns, usedOrdinals } from '../../catalog/index-parts.ts';
+import { conditionOfRow, valueOfRow } from '../../compile/row-expressions.ts';
+import type { KeyColumn, KeyEncoder } from '../../rowcodec/row-key.ts';
+import {
+  compileKeyDecoder,
+  compileKeyEncoder,
+  encodeKeyPiece,
+  keyKeepsValue,
+} from '../../rowcodec/row-key.ts';
+import type { RowEncoder, ValueColumn } from '../../rowcodec/row-value.ts';
+import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import { invertedKeysOf } from '../indexes/inverted-keys.ts';
+import { generatorOf } from '../../compile/generated-values.ts';
+import { asBuffer, entryValueEncoder, piecesIn } from '../indexes/entry-values.ts';
+import { requireHeap } from '../../errors/out-of-memory.ts';
+
+export interface IndexEntry {
+  readonly key: Key;
+  readonly value: Uint8Array;
+}
+
+/** Decodes a stored row into its column values. */
+export interface RowReader {
+  (row: KvRow): Datum[];
+  /** The number of columns in a decoded row. */
+  readonly width: number;
+  /** Decodes row number `row` of `rows` into `out`. Only the requested columns of `out` are written. */
+  readonly readPacked: (rows: PackedRows, row: number, out: Datum[]) => void;
+}
+
+/** The most cached readers per table. Each distinct set of columns needs its own reader. */
+const READERS_MAX = 1024;
+const LARGE_ROW_BYTES = 1 << 20;
+/**
+ * The number of copies of a written row that are made on its way through the transaction, the Raft log and the
+ * memtable.
+ */
+const WRITE_COPIES = 5;
+
+function requireHeapToWrite({ length }: Uint8Array): void {
+  if (length > LARGE_ROW_BYTES) requireHeap(length * WRITE_COPIES);
+}
+
+const codecs = new WeakMap<TableDescriptor, TableCodec>();
+
+/** Returns the codec for a table descriptor, which is created once and cached. */
+export function codecOf(table: TableDescriptor): TableCodec {
+  let codec = codecs.get(table);
+  if (codec === undefined) {
+    codec = new TableCodec(table);
+    codecs.set(table, codec);
+  }
+  return codec;
+}
+
+export class TableCodec {
+  readonly table: TableDescriptor;
+  readonly fence: TableFence;
+  /** Key prefix of the primary (clustered) index. */
+  readonly prefix: Key;
+  readonly span: Span;
+  readonly primaryOrdinals: readonly number[];
+  readonly indexes: readonly IndexCodec[];
+  readonly #primaryColumns: readonly KeyColumn[];
+  readonly #encodePieces: KeyEncoder;
+  readonly #encodeValue: RowEncoder;
+  readonly #valueOrdinals: readonly number[];
+  readonly #readers = new Map<string, RowReader>();
+  readonly #readAll: RowReader;
+  #generator: { readonly generate: ((row: Row) => Row) | undefined } | undefined;
+
+  constructor(table: TableDescriptor) {
+    this.table = table;
+    this.fence = { tableId: table.id, version: table.version };
+    this.prefix = indexPrefix(table.id, table.primary.id);
+    this.span = prefixSpan(this.prefix);
+    this.#primaryColumns = keyColumnsOf(table, table.primary);
+    this.primaryOrdinals = ordinalsOf(table, table.primary);
+    this.#encodePieces = compileKeyEncoder(this.#primaryColumns, this.primaryOrdinals);
+    this.#valueOrdinals = table.columns.flatMap((column, ordinal) => {
+      const isInKey = this.primaryOrdinals.includes(ordinal) && keyKeepsValue(column.type);
+      return isInKey ? [] : [ordinal];
+    });
+    this.#encodeValue = compileRowEncoder(this.#valueColumns(), this.#valueOrdinals);
+    this.indexes = table.indexes.map((index) => new IndexCodec(table, index));
+    this.#readAll = this.#makeReader(
+      table.columns.map((_, ordinal) => ordinal),
+      table.columns.length,
+    );
+  }
+
+  /** Returns the row with its generated columns computed, or `row` itself if the table has none. */
+  withGenerated(row: Row): Row {
+    const { generate } = (this.#generator ??= { generate: generatorOf(this.table) });
+    return generate === undefined ? row : generate(row);
+  }
+
+  /** Encodes the primary key columns of a row, without the index prefix and the end marker. */
+  primaryPieces(row: Row): string {
+    return this.#encodePieces(row);
+  }
+
+  primaryKey(row: Row): Key {
+    return (this.prefix + this.#encodePieces(row) + ROW_END) as Key;
+  }
+
+  keyOfPieces(pieces: string): Key {
+    return (this.prefix + pieces + ROW_END) as Key;
+  }
+
+  /** Extracts the encoded primary key columns from a key of the primary index. */
+  piecesOfKey(key: Key): string {
+    return key.slice(this.prefix.length, -ROW_END.length);
+  }
+
+  piecesOfPacked({ keys, keyStarts }: PackedRows, row: number): string {
+    return keys.slice(
+      (keyStarts[row] ?? 0) + this.prefix.length,
+      (keyStarts[row + 1] ?? 0) - ROW_END.length,
+    );
+  }
+
+  /**
+   * Whether this codec can read row values that `other` has encoded: `other` stores every column that this one does, in
+   * the same form.
+   */
+  readsValuesOf(other: TableCodec): boolean {
+    const theirs = other.#valueColumns();
+    return this.#valueColumns().every(({ id, type, missing }) =>
+      theirs.some(
+        (column) => column.id === id && column.type === type && column.missing === missing,
+      ),
+    );
+  }
+
+  encodeValue(row: Row): Uint8Array {
+    const value = this.#encodeValue(row);
+    requireHeapToWrite(value);
+    return value;
+  }
+
+  /** Encodes rows in packed form. Returns undefined unless their primary keys `pieces` are strictly increasing. */
+  tryPack(rows: readonly Row[], pieces: readonly string[]): PackedPart | undefined {
+    const areRising = pieces.every((each, i) => i === 0 || (pieces[i - 1] ?? '') < each);
+    if (!areRising) return undefined;
+    const all = this.#encodeValue.all(rows);
+    requireHeapToWrite(all.values);
+    return this.packed(pieces, all);
+  }
+
+  /** Builds packed rows from encoded values and their encoded primary keys, which must be strictly increasing. */
+  packed(pieces: readonly string[], values: PackedValues): PackedPart {
+    return allOf(keyedValues(values, pieces, { before: this.prefix, behind: ROW_END }));
+  }
+
+  get readRow(): RowReader {
+    return this.#readAll;
+  }
+
+  /**
+   * Returns a reader that decodes only the columns `ordinals`. Its rows have the table's full width, with null in the
+   * other columns.
+   */
+  readerOf(ordinals: readonly number[]): RowReader {
+    return this.#readerFor(`some ${ordinals.join()}`, () => {
+      const slots = this.table.columns.map((_, i) => (ordinals.includes(i) ? i : -1));
+      return this.#makeReader(slots, slots.length);
+    });
+  }
+
+  /** Returns a reader whose rows consist of only the columns `ordinals`, in that order. */
+  narrowReaderOf(ordinals: readonly number[]): RowReader {
+    return this.#readerFor(`only ${ordinals.join()}`, () => {
+      const slots = this.table.columns.map((_, i) => ordinals.indexOf(i));
+      return this.#makeReader(slots, ordinals.length);
+    });
+  }
+
+  #readerFor(id: string, make: () => RowReader): RowReader {
+    let reader = this.#readers.get(id);
+    if (reader === undefined) {
+      if (this.#readers.size === READERS_MAX) this.#readers.clear();
+      this.#readers.set(id, (reader = make()));
+    }
+    return reader;
+  }
+
+  /** Compiles a reader. `slots` has the output position of each table column, or -1 to skip it. */
+  #makeReader(slots: readonly number[], width: number): RowReader {
+    const slotOf = (ordinal: number): number => slots[ordinal] ?? -1;
+    const keySlots = this.primaryOrdinals.map(slotOf);
+    const decodeKey = compileKeyDecoder(this.#primaryColumns, keySlots);
+    const isKeyWanted = keySlots.some((slot) => slot >= 0);
+    const valueSlots = this.#valueOrdinals.map(slotOf);
+    const decodeValue = compileRowDecoder(this.#valueColumns(), valueSlots);
+    const isValueWanted = valueSlots.some((slot) => slot >= 0);
+    const start = this.prefix.length;
+    const blank = new Array<Datum>(width).fill(null);
+    const read = (row: KvRow): Datum[] => {
+      const out = blank.slice();
+      if (isKeyWanted) decodeKey(row.key, start, out);
+      // Decode the value after the key, so that its exact copy of a column overwrites a lossy key encoding.
+      if (isValueWanted) decodeValue(row.value, out);
+      return out;
+    };
+    const readPacked: RowReader['readPacked'] = (rows, row, out) => {
+      if (isKeyWanted) decodeKey(rows.keys, (rows.keyStarts[row] ?? 0) + start, out);
+      if (!isValueWanted) return;
+      const { values, valueStarts } = rows;
+      decodeValue(values, out, valueStarts[row], valueStarts[row + 1]);
+    };
+    return Object.assign(read, { readPacked, width });
+  }
+
+  /** Describes how a column is stored in the row's value. Returns undefined if it is stored only in the key. */
+  valueColumn(ordinal: number): ValueColumn | undefined {
+    return this.#valueOrdinals.includes(ordinal) ? valueColumnAt(this.table, ordinal) : undefined;
+  }
+
+  #valueColumns(): ValueColumn[] {
+    return this.#valueOrdinals.map((ordinal) => valueColumnAt(this.table, ordinal));
+  }
+}
+
+export class IndexCodec {
+  readonly table: TableDescriptor;
+  readonly index: IndexDescriptor;
+  readonly prefix: Key;
+  /** Ordinals of the table columns that an index entry depends on. */
+  readonly ordinals: readonly number[];
+  readonly columns: readonly KeyColumn[];
+  /** Encodes the value of a row's index entries, as a binary string. */
+  readonly entryValue: (row: Row, primaryPieces: string) => string;
+  /** Whether the entries store INCLUDE columns. */
+  readonly holdsColumns: boolean;
+  readonly #encode: KeyEncoder;
+  /** Positions of the index column values: in the table row, or for an expression index in the result of `#keyOf`. */
+  readonly #places: readonly number[];
+  readonly #keyOf: ((row: Row) => Row) | undefined;
+  readonly #has: ((row: Row) => boolean) | undefined;
+  readonly #invertedKeys: ((values: Row) => ReadonlySet<string>) | undefined;
+
+  constructor(table: TableDescriptor, index: IndexDescriptor) {
+    this.table = table;
+    this.index = index;
+    this.prefix = indexPrefix(table.id, index.id);
+    const isOverColumns = index.columns.every(({ expression }) => expression === undefined);
+    this.#places = isOverColumns ? ordinalsOf(table, index) : index.columns.map((_, i) => i);
+    this.#keyOf = isOverColumns ? undefined : keyMaker(table, index);
+    this.#has = index.where === undefined ? undefined : conditionOfRow(table, index.where);
+    const held = includedColumns(table, index);
+    const heldOrdinals = held.map(({ id }) => ordinalOf(table, id));
+    this.entryValue = entryValueEncoder(held, heldOrdinals);
+    this.holdsColumns = held.length > 0;
+    const ofKey = isPlainIndex(index) ? this.#places : usedOrdinals(table, index);
+    this.ordinals = [...ofKey, ...heldOrdinals];
+    this.#invertedKeys = index.isInverted && invertedKeysOf(table, index);
+    this.columns = index.isInverted ? [] : keyColumnsOf(table, index);
+    this.#encode = compileKeyEncoder(this.columns, this.#places);
+  }
+
+  /** Whether the row's index key must be unique: the index is unique, includes the row, and `mayRepeat` is false. */
+  isExclusive(row: Row): boolean {
+    if (!this.index.isUnique || this.#has?.(row) === false) return false;
+    return this.#isKey(this.#keyOf === undefined ? row : this.#keyOf(row));
+  }
+
+  /** Whether the index includes the row. Only a partial index can exclude one. */
+  has(row: Row): boolean {
+    return this.#has?.(row) !== false;
+  }
+
+  /** Returns all entries of the row in this index, which may be ordered or inverted. */
+  entries(row: Row, primaryPieces: string): IndexEntry[] {
+    const value = Buffer.from(this.entryValue(row, primaryPieces), 'latin1');
+    const rests = this.keySuffixes(row, primaryPieces);
+    return rests.map((rest) => ({ key: (this.prefix + rest) as Key, value }));
+  }
+
+  /** Returns the keys of the row's entries, without the index prefix. */
+  keySuffixes(row: Row, primaryPieces: string): string[] {
+    if (this.#invertedKeys === undefined) {
+      const rest = this.keySuffix(row, primaryPieces);
+      return rest === undefined ? [] : [rest];
+    }
+    if (this.#has?.(row) === false) return [];
+    return Array.from(this.#invertedKeys(this.values(row)), (key) => key + primaryPieces + ROW_END);
+  }
+
+  /** Returns the row's entry in an ordered index, or undefined if a partial index excludes the row. */
+  entry(row: Row, primaryPieces: string): IndexEntry | undefined {
+    const rest = this.keySuffix(row, primaryPieces);
+    if (rest === undefined) return undefined;
+    const value = Buffer.from(this.entryValue(row, primaryPieces), 'latin1');
+    return { key: (this.prefix + rest) as Key, value };
+  }
+
+  /**
+   * Returns the key of the row's entry in an ordered index, without the index prefix. Undefined if a partial index
+   * excludes the row.
+   */
+  keySuffix(row: Row, primaryPieces: string): string | undefined {
+    if (this.#has?.(row) === false) return undefined;
+    const key = this.#keyOf === undefined ? row : this.#keyOf(row);
+    const pieces = this.#encode(key);
+    const suffix = this.index.isUnique && this.#isKey(key) ? '' : primaryPieces;
+    return pieces + suffix + ROW_END;
+  }
+
+  /** Returns the values of the index columns for a row. */
+  values(row: Row): readonly Datum[] {
+    const key = this.#keyOf === undefined ? row : this.#keyOf(row);
+    return this.#places.map((place) => key[place] ?? null);
+  }
+
+  /**
+   * Whether other rows may have the same key in a unique index: it contains a NULL, and the index is not NULLS NOT
+   * DISTINCT.
+   */
+  mayRepeat(row: Row): boolean {
+    return !this.#isKey(this.#keyOf === undefined ? row : this.#keyOf(row));
+  }
+
+  #isKey(key: Row): boolean {
+    if (this.index.areNullsEqual === true) return true;
+    for (const place of this.#places) if ((key[place] ?? null) === null) return false;
+    return true;
+  }
+
+  /** Returns the encoded primary key columns of the row that a secondary index entry points to. */
+  static primaryPieces(entry: KvRow): string {
+    return piecesIn(asBuffer(entry.value));
+  }
+}
+
+function keyMaker(table: TableDescriptor, index: IndexDescriptor): (row: Row) => Row {
+  const values = index.columns.map(({ columnId, expression }): ((row: Row) => Datum) => {
+    if (expression !== undefined) return valueOfRow(table, expression.sql);
+    const ordinal = ordinalOf(table, columnId);
+    return (row) => row[ordinal] ?? null;
+  });
+  return (row) => values.map((value) => value(row));
+}
+
+/** Describes the columns of an index in the form that the key encoder and decoder take. */
+export function keyColumnsOf(table: TableDescriptor, index: IndexDescriptor): KeyColumn[] {
+  return index.columns.map((column) => ({
+    type: column.expression?.type ?? columnById(table, column.columnId).type,
+    isDescending: column.isDescending,
+    isNullsFirst: column.isNullsFirst,
+  }));
+}
+
+export function ordinalsOf(table: TableDescriptor, index: IndexDescriptor): number[] {
+  return index.columns.map((column) => ordinalOf(table, column.columnId));
+}
+
+export function ordinalOf(table: TableDescriptor, columnId: number): number {
+  const ordinal = table.columns.findIndex((column) => column.id === columnId);
+  if (ordinal < 0) throw new Error(`table ${table.id} has no column ${columnId}`);
+  return ordinal;
+}
+
+export function columnById(table: TableDescriptor, columnId: number): ColumnDescriptor {
+  return columnAt(table, ordinalOf(table, columnId));
+}
+
+function valueColumnAt(table: TableDescriptor, ordinal: number): ValueColumn {
+  const { id, type, missing } = columnAt(table, ordinal);
+  return { id, type, missing };
+}
+
+function columnAt(table: TableDescriptor, ordinal: number): ColumnDescriptor {
+  const column = table.columns[ordinal];
+  if (column === undefined)
+    throw new Error(`table ${table.id} has no column at position ${ordinal}`);
+  return column;
+}
+
+/** One bound of an index range: values for the leading columns of the index. */
+export interface IndexBound {
+  readonly values: readonly Datum[];
+  readonly isInclusive: boolean;
+}
+
+/**
+ * Returns the key span of the index entries between two bounds. `low` is the bound that comes first in index order, so
+ * for a descending column it has the greater value.
+ */
+export function indexSpan(
+  prefix: Key,
+  columns: readonly KeyColumn[],
+  low: IndexBound | undefined,
+  high: IndexBound | undefined,
+): Span {
+  const encode = (bound: IndexBound): Key => {
+    let text: string = prefix;
+    bound.values.forEach((value, i) => {
+      const column = columns[i];
+      if (column !== undefined) text += encodeKeyPiece(column, value);
+    });
+    return text as Key;
+  };
+  let { start, end } = prefixSpan(prefix);
+  if (low !== undefined) {
+    const at = encode(low);
+    start = low.isInclusive ? at : prefixEnd(at);
+  }
+  if (high !== undefined) {
+    const at = encode(high);
+    end = high.isInclusive ? prefixEnd(at) : at;
+  }
+  return { start, end: end < start ? start : end };
+}

@@ -1,0 +1,352 @@
+/**
+ * The row-level work of a schema change, done within its transaction: filling indexes, rewriting rows and validating
+ * constraints. Rows are processed one batch at a time. The total size is limited by `txn_max_bytes`, which the
+ * transaction's write buffer enforces.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { eachMaybe } from '../../../src/base/maybe-promise.ts';
+import type { PackedPart } from '../../../src/base/packed-rows.ts';
+import { allOf, unpacked, valuesOfPart } from '../../../src/base/packed-rows.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { prefixSpan } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { ROW_END, indexPrefix, tableSpan } from '../../../src/base/kv/keyspace.ts';
+import type { KvClient, KvRow, SessionTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
+import type {
+  CheckDescriptor,
+  ColumnDescriptor,
+  ForeignKeyDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../../catalog/descriptors.ts';
+import type { TableStatistics } from '../../catalog/statistics.ts';
+import type { SchemaRows } from '../../schema/schema-ports.ts';
+import { SqlError, uniqueViolation } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { ExecPorts } from '../operator.ts';
+import { EntrySorter } from '../indexes/entry-sorter.ts';
+import { evaluatingEach } from '../evaluation-wait.ts';
+import { linkOf } from '../constraints/foreign-key-link.ts';
+import { eachSortedEntries } from '../indexes/index-entries.ts';
+import { eachPart } from './packed-parts.ts';
+import { Yielder, ROWS_PER_WRITE } from '../operator.ts';
+import type { DetailContext } from '../constraints/constraint-details.ts';
+import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
+import type { ReadContext } from '../../types/format-context.ts';
+import { codecOf, IndexCodec } from './table-codec.ts';
+import { emptyRow } from './table-writer.ts';
+import { statisticsOf } from './table-sample.ts';
+import type { Member } from '../../catalog/inheritance-tree.ts';
+import { isExclusion } from '../../catalog/exclusion.ts';
+import { exclusionViolation } from '../constraints/exclusion-errors.ts';
+import { exclusionOf } from '../constraints/exclusion.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+
+export interface RewritePorts extends ExecPorts {
+  readonly kv: KvClient;
+  readonly txn: SessionTxn;
+  readonly format: ReadContext & DetailContext;
+  /** Compiles a CHECK constraint to a test on rows. A NULL result passes. */
+  checkPredicate(table: TableDescriptor, check: CheckDescriptor): (row: Row) => boolean;
+}
+
+export class TableRewrite implements SchemaRows {
+  readonly #ports: RewritePorts;
+
+  constructor(ports: RewritePorts) {
+    this.#ports = ports;
+  }
+
+  *isEmpty(table: TableDescriptor): Steps<boolean> {
+    const codec = codecOf(table);
+    const cursor = this.#ports.txn.scan(codec.span, codec.fence, { limit: 1 });
+    const rows = yield* wait(cursor.next());
+    cursor.close();
+    return rows === undefined;
+  }
+
+  /**
+   * Whether the table has more than `indexRowsMin` rows. It reads in a separate transaction, so that the scan cannot
+   * conflict with concurrent writes.
+   */
+  *isLarge(table: TableDescriptor): Steps<boolean> {
+    if (isTemporary(table)) return false;
+    const { kv, signal } = this.#ports;
+    const txn = kv.begin({ txnMaxBytes: 1, signal });
+    const limit = bulkSizes.indexRowsMin + 1;
+    const cursor = txn.scan(codecOf(table).span, undefined, { limit });
+    try {
+      let count = 0;
+      for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+        count += rows.length;
+        if (count > bulkSizes.indexRowsMin) return true;
+      }
+      return false;
+    } finally {
+      cursor.close();
+      txn.rollback();
+    }
+  }
+
+  statistics(table: TableDescriptor): Steps<TableStatistics | undefined> {
+    return statisticsOf(this.#ports, table, isTemporary(table) ? this.#ports.txn : undefined);
+  }
+
+  *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {
+    const { txn } = this.#ports;
+    const codec = codecOf(table);
+    const indexCodec = new IndexCodec(table, index);
+    yield* eachSortedEntries(txn, indexCodec, this.#ports, (entries) =>
+      wait(txn.putPacked(allOf(entries), codec.fence)),
+    );
+    if (isExclusion(index)) yield* this.#verifyExclusion(indexCodec);
+    else if (index.timing !== undefined) yield* this.#verifyDeferrable(table, indexCodec);
+  }
+
+  *#verifyExclusion(index: IndexCodec): Steps<void> {
+    const { txn, format } = this.#ports;
+    const found = yield* exclusionOf(index).anyConflict(txn, new Yielder(this.#ports));
+    if (found === undefined) return;
+    throw yield* exclusionViolation(txn, index, found, { format, isNew: true });
+  }
+
+  *rewrite(
+    from: TableDescriptor,
+    to: TableDescriptor,
+    change: (row: readonly Datum[]) => Datum[],
+    isConverting: boolean,
+  ): Steps<void> {
+    const { txn } = this.#ports;
+    const reader = codecOf(from);
+    const writer = codecOf(to);
+    const notNull = to.columns.flatMap((column, i) => (column.isNotNull ? [{ column, i }] : []));
+    // If only the key changes, the stored value bytes can be reused. Then only the NOT NULL columns are decoded, and
+    // these include the primary key.
+    const keepsValues = !isConverting && writer.readsValuesOf(reader);
+    const checked = from.columns.flatMap(({ id }, i) =>
+      notNull.some(({ column }) => column.id === id) ? [i] : [],
+    );
+    const { readPacked } = keepsValues ? reader.readerOf(checked) : reader.readRow;
+    const blank = emptyRow(from);
+    let count = 0;
+    // Strictly increasing keys cannot contain a duplicate. Otherwise duplicates are detected afterwards, by counting
+    // the written rows.
+    const keys = { last: '', areRising: true };
+    yield* this.#eachPart(from, writer.fence, function* (part): Steps<void> {
+      const pieces: string[] = [];
+      const values: Uint8Array[] = [];
+      const places = new Array<number>(part.to - part.from).fill(part.from).map((at, i) => at + i);
+      yield* evaluatingEach(places, (place) => {
+        const before = blank.slice();
+        readPacked(part.rows, place, before);
+        const row = change(before);
+        for (const { column, i } of notNull) {
+          if ((row[i] ?? null) === null) throw containsNull(to, column);
+        }
+        const key = writer.primaryPieces(row);
+        keys.areRising &&= key > keys.last;
+        keys.last = key;
+        pieces.push(key);
+        if (!keepsValues) values.push(writer.encodeValue(row));
+      });
+      const put = (place: number): MaybePromise<void> => {
+        const key = writer.keyOfPieces(must(pieces[place - part.from]));
+        return txn.put(key, values[place - part.from] ?? part.rows.value(place), writer.fence);
+      };
+      yield* wait(
+        keepsValues && keys.areRising
+          ? txn.putPacked(writer.packed(pieces, valuesOfPart(part)), writer.fence)
+          : eachMaybe(places, put),
+      );
+      count += pieces.length;
+    });
+    if (from.primary.id !== to.primary.id && !keys.areRising) {
+      const written = yield* this.#count(to, writer.prefix);
+      if (written !== count) throw yield* this.#duplicateIn(from, to, change);
+    }
+    for (const { index } of writer.indexes) yield* this.fillIndex(to, index);
+  }
+
+  verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void> {
+    const ordinal = table.columns.findIndex((other) => other.id === column.id);
+    return this.verifyColumn(table, ordinal, (value) => {
+      if (value === null) throw containsNull(table, column);
+    });
+  }
+
+  *verifyColumn(
+    table: TableDescriptor,
+    ordinal: number,
+    verify: (value: Datum) => void,
+  ): Steps<void> {
+    const codec = codecOf(table);
+    const read = codec.readerOf([ordinal]);
+    yield* this.#eachBatch(table, codec.fence, (rows) =>
+      evaluatingEach(rows, (row) => verify(read(row)[ordinal] ?? null)),
+    );
+  }
+
+  *verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void> {
+    const codec = codecOf(table);
+    const holds = this.#ports.checkPredicate(table, check);
+
+    yield* this.#eachBatch(table, codec.fence, (rows) =>
+      evaluatingEach(rows, (row) => {
+        if (holds(codec.readRow(row))) return;
+        throw new SqlError(
+          SQLSTATE.CHECK_VIOLATION,
+          `check constraint "${check.name}" of relation "${table.name}" is violated by some row`,
+          { schema: table.schema, table: table.name, constraint: check.name },
+        );
+      }),
+    );
+  }
+
+  *allRowsSatisfy(table: TableDescriptor, holds: (row: Row) => boolean): Steps<boolean> {
+    const codec = codecOf(table);
+    const found = { holds: true };
+    yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
+      found.holds &&= rows.every((row) => holds(codec.readRow(row)));
+    });
+    return found.holds;
+  }
+
+  /**
+   * Checks a new foreign key against all existing rows. No other transaction can write to either table until this one
+   * ends, so the referenced rows are dropped from the read set. Rows of referenced partitions stay in it, because this
+   * transaction may not hold their schema fences yet.
+   */
+  *verifyForeignKey(
+    table: TableDescriptor,
+    key: ForeignKeyDescriptor,
+    referenced: TableDescriptor,
+    tree?: Member,
+  ): Steps<void> {
+    const { txn, format } = this.#ports;
+    const codec = codecOf(table);
+    const link = linkOf(table, key, referenced, tree);
+    const read = codec.readerOf(link.fromOrdinals);
+    yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
+      const wanted = new Map<Key, Row>();
+      for (const kvRow of rows) {
+        const row = read(kvRow);
+        const to = link.referenceOf(row, format);
+        if (to === 'nothing') continue;
+        if (typeof to !== 'object') throw link.notPresent(row, format);
+        wanted.set(to.key, row);
+      }
+      const { readCount } = txn;
+      const found = yield* link.haveRows(txn, [...wanted.keys()]);
+      const missing = [...wanted.values()].find((_, i) => found[i] !== true);
+      if (missing !== undefined) throw link.notPresent(missing, format);
+      if (tree === undefined) txn.forgetReads({ readCount }, tableSpan(referenced.id));
+    });
+  }
+
+  /** Checks the new index of a deferrable unique constraint for duplicates, which are adjacent in key order. */
+  *#verifyDeferrable(table: TableDescriptor, index: IndexCodec): Steps<void> {
+    const codec = codecOf(table);
+    const { txn, format } = this.#ports;
+    const cursor = txn.scan(prefixSpan(index.prefix), codec.fence);
+    const yielder = new Yielder(this.#ports);
+    let last: string | undefined;
+    for (let entries = yield* wait(cursor.next()); entries; entries = yield* wait(cursor.next())) {
+      for (const entry of entries) {
+        const pieces = IndexCodec.primaryPieces(entry);
+        const key = entry.key.slice(0, -(pieces.length + ROW_END.length));
+        const isSame = key === last;
+        last = key;
+        if (!isSame) continue;
+        const rowKey = codec.keyOfPieces(pieces);
+        const value = yield* wait(txn.get(rowKey, codec.fence));
+        const row = value === undefined ? [] : codec.readRow({ key: rowKey, value });
+        if (index.mayRepeat(row)) continue;
+        throw uniqueIndexBuildFailure(table, index.index, row, format);
+      }
+      yield* yielder.after(entries.length);
+    }
+  }
+
+  *#count(table: TableDescriptor, prefix: Key): Steps<number> {
+    let count = 0;
+    const codec = codecOf(table);
+    const cursor = this.#ports.txn.scan(prefixSpan(prefix), codec.fence);
+    const yielder = new Yielder(this.#ports);
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      count += rows.length;
+      yield* yielder.after(rows.length);
+    }
+    return count;
+  }
+
+  /**
+   * Builds the error after a rewrite has given several rows the same primary key. Finds the duplicate by sorting the
+   * new keys.
+   */
+  *#duplicateIn(
+    from: TableDescriptor,
+    to: TableDescriptor,
+    change: (row: readonly Datum[]) => Datum[],
+  ): Steps<SqlError> {
+    const reader = codecOf(from);
+    const writer = codecOf(to);
+    const { txn, format } = this.#ports;
+    const sorter = new EntrySorter(writer.prefix, this.#ports);
+    const yielder = new Yielder(this.#ports);
+    try {
+      yield* this.#eachBatch(from, writer.fence, function* (rows): Steps<void> {
+        yield* evaluatingEach(rows, (row) =>
+          sorter.add(writer.primaryPieces(change(reader.readRow(row))) + ROW_END, ''),
+        );
+        yield* sorter.spillIfFull();
+      });
+      let last: Key | undefined;
+      for (let entries = yield* sorter.next(); entries; entries = yield* sorter.next()) {
+        for (const { key } of unpacked(allOf(entries))) {
+          const value = key === last ? yield* wait(txn.get(key, writer.fence)) : undefined;
+          if (value !== undefined)
+            return uniqueIndexBuildFailure(to, to.primary, writer.readRow({ key, value }), format);
+          last = key;
+        }
+        yield* yielder.after(entries.count);
+      }
+      return uniqueViolation(to, to.primary.name);
+    } finally {
+      sorter.close();
+    }
+  }
+
+  #eachBatch(
+    table: TableDescriptor,
+    fence: TableFence,
+    visit: (rows: readonly KvRow[]) => Steps<void>,
+  ): Steps<void> {
+    return this.#eachPart(table, fence, (part) => visit(unpacked(part)));
+  }
+
+  *#eachPart(
+    table: TableDescriptor,
+    fence: TableFence,
+    visit: (part: PackedPart) => Steps<void>,
+  ): Steps<void> {
+    const span = prefixSpan(indexPrefix(table.id, table.primary.id));
+    const cursor = this.#ports.txn.scan(span, fence);
+    const yielder = new Yielder(this.#ports, ROWS_PER_WRITE);
+    yield* eachPart(cursor, function* (part): Steps<void> {
+      yield* visit(part);
+      yield* yielder.after(part.to - part.from);
+    });
+  }
+}
+
+function containsNull(table: TableDescriptor, column: ColumnDescriptor): SqlError {
+  return new SqlError(
+    SQLSTATE.NOT_NULL_VIOLATION,
+    `column "${column.name}" of relation "${table.name}" contains null values`,
+    { schema: table.schema, table: table.name, column: column.name },
+  );
+}

@@ -1,0 +1,164 @@
+/**
+ * The table scan of ANALYZE. It counts all rows, keeps a sample, and estimates statistics from that. It reads in
+ * separate transactions, so that it cannot conflict with concurrent writes. Each covers only part of the table, so that
+ * no snapshot grows old.
+ */
+import type { PackedRows } from '../../../src/base/packed-rows.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { keyAfter } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { KvClient, KvCursor, KvReads, KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { isPlainIndex } from '../../catalog/descriptors.ts';
+import type { ColumnStatistics, KeyStatistics, TableStatistics } from '../../catalog/statistics.ts';
+import type { ExecPorts } from '../operator.ts';
+import { nextParts } from './packed-parts.ts';
+import { describeColumn, distinctRows } from './sample-statistics.ts';
+import { codecOf, columnById, ordinalOf } from './table-codec.ts';
+
+/** Limits on the size of the sample. */
+const SAMPLE_ROWS_MAX = 16_384;
+const SAMPLE_BYTES_MAX = 16 << 20;
+const KEYS_MAX = 16;
+/** The number of rows read per snapshot, and the number read between two yields to the event loop. */
+const SNAPSHOT_ROWS = 100_000;
+const PAUSE_ROWS = 2000;
+const TWO_32 = 2 ** 32;
+
+interface SamplePorts extends Pick<ExecPorts, 'signal' | 'pause'> {
+  readonly kv: KvClient;
+}
+
+/**
+ * Computes the statistics of a table, or returns undefined if it is empty. `own` is the source to read a temporary
+ * table from, because the cluster does not store it.
+ */
+export function* statisticsOf(
+  ports: SamplePorts,
+  table: TableDescriptor,
+  own?: KvReads,
+): Steps<TableStatistics | undefined> {
+  const codec = codecOf(table);
+  const sample = new Sample();
+  for (let start: Key | undefined = codec.span.start; start !== undefined;) {
+    const span: Span = { start, end: codec.span.end };
+    start = yield* readPart(
+      ports,
+      sample,
+      (txn) => own?.scan(span, codec.fence) ?? txn.scan(span, undefined),
+    );
+  }
+  const { count, rows } = sample;
+  if (count === 0) return undefined;
+  const columns: Record<number, ColumnStatistics> = {};
+  let sincePause = 0;
+  for (const [ordinal, column] of table.columns.entries()) {
+    const read = codec.narrowReaderOf([ordinal]);
+    const values = rows.map((row) => read(row)[0] ?? null);
+    yield* yieldIfDue(ports, rows.length);
+    columns[column.id] = describeColumn(column, values, count);
+    // Count the columns as work too, because compiling the reader takes time for each column of the table.
+    sincePause += rows.length + table.columns.length;
+    yield* yieldIfDue(ports, sincePause);
+    sincePause %= PAUSE_ROWS;
+  }
+  const keys: KeyStatistics[] = [];
+  for (const columnIds of keysOf(table)) {
+    const read = codec.narrowReaderOf(columnIds.map((id) => ordinalOf(table, id)));
+    const types = columnIds.map((id) => columnById(table, id).type);
+    keys.push({ columnIds, distinct: distinctRows(types, rows.map(read), count) });
+    yield* yieldIfDue(ports, rows.length);
+  }
+  return { rows: count, columns, keys };
+}
+
+/**
+ * Samples one part of the table at a new snapshot. Returns the key at which the next part starts, or undefined at the
+ * end.
+ */
+function* readPart(
+  ports: SamplePorts,
+  sample: Sample,
+  open: (txn: KvReads) => KvCursor,
+): Steps<Key | undefined> {
+  const txn = ports.kv.begin({ txnMaxBytes: 1, signal: ports.signal });
+  const cursor = open(txn);
+  const end = sample.count + SNAPSHOT_ROWS;
+  let sincePause = 0;
+  try {
+    for (let parts = yield* nextParts(cursor); parts; parts = yield* nextParts(cursor)) {
+      for (const { rows, from, to } of parts) {
+        for (let row = from; row < to; row++) sample.add(rows, row);
+        sincePause += to - from;
+        yield* yieldIfDue(ports, sincePause);
+        sincePause %= PAUSE_ROWS;
+        if (sample.count >= end && from < to) return keyAfter(rows.key(to - 1));
+      }
+    }
+    return undefined;
+  } finally {
+    cursor.close();
+    txn.rollback();
+  }
+}
+
+function* yieldIfDue(ports: SamplePorts, rows: number): Steps<void> {
+  if (rows >= PAUSE_ROWS) yield* wait(ports.pause());
+  ports.signal.throwIfAborted();
+}
+
+/**
+ * Returns the column sets that get multi-column statistics: each distinct prefix of two or more columns of an index, a
+ * foreign key or a CREATE STATISTICS object.
+ */
+function keysOf({
+  primary,
+  indexes,
+  foreignKeys,
+  traits,
+}: TableDescriptor): readonly (readonly number[])[] {
+  const keys = [
+    ...[primary, ...indexes]
+      .filter(isPlainIndex)
+      .map(({ columns }) => columns.map(({ columnId }) => columnId)),
+    ...[...foreignKeys, ...(traits?.columnGroups ?? [])].map(({ columnIds }) => columnIds),
+  ];
+  const sets = keys
+    .flatMap((ids) => ids.map((_, i) => [...new Set(ids.slice(0, i + 1))].sort((a, b) => a - b)))
+    .filter((ids) => ids.length > 1);
+  return [...new Map(sets.map((ids) => [ids.join(), ids])).values()].slice(0, KEYS_MAX);
+}
+
+/**
+ * A Bernoulli sample of rows. The sampling rate is halved whenever the sample grows too large. The first row is always
+ * kept.
+ */
+class Sample {
+  count = 0;
+  rows: (KvRow & { readonly place: number })[] = [];
+  #bytes = 0;
+  #share = TWO_32;
+
+  add(rows: PackedRows, at: number): void {
+    const place = hashRowNumber(this.count++);
+    if (place >= this.#share) return;
+    const key = rows.key(at);
+    const value = rows.value(at);
+    // Copy the key and the value. Both may be slices that would keep a much larger buffer alive.
+    const copy = Buffer.from(key, 'latin1').toString('latin1') as Key;
+    this.rows.push({ key: copy, value: Buffer.from(value), place });
+    this.#bytes += key.length + value.length;
+    if (this.rows.length <= SAMPLE_ROWS_MAX && this.#bytes <= SAMPLE_BYTES_MAX) return;
+    this.#share /= 2;
+    this.rows = this.rows.filter((row) => row.place < this.#share);
+    this.#bytes = this.rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0);
+  }
+}
+
+/** Hashes a row number to 32 bits. Sampling is thus repeatable, but does not follow periodic patterns in the data. */
+function hashRowNumber(index: number): number {
+  let mixed = Math.imul(index ^ (index >>> 16), 0x21f0aaad);
+  mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
+  return (mixed ^ (mixed >>> 15)) >>> 0;
+}

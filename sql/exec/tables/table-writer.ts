@@ -1,0 +1,615 @@
+/**
+ * Inserts, updates and deletes the rows of one table within a transaction. It checks constraints and maintains the
+ * indexes. Rows have all columns of the descriptor, in its order.
+ *
+ * Uniqueness is enforced by reading: a new key is read first, and its absence joins the read set. A check sees the
+ * transaction's own earlier writes, so the rows of one statement are checked in input order, as in PostgreSQL.
+ *
+ * A single-row insert locks its keys, so that it waits for a competing transaction instead of aborting with a
+ * serialization conflict. A batch does not, except that in a transaction block it locks one row. That lock makes schema
+ * changes wait until the transaction commits.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { eachMaybe, thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import {
+  checkViolation,
+  notNullViolation,
+  uniqueViolation,
+  viewViolation,
+} from '../../errors/sql-error.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import { isIdentical } from '../../types/identity.ts';
+import type { DetailContext, RowShapes } from '../constraints/constraint-details.ts';
+import { keyDetail, rowDetail } from '../constraints/constraint-details.ts';
+import type { RowKeySet } from '../spill/row-key-set.ts';
+import { tryPutPacked } from './packed-insert.ts';
+import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
+import { codecOf } from './table-codec.ts';
+import { checkDirectRow } from './partition-routes.ts';
+import { isExclusion } from '../../catalog/exclusion.ts';
+import { exclusionOf } from '../constraints/exclusion.ts';
+import { asBuffer, piecesIn } from '../indexes/entry-values.ts';
+import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
+
+export interface CompiledCheck {
+  readonly name: string;
+  /** Whether this is the WITH CHECK OPTION condition of a view. Unlike a CHECK constraint, it fails on NULL. */
+  readonly isOfView?: boolean | undefined;
+  readonly holds: (row: Row) => boolean;
+}
+
+/** A row that an update moves to another partition, with that partition. */
+export interface MovedRow {
+  readonly table: TableDescriptor;
+  readonly row: Row;
+}
+
+/**
+ * The hook for BEFORE and INSTEAD OF row triggers, called before generated columns are computed. It returns the row to
+ * write. Undefined or false means that the row is skipped.
+ */
+export interface RowApprover {
+  insert(row: Row): Steps<Row | undefined>;
+  /**
+   * Approves an update. If the row moves to another partition, this may already delete it from the old one. It then
+   * first calls `beforeErase`, which may throw.
+   */
+  update(key: Key, before: Row, after: Row, beforeErase: () => Steps<void>): Steps<Row | undefined>;
+  remove(key: Key, before: Row): Steps<boolean>;
+  /** Whether `update` has already deleted the row, which the writer still has to insert into its new partition. */
+  hasErased?(key: Key): boolean;
+}
+
+/**
+ * `after` is the row's primary key after the update. `wasWritten` is true if the transaction had already written the
+ * row before this update.
+ */
+export interface UpdatedKeys {
+  readonly after: Key;
+  readonly wasWritten: boolean;
+}
+
+/** Is notified of every row that a `TableWriter` writes, in order to queue triggers and constraint checks. */
+export interface RowWatcher {
+  readonly approver?: RowApprover | undefined;
+  /** Returns the keys that the foreign key checks of a new row will look up. */
+  referencedKeys?(row: Row): readonly FencedKey[];
+  /** Reports an inserted row and its primary key. */
+  inserted(row: Row, key: Key): void;
+  updated(before: Row, after: Row, keys: UpdatedKeys): void;
+  removed(row: Row, moved?: MovedRow): void;
+  /** Called when the reported rows and their index entries have been written. */
+  afterWrite(): MaybePromise<void>;
+}
+
+export interface WriterPorts {
+  readonly txn: KvTxn;
+  readonly lock: LockOptions;
+  readonly format: DetailContext;
+  /**
+   * Determines how errors display a row. If absent, they use the layout of the row's own table, and no column counts as
+   * supplied by the user.
+   */
+  readonly shapes?: RowShapes | undefined;
+  readonly checks: readonly CompiledCheck[];
+  /** Whether the statement runs in a transaction block, where the commit may come much later. */
+  readonly isInBlock: boolean;
+  /** Set if the change involves foreign keys, deferrable constraints or triggers. */
+  readonly watcher?: RowWatcher | undefined;
+  /** Collects the keys of the rows that are written. */
+  readonly written?: RowKeySet | undefined;
+}
+
+/** An existing row that conflicts with a new one, for ON CONFLICT. */
+export interface RowConflict {
+  readonly index: IndexDescriptor;
+  /** Primary key of the existing row. */
+  readonly key: Key;
+  /** The stored value of the existing row if the conflict is on the primary key. Undefined for other indexes. */
+  readonly value: Uint8Array | undefined;
+}
+
+/** A key that must be unused for a new row to be inserted: its primary key, or its key in a unique index. */
+interface Claim {
+  readonly index: IndexDescriptor;
+  readonly key: Key;
+}
+
+/** The encoded primary key columns of a row before and after an update. */
+interface Move {
+  readonly oldPieces: string;
+  readonly newPieces: string;
+}
+
+interface CheckedRows {
+  readonly claims: readonly Claim[];
+  /** For each claim, the position of its row in the batch. */
+  readonly owners: readonly number[];
+  readonly failure: { readonly row: number; readonly error: unknown } | undefined;
+}
+
+/**
+ * The interface through which statements write rows: a `TableWriter`, or a `InheritanceWriter` for a table with
+ * children.
+ */
+export type RowWriter = Pick<
+  TableWriter,
+  | 'table'
+  | 'approver'
+  | 'failedRow'
+  | 'completed'
+  | 'keyOf'
+  | 'writtenKey'
+  | 'rowOf'
+  | 'checkRow'
+  | 'insert'
+  | 'conflictOf'
+  | 'insertChecked'
+  | 'update'
+  | 'remove'
+> & {
+  /** Returns the codec of the table that stores the row with this key. */
+  codecAt(key: Key): TableCodec;
+};
+
+export class TableWriter {
+  readonly table: TableDescriptor;
+  readonly codec: TableCodec;
+  readonly approver: RowApprover | undefined;
+  readonly #ports: WriterPorts;
+  /** Whether a batch insert has already locked a row, which blocks schema changes until the transaction ends. */
+  #hasLockedRow = false;
+  /** Index of the row that made the last `insert` fail. */
+  failedRow = 0;
+
+  constructor(table: TableDescriptor, ports: WriterPorts) {
+    this.table = table;
+    this.codec = codecOf(table);
+    this.approver = ports.watcher?.approver;
+    this.#ports = ports;
+  }
+
+  /**
+   * Computes the generated columns. This is the last change to a row before policies, constraints and RETURNING see it.
+   */
+  completed(row: Row): Row {
+    return this.codec.withGenerated(row);
+  }
+
+  codecAt(): TableCodec {
+    return this.codec;
+  }
+
+  /**
+   * Returns the primary key of a row: the one passed to `conflictOf`, or the conflicting row after ON CONFLICT DO
+   * UPDATE.
+   */
+  keyOf(row: Row): Key {
+    return this.codec.primaryKey(row);
+  }
+
+  /** Returns the key under which a row was stored. `row` was number `index` of the last insert or update. */
+  writtenKey(row: Row, _index: number): Key {
+    return this.keyOf(row);
+  }
+
+  rowOf(stored: KvRow): Datum[] {
+    return this.codec.readRow(stored);
+  }
+
+  /**
+   * Checks NOT NULL, CHECK and partition constraints. If a check may call a routine, this must run within `evaluating`.
+   */
+  checkRow(row: Row, command: keyof RowShapes = 'insert'): void {
+    const { columns } = this.table;
+    for (let i = 0; i < columns.length; i++) {
+      const column = columns[i];
+      if (column?.isNotNull !== true || (row[i] ?? null) !== null) continue;
+      throw notNullViolation(this.table, column.name, this.#rowDetail(row, command));
+    }
+    for (const check of this.#ports.checks) {
+      if (check.holds(row)) continue;
+      const detail = this.#rowDetail(row, command);
+      throw check.isOfView === true
+        ? viewViolation(check.name, detail)
+        : checkViolation(this.table, check.name, detail);
+    }
+    if (this.table.family === undefined) return;
+    checkDirectRow(this.table, row, this.#ports.format, this.#ports.shapes?.[command]);
+  }
+
+  #rowDetail(row: Row, command: keyof RowShapes): string | undefined {
+    return rowDetail(this.table, row, this.#ports.format, this.#ports.shapes?.[command]);
+  }
+
+  /**
+   * Inserts rows, and throws 23505 for the first one with a duplicate key. `locks` is set for a single row, whose keys
+   * are then locked. `areChecked` means that the caller has already run `checkRow`.
+   */
+  *insert(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
+    yield* this.checkNew(rows, locks, areChecked);
+    yield* this.putNew(rows);
+    if (this.isWatched) yield* wait(this.afterWrite());
+  }
+
+  /**
+   * The first step of `insert`: checks constraints and uniqueness. No routine may run between this call and `putNew`.
+   */
+  *checkNew(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
+    const { claims, owners, failure } = yield* this.#checkRows(rows, areChecked);
+    const first = failure?.row === 0 ? undefined : rows[0];
+    const taken = yield* locks
+      ? this.#read(claims, this.#lockFor(first, true))
+      : this.#readBatch(claims, first);
+    const lost = firstDuplicateClaim(claims, taken);
+    if (lost !== undefined) {
+      this.failedRow = owners[lost] ?? 0;
+      throw this.#duplicate(must(claims[lost]).index, rows[this.failedRow] ?? []);
+    }
+    if (failure !== undefined) {
+      this.failedRow = failure.row;
+      throw failure.error;
+    }
+  }
+
+  /** Returns the options for locking a new row's keys. The same request can fetch the rows that it references. */
+  #lockFor(row: Row | undefined, isClaim: boolean): LockOptions {
+    const { lock, watcher } = this.#ports;
+    const prefetch = row && watcher && (() => watcher.referencedKeys?.(row) ?? []);
+    return {
+      strength: lock.strength,
+      wait: lock.wait,
+      timeoutMs: lock.timeoutMs,
+      isClaim,
+      prefetch,
+    };
+  }
+
+  /** The second step of `insert`: writes the rows and their index entries. */
+  *putNew(rows: readonly Row[]): Steps<void> {
+    const { txn, watcher, written } = this.#ports;
+    const isPut =
+      (watcher ?? written) === undefined && (yield* tryPutPacked(txn, this.codec, rows));
+    if (!isPut) yield* wait(eachMaybe(rows, (row) => this.#putRow(row)));
+  }
+
+  /** The last step of `insert`: notifies the watcher, which may run routines. */
+  afterWrite(): MaybePromise<void> {
+    return this.#ports.watcher?.afterWrite();
+  }
+
+  /** Whether written rows cause events, so that their order matters. */
+  get isWatched(): boolean {
+    return this.#ports.watcher !== undefined;
+  }
+
+  /**
+   * Checks the rows and collects their unique keys, up to the first row that fails. That error is returned instead of
+   * thrown, because a duplicate key in an earlier row takes precedence.
+   */
+  *#checkRows(rows: readonly Row[], areChecked: boolean): Steps<CheckedRows> {
+    const claims: Claim[] = [];
+    const owners: number[] = [];
+    let at = 0;
+    try {
+      yield* evaluatingEach(rows, (row) => {
+        if (!areChecked) this.checkRow(row);
+        this.#claims(row, claims);
+        while (owners.length < claims.length) owners.push(at);
+        at++;
+      });
+    } catch (error) {
+      if (!(error instanceof SqlError)) throw error;
+      claims.length = owners.length;
+      return { claims, owners, failure: { row: at, error } };
+    }
+    return { claims, owners, failure: undefined };
+  }
+
+  /**
+   * For ON CONFLICT: returns the row that `row` conflicts with in one of the `arbiters` indexes (all if undefined), or
+   * undefined if there is none. A conflict only in another index throws 23505.
+   */
+  *conflictOf(
+    row: Row,
+    arbiters: ReadonlySet<number> | undefined,
+    locks: boolean,
+  ): Steps<RowConflict | undefined> {
+    const claims = this.#claims(row);
+    const taken = yield* this.#read(claims, locks ? this.#lockFor(row, false) : undefined);
+    let found = yield* this.#excludedBy(row, arbiters);
+    for (const [i, { index, key }] of claims.entries()) {
+      const value = taken[i];
+      if (value === undefined) continue;
+      if (arbiters !== undefined && !arbiters.has(index.id)) {
+        // PostgreSQL checks the arbiter indexes first. This duplicate is an error only if none of them has a conflict.
+        if (found === undefined && this.#isLast(claims, taken, i, arbiters)) {
+          throw this.#duplicate(index, row);
+        }
+        continue;
+      }
+      const isPrimary = index.id === this.table.primary.id;
+      const rowKey = isPrimary ? key : this.codec.keyOfPieces(piecesIn(asBuffer(value)));
+      found ??= { index, key: rowKey, value: isPrimary ? value : undefined };
+    }
+    return found;
+  }
+
+  /**
+   * Returns a row that conflicts with `row` under an arbiter exclusion constraint. Other exclusion constraints are
+   * checked at the end of the statement.
+   */
+  *#excludedBy(
+    row: Row,
+    arbiters: ReadonlySet<number> | undefined,
+  ): Steps<RowConflict | undefined> {
+    for (const codec of this.codec.indexes) {
+      const { index } = codec;
+      if (!isExclusion(index) || arbiters?.has(index.id) === false) continue;
+      const key = yield* exclusionOf(codec).findConflictingKey(this.#ports.txn, row);
+      if (key !== undefined) return { index, key, value: undefined };
+    }
+    return undefined;
+  }
+
+  /** Inserts a row for which `conflictOf` has found no conflict. */
+  insertChecked(row: Row): MaybePromise<void> {
+    return this.#thenAfterWrite(this.#putRow(row));
+  }
+
+  #thenAfterWrite(written: MaybePromise<void>): MaybePromise<void> {
+    const { watcher } = this.#ports;
+    return watcher === undefined ? written : thenMaybe(written, () => watcher.afterWrite());
+  }
+
+  /** Updates the row whose current key is `key`. The caller must have locked it. */
+  *update(key: Key, before: Row, after: Row): Steps<void> {
+    if (this.#ports.checks.length === 0) this.checkRow(after, 'update');
+    else yield* evaluating(() => this.checkRow(after, 'update'));
+    const { txn, watcher } = this.#ports;
+    const { codec } = this;
+    const wasWritten = watcher !== undefined && txn.wrote(key);
+    const oldPieces = codec.piecesOfKey(key);
+    const newPieces = codec.primaryPieces(after);
+    const isMoved = oldPieces !== newPieces;
+    const newKey = isMoved ? codec.keyOfPieces(newPieces) : key;
+    if (isMoved) {
+      const there = yield* wait(txn.get(newKey, codec.fence));
+      if (there !== undefined) throw this.#duplicate(this.table.primary, after);
+      yield* wait(txn.delete(key, codec.fence));
+    }
+    yield* wait(txn.put(newKey, codec.encodeValue(after), codec.fence));
+    for (const index of codec.indexes) {
+      const move = { oldPieces, newPieces };
+      if (index.index.isInverted) yield* this.#moveEntries(index, before, after, move);
+      else yield* this.#moveEntry(index, before, after, move);
+    }
+    this.#ports.written?.add(key).add(newKey);
+    if (watcher === undefined) return;
+    watcher.updated(before, after, { after: newKey, wasWritten });
+    yield* wait(watcher.afterWrite());
+  }
+
+  /* ---------- single-row operations without generators ---------- */
+
+  /** Fast path of `update` for a change that affects neither the primary key nor any index entry. */
+  replace(key: Key, after: Row): MaybePromise<void> {
+    this.checkRow(after, 'update');
+    return this.#ports.txn.put(key, this.codec.encodeValue(after), this.codec.fence);
+  }
+
+  /** Deletes the row with this key. The caller must have locked it. */
+  remove(key: Key, before: Row): MaybePromise<void> {
+    this.reportRemoved(before);
+    return this.#thenAfterWrite(this.erase(key, before));
+  }
+
+  /** The part of `remove` that queues events. */
+  reportRemoved(before: Row, moved?: MovedRow): void {
+    this.#ports.watcher?.removed(before, moved);
+  }
+
+  /** The part of `remove` that deletes the row and its index entries. */
+  erase(key: Key, before: Row): MaybePromise<void> {
+    const { txn } = this.#ports;
+    const { fence, indexes } = this.codec;
+    this.#ports.written?.add(key);
+    let done = txn.delete(key, fence);
+    const pieces = indexes.length === 0 ? '' : this.codec.piecesOfKey(key);
+    for (const index of indexes) {
+      const entries = index.entries(before, pieces);
+      done = thenMaybe(done, () => eachMaybe(entries, ({ key }) => txn.delete(key, fence)));
+    }
+    return done;
+  }
+
+  /** Fast path of `insert` for a single row, whose unique keys are locked. */
+  insertOne(row: Row, prefetch?: LockOptions['prefetch']): MaybePromise<void> {
+    this.checkRow(row);
+    const { txn, lock } = this.#ports;
+    const claims = this.#claims(row);
+    if (claims.length === 0) return this.#putRow(row);
+    const keys = claims.map((claim) => claim.key);
+    const { strength, wait, timeoutMs } = lock;
+    const claiming = { strength, wait, timeoutMs, isClaim: true, prefetch };
+    return thenMaybe(txn.lock(keys, this.codec.fence, claiming), (locked) => {
+      for (let i = 0; i < claims.length; i++) {
+        const claim = claims[i];
+        if (claim === undefined || locked[i]?.value === undefined) continue;
+        this.failedRow = 0;
+        throw this.#duplicate(claim.index, row);
+      }
+      return this.#putRow(row);
+    });
+  }
+
+  /**
+   * Fast path of ON CONFLICT for a table whose only unique key is the primary key. Returns the existing row, locked, or
+   * inserts the new row and returns undefined.
+   */
+  insertUnless(row: Row): MaybePromise<KvRow | undefined> {
+    this.checkRow(row);
+    const { txn, lock } = this.#ports;
+    const key = this.codec.primaryKey(row);
+    return thenMaybe(txn.lock([key], this.codec.fence, lock), ([locked]) => {
+      const value = locked?.value;
+      if (value !== undefined) return { key, value };
+      return thenMaybe(this.#putRow(row), () => undefined);
+    });
+  }
+
+  #putRow(row: Row): MaybePromise<void> {
+    const { txn } = this.#ports;
+    const { codec } = this;
+    const pieces = codec.primaryPieces(row);
+    const key = codec.keyOfPieces(pieces);
+    this.#ports.watcher?.inserted(row, key);
+    this.#ports.written?.add(key);
+    let done = txn.put(key, codec.encodeValue(row), codec.fence);
+    for (const index of codec.indexes) {
+      const entries = index.entries(row, pieces);
+      done = thenMaybe(done, () => this.#putAll(entries));
+    }
+    return done;
+  }
+
+  #putAll(entries: readonly IndexEntry[]): MaybePromise<void> {
+    const { txn } = this.#ports;
+    return eachMaybe(entries, ({ key, value }) => txn.put(key, value, this.codec.fence));
+  }
+
+  /** Updates the entries of a row in an inverted index. Only the entries that differ are written. */
+  *#moveEntries(
+    index: IndexCodec,
+    before: Row,
+    after: Row,
+    { oldPieces, newPieces }: Move,
+  ): Steps<void> {
+    const isSame = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
+    if (oldPieces === newPieces && index.ordinals.every(isSame)) return;
+    const gone = new Set(index.entries(before, oldPieces).map(({ key }) => key));
+    const added = index.entries(after, newPieces).filter(({ key }) => !gone.delete(key));
+    yield* wait(eachMaybe([...gone], (key) => this.#ports.txn.delete(key, this.codec.fence)));
+    yield* wait(this.#putAll(added));
+  }
+
+  *#moveEntry(
+    index: IndexCodec,
+    before: Row,
+    after: Row,
+    { oldPieces, newPieces }: Move,
+  ): Steps<void> {
+    const { txn } = this.#ports;
+    const { fence } = this.codec;
+    const old = index.entry(before, oldPieces);
+    const next = index.entry(after, newPieces);
+    if (old?.key === next?.key) {
+      if (old === undefined || next === undefined) return;
+      const hasOtherColumns = index.holdsColumns && Buffer.compare(old.value, next.value) !== 0;
+      if (oldPieces !== newPieces || hasOtherColumns) {
+        yield* wait(txn.put(next.key, next.value, fence));
+      }
+      return;
+    }
+    if (next !== undefined && index.isExclusive(after)) {
+      const there = yield* wait(txn.get(next.key, fence));
+      if (there !== undefined) throw this.#duplicate(index.index, after);
+    }
+    if (old !== undefined) yield* wait(txn.delete(old.key, fence));
+    if (next !== undefined) yield* wait(txn.put(next.key, next.value, fence));
+  }
+
+  /**
+   * Appends the row's keys that must be checked for uniqueness. A hidden row id is unique by construction and needs no
+   * check.
+   */
+  #claims(row: Row, claims: Claim[] = []): Claim[] {
+    const { codec } = this;
+    if (this.table.hasPrimaryKey) {
+      claims.push({ index: this.table.primary, key: codec.primaryKey(row) });
+    }
+    for (const index of codec.indexes) {
+      const entry = index.isExclusive(row) ? index.entry(row, '') : undefined;
+      if (entry !== undefined) claims.push({ index: index.index, key: entry.key });
+    }
+    return claims;
+  }
+
+  /** Reads the current values of the claimed keys, and locks them if `lock` is given. */
+  *#read(
+    claims: readonly Claim[],
+    lock: LockOptions | undefined,
+  ): Steps<readonly (Uint8Array | undefined)[]> {
+    if (claims.length === 0) return [];
+    const { txn } = this.#ports;
+    const keys = claims.map((claim) => claim.key);
+    if (lock === undefined) return yield* wait(txn.getMany(keys, this.codec.fence));
+    const rows = yield* wait(txn.lock(keys, this.codec.fence, lock));
+    return rows.map((row) => row.value);
+  }
+
+  /**
+   * Reads the claimed keys of a batch. In a transaction block, the first batch also locks its lowest key, so that
+   * schema changes wait for the transaction. If there are no claims, it locks the key of `row`.
+   */
+  *#readBatch(
+    claims: readonly Claim[],
+    row: Row | undefined,
+  ): Steps<readonly (Uint8Array | undefined)[]> {
+    const { txn, lock, isInBlock } = this.#ports;
+    if (!isInBlock || this.#hasLockedRow || row === undefined) {
+      return yield* this.#read(claims, undefined);
+    }
+    const keys =
+      claims.length === 0 ? [this.codec.primaryKey(row)] : claims.map((claim) => claim.key);
+    const first = keys.reduce((least, key) => (key < least ? key : least));
+    const alsoRead = keys.filter((key) => key !== first);
+    const claiming = { ...lock, isClaim: true, alsoRead };
+    const rows = yield* wait(txn.lock([first], this.codec.fence, claiming));
+    this.#hasLockedRow = true;
+    const found = new Map(rows.map(({ key, value }) => [key, value]));
+    return keys.map((key) => found.get(key));
+  }
+
+  #isLast(
+    claims: readonly Claim[],
+    taken: readonly (Uint8Array | undefined)[],
+    at: number,
+    arbiters: ReadonlySet<number>,
+  ): boolean {
+    return !claims.some((c, i) => i > at && taken[i] !== undefined && arbiters.has(c.index.id));
+  }
+
+  #duplicate(index: IndexDescriptor, row: Row): SqlError {
+    const detail = keyDetail(this.table, index, row, this.#ports.format);
+    return uniqueViolation(this.table, index.name, detail);
+  }
+}
+
+/**
+ * Returns the position of the first claim whose key already exists or repeats an earlier claim, or undefined if there
+ * is none.
+ */
+function firstDuplicateClaim(
+  claims: readonly Claim[],
+  taken: readonly (Uint8Array | undefined)[],
+): number | undefined {
+  const areRising = claims.every(({ key }, i) => i === 0 || must(claims[i - 1]).key < key);
+  const claimed = new Set<Key>();
+  const lost = claims.findIndex(
+    ({ key }, i) => taken[i] !== undefined || (!areRising && claimed.add(key).size === i),
+  );
+  return lost < 0 ? undefined : lost;
+}
+
+/** A row of the table's width with NULL everywhere. */
+export function emptyRow(table: TableDescriptor): Datum[] {
+  return new Array<Datum>(table.columns.length).fill(null);
+}

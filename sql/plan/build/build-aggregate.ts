@@ -1,0 +1,236 @@
+/** Builds the plan nodes for GROUP BY and aggregates. */
+import { must } from '../../../src/base/assert.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import type {
+  AggregateCallRel,
+  AggregateRel,
+  GroupingSetsRel,
+  ProjectItem,
+  Rel,
+} from '../../algebra/rel.ts';
+import { outputColumns } from '../../algebra/rel.ts';
+import { columnsIn, mayWait, relsIn, scalarsOf, isVolatile } from '../../algebra/walk.ts';
+import { columnScalar } from '../../binder/bind-context.ts';
+import { onlyWhere } from '../../binder/expressions/predicates.ts';
+import { AggregateOperator } from '../../exec/operators/aggregate-operator.ts';
+import type { GroupBy } from '../../exec/operators/aggregate-operator.ts';
+import { GroupAggregateOperator } from '../../exec/operators/group-aggregate.ts';
+import type { RequestedOrder } from '../../optimize/access-path.ts';
+import { rowsOf } from '../../optimize/cardinality.ts';
+import { groupOrder } from '../../optimize/sorted-inputs.ts';
+import { GroupingSetsOperator } from '../../exec/operators/grouping-sets-operator.ts';
+import type { Evaluate } from '../../exec/operator.ts';
+import type { RowKeyOf } from '../../exec/row-keys.ts';
+import { rowKeyFor } from '../../exec/row-keys.ts';
+import { supportsPartialAggregation } from '../../functions/partial-aggregates.ts';
+import { compileCall, groupColumns, mergingCall } from './aggregate-calls.ts';
+import type { PushedReduction } from '../fragments/distribute-scan.ts';
+import type { PlanNode } from '../plan-node.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import { evaluateIn } from '../../compile/row-env.ts';
+import { formatScalar } from '../explain/format-scalar.ts';
+import { aggregateCost } from '../explain/explain-costs.ts';
+import { mayOffload } from '../../compile/costly-calls.ts';
+import { withCostlyColumns } from './costly-columns.ts';
+
+interface Builder {
+  build(rel: Rel, columns: ReadonlySet<ColumnId>, order?: RequestedOrder): PlanNode;
+  env(columns: readonly ColumnId[]): RowEnv;
+}
+
+interface Wanted {
+  readonly columns: ReadonlySet<ColumnId>;
+  readonly order?: RequestedOrder | undefined;
+}
+
+/** Builds an aggregation. `given` must already have been passed through `precomputed`. */
+export function buildAggregate(
+  builder: Builder,
+  given: AggregateRel,
+  { columns: wanted, order: wish }: Wanted,
+  newId: () => ColumnId,
+): PlanNode {
+  const beside = dependentGroupItems(given);
+  const used = new Set(wanted);
+  for (const call of given.calls) call.direct?.forEach((each) => columnsIn(each, used));
+  const items = given.groupBy.filter((item) => !beside.has(item) || used.has(item.column.id));
+  const rel = { ...given, groupBy: items };
+  const keys = items.flatMap((item, i) => (beside.has(item) ? [] : [i]));
+  const columns = new Set<ColumnId>();
+  for (const scalar of scalarsOf(rel)) columnsIn(scalar, columns);
+  const sorted = groupOrder(rel, wish);
+  const input = builder.build(rel.input, columns, sorted?.order);
+  const isSorted = sorted !== undefined && input.isOrdered;
+  const { rel: local, made } = hoisted(rel, newId, (expr) => mayOffload([expr]));
+  const inputColumns = [...input.columns, ...made.map(({ column }) => column.id)];
+  const env = builder.env(inputColumns);
+  const extend = withCostlyColumns(input.columns, made, env);
+  const groupBy = local.groupBy.map((item) => env.compile(item.expr));
+  const { sets } = rel;
+  const keyOf =
+    sets === undefined
+      ? keyOfSome(items, keys)
+      : rowKeyFor([...items, ...sets.marks.slice(0, 1)].map((item) => item.column.type));
+  const columnsOfGroup = [...items, ...(sets?.marks ?? [])].map((item) => item.column.id);
+  const calls = local.calls.map((call) => compileCall(call, env, builder.env(columnsOfGroup)));
+  const exprs = items.map(({ expr }) => expr);
+  const keyColumns = groupColumns(
+    local.groupBy.map(({ expr }) => expr),
+    env,
+  );
+  const rows = rowsOf(rel);
+  const isParted =
+    sets === undefined && !isSorted && beside.size === 0 && rel.calls.every(isPartial);
+  const pushed: PushedReduction = {
+    reduction: { kind: 'groups', groupBy: exprs, calls: rel.calls },
+    env,
+    rows,
+  };
+  const isWhole = groupBy.length === 0 && sets === undefined;
+  const keysOfSets = sets?.members ?? [items.map((item) => !beside.has(item))];
+  return {
+    columns: outputColumns(rel).map((column) => column.id),
+    rows,
+    isOrdered: isSorted && sorted.isWished,
+    children: [input],
+    title: isWhole ? 'Aggregate' : isSorted ? 'Group Aggregate' : 'Hash Aggregate',
+    cost: isSorted ? undefined : aggregateCost,
+    details: isWhole ? [] : keysOfSets.map((members) => formatGroupKey(items, members)),
+    open: (frame) => {
+      const { execution } = frame;
+      const parts = isParted ? input.spread?.(frame, pushed) : undefined;
+      if (parts !== undefined) {
+        const values = items.map(
+          (_, slot): Evaluate =>
+            (row) =>
+              row[slot] ?? null,
+        );
+        const merging = rel.calls.map((call, i) => mergingCall(call, items.length + i, frame));
+        return new AggregateOperator(parts, { values, keyOf }, merging, execution);
+      }
+      const source = extend(input.open(frame), frame);
+      const opened = calls.map((call) => call(frame));
+      const by = {
+        values: groupBy.map((c) => evaluateIn(c, frame)),
+        keyOf,
+        columns: keyColumns(frame),
+      };
+      if (isSorted) return new GroupAggregateOperator(source, by, opened, execution);
+      if (sets === undefined) return new AggregateOperator(source, by, opened, execution);
+      const repeated = new GroupingSetsOperator(source, sets.members.length, execution);
+      const bySet = groupedBySet(by, sets, inputColumns.length);
+      return new AggregateOperator(repeated, bySet, opened, execution);
+    },
+  };
+}
+
+function isPartial({ aggregate, isDistinct, orderBy }: AggregateCallRel): boolean {
+  return supportsPartialAggregation(aggregate) && !isDistinct && orderBy.length === 0;
+}
+
+function formatGroupKey(items: readonly ProjectItem[], members: readonly boolean[]): string {
+  const shown = items.filter((_, i) => members[i]).map((item) => formatScalar(item.expr));
+  return `Group Key: ${shown.length === 0 ? '()' : shown.join(', ')}`;
+}
+
+/**
+ * Builds the grouping key for GROUPING SETS. Each input row has the number of its set in `slot`. The key holds the
+ * values of that set, NULL for the other grouping columns, and the set's GROUPING marks.
+ */
+function groupedBySet(
+  { values, keyOf }: GroupBy,
+  { members, marks }: GroupingSetsRel,
+  slot: number,
+): GroupBy {
+  const groups = values.map((value, i): Evaluate => {
+    const isMember = members.map((set) => set[i] === true);
+    return (row) => (isMember[row[slot] as number] === true ? value(row) : null);
+  });
+  const markers = marks.map((mark): Evaluate => {
+    return (row) => mark.values[row[slot] as number] ?? null;
+  });
+  const empty = [...members.keys()].filter((set) => !members[set]?.includes(true));
+  return {
+    values: [...groups, ...markers],
+    keyOf,
+    always: empty.map((set) => [
+      ...values.map(() => null),
+      ...marks.map((mark) => mark.values[set] ?? null),
+    ]),
+  };
+}
+
+/**
+ * Returns the GROUP BY columns that are functionally dependent on a primary key that is also grouped by. They cannot
+ * split a group, so the hash key omits them.
+ */
+function dependentGroupItems({ groupBy, input, sets }: AggregateRel): ReadonlySet<ProjectItem> {
+  const beside = new Set<ProjectItem>();
+  if (groupBy.length < 2 || sets !== undefined) return beside;
+  const ids = new Set(groupBy.flatMap(({ expr }) => (expr.kind === 'column' ? [expr.id] : [])));
+  const below = relsIn(input);
+  // Grouping sets in the input break the dependency. They keep the column ids, but return one key with different values
+  // in the other columns.
+  if (below.some((rel) => rel.kind === 'aggregate' && rel.sets !== undefined)) return beside;
+  for (const scan of below) {
+    if (scan.kind !== 'scan' || !scan.table.hasPrimaryKey || scan.tree !== undefined) continue;
+    const keys = new Set(scan.table.primary.columns.map((column) => column.columnId));
+    const [isKey, others] = [new Set<ColumnId>(), new Set<ColumnId>()];
+    scan.columns.forEach(({ id }, ordinal) => {
+      const column = scan.table.columns[ordinal];
+      (column !== undefined && keys.has(column.id) ? isKey : others).add(id);
+    });
+    if (![...isKey].every((id) => ids.has(id))) continue;
+    for (const item of groupBy) {
+      if (item.expr.kind === 'column' && others.has(item.expr.id)) beside.add(item);
+    }
+  }
+  return beside;
+}
+
+/** Returns a function that computes the hash key from only the grouping values at the positions `keys`. */
+function keyOfSome(items: readonly ProjectItem[], keys: readonly number[]): RowKeyOf {
+  const keyOf = rowKeyFor(keys.map((i) => must(items[i]).expr.type));
+  if (keys.length === items.length) return keyOf;
+  return (values) => keyOf(keys.map((i) => values[i] ?? null));
+}
+
+/** Moves expressions that may have to wait, such as subqueries, into a projection below the aggregation. */
+export function precomputed(rel: AggregateRel, newId: () => ColumnId): AggregateRel {
+  if (!scalarsOf(rel).some(mayWait)) return rel;
+  const { rel: rest, made } = hoisted(rel, newId, mayWait);
+  const passed = outputColumns(rel.input).map((column) => ({ column, expr: columnScalar(column) }));
+  return { ...rest, input: { kind: 'project', input: rel.input, items: [...passed, ...made] } };
+}
+
+/** Replaces the chosen keys, arguments and filters by new columns, which the caller has to compute. */
+function hoisted(
+  rel: AggregateRel,
+  newId: () => ColumnId,
+  isChosen: (expr: Scalar) => boolean,
+): { readonly rel: AggregateRel; readonly made: readonly ProjectItem[] } {
+  const made: ProjectItem[] = [];
+  const below = (expr: Scalar): Scalar => {
+    const column = { id: newId(), name: 'value', type: expr.type };
+    made.push({ column, expr });
+    return columnScalar(column);
+  };
+  const placed = (expr: Scalar): Scalar => (isChosen(expr) ? below(expr) : expr);
+  const groupBy = rel.groupBy.map((item) => ({ ...item, expr: placed(item.expr) }));
+  const calls = rel.calls.map((call) => {
+    const filter = call.filter === undefined ? undefined : placed(call.filter);
+    // A hoisted filter is computed in the same projection as the arguments, so they cannot reference it.
+    const condition = filter === call.filter ? filter : undefined;
+    // An argument may fail for rows that its FILTER rejects. If it cannot be guarded by the filter, it is hoisted only
+    // when it has to wait.
+    const isGuarded =
+      call.filter !== undefined && (condition === undefined || isVolatile(condition));
+    const value = (expr: Scalar): Scalar => {
+      if (!isChosen(expr) || (isGuarded && !mayWait(expr))) return expr;
+      return below(condition === undefined ? expr : onlyWhere(condition, expr));
+    };
+    const orderBy = call.orderBy.map((key) => ({ ...key, expr: value(key.expr) }));
+    return { ...call, args: call.args.map(value), filter, orderBy };
+  });
+  return { rel: { ...rel, groupBy, calls }, made };
+}

@@ -1,0 +1,200 @@
+/**
+ * Materializes a relation that would be read repeatedly with the same result, for each outer row or in each step of a
+ * recursion. It is read once and its rows are cached (`KeyedRows`). If equalities link it to the changing values, the
+ * cache is a hash table on those keys. For tables with a usable index, see `adaptive-cache.ts`.
+ */
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import type { Rel, ScanRel } from '../../algebra/rel.ts';
+import { outputIds } from '../../algebra/rel.ts';
+import { canRepeat, columnsIn, hasSideEffects, mayWait } from '../../algebra/walk.ts';
+import { and } from '../../binder/expressions/predicates.ts';
+import type { Frame } from '../../compile/frame.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import { predicateIn } from '../../compile/row-env.ts';
+import { MemoryBudget } from '../../exec/memory-budget.ts';
+import type { Operator } from '../../exec/operator.ts';
+import type { Probe } from '../../exec/operators/keyed-rows.ts';
+import { KeyedRows } from '../../exec/operators/keyed-rows.ts';
+import { FilterOperator } from '../../exec/operators/row-operators.ts';
+import type { AccessPath, RequestedOrder } from '../../optimize/access-path.ts';
+import { chooseAccess } from '../../optimize/access-path.ts';
+import { chooseBitmap } from '../../optimize/bitmap-path.ts';
+import { filtered, split } from '../../optimize/push-filters.ts';
+import type { Row } from '../../types/datum.ts';
+import { statementMemo } from './build-recursion.ts';
+import { isVarying } from './build-shared.ts';
+import type { OuterKeys } from './outer-keys.ts';
+import { compileLookupKey, cannotFail, outerKeysIn, formatLookupKey } from './outer-keys.ts';
+import type { PlanBuilder } from '../plan-builder.ts';
+import type { PlanNode } from '../plan-node.ts';
+import { formatScalar } from '../explain/format-scalar.ts';
+import { chooseInverted } from '../../optimize/inverted-path.ts';
+
+export interface Needs {
+  readonly columns: ReadonlySet<ColumnId>;
+  readonly order?: RequestedOrder | undefined;
+}
+
+/** Assumed fraction of the rows that have one key value. */
+const KEY_FRACTION = 0.01;
+
+export function canCache(rel: Rel, builder: PlanBuilder): boolean {
+  return !isVarying(rel, builder.found) && canRepeat(rel);
+}
+
+/**
+ * Builds a cached source for the rows of `rel` that satisfy the conditions. Returns undefined if caching is impossible
+ * or would not help.
+ */
+export function buildKeyed(
+  builder: PlanBuilder,
+  rel: Rel,
+  conjuncts: readonly Scalar[],
+  needs: Needs,
+): PlanNode | undefined {
+  const own = outputIds(rel);
+  if (conjuncts.every((c) => isWithin(c, own)) || !canCache(rel, builder)) return undefined;
+  const keys = outerKeysIn(conjuncts, own);
+  if (rel.kind === 'scan') {
+    if (!isNarrowed({ conjuncts, keys }, own) || isIndexed(rel, conjuncts, needs)) return undefined;
+  }
+  return nodeOf(buildCachedInput(builder, rel, { conjuncts, keys }, needs));
+}
+
+/**
+ * Builds an input of `whole`. If `whole` is evaluated repeatedly but this input does not change, the input is
+ * materialized once.
+ */
+export function buildInput(
+  builder: PlanBuilder,
+  { whole, input }: { readonly whole: Rel; readonly input: Rel },
+  columns: ReadonlySet<ColumnId>,
+): PlanNode {
+  const isDear = builder.mayRepeat && input.kind !== 'scan' && input.kind !== 'values';
+  if (!isDear || !isVarying(whole, builder.found) || !canCache(input, builder)) {
+    return builder.build(input, columns);
+  }
+  const keys = { ways: [], covered: new Set<Scalar>() };
+  return nodeOf(buildCachedInput(builder, input, { conjuncts: [], keys }, { columns }));
+}
+
+interface CachedInput {
+  readonly input: PlanNode;
+  readonly keys: OuterKeys;
+  /** Conditions that are evaluated on the rows found in the cache. */
+  readonly rest: readonly Scalar[];
+  /** Returns the statement's row cache, and creates it on first use. */
+  rowsIn(frame: Frame, budgetOf: typeof MemoryBudget.forUnspillable): KeyedRows;
+  read(rows: KeyedRows, frame: Frame): Operator;
+}
+
+interface CacheLookup {
+  readonly conjuncts: readonly Scalar[];
+  readonly keys: OuterKeys;
+  /** The required order of the rows within each key. */
+  readonly order?: RequestedOrder['keys'];
+}
+
+export function buildCachedInput(
+  builder: PlanBuilder,
+  rel: Rel,
+  sought: CacheLookup,
+  needs: Needs,
+): CachedInput {
+  const { conjuncts, keys, order = [] } = sought;
+  const own = outputIds(rel);
+  // A condition that can fail must run only for rows with the matching key, so it is not applied when the cache is
+  // filled.
+  const { yes: inside, no: rest } = split(
+    conjuncts.filter((c) => !keys.covered.has(c)),
+    (c) => cannotFail(c) && isWithin(c, own),
+  );
+  const columns = new Set(needs.columns);
+  for (const scalar of [...keys.covered, ...rest]) columnsIn(scalar, columns);
+  const all = filtered(rel, inside);
+  const input =
+    order.length === 0
+      ? builder.build(all, columns, needs.order)
+      : builder.build({ kind: 'sort', input: all, keys: order }, columns);
+  builder.found.keyed++;
+  const env = builder.env(input.columns);
+  const ways = keys.ways.map((way, i) => compileLookupKey(way, i, env));
+  const condition = rest.length === 0 ? undefined : env.compile(and(rest));
+  const how = { mayWait: rest.some(mayWait), withSideEffects: rest.some(hasSideEffects) };
+  return {
+    input,
+    keys,
+    rest,
+    rowsIn(frame, budgetOf) {
+      const memo = statementMemo(frame);
+      let rows = memo.get(ways) as KeyedRows | undefined;
+      if (rows !== undefined) return rows;
+      const { execution } = frame;
+      const fixed = { ...frame, outer: NO_ROW, memo };
+      const source = {
+        open: () => input.open(fixed),
+        ways: ways.map((way) => (row: Row) => way.keyOf(row, fixed)),
+      };
+      memo.set(
+        ways,
+        (rows = new KeyedRows(source, budgetOf('cache of keyed rows', execution), execution)),
+      );
+      return rows;
+    },
+    read(rows, frame) {
+      const probes: Probe[] = [];
+      for (const way of ways) way.probe(frame, probes);
+      const found = rows.reader(ways.length === 0 ? undefined : probes);
+      if (condition === undefined) return found;
+      return new FilterOperator(found, predicateIn(condition, frame), frame.execution, how);
+    },
+  };
+}
+
+function nodeOf(kept: CachedInput): PlanNode {
+  const { input, keys, rest } = kept;
+  const isKeyed = keys.ways.length > 0;
+  const budgetOf: typeof MemoryBudget.forUnspillable = (name, ports) =>
+    isKeyed ? MemoryBudget.forUnspillable(name, ports) : new MemoryBudget(name, ports);
+  return {
+    columns: input.columns,
+    isOrdered: input.isOrdered,
+    children: [input],
+    rows: Math.max(1, input.rows * (isKeyed ? KEY_FRACTION : 1)),
+    title: isKeyed ? 'Keyed Rows' : 'Materialize',
+    details: [
+      ...(isKeyed ? [`Key: ${keys.ways.map(formatLookupKey).join(' OR ')}`] : []),
+      ...(rest.length === 0 ? [] : [`Filter: ${rest.map(formatScalar).join(' AND ')}`]),
+    ],
+    open: (frame) => kept.read(kept.rowsIn(frame, budgetOf), frame),
+  };
+}
+
+/** Checks whether a key or a filter lets each reader of the cache see fewer rows than the whole table. */
+export function isNarrowed({ conjuncts, keys }: CacheLookup, own: ReadonlySet<ColumnId>): boolean {
+  return keys.ways.length > 0 || conjuncts.some((c) => cannotFail(c) && isWithin(c, own));
+}
+
+export function isWithin(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean {
+  return [...columnsIn(scalar)].every((id) => own.has(id));
+}
+
+/** Checks whether an index can find the rows by the outer values. */
+function isIndexed(scan: ScanRel, conjuncts: readonly Scalar[], needs: Needs): boolean {
+  const own = outputIds(scan);
+  const path = chooseAccess(scan, conjuncts, needs.order);
+  if (usesOuterValues(path, own)) return true;
+  const isEqual = (c: Scalar): boolean => outerKeysIn([c], own).ways.length === 1;
+  if (conjuncts.some(isEqual)) return false;
+  return (
+    (chooseInverted(scan, conjuncts) ?? chooseBitmap(scan, conjuncts, path, Infinity)) !== undefined
+  );
+}
+
+export function usesOuterValues(
+  { equal, low, high }: Pick<AccessPath, 'equal'> & Partial<AccessPath>,
+  own: ReadonlySet<ColumnId>,
+): boolean {
+  const values = [...equal.flatMap((part) => part.values), low?.expr, high?.expr];
+  return values.some((value) => value !== undefined && !isWithin(value, own));
+}

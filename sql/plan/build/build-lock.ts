@@ -1,0 +1,263 @@
+/**
+ * Builds locking reads (FOR UPDATE and related clauses). With SKIP LOCKED, a row that changed after it was read is
+ * rechecked when it is locked. Rechecking is possible for tables and their inner joins. Subqueries and routines are not
+ * evaluated again: their result stays valid while their input columns are unchanged. In all other cases a changed row
+ * restarts the statement.
+ */
+import type { Key } from '../../../src/base/span.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import type { LockRel, LockTarget, Rel, ScanRel } from '../../algebra/rel.ts';
+import { outputIds } from '../../algebra/rel.ts';
+import {
+  columnsIn,
+  freeColumns,
+  mayWait,
+  relsIn,
+  someInRel,
+  someScalar,
+} from '../../algebra/walk.ts';
+import { must } from '../../../src/base/assert.ts';
+import { and } from '../../binder/expressions/predicates.ts';
+import { LockOperator } from '../../exec/operators/scan-operators.ts';
+import type { Contention, SkipLockedTarget } from '../../exec/operators/skip-locked-operator.ts';
+import { SkipLockedOperator } from '../../exec/operators/skip-locked-operator.ts';
+import { codecsOf, decodeInParentLayout } from '../../exec/tables/partition-routes.ts';
+import { isParent, tablesOf } from '../../catalog/inheritance-tree.ts';
+import { conjunctsOf } from '../../optimize/conditions.ts';
+import { split } from '../../optimize/push-filters.ts';
+import type { Compiled, Frame } from '../../compile/frame.ts';
+import { lockOptionsOf, txnOf } from '../../compile/frame.ts';
+import type { PlanNode } from '../plan-node.ts';
+import type { RowGoal } from '../row-goal.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import { predicateIn } from '../../compile/row-env.ts';
+import { isIdentical } from '../../types/identity.ts';
+
+export function avoidsLockWaits(rel: Rel): boolean {
+  return relsIn(rel).some((part) => {
+    return (
+      part.kind === 'lock' && part.targets.some((each) => each.isSkipping || each.wait === 'nowait')
+    );
+  });
+}
+
+export function isSkipping({ targets }: LockRel): boolean {
+  return targets.some((target) => target.isSkipping);
+}
+
+export function addLockColumns(rel: LockRel, columns: Set<ColumnId>): void {
+  for (const { keyColumn } of rel.targets) columns.add(keyColumn.id);
+  if (!isSkipping(rel)) return;
+  const { again = [], given = [] } = conditionsOf(rel.input) ?? {};
+  for (const condition of again) columnsIn(condition, columns);
+  for (const id of [...given, ...keyColumnsOf(rel)]) columns.add(id);
+}
+
+/** Returns the key columns that together identify an input row, or none if changed rows cannot be rechecked. */
+function keyColumnsOf(rel: LockRel): ColumnId[] {
+  if (conditionsOf(rel.input) === undefined) return [];
+  const output = outputIds(rel.input);
+  return scansOf(rel).flatMap(({ keyColumn: { id } }) => (output.has(id) ? id : []));
+}
+
+/** Candidates that SKIP LOCKED reads beyond those that it wants, even if it has recently skipped none. */
+const SPARE_CANDIDATES = 2;
+
+/** Returns the goal for the input of SKIP LOCKED, which has to supply the skipped rows too. */
+export function candidatesGoal(
+  goal: RowGoal | undefined,
+  contention: Contention,
+): RowGoal | undefined {
+  if (goal === undefined) return undefined;
+  const at = (frame: Frame): number =>
+    goal.at(frame) + SPARE_CANDIDATES + Math.round(1.5 * contention.skipped);
+  return { rows: goal.rows + SPARE_CANDIDATES, at, isExact: false };
+}
+
+/** Builds the Lock Rows node. `limitOf` returns how many rows the statement will consume. */
+export function buildLock(
+  rel: LockRel,
+  input: PlanNode,
+  env: RowEnv,
+  limitOf: (frame: Frame) => number,
+  contention: Contention,
+): PlanNode {
+  const open = isSkipping(rel)
+    ? openSkipping(rel, input, env, limitOf, contention)
+    : openWaiting(rel, input, env, limitOf);
+  return {
+    columns: input.columns,
+    rows: input.rows,
+    isOrdered: input.isOrdered,
+    title: 'Lock Rows',
+    details: [],
+    children: [input],
+    open,
+  };
+}
+
+function openWaiting(
+  { targets }: LockRel,
+  input: PlanNode,
+  env: RowEnv,
+  limitOf: (frame: Frame) => number,
+): PlanNode['open'] {
+  const slots = targets.map((target) => ({
+    target,
+    codecAt: codecsOf(target),
+    slot: must(env.slotOf(target.keyColumn.id)),
+  }));
+  return (frame) =>
+    new LockOperator(
+      input.open(frame),
+      slots.map(({ target, ...slot }) => ({ ...slot, lock: lockOptionsOf(target, frame) })),
+      {
+        txn: txnOf(frame),
+        written: frame.execution.together?.written,
+        limit: () => limitOf(frame),
+      },
+    );
+}
+
+function openSkipping(
+  rel: LockRel,
+  input: PlanNode,
+  env: RowEnv,
+  limitOf: (frame: Frame) => number,
+  contention: Contention,
+): PlanNode['open'] {
+  const conditions = conditionsOf(rel.input);
+  const { again = [], given = [] } = conditions ?? {};
+  const condition = again.length === 0 ? undefined : env.compile(and(again));
+  const givenSlots = given.flatMap((id) => env.slotOf(id) ?? []);
+  const slots = rel.targets.map((target) => skipSlot(rel, target, env));
+  const proposed = candidateOnlyTables(rel);
+  const keySlots = keyColumnsOf(rel).map((id) => must(env.slotOf(id)));
+  return (frame) => {
+    const targets = slots.map(({ target, slot, columns, codecAt }): SkipLockedTarget => ({
+      slot,
+      codecAt,
+      strength: target.strength,
+      lock: target.isSkipping ? undefined : lockOptionsOf(target, frame),
+      refresh: conditions && refreshIn({ target, columns, slot }, { condition, givenSlots }, frame),
+    }));
+    // Targets whose locks may wait come last, so that they are locked only for rows that will be returned.
+    targets.sort((a, b) => Number(a.lock !== undefined) - Number(b.lock !== undefined));
+    return new SkipLockedOperator(input.open(frame), targets, {
+      txn: txnOf(frame),
+      proposed,
+      contention,
+      keySlots,
+      limit: () => limitOf(frame),
+    });
+  };
+}
+
+interface SkipSlot extends Pick<SkipLockedTarget, 'slot' | 'codecAt'> {
+  readonly target: LockTarget;
+  /** The position of each table column in the input rows, as [ordinal, slot]. */
+  readonly columns: readonly (readonly [number, number])[];
+}
+
+function skipSlot(rel: LockRel, target: LockTarget, env: RowEnv): SkipSlot {
+  const scan = must(scansOf(rel).find((each) => each.keyColumn.id === target.keyColumn.id));
+  const columns = scan.columns.flatMap((column, ordinal) => {
+    const slot = env.slotOf(column.id);
+    return slot === undefined ? [] : [[ordinal, slot] as const];
+  });
+  return {
+    target,
+    columns,
+    codecAt: codecsOf(target),
+    slot: must(env.slotOf(target.keyColumn.id)),
+  };
+}
+
+function refreshIn(
+  { target, columns, slot }: Omit<SkipSlot, 'codecAt'>,
+  { condition, givenSlots }: { condition: Compiled | undefined; givenSlots: readonly number[] },
+  frame: Frame,
+): SkipLockedTarget['refresh'] {
+  const predicate = condition === undefined ? undefined : predicateIn(condition, frame);
+  return (row, value) => {
+    const stored = decodeInParentLayout(target, { key: row[slot] as Key, value });
+    const fresh = [...row];
+    for (const [ordinal, at] of columns) fresh[at] = stored[ordinal] ?? null;
+    if (predicate !== undefined && !predicate(fresh)) return 'gone';
+    return givenSlots.every((at) => isIdentical(fresh[at] ?? null, row[at] ?? null))
+      ? fresh
+      : 'unknown';
+  };
+}
+
+function scansOf(rel: Rel): ScanRel[] {
+  return relsIn(rel).filter((each) => each.kind === 'scan');
+}
+
+/**
+ * Returns the tables that are scanned only to find candidates for SKIP LOCKED. The transaction can drop those scans
+ * from its read set.
+ */
+function candidateOnlyTables(rel: LockRel): number[] {
+  // A routine may read any table.
+  if (someInRel(rel, callsRoutine)) return [];
+  const locked = new Set<ColumnId>();
+  for (const { isSkipping: skips, keyColumn } of rel.targets) if (skips) locked.add(keyColumn.id);
+  const others = new Set<number>();
+  const proposed = new Set<number>();
+  for (const scan of scansOf(rel)) {
+    for (const table of tablesOf(scan)) {
+      // The read of a parent table confirms its set of children, so it must stay in the read set.
+      (locked.has(scan.keyColumn.id) && !isParent(table) ? proposed : others).add(table.id);
+    }
+  }
+  return [...proposed].filter((id) => !others.has(id));
+}
+
+function callsRoutine(scalar: Scalar): boolean {
+  return someScalar(scalar, (each) => each.kind === 'call' && each.fn.routine !== undefined);
+}
+
+interface Conditions {
+  /** Conditions that can be evaluated again from the row alone. */
+  readonly again: readonly Scalar[];
+  /** Input columns of the conditions that cannot be evaluated again. */
+  readonly given: readonly ColumnId[];
+}
+
+/**
+ * Collects the conditions for rechecking a changed row. Returns undefined if the relation does not allow rechecking.
+ */
+function conditionsOf(rel: Rel): Conditions | undefined {
+  switch (rel.kind) {
+    case 'scan':
+      // Row security policies may hide the new version of the row, and no condition may be evaluated on a hidden row.
+      return rel.guard === undefined ? { again: [], given: [] } : undefined;
+    case 'sort':
+      return conditionsOf(rel.input);
+    case 'filter':
+      return together(conditionsOf(rel.input), conditionsIn(rel.condition));
+    case 'join': {
+      const left = conditionsOf(rel.left);
+      if (rel.joinKind === 'inner') {
+        return together(together(left, conditionsOf(rel.right)), conditionsIn(rel.condition));
+      }
+      if (rel.joinKind !== 'semi' && rel.joinKind !== 'anti') return undefined;
+      const used = new Set(freeColumns(rel.right));
+      if (rel.condition !== undefined) columnsIn(rel.condition, used);
+      const given = [...outputIds(rel.left)].filter((id) => used.has(id));
+      return together(left, { again: [], given });
+    }
+    default:
+      return undefined;
+  }
+}
+
+function conditionsIn(condition: Scalar | undefined): Conditions {
+  const { yes: waiting, no: again } = split(conjunctsOf(condition), mayWait);
+  return { again, given: waiting.flatMap((each) => [...columnsIn(each)]) };
+}
+
+function together(a: Conditions | undefined, b: Conditions | undefined): Conditions | undefined {
+  return a && b && { again: [...a.again, ...b.again], given: [...a.given, ...b.given] };
+}

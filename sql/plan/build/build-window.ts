@@ -1,0 +1,228 @@
+/** Builds the node that evaluates window functions over sorted rows. See `WindowRel`. */
+import type {
+  FrameBoundRel,
+  FrameRel,
+  Rel,
+  SortKeyRel,
+  WindowCallRel,
+  WindowRel,
+} from '../../algebra/rel.ts';
+import { scalarKey } from '../../algebra/scalar-key.ts';
+import type { ColumnId } from '../../algebra/scalar.ts';
+import { columnsIn, scalarsOf } from '../../algebra/walk.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { WindowOperator } from '../../exec/operators/window-operator.ts';
+import type { Lookahead, WindowCall } from '../../exec/operators/window-operator.ts';
+import type { FrameBound, FrameShape } from '../../exec/windows/frame.ts';
+import type { RequestedOrder } from '../../optimize/access-path.ts';
+import { orderBelow } from '../../optimize/order-preservation.ts';
+import type { Compiled, Frame } from '../../compile/frame.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import type { PlanNode } from '../plan-node.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import { evaluateIn, predicateIn } from '../../compile/row-env.ts';
+import { formatSortKey } from '../explain/format-scalar.ts';
+import { compileSortKeys } from './sort-keys.ts';
+
+interface Builder {
+  build(rel: Rel, columns: ReadonlySet<ColumnId>): PlanNode;
+  env(columns: readonly ColumnId[]): RowEnv;
+}
+
+export function buildWindow(
+  builder: Builder,
+  rel: WindowRel,
+  needs: ReadonlySet<ColumnId>,
+  order: readonly SortKeyRel[] | undefined,
+): PlanNode {
+  const wanted = new Set(needs);
+  for (const scalar of scalarsOf(rel)) columnsIn(scalar, wanted);
+  for (const call of rel.calls) wanted.delete(call.column.id);
+  const keys = orderOf(rel);
+  const sorted: Rel = keys.length === 0 ? rel.input : { kind: 'sort', input: rel.input, keys };
+  const input = builder.build(sorted, wanted);
+  const env = builder.env(input.columns);
+  const partitionBy = compileSortKeys(rel.partitionBy, env);
+  const orderBy = compileSortKeys(rel.orderBy, env);
+  const frames = [...new Map(rel.calls.map(({ frame }) => [frameKey(frame), frame])).values()];
+  const shapes = frames.map((frame) => compileFrame(frame, rel.orderBy, env));
+  const places = new Map(frames.map((frame, i) => [frameKey(frame), i]));
+  const calls = rel.calls.map((call) => {
+    return compileCall(call, places.get(frameKey(call.frame)) ?? 0, env);
+  });
+  const ahead = furthest(rel.calls.map(aheadOf));
+  return {
+    columns: [...input.columns, ...rel.calls.map((call) => call.column.id)],
+    rows: input.rows,
+    isOrdered: order !== undefined && providesOrder(rel, order),
+    title: 'WindowAgg',
+    details: [
+      ...formatKeys('Partition Key', rel.partitionBy),
+      ...formatKeys('Order Key', rel.orderBy),
+    ],
+    children: [input],
+    open: (frame) =>
+      new WindowOperator(
+        input.open(frame),
+        {
+          partitionBy: partitionBy.map((key) => key(frame)),
+          orderBy: orderBy.map((key) => key(frame)),
+        },
+        {
+          ahead,
+          calls: calls.map((call) => call(frame)),
+          shapes: () => shapes.map((shape) => shape(frame)),
+        },
+        frame.execution,
+      ),
+  };
+}
+
+function formatKeys(name: string, keys: readonly SortKeyRel[]): readonly string[] {
+  return keys.length === 0 ? [] : [`${name}: ${keys.map(formatSortKey).join(', ')}`];
+}
+
+/** Returns the sort keys for the window's input: the PARTITION BY keys, then the ORDER BY keys. */
+function orderOf({ partitionBy, orderBy }: WindowRel): readonly SortKeyRel[] {
+  const seen = new Set<string>();
+  return [...partitionBy, ...orderBy].filter(({ expr }) => {
+    const key = scalarKey(expr);
+    return expr.kind !== 'constant' && !seen.has(key) && seen.add(key);
+  });
+}
+
+/** Checks whether the window's own row order already satisfies `keys`. */
+function providesOrder(rel: WindowRel, keys: readonly SortKeyRel[]): boolean {
+  const own = orderOf(rel);
+  return keys.every((key, i) => {
+    const given = own[i];
+    return (
+      given !== undefined &&
+      scalarKey(given.expr) === scalarKey(key.expr) &&
+      given.isDescending === key.isDescending &&
+      given.isNullsFirst === key.isNullsFirst
+    );
+  });
+}
+
+/** Checks whether a window, possibly below projections, filters and limits, already delivers the requested order. */
+export function comesInOrder(rel: Rel, order: RequestedOrder | undefined): boolean {
+  if (order === undefined) return false;
+  switch (rel.kind) {
+    case 'window':
+      return providesOrder(rel, order.keys);
+    case 'project':
+      return comesInOrder(rel.input, orderBelow(rel, order));
+    case 'filter':
+    case 'limit':
+      return comesInOrder(rel.input, order);
+    default:
+      return false;
+  }
+}
+
+// ---------- how far a call reads ahead ----------
+
+function aheadOf({ fn, frame }: WindowCallRel): Lookahead {
+  if ('init' in fn || fn.reach === 'frame') return aheadOfFrame(frame);
+  return fn.reach;
+}
+
+function aheadOfFrame({ mode, end, exclusion }: FrameRel): Lookahead {
+  if (end.kind === 'following' || end.kind === 'unbounded following') return 'partition';
+  const isRow = mode === 'rows' && (exclusion === undefined || exclusion === 'current row');
+  return isRow ? 'row' : 'group';
+}
+
+function furthest(all: readonly Lookahead[]): Lookahead {
+  return (['partition', 'group'] as const).find((each) => all.includes(each)) ?? 'row';
+}
+
+// -- frames ---------------------------------------------------------------------------------------------------------
+
+function frameKey({ mode, start, end, exclusion }: FrameRel): string {
+  const bounds = [start, end].map(({ kind, offset }) => {
+    return `${kind} ${offset === undefined ? '' : scalarKey(offset)}`;
+  });
+  return `${mode} ${bounds.join()} ${exclusion}`;
+}
+
+function compileFrame(
+  { mode, start, end, exclusion }: FrameRel,
+  orderBy: readonly SortKeyRel[],
+  env: RowEnv,
+): (frame: Frame) => FrameShape {
+  const [key] = orderBy;
+  const value = mode === 'range' && key !== undefined ? env.compile(key.expr) : undefined;
+  const isDescending = key?.isDescending ?? false;
+  const bounds = [
+    compileBound(start, { which: 'starting', isDescending }, env),
+    compileBound(end, { which: 'ending', isDescending }, env),
+  ] as const;
+  return (frame) => ({
+    mode,
+    exclusion,
+    start: bounds[0](frame),
+    end: bounds[1](frame),
+    order:
+      key === undefined || value === undefined
+        ? undefined
+        : { ...key, valueOf: (row) => value(row, frame) },
+  });
+}
+
+function compileBound(
+  { kind, offset, range }: FrameBoundRel,
+  { which, isDescending }: { readonly which: string; readonly isDescending: boolean },
+  env: RowEnv,
+): (frame: Frame) => FrameBound {
+  if (offset === undefined) return () => ({ kind, count: 0, compare: undefined });
+  const compiled: Compiled = env.compile(offset);
+  return (frame) => {
+    const value = compiled(NO_ROW, frame);
+    if (value === null) {
+      const message = `frame ${which} offset must not be null`;
+      throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, message);
+    }
+    if (range !== undefined) {
+      // In descending order, preceding rows have greater values.
+      const isBefore = (kind === 'preceding') !== isDescending;
+      return {
+        kind,
+        count: 0,
+        compare: (a, base) => range.compare(a, { base, offset: value, isBefore }, frame.ctx),
+      };
+    }
+    const count = Number(value);
+    if (count >= 0) return { kind, count, compare: undefined };
+    const message = `frame ${which} offset must not be negative`;
+    throw new SqlError(SQLSTATE.INVALID_PRECEDING_OR_FOLLOWING_SIZE, message);
+  };
+}
+
+// -- calls ----------------------------------------------------------------------------------------------------------
+
+function compileCall(
+  { fn, args, filter }: WindowCallRel,
+  shape: number,
+  env: RowEnv,
+): (frame: Frame) => WindowCall {
+  const compiled = args.map((arg) => env.compile(arg));
+  const condition = filter === undefined ? undefined : env.compile(filter);
+  return (frame) => {
+    const values = compiled.map((arg) => evaluateIn(arg, frame));
+    if (!('init' in fn)) return { kind: 'function', fn, args: values, shape };
+    return {
+      kind: 'aggregate',
+      shape,
+      call: {
+        aggregate: { ...fn, final: (state) => fn.final(state, frame.ctx) },
+        args: values,
+        distinct: undefined,
+        orderBy: [],
+        filter: condition === undefined ? undefined : predicateIn(condition, frame),
+      },
+    };
+  };
+}

@@ -1,0 +1,95 @@
+/** Finds the equi-join keys in join conditions, and compiles their hash keys. */
+import { must } from '../../../src/base/assert.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import { columnsIn, mayWait } from '../../algebra/walk.ts';
+import type { JoinKeyOf } from '../../exec/operators/join-operators.ts';
+import type { RowKey } from '../../exec/row-keys.ts';
+import { rowKeyFor, valueKeyFor } from '../../exec/row-keys.ts';
+import { isEquality } from '../../optimize/conditions.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import { FLOAT8, INT8, isIntegerType } from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import type { Compiled, Frame } from '../../compile/frame.ts';
+import { isSameShape } from '../../types/mixed-records.ts';
+
+/**
+ * An equality `left = right` in which each operand uses only its own side. The operands are compared as values of
+ * `type`.
+ */
+export interface EquiKey {
+  readonly left: Scalar;
+  readonly right: Scalar;
+  readonly type: SqlType;
+}
+
+export function equiKey(
+  conjunct: Scalar,
+  ids: { readonly left: ReadonlySet<ColumnId>; readonly right: ReadonlySet<ColumnId> },
+): EquiKey | undefined {
+  if (!isEquality(conjunct) || mayWait(conjunct)) return undefined;
+  const { left, right } = conjunct;
+  const type = keyType(left.type, right.type);
+  if (type === undefined) return undefined;
+  const uses = (scalar: Scalar, side: ReadonlySet<ColumnId>): boolean =>
+    [...columnsIn(scalar)].some((id) => side.has(id));
+  if (uses(left, ids.left) && !uses(left, ids.right) && uses(right, ids.right)) {
+    if (!uses(right, ids.left)) return { left, right, type };
+  }
+  if (uses(left, ids.right) && !uses(left, ids.left) && uses(right, ids.left)) {
+    if (!uses(right, ids.right)) return { left: right, right: left, type };
+  }
+  return undefined;
+}
+
+/** Returns a type whose hash keys decide equality between values of the two types, or undefined if there is none. */
+export function keyType(left: SqlType, right: SqlType): SqlType | undefined {
+  if (isSameShape(left, right)) return left;
+  if (isIntegerType(left) && isIntegerType(right)) return INT8;
+  return isFloat(left) && isFloat(right) ? FLOAT8 : undefined;
+}
+
+function isFloat({ name }: SqlType): boolean {
+  return name === 'float4' || name === 'float8';
+}
+
+/**
+ * Returns a function that computes the hash key of a list of values. The key is undefined if any value is NULL, because
+ * NULL matches nothing.
+ */
+export function matchKeyFor(
+  types: readonly SqlType[],
+): (values: readonly Datum[]) => RowKey | undefined {
+  const keyOf = rowKeyFor(types);
+  return (values) => (values.includes(null) ? undefined : (keyOf(values) ?? undefined));
+}
+
+/** Returns a function that computes a row's hash key in the given frame. */
+export function keyOfRow(
+  compiled: readonly Compiled[],
+  types: readonly SqlType[],
+  frame: Frame,
+): JoinKeyOf {
+  const keyOf = compileKey(compiled, types);
+  return (row) => keyOf(row, frame);
+}
+
+/** Returns a function that computes the hash key for a row and a frame. The key is undefined if any value is NULL. */
+export function compileKey(
+  compiled: readonly Compiled[],
+  types: readonly SqlType[],
+): (row: Row, frame: Frame) => RowKey | undefined {
+  const [only] = compiled;
+  if (only !== undefined && compiled.length === 1) {
+    const keyOfValue = valueKeyFor(must(types[0]));
+    return (row, frame) => {
+      const value = only(row, frame);
+      return value === null ? undefined : keyOfValue(value);
+    };
+  }
+  const keyOf = matchKeyFor(types);
+  const values = new Array<Datum>(compiled.length).fill(null);
+  return (row, frame) => {
+    for (let i = 0; i < values.length; i++) values[i] = must(compiled[i])(row, frame);
+    return keyOf(values);
+  };
+}

@@ -1,0 +1,64 @@
+/** Builds the plan for MERGE. Its WHEN clauses are compiled once here and executed by merge-rows.ts. */
+import type { MergeChange, MergeRule } from '../../algebra/change.ts';
+import type { ColumnId } from '../../algebra/scalar.ts';
+import { scalarsOfChange } from '../../algebra/change-parts.ts';
+import { columnsIn } from '../../algebra/walk.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import { checksKeys, isReferredTo } from '../../exec/constraints/referential-work.ts';
+import type { ChangeParts } from './change-plan.ts';
+import { compileSet, locatedSource, assignsIndexedColumn } from './change-writing.ts';
+import type { CaseStep, CaseWork } from './merge-rows.ts';
+import { mergeRows } from './merge-rows.ts';
+import type { PlanBuilder } from '../plan-builder.ts';
+import { compilePolicies } from './policy-checks.ts';
+import { rowShapesOf } from './row-shapes.ts';
+
+export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangeParts {
+  const { scan, cases } = change;
+  const { table } = scan;
+  const needed = new Set<ColumnId>(scan.columns.map((column) => column.id));
+  for (const scalar of scalarsOfChange(change)) columnsIn(scalar, needed);
+  const { source, env, target } = locatedSource(builder, change, needed);
+  const rowEnv = builder.env(scan.columns.map((column) => column.id));
+  const work = { target, cases: cases.map((rule) => compileCase(change, rule, env, rowEnv)) };
+  const isLinked = checksKeys(table) || isReferredTo(table);
+  return {
+    source,
+    title: `Merge on ${table.name}`,
+    details: [],
+    point: undefined,
+    isLinked,
+    write: (frame, writer) => mergeRows(source.open(frame), work, writer, frame),
+  };
+}
+
+function compileCase(
+  change: MergeChange,
+  { isMatched, condition, action, policyChecks }: MergeRule,
+  env: RowEnv,
+  rowEnv: RowEnv,
+): CaseWork {
+  const { scan } = change;
+  const shape = rowShapesOf(change)[action.kind === 'insert' ? 'insert' : 'update'];
+  const ofNew = policyChecks.filter(({ subject }) => subject === 'new row');
+  const ofTarget = policyChecks.filter(({ subject }) => subject !== 'new row');
+  const step = ((): CaseStep => {
+    switch (action.kind) {
+      case 'update': {
+        const isMoving = scan.tree !== undefined || assignsIndexedColumn(scan.table, action.set);
+        return { kind: 'update', set: compileSet(action.set, env), isMoving };
+      }
+      case 'insert':
+        return { kind: 'insert', values: action.values.map((each) => each && env.compile(each)) };
+      default:
+        return { kind: action.kind };
+    }
+  })();
+  return {
+    isMatched,
+    condition: condition && env.compileOffloading(condition),
+    step,
+    ofTarget: compilePolicies(ofTarget, rowEnv, shape),
+    ofNew: compilePolicies(ofNew, rowEnv, shape),
+  };
+}

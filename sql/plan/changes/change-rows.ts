@@ -1,0 +1,493 @@
+/**
+ * Executes INSERT, UPDATE and DELETE. Wherever the source could see the statement's own writes, it is read to the end
+ * before anything is written, so no row is visited twice (the Halloween problem). RETURNING rows are buffered until the
+ * change is complete. If a statement has several changes, all of them read the state from before the statement. A row
+ * that one change has written is skipped by the others.
+ */
+import type { Key } from '../../../src/base/span.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { SqlError, internalError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
+import { MemoryBudget } from '../../exec/memory-budget.ts';
+import type { Operator } from '../../exec/operator.ts';
+import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
+import type { RowConflict, RowWriter } from '../../exec/tables/table-writer.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { Compiled, Frame } from '../../compile/frame.ts';
+import type { CompiledPolicy } from './policy-checks.ts';
+import { enforcePolicies } from './policy-checks.ts';
+import { RowStore } from '../../exec/spill/row-store.ts';
+import { RowKeySet } from '../../exec/spill/row-key-set.ts';
+import { RowChanger } from '../../exec/triggers/row-changer.ts';
+import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
+import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
+
+export interface Changed {
+  readonly count: number;
+  /** The RETURNING rows, or undefined if there are none. */
+  readonly rows: RowStore | undefined;
+}
+
+/** Creates a row buffer for rows that are kept until the statement ends. */
+function createRowBuffer(what: string, { execution }: Frame): RowStore {
+  return new RowStore(new MemoryBudget(what, execution), execution);
+}
+
+/** Evaluates the RETURNING clause and buffers its rows. */
+class Returned {
+  rows: RowStore | undefined;
+  readonly #items: readonly Compiled[] | undefined;
+  readonly #frame: Frame;
+
+  constructor(items: readonly Compiled[] | undefined, frame: Frame) {
+    this.#items = items;
+    this.#frame = frame;
+  }
+
+  *addAll(rows: RowStore, yielder: Yielder): Steps<void> {
+    for (let i = 0; i < rows.count; i++) {
+      yield* this.add(yield* rows.get(i));
+      yield* yielder.after(1);
+    }
+  }
+
+  *add(row: Row): Steps<void> {
+    const items = this.#items;
+    if (items === undefined) return;
+    const out = yield* evaluating(() => items.map((item) => item(row, this.#frame)));
+    this.rows ??= createRowBuffer('RETURNING', this.#frame);
+    this.rows.add(out);
+  }
+
+  /** True if the change is in a WITH whose reader must consume each row before the next one is changed. */
+  get suspendsPerRow(): boolean {
+    return this.#items !== undefined && this.#frame.reader?.suspendsPerRow === true;
+  }
+
+  *suspendForReader(): Steps<void> {
+    if (this.rows !== undefined) yield* must(this.#frame.reader).suspendUntilRead(this.rows);
+  }
+}
+
+// -- INSERT ---------------------------------------------------------------------------------------------------------
+
+export interface InsertWork {
+  /** The value of each column. Undefined for the hidden row id, which is generated. */
+  readonly values: readonly (Compiled | undefined)[];
+  /** Row security policies that each new row must pass. */
+  readonly policies: readonly CompiledPolicy[];
+  readonly conflict: ConflictWork | undefined;
+  readonly returning: readonly Compiled[] | undefined;
+  /** True if RETURNING uses `ctid`. It then sees the row followed by its key. */
+  readonly returnsCtid: boolean;
+  /** True if the source or a policy may read the target table. All rows are then computed before any is written. */
+  readonly isSelfReading: boolean;
+  /** True if RETURNING has subqueries, which must see the tables as they were before the statement. */
+  readonly isReading: boolean;
+}
+
+export interface ConflictWork {
+  readonly arbiters: ReadonlySet<number> | undefined;
+  /**
+   * The DO UPDATE action, or undefined for DO NOTHING. Its expressions see the existing row followed by the proposed
+   * row.
+   */
+  readonly update:
+    | {
+        readonly set: readonly SetWork[];
+        readonly where: Compiled | undefined;
+        /** Row security policies for the existing row and for the updated row. */
+        readonly ofOld: readonly CompiledPolicy[];
+        readonly ofNew: readonly CompiledPolicy[];
+      }
+    | undefined;
+}
+
+export interface SetWork {
+  readonly ordinal: number;
+  readonly value: Compiled;
+}
+
+export function insertRows(
+  source: Operator,
+  work: InsertWork,
+  writer: RowWriter,
+  frame: Frame,
+): Steps<Changed> {
+  const inserter = new Inserter(work, writer, frame);
+  const { triggers } = frame.execution.related;
+  return withBufferedInserts(triggers, inserter, insertAll(source, work, inserter, frame));
+}
+
+function* insertAll(
+  source: Operator,
+  work: InsertWork,
+  inserter: Inserter,
+  frame: Frame,
+): Steps<Changed> {
+  const { execution } = frame;
+  const yielder = new Yielder(execution, ROWS_PER_WRITE);
+  const held = createRowBuffer('INSERT', frame);
+  const isReading = work.isReading && !readsPreStatementState(frame);
+  const isHeld = isReading || (work.isSelfReading && !readsPreStatementState(frame));
+  let batches = 0;
+  try {
+    for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
+      const isTrickling = batches++ > 0 && batch.length === 1;
+      for (const [i, given] of batch.entries()) {
+        const row = yield* inserter.rowOf(given, isTrickling ? undefined : batch.length - i);
+        if (row === undefined) continue;
+        if (!isHeld) yield* inserter.add(row);
+        else held.add(row);
+        if (inserter.returned.suspendsPerRow) {
+          yield* inserter.flush();
+          yield* inserter.returned.suspendForReader();
+        }
+        if (yielder.isDue()) yield* yielder.yieldNow();
+      }
+    }
+    if (isReading) yield* inserter.returnEarly(held, yielder);
+    for (let i = 0; i < held.count; i++) {
+      yield* inserter.add(yield* held.get(i));
+      yield* yielder.after(1);
+    }
+    yield* inserter.flush();
+  } finally {
+    source.close();
+    inserter.close();
+  }
+  return inserter.result();
+}
+
+class Inserter {
+  readonly #work: InsertWork;
+  readonly #writer: RowWriter;
+  readonly #frame: Frame;
+  readonly #txn: KvTxn;
+  readonly returned: Returned;
+  readonly #meter: BatchMeter;
+  /**
+   * Rows waiting to be written as a batch. A single-row insert locks its key, so that it waits for a concurrent insert
+   * of that key.
+   */
+  #batch: Row[] = [];
+  #count = 0;
+  /** Rows that this statement has inserted or updated: ON CONFLICT DO UPDATE must not meet them again. */
+  readonly #touched: RowKeySet;
+
+  constructor(work: InsertWork, writer: RowWriter, frame: Frame) {
+    this.#work = work;
+    this.#writer = writer;
+    this.#frame = frame;
+    this.#meter = new BatchMeter(frame.execution, WRITE_BATCH);
+    this.#txn = transactionOf(frame);
+    this.#touched = frame.execution.together?.written ?? new RowKeySet(this.#txn);
+    this.returned = new Returned(work.returning, frame);
+  }
+
+  /**
+   * Computes the row to insert, or returns undefined if a BEFORE trigger skips it. `left` is the number of rows that
+   * are certain to be evaluated, including this one (see `EvaluationWait.resolve`).
+   */
+  *rowOf(given: Row, left: number | undefined): Steps<Row | undefined> {
+    const evaluate = (): Row => rowOfValues(this.#work.values, given, this.#frame);
+    const { approver } = this.#writer;
+    const made = yield* evaluating(evaluate, this.#frame.execution.isOneOfMany ? undefined : left);
+    const approved = approver === undefined ? made : yield* approver.insert(made);
+    if (approved === undefined) return undefined;
+    const row = this.#writer.completed(approved);
+    yield* enforcePolicies(this.#work.policies, row, this.#frame);
+    return row;
+  }
+
+  *add(row: Row): Steps<void> {
+    if (this.#work.conflict !== undefined) {
+      yield* this.#insertOr(row, this.#work.conflict);
+      return;
+    }
+    this.#batch.push(this.#meter.add(row));
+    if (this.#meter.isFull) yield* this.flush();
+  }
+
+  *flush(): Steps<void> {
+    const rows = this.#batch;
+    if (rows.length === 0) return;
+    const { isFull } = this.#meter;
+    this.#meter.reset();
+    this.#batch = [];
+    const { isOneOfMany, hold } = this.#frame.execution;
+    const isAlone = rows.length === 1 && this.#count === 0 && !isOneOfMany;
+    if (hold !== undefined && !isFull && this.#count === 0) hold(this.#writer, rows);
+    else yield* this.#writer.insert(rows, isAlone);
+    this.#count += rows.length;
+    const { returning, isReading } = this.#work;
+    const isReturned = isReading && !readsPreStatementState(this.#frame);
+    if (returning === undefined || isReturned) return;
+    for (const [i, row] of rows.entries()) yield* this.#return(row, i);
+  }
+
+  #return(row: Row, index = 0): Steps<void> {
+    const { returnsCtid } = this.#work;
+    return this.returned.add(returnsCtid ? [...row, this.#writer.writtenKey(row, index)] : row);
+  }
+
+  /** Evaluates RETURNING for rows that have not been written yet. */
+  *returnEarly(rows: RowStore, yielder: Yielder): Steps<void> {
+    for (let i = 0; i < rows.count; i++) {
+      yield* this.#return(yield* rows.get(i));
+      yield* yielder.after(1);
+    }
+  }
+
+  close(): void {
+    if (this.#frame.execution.together === undefined) this.#touched.close();
+  }
+
+  result(): Changed {
+    return { count: this.#count, rows: this.returned.rows };
+  }
+
+  *#insertOr(row: Row, conflict: ConflictWork): Steps<void> {
+    const writer = this.#writer;
+    yield* evaluating(() => writer.checkRow(row));
+    const found = yield* writer.conflictOf(row, conflict.arbiters, true);
+    if (found === undefined) {
+      yield* wait(writer.insertChecked(row));
+      this.#touched.add(writer.keyOf(row));
+      this.#count++;
+      yield* this.#return(row);
+      return;
+    }
+    if (conflict.update !== undefined) yield* this.#update(found, row, conflict.update);
+  }
+
+  *#update(
+    { key, value: known }: RowConflict,
+    row: Row,
+    update: NonNullable<ConflictWork['update']>,
+  ): Steps<void> {
+    const frame = this.#frame;
+    // A conflict on the primary key has already locked and read the row.
+    const value = known ?? (yield* this.#lockedValue(key));
+    if (this.#touched.has(key) || (yield* this.#isWrittenByRoutine(key, value))) {
+      throw new SqlError(
+        SQLSTATE.CARDINALITY_VIOLATION,
+        'ON CONFLICT DO UPDATE command cannot affect row a second time',
+        {
+          hint:
+            'Ensure that no rows proposed for insertion within the same command have ' +
+            'duplicate constrained values.',
+        },
+      );
+    }
+    const before = this.#writer.rowOf({ key, value });
+    const changer = new RowChanger(this.#writer, this.#txn, frame.execution.related.triggers);
+    const both = [...before, ...row];
+    const { where } = update;
+    // Check the policies first, so that no expression is evaluated on a row that the user may not see.
+    yield* enforcePolicies(update.ofOld, before, frame);
+    if (where !== undefined && !(yield* evaluating(() => where(both, frame) === true))) return;
+    const given = yield* evaluating(() => assigned(before, update.set, both, frame));
+    // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
+    if (this.#touched.has(key)) return;
+    const after = yield* changer.updated({ key, row: before }, given);
+    if (after === undefined) return;
+    yield* enforcePolicies(update.ofNew, after, frame);
+    yield* changer.confirm({ key, row: before }, 'updated');
+    yield* this.#writer.update(key, before, after);
+    this.#touched.add(this.#writer.keyOf(after));
+    this.#count++;
+    yield* this.#return(after);
+  }
+
+  /**
+   * Checks whether a trigger or function of this statement has written the row, in a version that the statement cannot
+   * see.
+   */
+  *#isWrittenByRoutine(key: Key, value: Uint8Array): Steps<boolean> {
+    const { reads } = this.#frame.execution;
+    if (reads === undefined || !this.#txn.wrote(key)) return false;
+    const seen = yield* wait(reads.get(key, this.#writer.codecAt(key).fence));
+    return seen === undefined || Buffer.compare(seen, value) !== 0;
+  }
+
+  *#lockedValue(key: Key): Steps<Uint8Array> {
+    const { lock } = this.#frame.execution;
+    const [locked] = yield* wait(this.#txn.lock([key], this.#writer.codecAt(key).fence, lock));
+    if (locked?.value !== undefined) return locked.value;
+    throw internalError('the conflicting row does not exist');
+  }
+}
+
+/** Computes a new row. `seen` is the input row for the value expressions. */
+export function rowOfValues(values: InsertWork['values'], seen: Row, frame: Frame): Row {
+  const { kv } = frame.execution;
+  return values.map((value) => (value === undefined ? kv.uniqueInt() : value(seen, frame)));
+}
+
+export function assigned(before: Row, set: readonly SetWork[], seen: Row, frame: Frame): Row {
+  const after = [...before];
+  for (const { ordinal, value } of set) after[ordinal] = value(seen, frame);
+  return after;
+}
+
+// -- UPDATE and DELETE ------------------------------------------------------------------------------------------------
+
+/** The slots of the target table's columns and key in the source rows. */
+export interface TargetSlots {
+  readonly columns: readonly number[];
+  readonly key: number;
+}
+
+export interface UpdateWork {
+  readonly target: TargetSlots;
+  readonly policies: readonly CompiledPolicy[];
+  /** True if the expressions have subqueries, which must see the tables as they were before the statement. */
+  readonly isReading: boolean;
+  readonly set: readonly SetWork[];
+  /** RETURNING expressions. They see the source row with the new values in place of the old ones. */
+  readonly returning: readonly Compiled[] | undefined;
+  /** True if RETURNING uses `ctid`. It then also sees the new key. */
+  readonly returnsCtid: boolean;
+}
+
+export function* updateRows(
+  source: Operator,
+  work: UpdateWork,
+  writer: RowWriter,
+  frame: Frame,
+): Steps<Changed> {
+  const { target } = work;
+  const changer = changerOf(writer, frame);
+  const rows = yield* targetRows(source, target, frame);
+  const returned = new Returned(work.returning, frame);
+  const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
+  /** Postponed writes. Each entry holds the old row, the new row and the key. */
+  const held = createRowBuffer('UPDATE', frame);
+  const { together } = frame.execution;
+  const isHeld = work.isReading && !readsPreStatementState(frame);
+  let count = 0;
+  for (let i = 0; i < rows.count; i++) {
+    const row = yield* rows.get(i);
+    const before = target.columns.map((slot) => row[slot] ?? null);
+    const given = yield* evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
+    // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
+    const key = row[target.key] as Key;
+    if (together?.written.has(key) === true) continue;
+    const read = { key, row: before };
+    const after = yield* changer.updated(read, given);
+    if (after === undefined) continue;
+    count++;
+    if (work.policies.length > 0) {
+      yield* enforcePolicies(work.policies, after, frame);
+      yield* changer.confirm(read, 'updated');
+    }
+    if (isHeld) held.add([...before, ...after, key]);
+    else yield* writer.update(key, before, after);
+    if (work.returning !== undefined) {
+      const seen = replaced(row, target, after);
+      if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);
+      yield* returned.add(seen);
+    }
+    if (returned.suspendsPerRow) yield* returned.suspendForReader();
+    yield* yielder.after(1);
+  }
+  const width = target.columns.length;
+  for (let i = 0; i < held.count; i++) {
+    const row = yield* held.get(i);
+    yield* writer.update(row.at(-1) as Key, row.slice(0, width), row.slice(width, -1));
+    yield* yielder.after(1);
+  }
+  // Release the buffers now, because cascades and triggers run next and need the memory.
+  rows.close();
+  held.close();
+  return { count, rows: returned.rows };
+}
+
+/** Returns a source row with the new values of the target table's columns. */
+export function replaced(row: Row, target: TargetSlots, after: Row): Datum[] {
+  const out: Datum[] = [...row];
+  target.columns.forEach((slot, ordinal) => {
+    out[slot] = after[ordinal] ?? null;
+  });
+  return out;
+}
+
+export interface DeleteWork {
+  readonly target: TargetSlots;
+  /** True if RETURNING has subqueries, which must see the tables as they were before the statement. */
+  readonly isReading: boolean;
+  readonly returning: readonly Compiled[] | undefined;
+}
+
+export function* deleteRows(
+  source: Operator,
+  work: DeleteWork,
+  writer: RowWriter,
+  frame: Frame,
+): Steps<Changed> {
+  const { target } = work;
+  const changer = changerOf(writer, frame);
+  const rows = yield* targetRows(source, target, frame);
+  const returned = new Returned(work.returning, frame);
+  const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
+  const { together } = frame.execution;
+  const isReturned = work.isReading && !readsPreStatementState(frame);
+  if (isReturned) yield* returned.addAll(rows, yielder);
+  let count = 0;
+  for (let i = 0; i < rows.count; i++) {
+    const row = yield* rows.get(i);
+    const key = row[target.key] as Key;
+    if (together?.written.has(key) === true) continue;
+    const before = target.columns.map((slot) => row[slot] ?? null);
+    if (!(yield* changer.mayRemove({ key, row: before, slots: target.columns }))) continue;
+    count++;
+    yield* wait(writer.remove(key, before));
+    if (!isReturned) yield* returned.add(row);
+    if (returned.suspendsPerRow) yield* returned.suspendForReader();
+    yield* yielder.after(1);
+  }
+  rows.close();
+  return { count, rows: returned.rows };
+}
+
+/** Reads all rows to change. If a join returns a target row several times, only the first occurrence is kept. */
+function* targetRows(source: Operator, target: TargetSlots, frame: Frame): Steps<RowStore> {
+  const { execution } = frame;
+  const yielder = new Yielder(execution);
+  const rows = createRowBuffer('UPDATE or DELETE', frame);
+  const keys = new RowKeySet(transactionOf(frame));
+  try {
+    for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
+      for (const row of batch) {
+        const key = must(row[target.key], 'the row has no key') as Key;
+        if (keys.has(key)) continue;
+        keys.add(key);
+        rows.add(row);
+      }
+      yield* yielder.after(batch.length);
+    }
+  } finally {
+    source.close();
+    keys.close();
+  }
+  return rows;
+}
+
+/** Checks whether the statement's reads already see the state from before the statement, regardless of its writes. */
+function readsPreStatementState({ execution }: Frame): boolean {
+  return execution.together !== undefined || execution.reads !== undefined;
+}
+
+export function changerOf(writer: RowWriter, frame: Frame): RowChanger {
+  const { related, firstWriteCount } = frame.execution;
+  return new RowChanger(writer, transactionOf(frame), related.triggers, firstWriteCount);
+}
+
+function transactionOf({ execution }: Frame): KvTxn {
+  return must(execution.txn, 'cannot modify rows without a transaction');
+}

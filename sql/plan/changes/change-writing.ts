@@ -1,0 +1,195 @@
+/**
+ * Code shared by the plans of data-modifying statements: locating the target rows, creating row writers, and running
+ * triggers and foreign key actions.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { Assignment, Change } from '../../algebra/change.ts';
+import { stepsOfChange } from '../../algebra/change-parts.ts';
+import type { ColumnId } from '../../algebra/scalar.ts';
+import type { ScanRel } from '../../algebra/rel.ts';
+import { outputIds } from '../../algebra/rel.ts';
+import { columnsIn } from '../../algebra/walk.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Compiled, Frame } from '../../compile/frame.ts';
+import { txnOf } from '../../compile/frame.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import type { RowShapes } from '../../exec/constraints/constraint-details.ts';
+import { ReferentialWork } from '../../exec/constraints/referential-work.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
+import type { CompiledCheck, RowWatcher, RowWriter } from '../../exec/tables/table-writer.ts';
+import { TableWriter } from '../../exec/tables/table-writer.ts';
+import type { Row } from '../../types/datum.ts';
+import type { Changed, SetWork, TargetSlots } from './change-rows.ts';
+import type { PlanBuilder } from '../plan-builder.ts';
+import type { PlanNode } from '../plan-node.ts';
+import type { ChangeScope, TableChange } from '../../exec/triggers/statement-triggers.ts';
+import { mayOffload } from '../../compile/costly-calls.ts';
+
+export interface TableCheck {
+  readonly name: string;
+  readonly condition: Compiled;
+  /** True if the condition may wait, look up object names or change a setting. The single-row routes cannot run it. */
+  readonly needsSession?: boolean | undefined;
+  /** True for the WITH CHECK OPTION condition of a view. `name` is then the view's name. */
+  readonly isOfView?: boolean | undefined;
+}
+
+export function compileSet(set: readonly Assignment[], env: RowEnv): SetWork[] {
+  const offloads = mayOffload(set.map(({ expr }) => expr));
+  return set.map(({ ordinal, expr }) => ({
+    ordinal,
+    value: env.compileOffloading(expr, offloads),
+  }));
+}
+
+export type WriterIn = (
+  frame: Frame,
+  work: ReferentialWork,
+  scope: ChangeScope,
+) => Steps<RowWriter>;
+
+interface WatchedChange {
+  readonly named: TableChange;
+  readonly writerOf: WriterIn;
+  readonly write: (frame: Frame, writer: RowWriter) => Steps<Changed>;
+}
+
+/**
+ * Runs a change between its statement-level triggers, and then runs the queued foreign key actions and AFTER triggers.
+ */
+export function* withReferences(change: WatchedChange, frame: Frame): Steps<Changed> {
+  const work = referentialWork(frame);
+  const scope = work.scopeOf(change.named);
+  frame.execution.firstWriteCount ??= work.ports.tables.triggers.writeCount;
+  yield* scope.begin();
+  const changed = yield* change.write(frame, yield* change.writerOf(frame, work, scope));
+  scope.end();
+  if (frame.execution.together === undefined) yield* work.finish();
+  return changed;
+}
+
+/** Describes the change for its triggers: the table, the events and the updated columns. */
+export function tableChangeOf(change: Change): TableChange {
+  const { table, tree } = change.kind === 'insert' ? change : change.scan;
+  const steps = stepsOfChange(change);
+  const set = steps.flatMap((step) => (step.kind === 'update' ? step.set : []));
+  return {
+    table,
+    tree,
+    events: EVENTS.filter((event) => steps.some(({ kind }) => kind === event)),
+    columns: set.map(({ ordinal }) => must(table.columns[ordinal]).name),
+    isMerge: change.kind === 'merge',
+  };
+}
+
+const EVENTS = ['insert', 'update', 'delete'] as const;
+
+export function referentialWork(frame: Frame): ReferentialWork {
+  const { execution } = frame;
+  const { signal, workMemBytes, lock, isInBlock, evalContext: ctx, related: tables } = execution;
+  const { together } = execution;
+  const work =
+    together?.references ??
+    new ReferentialWork({
+      signal,
+      workMemBytes,
+      lock,
+      isInBlock,
+      ctx,
+      tables,
+      txn: txnOf(frame),
+      reads: execution.reads,
+      hasSeveralChanges: together !== undefined,
+      newRowId: () => execution.kv.uniqueInt(),
+      pause: () => execution.pause(),
+      slice: execution.slice,
+      memory: execution.memory,
+      scratch: execution.scratch,
+    });
+  // The changes of one statement share this work, because constraints are checked against their combined result.
+  if (together !== undefined) together.references = work;
+  return work;
+}
+
+/** Checks whether the assignments write a referencing column of a foreign key. */
+export function assignsForeignKey(table: TableDescriptor, set: readonly Assignment[]): boolean {
+  return set.some(({ ordinal }) =>
+    table.foreignKeys.some((key) => key.columnIds.includes(must(table.columns[ordinal]).id)),
+  );
+}
+
+/** Checks whether the assignments write a column of the primary key or of an index. */
+export function assignsIndexedColumn(table: TableDescriptor, set: readonly Assignment[]): boolean {
+  const { primaryOrdinals, indexes } = codecOf(table);
+  return set.some(
+    ({ ordinal }) =>
+      primaryOrdinals.includes(ordinal) ||
+      indexes.some((index) => index.ordinals.includes(ordinal)),
+  );
+}
+
+/** Builds the source of a change with the columns that it needs, and locates the target table's columns in its rows. */
+export function locatedSource(
+  builder: PlanBuilder,
+  change: Exclude<Change, { kind: 'insert' }>,
+  needed: Set<ColumnId>,
+): { readonly source: PlanNode; readonly env: RowEnv; readonly target: TargetSlots } {
+  needed.add(change.scan.keyColumn.id);
+  const given = outputIds(change.source);
+  for (const { expr } of change.returning ?? []) columnsIn(expr, needed);
+  const wanted = new Set([...needed].filter((id) => given.has(id)));
+  const source = builder.build(change.source, wanted);
+  const env = builder.env(source.columns);
+  return { source, env, target: targetSlots(change.scan, env) };
+}
+
+function targetSlots(scan: ScanRel, env: RowEnv): TargetSlots {
+  return {
+    columns: scan.columns.map((column) => env.slotOf(column.id) ?? -1),
+    key: must(env.slotOf(scan.keyColumn.id)),
+  };
+}
+
+const NO_CHECKS: readonly CompiledCheck[] = [];
+
+export type WriterOf = (frame: Frame) => TableWriter;
+
+/** The checks that written rows must satisfy, and how a failing row is shown in an error. */
+export interface RowRules {
+  readonly checks: readonly TableCheck[];
+  readonly shapes: RowShapes | undefined;
+}
+
+export function writerFor(
+  table: TableDescriptor,
+  { checks, shapes }: RowRules,
+  frame: Frame,
+  watcher: RowWatcher | undefined,
+): TableWriter {
+  const { execution } = frame;
+  return new TableWriter(table, {
+    txn: txnOf(frame),
+    lock: execution.lock,
+    format: execution.evalContext,
+    shapes,
+    isInBlock: execution.isInBlock,
+    watcher,
+    written: execution.together?.written,
+    checks: compiledChecks(checks, frame),
+  });
+}
+
+export function compiledChecks(
+  checks: readonly TableCheck[],
+  frame: Frame,
+): readonly CompiledCheck[] {
+  return checks.length === 0
+    ? NO_CHECKS
+    : checks.map(({ name, condition, isOfView = false }): CompiledCheck => {
+        const holds = isOfView
+          ? (row: Row): boolean => condition(row, frame) === true
+          : (row: Row): boolean => condition(row, frame) !== false;
+        return { name, isOfView, holds };
+      });
+}

@@ -1,0 +1,190 @@
+/**
+ * Executes MERGE. Its source reads the tables as they were before the statement. Rows are processed in source order.
+ * Inserts are batched as long as no update or delete between them could interfere.
+ */
+import type { Key } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { Compiled, Frame } from '../../compile/frame.ts';
+import { txnOf } from '../../compile/frame.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
+import type { Operator } from '../../exec/operator.ts';
+import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
+import { lockRowsAt } from '../../exec/operators/scan-operators.ts';
+import type { RowWriter } from '../../exec/tables/table-writer.ts';
+import type { Row } from '../../types/datum.ts';
+import type { Changed, InsertWork, SetWork, TargetSlots } from './change-rows.ts';
+import { assigned, changerOf, rowOfValues } from './change-rows.ts';
+import type { CompiledPolicy } from './policy-checks.ts';
+import { enforcePolicies } from './policy-checks.ts';
+import type { CodecAt } from '../../exec/operators/scan-operators.ts';
+import type { RowChanger } from '../../exec/triggers/row-changer.ts';
+import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
+import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
+
+export interface MergeWork {
+  /** The slots of the target row. The key is NULL in source rows that have no match. */
+  readonly target: TargetSlots;
+  readonly cases: readonly CaseWork[];
+}
+
+export interface CaseWork {
+  readonly isMatched: boolean;
+  readonly condition: Compiled | undefined;
+  readonly step: CaseStep;
+  /** Row security policies for the existing row and for the row that is written. */
+  readonly ofTarget: readonly CompiledPolicy[];
+  readonly ofNew: readonly CompiledPolicy[];
+}
+
+export type CaseStep =
+  | { readonly kind: 'nothing' | 'delete' }
+  /** `isMoving` is true if the update may change the primary key or an index entry. */
+  | { readonly kind: 'update'; readonly set: readonly SetWork[]; readonly isMoving: boolean }
+  | { readonly kind: 'insert'; readonly values: InsertWork['values'] };
+
+/** Number of source rows whose targets are locked in one batch. */
+const BATCH_ROWS = 500;
+
+export function mergeRows(
+  source: Operator,
+  work: MergeWork,
+  writer: RowWriter,
+  frame: Frame,
+): Steps<Changed> {
+  const merger = new Merger(work, writer, frame);
+  return withBufferedInserts(
+    frame.execution.related.triggers,
+    merger,
+    mergeAll(source, merger, frame),
+  );
+}
+
+function* mergeAll(source: Operator, merger: Merger, frame: Frame): Steps<Changed> {
+  const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
+  try {
+    for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
+      for (let at = 0; at < batch.length; at += BATCH_ROWS) {
+        const rows = batch.slice(at, at + BATCH_ROWS);
+        yield* merger.add(rows);
+        yield* yielder.after(rows.length);
+      }
+    }
+    yield* merger.flush();
+  } finally {
+    source.close();
+  }
+  return { count: merger.count, rows: undefined };
+}
+
+interface Chosen {
+  readonly row: Row;
+  readonly rule: CaseWork;
+}
+
+class Merger {
+  readonly #work: MergeWork;
+  readonly #writer: RowWriter;
+  readonly #frame: Frame;
+  readonly #changer: RowChanger;
+  readonly #meter: BatchMeter;
+  #inserted: Row[] = [];
+  count = 0;
+
+  constructor(work: MergeWork, writer: RowWriter, frame: Frame) {
+    this.#work = work;
+    this.#writer = writer;
+    this.#frame = frame;
+    this.#meter = new BatchMeter(frame.execution, WRITE_BATCH);
+    this.#changer = changerOf(writer, frame);
+  }
+
+  *add(rows: readonly Row[]): Steps<void> {
+    const chosen: Chosen[] = [];
+    for (const row of rows) {
+      const rule = yield* this.#ruleFor(row);
+      if (rule !== undefined && rule.step.kind !== 'nothing') chosen.push({ row, rule });
+    }
+    yield* this.#lock(chosen);
+    for (const each of chosen) if (yield* this.#do(each)) this.count++;
+  }
+
+  *flush(): Steps<void> {
+    const rows = this.#inserted;
+    if (rows.length === 0) return;
+    this.#inserted = [];
+    this.#meter.reset();
+    yield* this.#writer.insert(rows, rows.length === 1 && this.count === 1);
+  }
+
+  *#ruleFor(row: Row): Steps<CaseWork | undefined> {
+    const isMatched = this.#keyOf(row) !== null;
+    for (const rule of this.#work.cases) {
+      if (rule.isMatched !== isMatched) continue;
+      const { condition } = rule;
+      if (condition === undefined) return rule;
+      if (yield* evaluating(() => condition(row, this.#frame) === true)) return rule;
+    }
+    return undefined;
+  }
+
+  #keyOf(row: Row): Key | null {
+    return (row[this.#work.target.key] ?? null) as Key | null;
+  }
+
+  /** Locks the matched rows. If one of them has changed since it was read, this throws and the statement restarts. */
+  *#lock(chosen: readonly Chosen[]): Steps<void> {
+    const keys = new Set(chosen.map(({ row }) => this.#keyOf(row)).filter((key) => key !== null));
+    if (keys.size === 0) return;
+    const { lock } = this.#frame.execution;
+    const codecAt: CodecAt = (key) => this.#writer.codecAt(key);
+    yield* lockRowsAt(txnOf(this.#frame), [...keys].sort(), codecAt, lock);
+  }
+
+  /** Executes the chosen action for one row. Returns false if a BEFORE trigger skips the row. */
+  *#do({ row, rule }: Chosen): Steps<boolean> {
+    const { step, ofTarget, ofNew } = rule;
+    const frame = this.#frame;
+    if (step.kind === 'insert') {
+      const given = yield* evaluating(() => rowOfValues(step.values, row, frame));
+      const { approver } = this.#writer;
+      const approved = approver === undefined ? given : yield* approver.insert(given);
+      if (approved === undefined) return false;
+      const made = this.#writer.completed(approved);
+      yield* enforcePolicies(ofNew, made, frame);
+      this.#inserted.push(this.#meter.add(made));
+      if (this.#meter.isFull) yield* this.flush();
+      return true;
+    }
+    const key = this.#keyOf(row);
+    if (key === null) return true;
+    if (frame.execution.together?.written.has(key) === true) throw secondTime();
+    const before = this.#work.target.columns.map((slot) => row[slot] ?? null);
+    yield* enforcePolicies(ofTarget, before, frame);
+    if (step.kind === 'update') {
+      const given = yield* evaluating(() => assigned(before, step.set, row, frame));
+      // The `approver` may delete a row whose key changes. Flush first, so that an earlier insert still conflicts with
+      // that row.
+      if (step.isMoving && this.#writer.approver !== undefined) yield* this.flush();
+      const after = yield* this.#changer.updated({ key, row: before }, given);
+      if (after === undefined) return false;
+      yield* enforcePolicies(ofNew, after, frame);
+      yield* this.#changer.confirm({ key, row: before }, 'updated');
+      if (step.isMoving || this.#writer.table.triggers !== undefined) yield* this.flush();
+      yield* this.#writer.update(key, before, after);
+    } else {
+      yield* this.flush();
+      if (!(yield* this.#changer.mayRemove({ key, row: before }))) return false;
+      yield* wait(this.#writer.remove(key, before));
+    }
+    return true;
+  }
+}
+
+function secondTime(): SqlError {
+  const message = 'MERGE command cannot affect row a second time';
+  const hint = 'Ensure that not more than one source row matches any one target row.';
+  return new SqlError(SQLSTATE.CARDINALITY_VIOLATION, message, { hint });
+}

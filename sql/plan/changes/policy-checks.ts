@@ -1,0 +1,63 @@
+/**
+ * Enforces row security policies and view check options on written rows. A row must pass the policies before any
+ * constraint is checked.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { PolicyCheck } from '../../algebra/change.ts';
+import type { Compiled, Frame } from '../../compile/frame.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import { SqlError, viewViolation } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
+import type { Row } from '../../types/datum.ts';
+import type { RowShape } from '../../exec/constraints/constraint-details.ts';
+import { rowDetail } from '../../exec/constraints/constraint-details.ts';
+
+export interface CompiledPolicy {
+  readonly check: PolicyCheck;
+  readonly condition: Compiled;
+  readonly shape: RowShape;
+}
+
+/** Compiles policy conditions. `env` must describe the table's columns. */
+export function compilePolicies(
+  checks: readonly PolicyCheck[],
+  env: RowEnv,
+  shape: RowShape,
+): CompiledPolicy[] {
+  return checks.map((check) => ({
+    check,
+    condition: env.compileOffloading(check.condition),
+    shape,
+  }));
+}
+
+/**
+ * Throws 42501, 44000 or 55000 for the first policy or view check that `row` violates. `row` must contain all columns
+ * of the table.
+ */
+export function* enforcePolicies(
+  policies: readonly CompiledPolicy[],
+  row: Row,
+  frame: Frame,
+): Steps<void> {
+  for (const { check, condition, shape } of policies) {
+    if (yield* evaluating(() => condition(row, frame) === true)) continue;
+    if (check.isOfView !== true) throw policyViolation(check);
+    if (check.subject === 'row in conflict') throw notVisible(check.table);
+    throw viewViolation(check.table, rowDetail(shape.table, row, frame.ctx, shape));
+  }
+}
+
+function notVisible(view: string): SqlError {
+  const message = `conflicting row is not visible through view "${view}"`;
+  return new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+}
+
+function policyViolation({ table, policy, subject }: PolicyCheck): SqlError {
+  const name = policy === undefined ? '' : ` "${policy}"`;
+  const which = `${name}${subject === 'new row' ? '' : ' (USING expression)'}`;
+  const what = subject === 'target row' ? subject : 'new row';
+  const message = `${what} violates row-level security policy${which} for table "${table}"`;
+  return new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
+}

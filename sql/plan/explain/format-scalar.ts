@@ -1,0 +1,92 @@
+/** Formats expressions for EXPLAIN. The output resembles SQL but is not meant to be parsed. */
+import { unreachable } from '../../../src/base/assert.ts';
+import type { Scalar } from '../../algebra/scalar.ts';
+import type { SortKeyRel } from '../../algebra/rel.ts';
+import { DEFAULT_FORMAT } from '../../types/format-context.ts';
+import { formatType, isIntegerType } from '../../types/sql-type.ts';
+import { encodeText } from '../../types/text-format.ts';
+
+const LONG_LIST_SHOWN = 100;
+
+export function formatScalar(scalar: Scalar): string {
+  const show = formatScalar;
+  switch (scalar.kind) {
+    case 'constant':
+      return formatConstant(scalar);
+    case 'parameter':
+      return `$${scalar.index + 1}`;
+    case 'column':
+      return scalar.name;
+    case 'collate':
+      return `${show(scalar.operand)} COLLATE "${scalar.type.collation?.name}"`;
+    case 'cast':
+      return scalar.cast.isRelabel
+        ? show(scalar.operand)
+        : `${show(scalar.operand)}::${formatType(scalar.type)}`;
+    case 'unary':
+      return `${scalar.operator.symbol}${show(scalar.operand)}`;
+    case 'binary':
+      return `(${show(scalar.left)} ${scalar.operator.symbol} ${show(scalar.right)})`;
+    case 'chain': {
+      const steps = scalar.steps.map(({ operator, right }) => `${operator.symbol} ${show(right)}`);
+      return `(${show(scalar.first)} ${steps.join(' ')})`;
+    }
+    case 'call':
+      return `${scalar.fn.name}(${scalar.args.map(show).join(', ')})`;
+    case 'and':
+    case 'or':
+      return `(${scalar.operands.map(show).join(` ${scalar.kind.toUpperCase()} `)})`;
+    case 'not':
+      return `NOT ${show(scalar.operand)}`;
+    case 'is null':
+      return `${show(scalar.operand)} IS ${scalar.negated ? 'NOT ' : ''}NULL`;
+    case 'is boolean': {
+      const value = String(scalar.value).toUpperCase();
+      return `${show(scalar.operand)} IS ${scalar.negated ? 'NOT ' : ''}${value}`;
+    }
+    case 'is distinct': {
+      const word = scalar.negated ? 'IS NOT DISTINCT FROM' : 'IS DISTINCT FROM';
+      return `(${show(scalar.left)} ${word} ${show(scalar.right)})`;
+    }
+    case 'tested':
+      return 'operand';
+    case 'case':
+      return 'CASE ... END';
+    case 'coalesce':
+    case 'greatest':
+    case 'least':
+      return `${scalar.kind.toUpperCase()}(${scalar.operands.map(show).join(', ')})`;
+    case 'nullif':
+      return `NULLIF(${show(scalar.left)}, ${show(scalar.right)})`;
+    case 'in': {
+      const shown = scalar.isLong === true ? scalar.items.slice(0, LONG_LIST_SHOWN) : scalar.items;
+      const more = scalar.items.length - shown.length;
+      const items = shown.map(show).join(', ') + (more > 0 ? `, and ${more} more` : '');
+      return `${show(scalar.operand)} ${scalar.negated ? 'NOT ' : ''}IN (${items})`;
+    }
+    case 'quantified': {
+      const quantifier = scalar.quantifier.toUpperCase();
+      return `(${show(scalar.left)} ${scalar.operator.symbol} ${quantifier} (${show(scalar.right)}))`;
+    }
+    case 'subquery':
+      return `(${scalar.mode} subquery)`;
+    default:
+      return unreachable(scalar);
+  }
+}
+
+function formatConstant(scalar: Extract<Scalar, { kind: 'constant' }>): string {
+  const { type, value } = scalar;
+  if (value === null) return 'NULL';
+  if (typeof value === 'boolean') return String(value);
+  const text = encodeText(type, value, DEFAULT_FORMAT);
+  if (isIntegerType(type) || type.name === 'numeric') return text;
+  return `'${text.replaceAll("'", "''")}'`;
+}
+
+export function formatSortKey(key: SortKeyRel): string {
+  const direction = key.isDescending ? ' DESC' : '';
+  const isUsual = key.isNullsFirst === key.isDescending;
+  const nulls = isUsual ? '' : key.isNullsFirst ? ' NULLS FIRST' : ' NULLS LAST';
+  return `${formatScalar(key.expr)}${direction}${nulls}`;
+}
