@@ -3,9 +3,9 @@
  * volatility.
  */
 import { unreachable } from '../../src/base/assert.ts';
-import { ADVISORY_FUNCTIONS } from '../functions/advisory-functions.ts';
-import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/statistics-functions.ts';
-import { STORED_SIZE_FUNCTIONS } from '../functions/stored-size-functions.ts';
+import { ADVISORY_FUNCTIONS } from '../functions/system/advisory-functions.ts';
+import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/system/statistics-functions.ts';
+import { STORED_SIZE_FUNCTIONS } from '../functions/system/stored-size-functions.ts';
 import { columnsOfChange, mapChange, scalarsOfChange } from './change-parts.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
 import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } from './rel.ts';

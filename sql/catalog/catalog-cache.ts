@@ -12,7 +12,7 @@
 import type { Descriptor, TableDescriptor } from './descriptors.ts';
 import { keyNameOf } from './descriptors.ts';
 import type { AutoStatistics, TableStatistics } from './statistics.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { DatabaseKeys } from './catalog-keys.ts';
 import { DecodedDescriptors } from './decoded-descriptors.ts';
 import { rolesIn } from './roles/databases.ts';

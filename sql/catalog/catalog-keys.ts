@@ -26,7 +26,7 @@
 import type { Key, Span } from '../../src/base/span.ts';
 import { prefixSpan } from '../../src/base/span.ts';
 import { CATALOG_SPAN, encodeId } from '../../src/base/kv/keyspace.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
 
 const ROOT = CATALOG_SPAN.start;
 

@@ -2,7 +2,7 @@
  * The hash function for hash partitioning. For the common types it matches PostgreSQL's, so that the rows of a
  * PostgreSQL dump fit their partitions.
  */
-import { hashBytes } from '../functions/text-hash.ts';
+import { hashBytes } from '../functions/text/text-hash.ts';
 import { encodeKeyPiece } from '../rowcodec/row-key.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';

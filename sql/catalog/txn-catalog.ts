@@ -16,7 +16,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { CatalogCache, seenFrom } from './catalog-cache.ts';
 import {
   DatabaseKeys,

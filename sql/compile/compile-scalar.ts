@@ -21,7 +21,7 @@ import type {
   SubqueryScalar,
   CastScalar,
 } from '../algebra/scalar.ts';
-import { isPlainComparison } from '../functions/operators.ts';
+import { isPlainComparison } from '../functions/operators/operators.ts';
 import { comparatorFor, groupKeyFor, isSameKey } from '../types/compare.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { Compiled, Frame } from './frame.ts';

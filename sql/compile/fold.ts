@@ -13,7 +13,7 @@ import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
 import type { Frame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
-import { resolveBinary } from '../functions/operators.ts';
+import { resolveBinary } from '../functions/operators/operators.ts';
 import { DATE } from '../types/sql-type.ts';
 import { MICROS_PER_DAY } from '../types/calendar.ts';
 import { isImmutable } from '../algebra/walk.ts';

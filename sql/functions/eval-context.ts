@@ -6,13 +6,13 @@
 import type { Key, Span } from '../../src/base/span.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { ObjectNames, ReadContext } from '../types/format-context.ts';
-import type { Addresses } from './socket-address.ts';
-import type { PartitionHooks } from './partition-functions.ts';
+import type { Addresses } from './system/socket-address.ts';
+import type { PartitionHooks } from './system/partition-functions.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
-import type { RoutineHooks } from './routine-functions.ts';
+import type { RoutineHooks } from './system/routine-functions.ts';
 
 /** Sequence operations, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {

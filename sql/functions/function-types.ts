@@ -7,9 +7,9 @@ import type { Work } from '../../src/base/work.ts';
 import type { Cast } from '../types/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { StepFloats, StepNumbers } from './aggregate-steps.ts';
+import type { StepFloats, StepNumbers } from './aggregates/aggregate-steps.ts';
 import type { EvalContext } from './eval-context.ts';
-import type { OrderedSetImpl } from './ordered-sets.ts';
+import type { OrderedSetImpl } from './aggregates/ordered-sets.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 

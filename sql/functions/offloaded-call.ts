@@ -16,7 +16,7 @@ import { typeOfOid } from '../types/sql-type.ts';
 import { listArray } from '../types/array.ts';
 import { resolveTimeZone } from '../types/zone-names.ts';
 import type { CallTarget, EvalContext } from './eval-context.ts';
-import { resolveBinary } from './operators.ts';
+import { resolveBinary } from './operators/operators.ts';
 import { resolveFunction, resolveSetFunction } from './scalar-functions.ts';
 
 /** The part of the session that an offloaded call may read. */

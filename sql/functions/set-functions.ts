@@ -19,13 +19,13 @@ import {
   TIMESTAMPTZ,
 } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { dimensionOf } from './array-functions.ts';
+import { dimensionOf } from './arrays/array-functions.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { Volatility } from './function-types.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
-import { DECIMAL_STEP, decimalSeries } from './math-functions.ts';
-import { matchedGroups, splitByRegex } from './regex-functions.ts';
-import { TEXT_ARRAY, eachPartOf } from './text-lists.ts';
+import { DECIMAL_STEP, decimalSeries } from './math/math-functions.ts';
+import { matchedGroups, splitByRegex } from './text/regex-functions.ts';
+import { TEXT_ARRAY, eachPartOf } from './text/text-lists.ts';
 
 export interface SetEntry {
   readonly name: string;

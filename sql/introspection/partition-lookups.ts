@@ -5,7 +5,7 @@ import {
   deparsePartitionConstraint,
   deparsePartitionKey,
 } from '../catalog/partition-deparse.ts';
-import type { PartitionHooks, PartitionNode } from '../functions/partition-functions.ts';
+import type { PartitionHooks, PartitionNode } from '../functions/system/partition-functions.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';

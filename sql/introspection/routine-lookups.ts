@@ -11,7 +11,7 @@ import { pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parameterNames } from '../functions/parameter-names.ts';
-import type { RoutineHooks } from '../functions/routine-functions.ts';
+import type { RoutineHooks } from '../functions/system/routine-functions.ts';
 import { quoteIdentifier } from '../parser/print.ts';
 import { fullName, relationOfText } from '../parser/relation-names.ts';
 import type { ObjectNames } from '../types/format-context.ts';

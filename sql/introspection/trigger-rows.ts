@@ -7,7 +7,7 @@ import { columnsByName } from '../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../catalog/routines.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
-import { TRIGGER_FUNCTIONS } from '../functions/trigger-functions.ts';
+import { TRIGGER_FUNCTIONS } from '../functions/system/trigger-functions.ts';
 import { columnsOfSql } from './deparse-expressions.ts';
 import type { RelationFacts } from './relation-facts.ts';
 import type { DependencyAddress } from './relation-rows.ts';

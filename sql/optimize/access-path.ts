@@ -19,9 +19,9 @@ import { constant } from '../binder/expressions/coerce.ts';
 import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
-import { commutatorOf } from '../functions/operators.ts';
-import { likePrefix } from '../functions/like.ts';
-import { regexOf } from '../functions/regex-functions.ts';
+import { commutatorOf } from '../functions/operators/operators.ts';
+import { likePrefix } from '../functions/text/like.ts';
+import { regexOf } from '../functions/text/regex-functions.ts';
 import { conjunctsOf } from './conditions.ts';
 import {
   TABLE_ROWS,

@@ -10,7 +10,7 @@ import type { BinaryScalar, InScalar, Scalar } from '../algebra/scalar.ts';
 import { mapInputs, mapScalars, rewriteScalar, scalarsOf, someScalar } from '../algebra/walk.ts';
 import { constant } from '../binder/expressions/coerce.ts';
 import type { BinaryOperator } from '../functions/function-types.ts';
-import { resolveBinary } from '../functions/operators.ts';
+import { resolveBinary } from '../functions/operators/operators.ts';
 import { listArray } from '../types/array.ts';
 import { TID } from '../types/modules/positions.ts';
 import { TEXT, arrayOf } from '../types/sql-type.ts';

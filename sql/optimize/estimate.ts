@@ -7,7 +7,7 @@ import type { Rel, ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { inputsOf } from '../algebra/walk.ts';
 import type { ColumnStatistics } from '../catalog/statistics.ts';
-import { commutatorOf } from '../functions/operators.ts';
+import { commutatorOf } from '../functions/operators/operators.ts';
 import type { KnownColumn } from './column-selectivity.ts';
 import { fractionBelow, fractionEqualTo } from './column-selectivity.ts';
 import { isEquality } from './conditions.ts';

@@ -11,7 +11,7 @@ import { outputColumns } from '../algebra/rel.ts';
 import type { BinaryScalar, Scalar } from '../algebra/scalar.ts';
 import { mapInputs, mapScalars, rewriteScalar, someInRel, someScalar } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
-import { resolveBinary } from '../functions/operators.ts';
+import { resolveBinary } from '../functions/operators/operators.ts';
 import { TID } from '../types/modules/positions.ts';
 import { BOOL } from '../types/sql-type.ts';
 

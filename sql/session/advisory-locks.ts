@@ -20,7 +20,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
 import type { AdvisoryHooks, AdvisoryLock } from '../functions/eval-context.ts';
 import type { SessionContext } from './session-context.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { LONG_NAMES } from '../../src/base/kv/kv-advisory-lock.ts';
 
 type Scope = 'session' | 'transaction';

@@ -1,5 +1,5 @@
 /**
- * Produces the rows of the set-returning functions in sql/functions/server-sets.ts, such as those behind
+ * Produces the rows of the set-returning functions in sql/functions/system/server-sets.ts, such as those behind
  * `pg_stat_activity` and `pg_locks`. The rows reflect the live state at the time of the statement.
  */
 import { must } from '../../src/base/assert.ts';
@@ -7,14 +7,14 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import { EXTENSIONS } from '../schema/extensions.ts';
 import { rowMaker } from '../catalog/system/system-row.ts';
-import { serverSetColumns } from '../functions/server-sets.ts';
-import { socketAddress } from '../functions/socket-address.ts';
+import { serverSetColumns } from '../functions/system/server-sets.ts';
+import { socketAddress } from '../functions/system/socket-address.ts';
 import { listArray } from '../types/array.ts';
 import { columnOfText } from '../types/column-text.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { TimeZone } from '../types/time-zone.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { databaseSizeRows } from './database-sizes.ts';
 import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import { READ_ALL_STATS } from '../catalog/roles/roles-descriptor.ts';

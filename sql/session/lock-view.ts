@@ -12,7 +12,7 @@ import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import { excludes } from '../../src/base/kv/lock-strength.ts';
 import { ADVISORY_LOCKS_SPAN, tableIdOf } from '../../src/base/kv/keyspace.ts';
 import { spanContains } from '../../src/base/span.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { NodeView, ReportedSession } from './peer-sessions.ts';
 import { LONG_NAMES } from '../../src/base/kv/kv-advisory-lock.ts';

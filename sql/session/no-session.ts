@@ -3,7 +3,7 @@
  * (row-program.ts, TXN-17). Such a statement may use only its parameters and its `ProgramClock`, so any access to other
  * session state throws.
  */
-import type { Addresses } from '../functions/socket-address.ts';
+import type { Addresses } from '../functions/system/socket-address.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { RelatedTables } from '../exec/constraints/referential-work.ts';
 import type {

@@ -13,7 +13,7 @@ import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { AutoStatistics, TableStatistics } from '../catalog/statistics.ts';
 import { newestAnywhere } from '../catalog/txn-catalog.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import type { KnownDatabases, SharedState } from './session-context.ts';
 
 /** Maximum number of database states kept without a session. */

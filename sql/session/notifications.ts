@@ -13,7 +13,7 @@ import type { NotificationHooks } from '../functions/eval-context.ts';
 import type { Listener } from './notification-queue.ts';
 import type { Notification } from './session-api.ts';
 import type { SessionContext } from './session-context.ts';
-import { FIRST_DATABASE } from '../functions/databases.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
 
 /** A channel name must be shorter than this, as in PostgreSQL. */
 const CHANNEL_BYTES = 64;

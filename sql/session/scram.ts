@@ -12,8 +12,8 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
-import { HmacSha256 } from '../functions/hmac-sha256.ts';
-import { Sha256 } from '../functions/sha256.ts';
+import { HmacSha256 } from '../functions/crypto/hmac-sha256.ts';
+import { Sha256 } from '../functions/crypto/sha256.ts';
 import { passwordForms } from '../../src/base/saslprep.ts';
 import type { PasswordExchange, StretchPassword } from './session-api.ts';
 

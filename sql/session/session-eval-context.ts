@@ -17,7 +17,7 @@ import type {
   SequenceHooks,
   Offloader,
 } from '../functions/eval-context.ts';
-import { SeededRandom } from '../functions/seeded-random.ts';
+import { SeededRandom } from '../functions/math/seeded-random.ts';
 import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import type {
   DateOrder,
@@ -28,7 +28,7 @@ import type {
 import type { TimeZone } from '../types/time-zone.ts';
 import { signalBackend } from './backend-signals.ts';
 import { LruCache } from './lru-cache.ts';
-import type { Addresses } from '../functions/socket-address.ts';
+import type { Addresses } from '../functions/system/socket-address.ts';
 import type { SessionContext } from './session-context.ts';
 import { serverRows } from './live-rows.ts';
 import { LockView } from './lock-view.ts';

@@ -55,7 +55,7 @@ import { RESERVED_CONNECTIONS } from '../pgwire/server.ts';
 import { verifyPassword, logInToMonitor } from '../pgwire/login/password-login.ts';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
 import { Planner } from '../../sql/plan/planner.ts';
-import { FIRST_DATABASE_NAMES } from '../../sql/functions/databases.ts';
+import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import type { StretchPassword } from '../../sql/session/session-api.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';

@@ -12,7 +12,7 @@ import { QuorateNode } from '../node/quorate-node.ts';
 import { MemoryScratch } from '../sim/memory-scratch.ts';
 import { silentLogger } from '../sim/world.ts';
 import type { MembershipRecord } from '../../cluster/membership/membership-record.ts';
-import { FIRST_DATABASE_NAMES } from '../../sql/functions/databases.ts';
+import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';

@@ -12,7 +12,7 @@ import {
   isAggregateName,
   resolveAggregate,
   resolveHypothetical,
-} from '../../functions/aggregates.ts';
+} from '../../functions/aggregates/aggregates.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import {
   isFunctionStyleCast,
@@ -22,7 +22,10 @@ import {
   resolveFunction,
   isVariadicAny,
 } from '../../functions/scalar-functions.ts';
-import { isWindowFunctionName, resolveWindowFunction } from '../../functions/window-functions.ts';
+import {
+  isWindowFunctionName,
+  resolveWindowFunction,
+} from '../../functions/windows/window-functions.ts';
 import type { FunctionCall, SqlValueFunction } from '../../parser/ast.ts';
 import { INT4, TEXT, displayName, isArrayType, typeByName } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';

@@ -11,10 +11,10 @@ import {
   isAggregateName,
   resolveAggregate,
   resolveHypothetical,
-} from '../../functions/aggregates.ts';
+} from '../../functions/aggregates/aggregates.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import { resolveFunction } from '../../functions/scalar-functions.ts';
-import { resolveWindowFunction } from '../../functions/window-functions.ts';
+import { resolveWindowFunction } from '../../functions/windows/window-functions.ts';
 import type { FunctionCall, SortItem } from '../../parser/ast.ts';
 import { TEXT, displayName } from '../../types/sql-type.ts';
 import type { Placed } from '../expressions/coerce.ts';

@@ -12,11 +12,11 @@ import type { RoutineCall, RoutineDescriptor, RoutineParameter } from '../../cat
 import { isInput, isOutput, isTriggerFunction } from '../../catalog/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { isAggregateName } from '../../functions/aggregates.ts';
+import { isAggregateName } from '../../functions/aggregates/aggregates.ts';
 import { extensionOfFunction } from '../../functions/extension-functions.ts';
 import type { ResolvedSetFunction } from '../../functions/function-types.ts';
 import { isScalarFunctionName, isSetFunctionName } from '../../functions/scalar-functions.ts';
-import { isWindowFunctionName } from '../../functions/window-functions.ts';
+import { isWindowFunctionName } from '../../functions/windows/window-functions.ts';
 import type { Expr, FunctionCall, FunctionTable } from '../../parser/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { listArray } from '../../types/array.ts';

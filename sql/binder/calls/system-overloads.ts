@@ -3,13 +3,13 @@
  * in one overload resolution (PostgreSQL chapters 10.2 and 10.3). For equal argument types the search path decides.
  */
 import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import { aggregateSignatures } from '../../functions/aggregates.ts';
+import { aggregateSignatures } from '../../functions/aggregates/aggregates.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
-import { BINARY, UNARY } from '../../functions/operator-table.ts';
+import { BINARY, UNARY } from '../../functions/operators/operator-table.ts';
 import type { Overload } from '../../functions/resolve-overload.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import { functionSignatures } from '../../functions/scalar-functions.ts';
-import { windowSignatures } from '../../functions/window-functions.ts';
+import { windowSignatures } from '../../functions/windows/window-functions.ts';
 import type { FunctionCall } from '../../parser/ast.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isUnknown } from '../../types/sql-type.ts';

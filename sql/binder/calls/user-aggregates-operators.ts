@@ -11,7 +11,7 @@ import { permissionDenied } from '../../catalog/roles/denials.ts';
 import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
 import { SqlError, undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { resolveAggregate } from '../../functions/aggregates.ts';
+import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { BinaryOperation, Expr, FunctionCall, UnaryOperation } from '../../parser/ast.ts';
 import { listArray } from '../../types/array.ts';

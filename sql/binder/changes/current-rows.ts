@@ -7,7 +7,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
-import { resolveBinary } from '../../functions/operators.ts';
+import { resolveBinary } from '../../functions/operators/operators.ts';
 import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
 import { columnScalar } from '../bind-context.ts';
 import { constant } from '../expressions/coerce.ts';

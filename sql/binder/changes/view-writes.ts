@@ -2,7 +2,7 @@
 import type { ViewDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { isAggregateName } from '../../functions/aggregates.ts';
+import { isAggregateName } from '../../functions/aggregates/aggregates.ts';
 import { isSetFunctionName } from '../../functions/scalar-functions.ts';
 import type { Expr, FunctionCall, Query, Select, TableRef } from '../../parser/ast.ts';
 import { queryOf } from '../queries/views.ts';

@@ -4,13 +4,13 @@
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { resolveAggregate } from '../../functions/aggregates.ts';
-import { arrayOfArrays } from '../../functions/array-concatenation.ts';
+import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';
+import { arrayOfArrays } from '../../functions/arrays/array-concatenation.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
 import { noArrayType } from '../../functions/polymorphic-types.ts';
-import { resolveBinary } from '../../functions/operators.ts';
-import type { Range } from '../../functions/subscripts.ts';
-import { elementAt, sliceOf, withElementAt, withSlice } from '../../functions/subscripts.ts';
+import { resolveBinary } from '../../functions/operators/operators.ts';
+import type { Range } from '../../functions/arrays/subscripts.ts';
+import { elementAt, sliceOf, withElementAt, withSlice } from '../../functions/arrays/subscripts.ts';
 import type { TargetColumn } from '../../parser/ast-change.ts';
 import type { Expr, Subscript, Subscripted } from '../../parser/ast.ts';
 import { EMPTY_ARRAY, MAX_DIMENSIONS, listArray, tooManyDimensions } from '../../types/array.ts';

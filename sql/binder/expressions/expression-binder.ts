@@ -7,7 +7,7 @@ import { SYSTEM_COLLATIONS, collationFor } from '../../catalog/collations.ts';
 import { must, unreachable } from '../../../src/base/assert.ts';
 import type { ChainStep, Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { resolveUnary } from '../../functions/operators.ts';
+import { resolveUnary } from '../../functions/operators/operators.ts';
 import type {
   BinaryOperation,
   Case,

@@ -6,7 +6,7 @@ import { columnsIn, isVolatile } from '../../algebra/walk.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { BinaryImpl } from '../../functions/function-types.ts';
-import { negatorOf } from '../../functions/operators.ts';
+import { negatorOf } from '../../functions/operators/operators.ts';
 import { resolveFunction } from '../../functions/scalar-functions.ts';
 import type {
   Between,

@@ -9,7 +9,7 @@ import type { Scalar } from '../../algebra/scalar.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
-import { hashText } from '../../functions/text-hash.ts';
+import { hashText } from '../../functions/text/text-hash.ts';
 import type { TableRef, TableSample } from '../../parser/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { groupKeyFor } from '../../types/compare.ts';

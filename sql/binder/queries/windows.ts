@@ -25,7 +25,7 @@ import {
   someScalar,
 } from '../../algebra/walk.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { rangeSupport } from '../../functions/in-range.ts';
+import { rangeSupport } from '../../functions/windows/in-range.ts';
 import type {
   Expr,
   FrameBound,

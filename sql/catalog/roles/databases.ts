@@ -8,7 +8,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../../functions/databases.ts';
+import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../../functions/system/databases.ts';
 import type { Database, DatabaseParts, RoleSettings, RolesDescriptor } from './roles-descriptor.ts';
 import { INITIAL_ROLES, TEMPLATE0, TEMPLATE1 } from './roles-descriptor.ts';
 

@@ -1,5 +1,5 @@
 /** The queries behind the views of pg_catalog. A view column that is not listed here is NULL. */
-import { serverSetColumns } from '../../functions/server-sets.ts';
+import { serverSetColumns } from '../../functions/system/server-sets.ts';
 import type { ViewQuery } from './view-query.ts';
 
 const USER_SCHEMA = `n.nspname NOT IN ('pg_catalog', 'information_schema')`;
@@ -88,7 +88,7 @@ const TABLES = `${NAMED_CLASS} WHERE c.relkind IN ('r', 'm')`;
 const INDEXES = `${NAMED_INDEX} WHERE c.relkind IN ('r', 'm')`;
 const SEQUENCES = `${NAMED_CLASS} WHERE c.relkind = 'S'`;
 
-/** Defines a view that selects all columns of a function in sql/functions/server-sets.ts. */
+/** Defines a view that selects all columns of a function in sql/functions/system/server-sets.ts. */
 function allOf(name: string): ViewQuery {
   return { columns: own(name), from: `FROM pg_catalog.${name}() s` };
 }

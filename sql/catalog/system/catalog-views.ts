@@ -1,6 +1,6 @@
 /**
  * The views of pg_catalog in PostgreSQL 15. Each entry has a name, an OID, and either typed columns or the function
- * whose columns it has (sql/functions/server-sets.ts). The queries are in catalog-queries.ts. A view without a query is
+ * whose columns it has (sql/functions/system/server-sets.ts). The queries are in catalog-queries.ts. A view without a query is
  * empty. Quorate adds `pg_stat_conflicts`.
  */
 export const CATALOG_VIEWS = `

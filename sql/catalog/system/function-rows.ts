@@ -1,10 +1,10 @@
 /** The built-in rows of pg_proc: the functions that SQL can call, and the input and output functions of types. */
 import { must } from '../../../src/base/assert.ts';
-import { aggregateSignatures } from '../../functions/aggregates.ts';
+import { aggregateSignatures } from '../../functions/aggregates/aggregates.ts';
 import type { Signature } from '../../functions/function-types.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { functionSignatures } from '../../functions/scalar-functions.ts';
-import { windowSignatures } from '../../functions/window-functions.ts';
+import { windowSignatures } from '../../functions/windows/window-functions.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
 import {
   BYTEA,
@@ -19,7 +19,7 @@ import { functionOid } from './function-oids.ts';
 import type { SystemRow } from './system-row.ts';
 import { WITH_MODIFIER, typeFunctions } from './type-rows.ts';
 import { HSTORE } from '../../types/modules/hstore.ts';
-import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
+import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 
 /** The OIDs of the pseudo-types, by name. */
 const PSEUDO_TYPES = new Map(

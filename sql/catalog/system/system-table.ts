@@ -3,7 +3,7 @@
  * system tables like any other table, including index access, and expand system views like any other view. A view
  * without a query is represented as an empty table.
  */
-import { serverSetColumns } from '../../functions/server-sets.ts';
+import { serverSetColumns } from '../../functions/system/server-sets.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import { FIRST_OBJECT_ID } from '../catalog-keys.ts';
 import type { TableDescriptor, ViewDescriptor } from '../descriptors.ts';

@@ -19,7 +19,7 @@ import { wait } from '../../../src/base/steps.ts';
 import type { KvRow, KvTxn, ScanOptions } from '../../../src/base/kv/kv-client.ts';
 import { indexedType } from '../../catalog/index-classes.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
-import { resolveBinary } from '../../functions/operators.ts';
+import { resolveBinary } from '../../functions/operators/operators.ts';
 import { compileKeyDecoder, encodeKeyPiece } from '../../rowcodec/row-key.ts';
 import type { KeyDecoder } from '../../rowcodec/row-key.ts';
 import { comparatorFor, isComparable } from '../../types/compare.ts';

@@ -10,9 +10,9 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Work } from '../../../src/base/work.ts';
-import type { Numbers } from '../../functions/aggregate-steps.ts';
-import { STEPPED_NUMBER_MAX } from '../../functions/aggregate-steps.ts';
-import type { SortedRow, SortedSteps } from '../../functions/ordered-sets.ts';
+import type { Numbers } from '../../functions/aggregates/aggregate-steps.ts';
+import { STEPPED_NUMBER_MAX } from '../../functions/aggregates/aggregate-steps.ts';
+import type { SortedRow, SortedSteps } from '../../functions/aggregates/ordered-sets.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';

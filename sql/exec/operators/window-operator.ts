@@ -5,7 +5,10 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import type { ResolvedWindowFunction, WindowView } from '../../functions/window-functions.ts';
+import type {
+  ResolvedWindowFunction,
+  WindowView,
+} from '../../functions/windows/window-functions.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { EvaluationWait, evaluating } from '../evaluation-wait.ts';
 import type { Batch, Evaluate, ExecPorts, Operator } from '../operator.ts';

@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { SortedRow } from '../../functions/ordered-sets.ts';
+import type { SortedRow } from '../../functions/aggregates/ordered-sets.ts';
 import { comparatorFor } from '../../types/compare.ts';
 import type { Row } from '../../types/datum.ts';
 import { INT4 } from '../../types/sql-type.ts';

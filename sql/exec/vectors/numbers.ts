@@ -1,7 +1,7 @@
 /** A column whose values all have an exact representation as floats (exact-floats.ts). */
-import { POWERS_OF_TEN } from '../../functions/aggregate-steps.ts';
-import type { NumberForm } from '../../functions/exact-floats.ts';
-import { datumOf } from '../../functions/exact-floats.ts';
+import { POWERS_OF_TEN } from '../../functions/aggregates/aggregate-steps.ts';
+import type { NumberForm } from '../../functions/math/exact-floats.ts';
+import { datumOf } from '../../functions/math/exact-floats.ts';
 import type { Datum } from '../../types/datum.ts';
 
 export interface ColumnNumbers {

@@ -14,7 +14,7 @@ import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { RowReader } from '../tables/table-codec.ts';
 import { codecOf } from '../tables/table-codec.ts';
-import { formOf } from '../../functions/exact-floats.ts';
+import { formOf } from '../../functions/math/exact-floats.ts';
 import { isPlainText } from './texts.ts';
 import { Vector } from './vector.ts';
 

@@ -3,7 +3,7 @@
  * columns, without decoding the row.
  */
 import { must } from '../../../src/base/assert.ts';
-import type { Numbers } from '../../functions/aggregate-steps.ts';
+import type { Numbers } from '../../functions/aggregates/aggregate-steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Load, Selection } from './selection.ts';
 import type { ColumnCodes } from './vector.ts';

@@ -11,7 +11,7 @@ import { integerToDate } from '../../rowcodec/row-key.ts';
 import type { ValueColumn } from '../../rowcodec/row-value.ts';
 import { ColumnFinder } from '../../rowcodec/row-value.ts';
 import { DECIMAL_FLAG } from '../../rowcodec/row-value-write.ts';
-import type { NumberForm } from '../../functions/exact-floats.ts';
+import type { NumberForm } from '../../functions/math/exact-floats.ts';
 import type { ColumnNumbers } from './numbers.ts';
 import { packNumbers } from './numbers.ts';
 import type { ColumnTexts } from './texts.ts';

@@ -1,7 +1,7 @@
 /** The block ciphers of pgcrypto (AES and Blowfish), and the modes of operation ECB, CBC and CFB. */
 import { unsafe as aesBlocks } from '@noble/ciphers/aes.js';
 import { SqlError } from '../../errors/sql-error.ts';
-import { blowfish } from '../bcrypt.ts';
+import { blowfish } from './bcrypt.ts';
 
 /** A keyed block cipher. `encrypt` and `decrypt` transform exactly one block in place. */
 export interface BlockCipher {

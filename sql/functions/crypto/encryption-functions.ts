@@ -10,7 +10,7 @@ import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';
 import type { ScalarImpl } from '../function-types.ts';
 import type { SetEntry } from '../set-functions.ts';
-import { TEXT_ARRAY } from '../text-lists.ts';
+import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { cryptoError } from './block-ciphers.ts';
 import type { ArmorHeader } from './pgp-armor.ts';
 import { armor, armorHeaders, dearmor } from './pgp-armor.ts';

@@ -8,7 +8,7 @@ import type { BinaryImpl, ScalarImpl, UnaryImpl, Volatility } from '../function-
 import type { DeclaredType } from '../polymorphic-types.ts';
 import type { SetEntry } from '../set-functions.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { AggregateSteps } from '../aggregate-steps.ts';
+import type { AggregateSteps } from '../aggregates/aggregate-steps.ts';
 
 export interface InfixOperator {
   readonly symbol: string;

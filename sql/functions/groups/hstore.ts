@@ -20,7 +20,7 @@ import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import type { BinaryImpl } from '../function-types.ts';
 import type { SetEntry } from '../set-functions.ts';
-import { TEXT_ARRAY } from '../text-lists.ts';
+import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { infix } from './function-group.ts';
 import type { FunctionGroup } from './function-group.ts';
 import { unmixed } from '../../types/mixed-records.ts';

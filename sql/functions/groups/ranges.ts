@@ -17,7 +17,7 @@ import {
 import type { Span } from '../../types/ranges/range.ts';
 import { BOOL, MULTIRANGES, TEXT, catalogNameOf, subtypeOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { AggregateSteps } from '../aggregate-steps.ts';
+import type { AggregateSteps } from '../aggregates/aggregate-steps.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import type { BinaryImpl } from '../function-types.ts';

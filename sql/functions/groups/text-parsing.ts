@@ -42,7 +42,7 @@ import { withoutAccents } from '../search/unaccent.ts';
 import type { SetEntry } from '../set-functions.ts';
 import type { FunctionGroup } from './function-group.ts';
 import { infix } from './function-group.ts';
-import { TEXT_ARRAY } from '../text-lists.ts';
+import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { rewrittenByRules, wordCounts } from '../search/query-functions.ts';
 
 const STABLE = { volatility: 'stable' } as const;

@@ -14,7 +14,7 @@ import {
 } from '../search/trigrams.ts';
 import type { FunctionGroup, InfixOperator } from './function-group.ts';
 import { infix } from './function-group.ts';
-import { TEXT_ARRAY } from '../text-lists.ts';
+import { TEXT_ARRAY } from '../text/text-lists.ts';
 
 /**
  * For each similarity measure, the symbols of the threshold operator and the distance operator. A second pair names

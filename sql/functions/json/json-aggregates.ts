@@ -11,7 +11,7 @@ import type { Datum } from '../../types/datum.ts';
 import { JsonbWriter } from '../../types/json/jsonb-writer.ts';
 import { isArrayType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { AggregateSteps } from '../aggregate-steps.ts';
+import type { AggregateSteps } from '../aggregates/aggregate-steps.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { toJsonFor, toJsonbFor, toKeyFor } from './json-encode.ts';
 

@@ -11,7 +11,7 @@ import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import type { ScalarImpl } from '../function-types.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
-import { TEXT_ARRAY } from '../text-lists.ts';
+import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { toJsonFor, toJsonbFor, toKeyFor } from './json-encode.ts';
 
 const ANY = { isStrict: false, volatility: 'stable' } as const;

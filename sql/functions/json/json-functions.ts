@@ -15,7 +15,7 @@ import { BOOL, INT4, JSONB, JSON_TYPE, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import { TEXT_ARRAY } from '../text-lists.ts';
+import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { JSON_OPERATORS } from './json-operators.ts';
 import type { PathStep } from './json-path.ts';
 import { follow, pathOf } from './json-path.ts';

@@ -8,7 +8,7 @@ import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { BOOL, INT4, JSONB, JSONPATH, JSON_TYPE, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { BinaryImpl } from '../function-types.ts';
-import { TEXT_ARRAY } from '../text-lists.ts';
+import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { concatenateJsonb, withoutKey, withoutKeys, withoutIndex } from './jsonb-change.ts';
 import { containsJsonb } from './jsonb-containment.ts';
 import { deletePath } from './jsonb-set.ts';

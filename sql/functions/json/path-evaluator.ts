@@ -34,7 +34,7 @@ import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { FLOAT8 } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
 import type { EvalContext } from '../eval-context.ts';
-import { regexOf } from '../regex-functions.ts';
+import { regexOf } from '../text/regex-functions.ts';
 import { copyOf } from './jsonb-change.ts';
 import { StepCounter, countNodes } from './step-counter.ts';
 import { PathTime, comparePathTimes, pathTimeOf } from './path-times.ts';

@@ -15,7 +15,7 @@ import type { SetEntry } from '../set-functions.ts';
 import { copyOf } from './jsonb-change.ts';
 import { PathEvaluator } from './path-evaluator.ts';
 import { PathFailure, asNode } from './path-values.ts';
-import { PatternCache } from '../pattern-cache.ts';
+import { PatternCache } from '../text/pattern-cache.ts';
 
 const pathCache = new PatternCache<ParsedJsonPath>();
 

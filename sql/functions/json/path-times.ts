@@ -17,8 +17,8 @@ import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { formatOffset } from '../../types/time-zone.ts';
 import { packTimetz } from '../../types/time-tz.ts';
-import { readByTemplate } from '../datetime-from-char.ts';
-import { parseTemplate } from '../datetime-template.ts';
+import { readByTemplate } from '../formatting/datetime-from-char.ts';
+import { parseTemplate } from '../formatting/datetime-template.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { isoText } from './json-encode.ts';
 

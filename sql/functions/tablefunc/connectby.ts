@@ -8,7 +8,7 @@ import type { Datum } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
 import { INT4, TEXT, displayName } from '../../types/sql-type.ts';
 import type { EvalContext, QueryingWork } from '../eval-context.ts';
-import { quoteLiteral } from '../text-functions.ts';
+import { quoteLiteral } from '../text/text-functions.ts';
 import { isSameType, rowOfTexts, wrongColumns } from './text-rows.ts';
 
 type Fields = readonly RecordField[];

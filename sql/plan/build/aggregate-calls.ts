@@ -14,7 +14,7 @@ import type { Evaluate } from '../../exec/operator.ts';
 import type { AggregateCall } from '../../exec/operators/aggregate-operator.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
 import type { GroupColumns } from '../../exec/vectors/selected-groups.ts';
-import { mergingOf } from '../../functions/partial-aggregates.ts';
+import { mergingOf } from '../../functions/aggregates/partial-aggregates.ts';
 import type { Row } from '../../types/datum.ts';
 import { INT4, isIntegerType } from '../../types/sql-type.ts';
 import { compileSortKeys } from './sort-keys.ts';

@@ -22,7 +22,7 @@ import { GroupingSetsOperator } from '../../exec/operators/grouping-sets-operato
 import type { Evaluate } from '../../exec/operator.ts';
 import type { RowKeyOf } from '../../exec/row-keys.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
-import { supportsPartialAggregation } from '../../functions/partial-aggregates.ts';
+import { supportsPartialAggregation } from '../../functions/aggregates/partial-aggregates.ts';
 import { compileCall, groupColumns, mergingCall } from './aggregate-calls.ts';
 import type { PushedReduction } from '../fragments/distribute-scan.ts';
 import type { PlanNode } from '../plan-node.ts';

@@ -10,7 +10,7 @@ import { outputColumns, outputIds } from '../../algebra/rel.ts';
 import { canRepeat, relsIn } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
 import { and } from '../../binder/expressions/predicates.ts';
-import { resolveBinary } from '../../functions/operators.ts';
+import { resolveBinary } from '../../functions/operators/operators.ts';
 import { rowsOf } from '../../optimize/cardinality.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { isAnalyzed } from '../../optimize/estimate.ts';

@@ -12,14 +12,14 @@ import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import type { TableFence } from '../../../src/base/kv/kv-client.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
-import { resolveAggregate } from '../../functions/aggregates.ts';
+import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';
 import type {
   BinaryOperator,
   ResolvedAggregate,
   ResolvedFunction,
   UnaryOperator,
 } from '../../functions/function-types.ts';
-import { resolveBinary, resolveUnary } from '../../functions/operators.ts';
+import { resolveBinary, resolveUnary } from '../../functions/operators/operators.ts';
 import { resolveFunction } from '../../functions/scalar-functions.ts';
 import type { Cast } from '../../types/casts.ts';
 import { findCast } from '../../types/casts.ts';

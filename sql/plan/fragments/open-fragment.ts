@@ -13,7 +13,7 @@ import { SortOperator } from '../../exec/operators/sort-operator.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { ScanColumns } from '../../exec/vectors/scan-columns.ts';
-import { partialOf } from '../../functions/partial-aggregates.ts';
+import { partialOf } from '../../functions/aggregates/partial-aggregates.ts';
 import { compileCall, groupColumns } from '../build/aggregate-calls.ts';
 import { scanConditions } from '../scans/scan-conditions.ts';
 import { compileSortKeys } from '../build/sort-keys.ts';

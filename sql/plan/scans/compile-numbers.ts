@@ -9,12 +9,12 @@
  */
 import type { BinaryScalar, ChainScalar, Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, isVolatile, mayWait } from '../../algebra/walk.ts';
-import type { NumberForm } from '../../functions/exact-floats.ts';
-import { formOf, numberOf, scaleOf } from '../../functions/exact-floats.ts';
+import type { NumberForm } from '../../functions/math/exact-floats.ts';
+import { formOf, numberOf, scaleOf } from '../../functions/math/exact-floats.ts';
 import type { Selection } from '../../exec/vectors/selection.ts';
 import { SELECTION_ROWS } from '../../exec/vectors/selection.ts';
-import type { Numbers } from '../../functions/aggregate-steps.ts';
-import { POWERS_OF_TEN } from '../../functions/aggregate-steps.ts';
+import type { Numbers } from '../../functions/aggregates/aggregate-steps.ts';
+import { POWERS_OF_TEN } from '../../functions/aggregates/aggregate-steps.ts';
 import type { BinaryOperator } from '../../functions/function-types.ts';
 import type { Cast } from '../../types/casts.ts';
 import type { Datum } from '../../types/datum.ts';

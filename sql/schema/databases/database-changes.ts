@@ -22,7 +22,7 @@ import type {
 import { CLASS } from '../../catalog/system/oids.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { FIRST_DATABASE } from '../../functions/databases.ts';
+import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type {
   AlterDatabase,
   CreateDatabase,

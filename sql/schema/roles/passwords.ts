@@ -6,8 +6,8 @@
 import { saslprep } from '../../../src/base/saslprep.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { HmacSha256 } from '../../functions/hmac-sha256.ts';
-import { Sha256 } from '../../functions/sha256.ts';
+import { HmacSha256 } from '../../functions/crypto/hmac-sha256.ts';
+import { Sha256 } from '../../functions/crypto/sha256.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 
 const ITERATIONS = 4096;

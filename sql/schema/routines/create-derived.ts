@@ -11,7 +11,7 @@ import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { resolveBinary, resolveUnary } from '../../functions/operators.ts';
+import { resolveBinary, resolveUnary } from '../../functions/operators/operators.ts';
 import type { CreateAggregate, CreateCast, CreateDerived } from '../../parser/ast-derived.ts';
 import type { CreateOperator, DefinitionOption } from '../../parser/ast-derived.ts';
 import { CAST_NAME } from '../../parser/ast-derived.ts';

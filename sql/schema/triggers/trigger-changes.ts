@@ -8,7 +8,7 @@ import type { TableBuilder } from '../../catalog/table-builder.ts';
 import { tableOfView } from '../../catalog/triggered-views.ts';
 import { SqlError, notSupported, undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
+import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { CreateTrigger, DropTrigger, RenameTrigger } from '../../parser/ast-routine.ts';
 import type { SwitchTriggers } from '../../parser/ast-routine.ts';
 import type { QualifiedName } from '../../parser/ast.ts';

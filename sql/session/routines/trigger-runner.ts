@@ -7,7 +7,7 @@ import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Firing, Flush, TriggerHost } from '../../exec/triggers/trigger-host.ts';
-import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
+import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SessionContext } from '../session-context.ts';
 import {

@@ -21,7 +21,7 @@ import { evaluating, evaluatingWhile, firstResult, waitFor } from '../../exec/ev
 import { MemoryBudget, datumBytes } from '../../exec/memory-budget.ts';
 import type { Firing, RowTriggerHost } from '../../exec/triggers/trigger-host.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
-import { TRIGGER_FUNCTIONS } from '../../functions/trigger-functions.ts';
+import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { CachedBinding, MemoryCharge, RoutineHost } from '../../routines/host.ts';
 import { DEFAULT_OPTIONS } from '../../routines/language-options.ts';
 import type { Datum, Row } from '../../types/datum.ts';

@@ -9,7 +9,7 @@ import { privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileg
 import { ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { FIRST_DATABASE } from '../../functions/databases.ts';
+import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { DatabaseStatement } from '../../parser/ast-databases.ts';
 import { changeDatabase } from '../../schema/databases/database-changes.ts';
 import type { SchemaEditor } from '../../schema/schema-change.ts';

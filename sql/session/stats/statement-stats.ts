@@ -3,7 +3,7 @@
  * `pg_stat_statements`, and is collected only while some database has that extension. The statistics are kept in memory
  * and are bounded: the least frequently run statements are evicted first.
  */
-import { md5Hex } from '../../functions/md5.ts';
+import { md5Hex } from '../../functions/crypto/md5.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
 import { LruCache } from '../lru-cache.ts';
 import type { SessionEnv } from '../session-env.ts';

@@ -1,8 +1,8 @@
 /** Checks that LIKE on the bytes of a text vector agrees with LIKE on strings. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { bufferMatcherOf } from '../../../sql/functions/like-bytes.ts';
-import { matchesLike } from '../../../sql/functions/like.ts';
+import { bufferMatcherOf } from '../../../sql/functions/text/like-bytes.ts';
+import { matchesLike } from '../../../sql/functions/text/like.ts';
 
 const stringOf = (units: readonly string[]): fc.Arbitrary<string> =>
   fc.string({ unit: fc.constantFrom(...units), maxLength: 6 });

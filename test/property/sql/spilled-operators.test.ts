@@ -20,7 +20,7 @@ import { RowsOperator } from '../../../sql/exec/operators/row-operators.ts';
 import { SortOperator } from '../../../sql/exec/operators/sort-operator.ts';
 import { compareKeys } from '../../../sql/exec/key-order.ts';
 import { rowKeyFor } from '../../../sql/exec/row-keys.ts';
-import { resolveAggregate } from '../../../sql/functions/aggregates.ts';
+import { resolveAggregate } from '../../../sql/functions/aggregates/aggregates.ts';
 import { comparatorFor } from '../../../sql/types/compare.ts';
 import type { Datum, Row } from '../../../sql/types/datum.ts';
 import { makeDecimal } from '../../../sql/types/decimal.ts';

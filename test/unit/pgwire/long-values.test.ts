@@ -7,7 +7,7 @@ import type { Work } from '../../../src/base/work.ts';
 import { BackendEncoder } from '../../../src/pgwire/backend-encoder.ts';
 import { RowEncoder } from '../../../src/pgwire/row-encoder.ts';
 import { FOLD_CONTEXT } from '../../../sql/compile/fold-context.ts';
-import { resolveAggregate } from '../../../sql/functions/aggregates.ts';
+import { resolveAggregate } from '../../../sql/functions/aggregates/aggregates.ts';
 import { listArray } from '../../../sql/types/array.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import { DEFAULT_FORMAT } from '../../../sql/types/format-context.ts';

@@ -1,7 +1,7 @@
 /** Checks that authentication rules apply to the database that a client actually reaches, whichever alias it uses. */
 import pg from 'pg';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/databases.ts';
+import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/system/databases.ts';
 import type { LocalServer } from '../../../support/local-server.ts';
 import { startLocalServer } from '../../../support/local-server.ts';
 

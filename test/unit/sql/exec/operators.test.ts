@@ -20,7 +20,7 @@ import {
 } from '../../../../sql/exec/operators/row-operators.ts';
 import { SortOperator } from '../../../../sql/exec/operators/sort-operator.ts';
 import { rowKeyFor } from '../../../../sql/exec/row-keys.ts';
-import { resolveAggregate } from '../../../../sql/functions/aggregates.ts';
+import { resolveAggregate } from '../../../../sql/functions/aggregates/aggregates.ts';
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import { comparatorFor } from '../../../../sql/types/compare.ts';
 import type { Datum, Row } from '../../../../sql/types/datum.ts';

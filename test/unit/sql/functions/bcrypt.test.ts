@@ -1,6 +1,6 @@
 /** Checks that bcrypt matches known hashes, and yields while it computes them. */
 import { expect, it } from 'vitest';
-import { bcrypt, decodeDigits, encodeDigits } from '../../../../sql/functions/bcrypt.ts';
+import { bcrypt, decodeDigits, encodeDigits } from '../../../../sql/functions/crypto/bcrypt.ts';
 
 const SALT = 'CCCCCCCCCCCCCCCCCCCCC.';
 

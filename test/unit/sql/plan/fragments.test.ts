@@ -4,8 +4,11 @@
  */
 import { expect, it, vi } from 'vitest';
 import { LeaderScans } from '../../../../cluster/gateway/reads/leader-scans.ts';
-import { aggregateSignatures, resolveAggregate } from '../../../../sql/functions/aggregates.ts';
-import { supportsPartialAggregation } from '../../../../sql/functions/partial-aggregates.ts';
+import {
+  aggregateSignatures,
+  resolveAggregate,
+} from '../../../../sql/functions/aggregates/aggregates.ts';
+import { supportsPartialAggregation } from '../../../../sql/functions/aggregates/partial-aggregates.ts';
 import { decodeProgram } from '../../../../sql/plan/fragments/fragment-codec.ts';
 import { ByteReader } from '../../../../src/base/bytes.ts';
 import { Setting } from '../../../sim/setting.ts';

@@ -6,7 +6,7 @@ import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import type { Frame } from '../../../../sql/compile/frame.ts';
 import { pointFrame, rootFrame } from '../../../../sql/compile/frame.ts';
 import { OuterColumns, RowEnv } from '../../../../sql/compile/row-env.ts';
-import { resolveBinary } from '../../../../sql/functions/operators.ts';
+import { resolveBinary } from '../../../../sql/functions/operators/operators.ts';
 import type { Execution } from '../../../../sql/plan/statement-planner.ts';
 import { mustFindCast } from '../../../../sql/types/casts.ts';
 import { BOOL, DATE, TEXT } from '../../../../sql/types/sql-type.ts';

@@ -1,0 +1,63 @@
+/**
+ * Implements `(a, b) OVERLAPS (c, d)`, which tests whether two time periods share an instant. The second value of a
+ * pair may be an interval that gives the period's length.
+ */
+import type { Datum, Interval } from '../../types/datum.ts';
+import { BOOL, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ } from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { addToTimestamp, addToTimestamptz, shiftTime } from '../../types/temporal.ts';
+import { shiftTimetz, unpackTimetz } from '../../types/time-tz.ts';
+import type { EvalContext } from '../eval-context.ts';
+import { entry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+
+type Add = (start: bigint, by: Interval, ctx: EvalContext) => bigint;
+
+const TIMES: readonly (readonly [SqlType, Add])[] = [
+  [TIME, (start, by) => shiftTime(start, by.micros)],
+  [TIMETZ, (start, by) => shiftTimetz(unpackTimetz(start), by.micros)],
+  [TIMESTAMP, (start, by) => addToTimestamp(start, by)],
+  [TIMESTAMPTZ, (start, by, ctx) => addToTimestamptz(start, by, ctx.timeZone)],
+];
+
+export const OVERLAPS: readonly FunctionEntry[] = TIMES.flatMap(([type, add]) =>
+  [type, INTERVAL].flatMap((firstEnd) =>
+    [type, INTERVAL].map((secondEnd) =>
+      entry(
+        'overlaps',
+        [type, firstEnd, type, secondEnd],
+        BOOL,
+        ([a = null, b = null, c = null, d = null], ctx) => {
+          const end = (start: Datum, by: Datum, endType: SqlType): Datum =>
+            endType !== INTERVAL || start === null || by === null
+              ? by
+              : add(start as bigint, by as Interval, ctx);
+          return overlap(period(a, end(a, b, firstEnd)), period(c, end(c, d, secondEnd)));
+        },
+        { isStrict: false, volatility: type === TIMESTAMPTZ ? 'stable' : 'immutable' },
+      ),
+    ),
+  ),
+);
+
+/** A period with its earlier endpoint first. A NULL endpoint comes last. */
+type Period = readonly [start: bigint | null, end: bigint | null];
+
+function period(a: Datum, b: Datum): Period {
+  const [start, end] = [a as bigint | null, b as bigint | null];
+  const isTurned = start === null || (end !== null && start > end);
+  return isTurned ? [end, start] : [start, end];
+}
+
+/** Tests whether two periods overlap. Returns null if the answer depends on a NULL endpoint. */
+function overlap(first: Period, second: Period): boolean | null {
+  const isTurned = first[0] !== null && second[0] !== null && first[0] > second[0];
+  const [early, late] = isTurned ? [second, first] : [first, second];
+  const [start, end] = early;
+  const [lateStart, lateEnd] = late;
+  if (start === null || lateStart === null) return null;
+  if (start === lateStart) return end === null || lateEnd === null ? null : true;
+  if (end === null) return null;
+  if (lateStart < end) return true;
+  return lateEnd === null ? null : false;
+}

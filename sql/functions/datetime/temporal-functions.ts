@@ -1,0 +1,529 @@
+/**
+ * Date, time and interval functions. Those that depend on the session's time zone are stable, not immutable. `now()`
+ * and related functions read the transaction, statement or clock time from the evaluation context.
+ */
+import { SqlError } from '../../errors/sql-error.ts';
+import {
+  END_DATE_DAYS,
+  END_TIMESTAMP,
+  MICROS_PER_DAY,
+  MICROS_PER_HOUR,
+  MICROS_PER_MINUTE,
+  MICROS_PER_SECOND,
+  MIN_DATE_DAYS,
+  UNIX_EPOCH_DAYS,
+  floorDiv,
+} from '../../types/calendar.ts';
+import { timetzOfTimestamptz } from '../../types/cast-functions.ts';
+import type { Datum, Interval } from '../../types/datum.ts';
+import { decimalToNumber } from '../../types/decimal.ts';
+import type { Decimal } from '../../types/decimal.ts';
+import { formatInterval } from '../../types/interval-format.ts';
+import { justifyDays, justifyHours, justifyInterval, makeInterval } from '../../types/interval.ts';
+import { roundHalfEven, roundMicros } from '../../types/rounding.ts';
+import {
+  BOOL,
+  DATE,
+  FLOAT8,
+  INT4,
+  INTERVAL,
+  NUMERIC,
+  TEXT,
+  TIME,
+  TIMESTAMP,
+  TIMESTAMPTZ,
+  TIMETZ,
+} from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { dateOutOfRange, intervalOutOfRange, unknownZone } from '../../types/temporal-errors.ts';
+import {
+  extractFromDate,
+  extractFromInterval,
+  extractFromTime,
+  extractFromTimestamp,
+  isClockField,
+  makeDate,
+  truncateInterval,
+  truncateTimestamp,
+} from '../../types/temporal-fields.ts';
+import {
+  ageBetween,
+  checkTimestamp,
+  dateOfTimestamp,
+  isInfiniteTimestamp,
+  roundTimestamp,
+  timeOfTimestamp,
+  timestampOfDate,
+  timestampOfTimestamptz,
+  timestamptzOfTimestamp,
+} from '../../types/temporal.ts';
+import { timetzAt, unpackTimetz } from '../../types/time-tz.ts';
+import { fixedZone } from '../../types/time-zone.ts';
+import type { TimeZone } from '../../types/time-zone.ts';
+import { zoneByAbbreviation, zoneByName } from '../../types/zone-names.ts';
+import { readByTemplate } from '../formatting/datetime-from-char.ts';
+import { intervalToChar, timestampToChar } from '../formatting/datetime-to-char.ts';
+import type { CharTime } from '../formatting/datetime-to-char.ts';
+import type { EvalContext } from '../eval-context.ts';
+import { entry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+
+const STABLE = { volatility: 'stable' } as const;
+
+/** Looks up a time zone by abbreviation first, then by name or POSIX specification. */
+function zoneNamed(name: string): TimeZone {
+  const zone = zoneByAbbreviation(name) ?? zoneByName(name);
+  if (zone === undefined) throw unknownZone(name);
+  return zone;
+}
+
+function zoneOfInterval(value: Interval): TimeZone {
+  if (value.months !== 0 || value.days !== 0) {
+    const shown = formatInterval(value, 'postgres');
+    throw new SqlError('22023', `interval time zone "${shown}" must not include months or days`);
+  }
+  return fixedZone('', Number(value.micros / MICROS_PER_SECOND));
+}
+
+function localNow(ctx: EvalContext): bigint {
+  return timestampOfTimestamptz(ctx.transactionMicros, ctx.timeZone);
+}
+
+function zonedNow(ctx: EvalContext, precision = -1): Datum {
+  return timetzOfTimestamptz(ctx.transactionMicros, ctx.timeZone, precision);
+}
+
+const CLOCKS: readonly FunctionEntry[] = [
+  ...['now', 'transaction_timestamp', 'current_timestamp'].map((name) =>
+    entry(name, [], TIMESTAMPTZ, (_args, ctx) => ctx.transactionMicros, STABLE),
+  ),
+  entry('statement_timestamp', [], TIMESTAMPTZ, (_args, ctx) => ctx.statementMicros, STABLE),
+  entry('clock_timestamp', [], TIMESTAMPTZ, (_args, ctx) => ctx.clockMicros(), {
+    volatility: 'volatile',
+  }),
+  // Returns a timestamp old enough for follower reads. The name comes from CockroachDB.
+  entry(
+    'follower_read_timestamp',
+    [],
+    TIMESTAMPTZ,
+    (_args, ctx) => ctx.followerReadMicros(),
+    STABLE,
+  ),
+  entry('current_date', [], DATE, (_args, ctx) => dateOfTimestamp(localNow(ctx)), STABLE),
+  entry('current_time', [], TIMETZ, (_args, ctx) => zonedNow(ctx), STABLE),
+  entry('current_time', [INT4], TIMETZ, ([digits], ctx) => zonedNow(ctx, digits as number), STABLE),
+  entry('localtime', [], TIME, (_args, ctx) => timeOfTimestamp(localNow(ctx)), STABLE),
+  entry('localtimestamp', [], TIMESTAMP, (_args, ctx) => localNow(ctx), STABLE),
+  // Overloads that take a precision, such as `CURRENT_TIMESTAMP(3)`.
+  entry(
+    'current_timestamp',
+    [INT4],
+    TIMESTAMPTZ,
+    (args, ctx) => roundTimestamp(ctx.transactionMicros, args[0] as number),
+    STABLE,
+  ),
+  entry(
+    'localtimestamp',
+    [INT4],
+    TIMESTAMP,
+    (args, ctx) => roundTimestamp(localNow(ctx), args[0] as number),
+    STABLE,
+  ),
+  entry(
+    'localtime',
+    [INT4],
+    TIME,
+    (args, ctx) => roundMicros(timeOfTimestamp(localNow(ctx)), args[0] as number),
+    STABLE,
+  ),
+  entry('timeofday', [], TEXT, (_args, ctx) => timeOfDay(ctx), { volatility: 'volatile' }),
+];
+
+function timeOfDay(ctx: EvalContext): string {
+  const micros = ctx.clockMicros();
+  return timestampToChar(charTime(micros, ctx), 'Dy Mon DD HH24:MI:SS.US YYYY TZ');
+}
+
+function offsetAt(micros: bigint, zone: TimeZone): number {
+  return isInfiniteTimestamp(micros)
+    ? 0
+    : zone.offsetAt(Number(floorDiv(micros, MICROS_PER_SECOND)));
+}
+
+type Extract = (field: string, value: Datum, ctx: EvalContext) => Decimal | null;
+
+const EXTRACTORS: readonly (readonly [typeof DATE, Extract, 'immutable' | 'stable'])[] = [
+  [DATE, (field, value) => extractFromDate(field, value as number), 'immutable'],
+  [TIME, (field, value) => extractFromTime(field, value as bigint), 'immutable'],
+  [
+    TIMESTAMP,
+    (field, value) => extractFromTimestamp(field, value as bigint, 'timestamp without time zone'),
+    'immutable',
+  ],
+  [
+    TIMESTAMPTZ,
+    (field, value, ctx) => {
+      const micros = value as bigint;
+      const local = timestampOfTimestamptz(micros, ctx.timeZone);
+      const offset = offsetAt(micros, ctx.timeZone);
+      return extractFromTimestamp(field, local, 'timestamp with time zone', offset);
+    },
+    'stable',
+  ],
+  [
+    TIMETZ,
+    (field, value) => {
+      const { micros, offset } = unpackTimetz(value as bigint);
+      return extractFromTime(field, micros, offset);
+    },
+    'immutable',
+  ],
+  [INTERVAL, (field, value) => extractFromInterval(field, value as Interval), 'immutable'],
+];
+
+/**
+ * Implements `date_part`. Unlike `extract`, it treats a date as a timestamp at midnight, so it accepts time fields such
+ * as `hour`.
+ */
+function partOf(
+  extract: Extract,
+  type: SqlType,
+  args: readonly Datum[],
+  ctx: EvalContext,
+): Decimal | null {
+  const [field, value] = args;
+  if (type !== DATE) return extract(field as string, value ?? null, ctx);
+  const micros = timestampOfDate(value as number);
+  return extractFromTimestamp(field as string, micros, 'timestamp without time zone');
+}
+
+/** `extract(field FROM x)` returns `numeric`, and `date_part(field, x)` returns `double precision`. */
+const FIELDS: readonly FunctionEntry[] = EXTRACTORS.flatMap(([type, extract, volatility]) => [
+  entry(
+    'extract',
+    [TEXT, type],
+    NUMERIC,
+    (args, ctx) => extract(args[0] as string, args[1] ?? null, ctx),
+    { volatility },
+  ),
+  entry(
+    'date_part',
+    [TEXT, type],
+    FLOAT8,
+    (args, ctx) => {
+      const value = partOf(extract, type, args, ctx);
+      return value === null ? null : decimalToNumber(value);
+    },
+    { volatility },
+  ),
+]);
+
+/**
+ * Truncates a `timestamptz` in local time. For days and larger units, the zone offset is looked up again for the
+ * result. Hours and smaller units keep the offset, even in an hour that repeats when daylight saving time ends.
+ */
+function truncateTz(field: string, micros: bigint, zone: TimeZone): bigint {
+  const local = timestampOfTimestamptz(micros, zone);
+  const truncated = truncateTimestamp(field, local, 'timestamp with time zone');
+  if (truncated === local) return micros;
+  return isClockField(field)
+    ? checkTimestamp(micros - (local - truncated))
+    : timestamptzOfTimestamp(truncated, zone);
+}
+
+const TRUNCATIONS: readonly FunctionEntry[] = [
+  entry('date_trunc', [TEXT, TIMESTAMP], TIMESTAMP, (args) =>
+    truncateTimestamp(args[0] as string, args[1] as bigint, 'timestamp without time zone'),
+  ),
+  entry(
+    'date_trunc',
+    [TEXT, TIMESTAMPTZ],
+    TIMESTAMPTZ,
+    (args, ctx) => truncateTz(args[0] as string, args[1] as bigint, ctx.timeZone),
+    STABLE,
+  ),
+  entry(
+    'date_trunc',
+    [TEXT, TIMESTAMPTZ, TEXT],
+    TIMESTAMPTZ,
+    ([field, micros, zone]) =>
+      isInfiniteTimestamp(micros as bigint)
+        ? (micros as bigint)
+        : truncateTz(field as string, micros as bigint, zoneNamed(zone as string)),
+    STABLE,
+  ),
+  entry('date_trunc', [TEXT, INTERVAL], INTERVAL, (args) =>
+    truncateInterval(args[0] as string, args[1] as Interval),
+  ),
+  entry('date_bin', [INTERVAL, TIMESTAMP, TIMESTAMP], TIMESTAMP, (args) => dateBin(args)),
+  entry('date_bin', [INTERVAL, TIMESTAMPTZ, TIMESTAMPTZ], TIMESTAMPTZ, (args) => dateBin(args)),
+];
+
+function dateBin(args: readonly Datum[]): bigint {
+  const [source, origin] = [args[1] as bigint, args[2] as bigint];
+  if (isInfiniteTimestamp(source)) return source;
+  if (isInfiniteTimestamp(origin)) throw new SqlError('22008', 'origin out of range');
+  const stride = args[0] as Interval;
+  if (stride.months !== 0) {
+    throw new SqlError(
+      '0A000',
+      'timestamps cannot be binned into intervals containing months or years',
+    );
+  }
+  const width = BigInt(stride.days) * MICROS_PER_DAY + stride.micros;
+  if (width <= 0n) throw new SqlError('22008', 'stride must be greater than zero');
+  if (BigInt.asIntN(64, width) !== width) throw intervalOutOfRange();
+  return checkTimestamp(origin + floorDiv(source - origin, width) * width);
+}
+
+function today(ctx: EvalContext): bigint {
+  return timestampOfDate(dateOfTimestamp(localNow(ctx)));
+}
+
+const AGES: readonly FunctionEntry[] = [
+  entry('age', [TIMESTAMP, TIMESTAMP], INTERVAL, (args) =>
+    ageBetween(args[0] as bigint, args[1] as bigint),
+  ),
+  entry(
+    'age',
+    [TIMESTAMPTZ, TIMESTAMPTZ],
+    INTERVAL,
+    (args, ctx) =>
+      ageBetween(
+        timestampOfTimestamptz(args[0] as bigint, ctx.timeZone),
+        timestampOfTimestamptz(args[1] as bigint, ctx.timeZone),
+      ),
+    STABLE,
+  ),
+  entry(
+    'age',
+    [TIMESTAMP],
+    INTERVAL,
+    (args, ctx) => ageBetween(today(ctx), args[0] as bigint),
+    STABLE,
+  ),
+  entry(
+    'age',
+    [TIMESTAMPTZ],
+    INTERVAL,
+    (args, ctx) => ageBetween(today(ctx), timestampOfTimestamptz(args[0] as bigint, ctx.timeZone)),
+    STABLE,
+  ),
+];
+
+/** Overloads for `x AT TIME ZONE zone`, which the parser rewrites to `timezone(zone, x)`. */
+const ZONES: readonly FunctionEntry[] = [
+  ...([TEXT, INTERVAL] as const).flatMap((type) => [
+    entry('timezone', [type, TIMESTAMPTZ], TIMESTAMP, ([zone, time]) =>
+      inZone(zone, time as bigint, timestampOfTimestamptz),
+    ),
+    entry('timezone', [type, TIMESTAMP], TIMESTAMPTZ, ([zone, time]) =>
+      inZone(zone, time as bigint, timestamptzOfTimestamp),
+    ),
+  ]),
+  // A `timetz` has no date, so use the offset that the zone has at the start of the transaction.
+  entry(
+    'timezone',
+    [TEXT, TIMETZ],
+    TIMETZ,
+    ([name, time], ctx) =>
+      timetzAt(time as bigint, offsetAt(ctx.transactionMicros, zoneNamed(name as string))),
+    STABLE,
+  ),
+  entry('timezone', [INTERVAL, TIMETZ], TIMETZ, ([by, time]) =>
+    timetzAt(time as bigint, zoneOfInterval(by as Interval).offsetAt(0)),
+  ),
+];
+
+/** Converts a timestamp to or from a zone. An infinite timestamp is returned unchanged, without validating the zone. */
+function inZone(
+  zone: Datum | undefined,
+  time: bigint,
+  convert: (time: bigint, zone: TimeZone) => bigint,
+): bigint {
+  if (isInfiniteTimestamp(time)) return time;
+  const rules = typeof zone === 'string' ? zoneNamed(zone) : zoneOfInterval(zone as Interval);
+  return checkTimestamp(convert(time, rules));
+}
+
+function timeOfParts(hour: number, minute: number, second: number): bigint {
+  const isPossible = hour >= 0 && minute >= 0 && minute < 60 && second >= 0 && second <= 60;
+  const micros =
+    BigInt(hour) * MICROS_PER_HOUR +
+    BigInt(minute) * MICROS_PER_MINUTE +
+    BigInt(isPossible ? roundHalfEven(second * 1e6) : 0);
+  if (!isPossible || micros > MICROS_PER_DAY) {
+    const parts = [minute, Number(second.toPrecision(6))].map((n) => String(n).padStart(2, '0'));
+    throw new SqlError('22008', `time field value out of range: ${[hour, ...parts].join(':')}`);
+  }
+  return micros;
+}
+
+function timestampOfParts(args: readonly Datum[]): bigint {
+  const [year, month, day, hour, minute, second] = args as readonly number[];
+  const days = makeDate(year ?? 0, month ?? 0, day ?? 0);
+  return timestampOfDate(days) + timeOfParts(hour ?? 0, minute ?? 0, second ?? 0);
+}
+
+const INTERVAL_PARTS = [INT4, INT4, INT4, INT4, INT4, INT4, FLOAT8] as const;
+
+function intervalOfParts(args: readonly Datum[]): Interval {
+  const [years = 0, months = 0, weeks = 0, days = 0, hours = 0, mins = 0, secs = 0] =
+    args as readonly number[];
+  if (!Number.isFinite(secs)) throw intervalOutOfRange();
+  const micros = BigInt(hours) * MICROS_PER_HOUR + BigInt(mins) * MICROS_PER_MINUTE;
+  const seconds = BigInt(roundHalfEven(secs * 1e6));
+  return makeInterval(years * 12 + months, weeks * 7 + days, micros + seconds);
+}
+
+/** Parses a numeric offset such as `+02`, where positive means east of UTC, or looks up a zone by name. */
+function offsetOrZone(text: string): TimeZone {
+  if (!/^[+-]?\d/.test(text)) return zoneNamed(text);
+  const match = /^([+-])(\d{1,2})(?::?(\d\d))?(?::(\d\d))?$/.exec(text);
+  if (match === null) {
+    throw new SqlError('22023', `invalid input syntax for type numeric time zone: "${text}"`, {
+      hint: 'Numeric time zones must have "-" or "+" as first character.',
+    });
+  }
+  const [hours = 0, minutes = 0, seconds = 0] = match.slice(2).map((digits) => Number(digits || 0));
+  if (hours > 15 || minutes > 59 || seconds > 59) {
+    throw new SqlError('22023', `numeric time zone "${text}" out of range`);
+  }
+  const offset = (hours * 60 + minutes) * 60 + seconds;
+  return fixedZone(text, match[1] === '-' ? -offset : offset);
+}
+
+const PARTS = [INT4, INT4, INT4, INT4, INT4, FLOAT8] as const;
+
+const MAKERS: readonly FunctionEntry[] = [
+  entry('make_date', [INT4, INT4, INT4], DATE, (args) =>
+    makeDate(args[0] as number, args[1] as number, args[2] as number),
+  ),
+  entry('make_time', [INT4, INT4, FLOAT8], TIME, (args) =>
+    timeOfParts(args[0] as number, args[1] as number, args[2] as number),
+  ),
+  entry('make_timestamp', PARTS, TIMESTAMP, (args) => timestampOfParts(args)),
+  entry(
+    'make_timestamptz',
+    PARTS,
+    TIMESTAMPTZ,
+    (args, ctx) => timestamptzOfTimestamp(timestampOfParts(args), ctx.timeZone),
+    STABLE,
+  ),
+  entry(
+    'make_timestamptz',
+    [...PARTS, TEXT],
+    TIMESTAMPTZ,
+    (args) => timestamptzOfTimestamp(timestampOfParts(args), offsetOrZone(args[6] as string)),
+    STABLE,
+  ),
+  // Every argument of `make_interval` is optional.
+  ...[0, 1, 2, 3, 4, 5, 6, 7].map((count) =>
+    entry('make_interval', INTERVAL_PARTS.slice(0, count), INTERVAL, intervalOfParts),
+  ),
+  entry('to_timestamp', [FLOAT8], TIMESTAMPTZ, (args) => timestampOfUnix(args[0] as number)),
+  entry('justify_days', [INTERVAL], INTERVAL, (args) => justifyDays(args[0] as Interval)),
+  entry('justify_hours', [INTERVAL], INTERVAL, (args) => justifyHours(args[0] as Interval)),
+  entry('justify_interval', [INTERVAL], INTERVAL, (args) => justifyInterval(args[0] as Interval)),
+  entry('isfinite', [DATE], BOOL, (args) => Number.isFinite(args[0])),
+  entry('isfinite', [TIMESTAMP], BOOL, (args) => !isInfiniteTimestamp(args[0] as bigint)),
+  entry('isfinite', [TIMESTAMPTZ], BOOL, (args) => !isInfiniteTimestamp(args[0] as bigint)),
+  entry('isfinite', [INTERVAL], BOOL, () => true),
+];
+
+function timestampOfUnix(seconds: number): bigint {
+  if (Number.isNaN(seconds)) throw new SqlError('22008', 'timestamp cannot be NaN');
+  if (!Number.isFinite(seconds)) {
+    return seconds > 0 ? 9223372036854775807n : -9223372036854775808n;
+  }
+  // Subtract before scaling, as PostgreSQL does. The order affects rounding in the last digit.
+  const micros = roundHalfEven((seconds - UNIX_EPOCH_DAYS * 86400) * 1e6);
+  const shown = seconds.toExponential(5).replace(/\.?0*e/, 'e');
+  return checkTimestamp(Number.isFinite(micros) ? BigInt(micros) : END_TIMESTAMP, shown);
+}
+
+function charTime(micros: bigint, ctx: EvalContext): CharTime {
+  const seconds = Number(floorDiv(micros, MICROS_PER_SECOND));
+  return {
+    micros: timestampOfTimestamptz(micros, ctx.timeZone),
+    zoneName: ctx.timeZone.abbreviationAt(seconds),
+    zoneOffset: ctx.timeZone.offsetAt(seconds),
+  };
+}
+
+/** Runs `print`, or returns NULL for an infinite timestamp or an empty template. */
+function templated(print: (template: string) => string, template: Datum, micros = 0n): Datum {
+  return template === '' || isInfiniteTimestamp(micros) ? null : print(template as string);
+}
+
+function dateByTemplate(text: string, template: string): number {
+  const days = dateOfTimestamp(readByTemplate(text, template).micros);
+  if (days < MIN_DATE_DAYS || days >= END_DATE_DAYS) throw dateOutOfRange(text);
+  return days;
+}
+
+function timestampByTemplate(text: string, template: string, ctx: EvalContext): bigint {
+  const { micros, offset, precision } = readByTemplate(text, template);
+  const utc =
+    offset === undefined
+      ? timestamptzOfTimestamp(micros, ctx.timeZone)
+      : checkTimestamp(micros - BigInt(offset) * MICROS_PER_SECOND);
+  return roundTimestamp(utc, precision);
+}
+
+const TEMPLATES: readonly FunctionEntry[] = [
+  entry(
+    'to_char',
+    [TIMESTAMP, TEXT],
+    TEXT,
+    ([value, template]) => {
+      const micros = value as bigint;
+      const time = { micros, zoneName: '', zoneOffset: 0 };
+      return templated((text) => timestampToChar(time, text), template ?? null, micros);
+    },
+    STABLE,
+  ),
+  entry(
+    'to_char',
+    [TIMESTAMPTZ, TEXT],
+    TEXT,
+    ([value, template], ctx) => {
+      const micros = value as bigint;
+      const print = (text: string): string => timestampToChar(charTime(micros, ctx), text);
+      return templated(print, template ?? null, micros);
+    },
+    STABLE,
+  ),
+  entry(
+    'to_char',
+    [INTERVAL, TEXT],
+    TEXT,
+    ([value, template]) =>
+      templated((text) => intervalToChar(value as Interval, text), template ?? null),
+    STABLE,
+  ),
+  entry(
+    'to_date',
+    [TEXT, TEXT],
+    DATE,
+    (args) => dateByTemplate(args[0] as string, args[1] as string),
+    STABLE,
+  ),
+  entry(
+    'to_timestamp',
+    [TEXT, TEXT],
+    TIMESTAMPTZ,
+    (args, ctx) => timestampByTemplate(args[0] as string, args[1] as string, ctx),
+    STABLE,
+  ),
+];
+
+export const TEMPORAL_FUNCTIONS: readonly FunctionEntry[] = [
+  ...CLOCKS,
+  ...FIELDS,
+  ...TRUNCATIONS,
+  ...AGES,
+  ...ZONES,
+  ...MAKERS,
+  ...TEMPLATES,
+];

@@ -1,0 +1,96 @@
+/** SQL functions that describe how tables and indexes are partitioned, such as `pg_partition_tree`. */
+import { listArray } from '../../types/array.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { FormatContext } from '../../types/format-context.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { BOOL, INT4, OID, REGCLASS, TEXT, recordOf } from '../../types/sql-type.ts';
+import type { EvalContext } from '../eval-context.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+import { entry } from '../function-entry.ts';
+import type { SetEntry } from '../set-functions.ts';
+
+/** A node of a partition tree: a partitioned table or index, or a partition. */
+export interface PartitionNode {
+  readonly parent: number | undefined;
+  readonly children: readonly number[];
+  readonly isLeaf: boolean;
+}
+
+/** Catalog lookups by relation OID. Each returns null or undefined if it does not apply to the relation. */
+export interface PartitionHooks {
+  key(table: number): string | null;
+  bound(table: number, format: FormatContext): string | null;
+  constraint(table: number, format: FormatContext): string | null;
+  node(relation: number): PartitionNode | undefined;
+}
+
+/** Yields the relation itself, then its parent, and so on up to the root. */
+function* ancestors(hooks: PartitionHooks, relation: number): Iterable<number> {
+  let oid: number | undefined = relation;
+  while (oid !== undefined) {
+    const node = hooks.node(oid);
+    if (node !== undefined) yield oid;
+    oid = node?.parent;
+  }
+}
+
+/** Yields the rows of `pg_partition_tree` in breadth-first order. */
+function* tree(hooks: PartitionHooks, root: number): Iterable<Datum> {
+  // The map is also the work queue: the loop visits the entries that it adds.
+  const levels = new Map([[root, 0]]);
+  for (const [oid, level] of levels) {
+    const node = hooks.node(oid);
+    if (node === undefined) continue;
+    yield listArray([oid, node.parent ?? null, node.isLeaf, level]);
+    for (const child of node.children.toSorted((a, b) => a - b)) levels.set(child, level + 1);
+  }
+}
+
+function partitionFunction(
+  name: string,
+  [argType, resultType]: readonly [SqlType, SqlType],
+  answer: (hooks: PartitionHooks, oid: number, ctx: EvalContext) => Datum,
+): FunctionEntry {
+  return entry(
+    name,
+    [argType],
+    resultType,
+    ([oid], ctx) => answer(ctx.objectNames.partitions, oid as number, ctx),
+    { volatility: 'stable', asksForNames: true },
+  );
+}
+
+export const PARTITION_FUNCTIONS: readonly FunctionEntry[] = [
+  partitionFunction('pg_get_partkeydef', [OID, TEXT], (hooks, oid) => hooks.key(oid)),
+  partitionFunction('pg_get_partition_constraintdef', [OID, TEXT], (hooks, oid, ctx) =>
+    hooks.constraint(oid, ctx),
+  ),
+  partitionFunction(
+    'pg_partition_root',
+    [REGCLASS, REGCLASS],
+    (hooks, oid) => [...ancestors(hooks, oid)].at(-1) ?? null,
+  ),
+];
+
+export const PARTITION_SETS: readonly SetEntry[] = [
+  {
+    name: 'pg_partition_ancestors',
+    argTypes: [REGCLASS],
+    resultType: REGCLASS,
+    columnName: 'relid',
+    volatility: 'stable',
+    rows: ([oid], ctx) => [...ancestors(ctx.objectNames.partitions, oid as number)],
+  },
+  {
+    name: 'pg_partition_tree',
+    argTypes: [REGCLASS],
+    resultType: recordOf([
+      { name: 'relid', type: REGCLASS },
+      { name: 'parentrelid', type: REGCLASS },
+      { name: 'isleaf', type: BOOL },
+      { name: 'level', type: INT4 },
+    ]),
+    volatility: 'stable',
+    rows: ([oid], ctx) => [...tree(ctx.objectNames.partitions, oid as number)],
+  },
+];

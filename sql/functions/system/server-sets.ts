@@ -1,0 +1,132 @@
+/**
+ * Set-returning functions that report on the server and its sessions. The calling session supplies their rows (see
+ * live-rows.ts in sql/session). Most of them back a view in `pg_catalog`.
+ */
+import { columnOfText } from '../../types/column-text.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { BOOL, INT4, OID, TEXT, recordOf } from '../../types/sql-type.ts';
+import type { SetEntry } from '../set-functions.ts';
+
+/** Returns the column definitions `param1` to `param20` of `pg_stat_get_progress_info`. */
+function progressColumns(): string {
+  return Array.from({ length: 20 }, (_, i) => `param${i + 1}:int8`).join(' ');
+}
+
+const PLANNING_COLUMNS = `plans:int8 total_plan_time:float8 min_plan_time:float8 max_plan_time:float8
+  mean_plan_time:float8 stddev_plan_time:float8`;
+const IO_AND_JIT_COLUMNS = `shared_blks_hit:int8 shared_blks_read:int8 shared_blks_dirtied:int8 shared_blks_written:int8
+  local_blks_hit:int8 local_blks_read:int8 local_blks_dirtied:int8 local_blks_written:int8 temp_blks_read:int8
+  temp_blks_written:int8 blk_read_time:float8 blk_write_time:float8 temp_blk_read_time:float8
+  temp_blk_write_time:float8 wal_records:int8 wal_fpi:int8 wal_bytes:numeric jit_functions:int8
+  jit_generation_time:float8 jit_inlining_count:int8 jit_inlining_time:float8 jit_optimization_count:int8
+  jit_optimization_time:float8 jit_emission_count:int8 jit_emission_time:float8`;
+/** Columns of pg_stat_statements that are always 0. */
+export const UNTRACKED_COLUMNS: readonly string[] =
+  `${PLANNING_COLUMNS} ${IO_AND_JIT_COLUMNS}`.split(/\s+/);
+
+/**
+ * Each function's name followed by its result columns, as in PostgreSQL 15. Quorate adds the column `usename` and the
+ * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep` and `pg_stat_get_database_sizes`.
+ */
+const SETS = `
+pg_available_extension_versions
+  name:name version:text superuser:bool trusted:bool relocatable:bool schema:name requires:name[] comment:text
+pg_available_extensions
+  name:name default_version:text comment:text
+pg_cursor
+  name:text statement:text is_holdable:bool is_binary:bool is_scrollable:bool creation_time:timestamptz
+pg_hba_file_rules
+  line_number:int4 type:text database:text[] user_name:text[] address:text netmask:text auth_method:text
+  options:text[] error:text
+pg_lock_status
+  locktype:text database:oid relation:oid page:int4 tuple:int2 virtualxid:text transactionid:xid
+  classid:oid objid:oid objsubid:int2 virtualtransaction:text pid:int4 mode:text granted:bool
+  fastpath:bool waitstart:timestamptz
+pg_ls_tmpdir
+  name:text size:int8 modification:timestamptz
+pg_prepared_statement
+  name:text statement:text prepare_time:timestamptz parameter_types:regtype[] from_sql:bool
+  generic_plans:int8 custom_plans:int8
+pg_show_all_settings
+  name:text setting:text unit:text category:text short_desc:text extra_desc:text context:text vartype:text
+  source:text min_val:text max_val:text enumvals:text[] boot_val:text reset_val:text sourcefile:text
+  sourceline:int4 pending_restart:bool
+pg_stat_get_activity
+  datid:oid pid:int4 usesysid:oid application_name:text state:text query:text wait_event_type:text
+  wait_event:text xact_start:timestamptz query_start:timestamptz backend_start:timestamptz
+  state_change:timestamptz client_addr:inet client_hostname:text client_port:int4 backend_xid:xid
+  backend_xmin:xid backend_type:text ssl:bool sslversion:text sslcipher:text sslbits:int4
+  ssl_client_dn:text ssl_client_serial:numeric ssl_issuer_dn:text gss_auth:bool gss_princ:text
+  gss_enc:bool leader_pid:int4 query_id:int8 usename:name
+pg_stat_get_conflicts
+  userid:oid dbid:oid queryid:int8 query:text relid:oid schemaname:name relname:name failures:int8 retries:int8
+  replays:int8 reservation_waits:int8 last_event:timestamptz
+pg_stat_get_database_sizes
+  datid:oid datname:name bytes:int8
+pg_stat_get_progress_info
+  pid:int4 datid:oid relid:oid ${progressColumns()}
+pg_stat_get_table_upkeep
+  relid:oid n_live_tup:int8 n_mod_since_analyze:int8 last_analyze:timestamptz last_autoanalyze:timestamptz
+  analyze_count:int8 autoanalyze_count:int8
+pg_stat_statements
+  userid:oid dbid:oid toplevel:bool queryid:int8 query:text ${PLANNING_COLUMNS} calls:int8
+  total_exec_time:float8 min_exec_time:float8 max_exec_time:float8 mean_exec_time:float8
+  stddev_exec_time:float8 rows:int8 ${IO_AND_JIT_COLUMNS}
+pg_stat_statements_info
+  dealloc:int8 stats_reset:timestamptz
+pg_timezone_abbrevs
+  abbrev:text utc_offset:interval is_dst:bool
+pg_timezone_names
+  name:text abbrev:text utc_offset:interval is_dst:bool
+`;
+
+const COLUMNS: ReadonlyMap<string, readonly string[]> = new Map(
+  SETS.trim()
+    .split(/\n(?=\S)/)
+    .map((text) => text.split(/\s+/))
+    .map(([name = '', ...columns]) => [name, columns]),
+);
+
+/**
+ * Returns a function's result columns as `name:type` strings for `columnOfText`. The list is empty for a function that
+ * is called only for its side effect.
+ */
+export function serverSetColumns(name: string): readonly string[] {
+  return COLUMNS.get(name) ?? [];
+}
+
+/** Argument types of each overload. Functions that are not listed take no arguments. */
+const ARGUMENTS: ReadonlyMap<string, readonly (readonly SqlType[])[]> = new Map([
+  ['pg_ls_tmpdir', [[], [OID]]],
+  ['pg_stat_get_activity', [[INT4]]],
+  ['pg_stat_get_progress_info', [[TEXT]]],
+  ['pg_stat_statements', [[BOOL]]],
+]);
+
+export const SERVER_SETS: readonly SetEntry[] = [...COLUMNS].flatMap(([name, columns]) => {
+  return (ARGUMENTS.get(name) ?? [[]]).map((argTypes) => serverSet(name, columns, argTypes));
+});
+
+function serverSet(
+  name: string,
+  columns: readonly string[],
+  argTypes: readonly SqlType[],
+): SetEntry {
+  const resultType = recordOf(columns.map(columnOfText));
+  return {
+    name,
+    argTypes,
+    resultType,
+    volatility: 'stable',
+    isStrict: false,
+    rows: ([argument = null], ctx) => {
+      const rows = ctx.serverRows(name, name === 'pg_stat_statements' ? [argument] : []);
+      // Progress is reported only for CREATE INDEX.
+      const isOther = name === 'pg_stat_get_progress_info' && argument !== 'CREATE INDEX';
+      if (isOther) return [];
+      // The argument selects one process id. NULL or -1 selects all.
+      const isOfOne = name === 'pg_stat_get_activity' && argument !== null && argument !== -1;
+      return isOfOne ? rows.filter((row) => row.elements[1] === argument) : rows;
+    },
+  };
+}

@@ -1,0 +1,392 @@
+/**
+ * Functions that report on the session and the server, sequence functions (implemented through the evaluation context),
+ * and miscellaneous ones such as `pg_sleep` and `gen_random_uuid`.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { ByteWriter } from '../../../src/base/bytes.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { quoteIdentifier } from '../../parser/print.ts';
+import { listArray } from '../../types/array.ts';
+import { encodeBinary } from '../../types/binary-format.ts';
+import { formatUuid } from '../../types/characters.ts';
+import type { Datum, Interval } from '../../types/datum.ts';
+import { formatFloat8 } from '../../types/float-format.ts';
+import {
+  BOOL,
+  FLOAT8,
+  INT4,
+  INT8,
+  INTERVAL,
+  NAME,
+  OID,
+  REGCLASS,
+  REGTYPE,
+  TEXT,
+  TIMESTAMPTZ,
+  UUID,
+  VOID,
+  XID8,
+  arrayOf,
+  categoryOf,
+  displayName,
+  formatType,
+  typeLength,
+  typeOfOid,
+  typeOid,
+} from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import type { EvalContext } from '../eval-context.ts';
+import { entry, typedEntry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+import { socketAddress } from './socket-address.ts';
+import { xid8Of } from '../../types/xid8.ts';
+import { INET, inetOfHost } from '../../types/modules/inet.ts';
+
+const INT4_ARRAY = must(arrayOf(INT4));
+const STABLE = { volatility: 'stable' } as const;
+const VOLATILE = { volatility: 'volatile' } as const;
+
+/** In PostgreSQL, a value shorter than this has a one-byte length header instead of a four-byte one. */
+const SHORT_MAX = 127;
+
+/**
+ * Estimates the size that a value would have in a PostgreSQL row: the type's fixed length, or the binary form plus a
+ * length header.
+ */
+function storedSize(type: SqlType, value: Datum): number {
+  const length = typeLength(type);
+  if (length > 0) return length;
+  const writer = new ByteWriter();
+  encodeBinary(type, value, writer);
+  const size = writer.length;
+  return size + (size < SHORT_MAX ? 1 : 4);
+}
+
+function collationName(type: SqlType): string | null {
+  const { collation } = type;
+  if (collation !== undefined) return quoteIdentifier(collation.name);
+  if (type.name === 'name') return '"C"';
+  if (type.name === 'unknown') return null;
+  if (categoryOf(type) === 'S') return '"default"';
+  const message = `collations are not supported by type ${displayName(type)}`;
+  throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+}
+
+function randomUuid(ctx: EvalContext): string {
+  const bytes = Buffer.from(ctx.randomBytes(16));
+  bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
+  bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
+  return formatUuid(bytes);
+}
+
+function currentSetting(ctx: EvalContext, name: string, isMissingOk: boolean): string | null {
+  const value = ctx.setting(name.toLowerCase());
+  if (value !== undefined) return value;
+  if (isMissingOk) return null;
+  throw new SqlError('42704', `unrecognized configuration parameter "${name}"`);
+}
+
+const SEQUENCES: readonly FunctionEntry[] = [
+  entry('nextval', [TEXT], INT8, (args, ctx) => ctx.sequences.nextval(args[0] as string), VOLATILE),
+  entry('currval', [TEXT], INT8, (args, ctx) => ctx.sequences.currval(args[0] as string), VOLATILE),
+  entry('lastval', [], INT8, (_args, ctx) => ctx.sequences.lastval(), VOLATILE),
+  entry(
+    'setval',
+    [TEXT, INT8],
+    INT8,
+    (args, ctx) => ctx.sequences.setval(args[0] as string, args[1] as bigint, true),
+    VOLATILE,
+  ),
+  entry(
+    'setval',
+    [TEXT, INT8, BOOL],
+    INT8,
+    (args, ctx) => ctx.sequences.setval(args[0] as string, args[1] as bigint, args[2] === true),
+    VOLATILE,
+  ),
+  entry(
+    'pg_get_serial_sequence',
+    [TEXT, TEXT],
+    TEXT,
+    (args, ctx) => ctx.sequences.serialSequence(args[0] as string, args[1] as string),
+    STABLE,
+  ),
+];
+
+const SESSION: readonly FunctionEntry[] = [
+  entry('version', [], TEXT, (_args, ctx) => ctx.versionText, STABLE),
+  ...['current_database', 'current_catalog'].map((name) =>
+    entry(name, [], NAME, (_args, ctx) => ctx.database, STABLE),
+  ),
+  entry('current_schema', [], NAME, (_args, ctx) => ctx.currentSchemas[0] ?? null, STABLE),
+  entry(
+    'current_schemas',
+    [BOOL],
+    arrayOf(NAME) as SqlType,
+    ([withImplicit], { currentSchemas: path }) => {
+      const isImplicit = withImplicit === true && !path.includes('pg_catalog');
+      return listArray(isImplicit ? ['pg_catalog', ...path] : path);
+    },
+    STABLE,
+  ),
+  ...['current_user', 'current_role', 'user'].map((name) =>
+    entry(name, [], NAME, (_args, ctx) => ctx.currentUser, STABLE),
+  ),
+  entry('session_user', [], NAME, (_args, ctx) => ctx.sessionUser, STABLE),
+  ...transactionNumbers('txid_current', INT8, (number) => number),
+  ...transactionNumbers('pg_current_xact_id', XID8, xid8Of),
+  entry('pg_export_snapshot', [], TEXT, (_args, ctx) => ctx.exportSnapshot(), VOLATILE),
+  entry(
+    'pg_settings_get_flags',
+    [TEXT],
+    must(arrayOf(TEXT)),
+    ([name], ctx) => {
+      const flags = ctx.settingFlags(name as string);
+      return flags === undefined ? null : listArray(flags);
+    },
+    STABLE,
+  ),
+  entry('pg_backend_pid', [], INT4, (_args, ctx) => ctx.backendPid, STABLE),
+  entry(
+    'pg_blocking_pids',
+    [INT4],
+    INT4_ARRAY,
+    ([pid], ctx) => listArray(ctx.blockingPids(pid as number)),
+    VOLATILE,
+  ),
+  entry(
+    'pg_stat_reset_conflicts',
+    [],
+    VOID,
+    (_args, ctx) => {
+      ctx.serverRows('pg_stat_reset_conflicts');
+      return '';
+    },
+    VOLATILE,
+  ),
+  entry(
+    'pg_cancel_backend',
+    [INT4],
+    BOOL,
+    ([pid], ctx) => ctx.signalBackend(pid as number, 'cancel'),
+    VOLATILE,
+  ),
+  ...[[INT4], [INT4, INT8]].map((types) =>
+    entry(
+      'pg_terminate_backend',
+      types,
+      BOOL,
+      ([pid, timeoutMs = 0n], ctx) => {
+        // The timeout is only validated. A session terminates immediately, so there is nothing to wait for.
+        if ((timeoutMs as bigint) < 0n)
+          throw new SqlError('22003', '"timeout" must not be negative');
+        return ctx.signalBackend(pid as number, 'terminate');
+      },
+      VOLATILE,
+    ),
+  ),
+  entry(
+    'pg_reload_conf',
+    [],
+    BOOL,
+    (_args, ctx) => {
+      ctx.reloadRules();
+      return true;
+    },
+    VOLATILE,
+  ),
+  // Settings are read only at startup, so both times are the same.
+  ...['pg_postmaster_start_time', 'pg_conf_load_time'].map((name) =>
+    entry(name, [], TIMESTAMPTZ, (_args, ctx) => ctx.serverStartMicros, STABLE),
+  ),
+  entry('pg_is_in_recovery', [], BOOL, () => false, STABLE),
+  entry('current_query', [], TEXT, (_args, ctx) => ctx.queryText, VOLATILE),
+  entry('pg_trigger_depth', [], INT4, (_args, ctx) => ctx.triggerDepth(), STABLE),
+  // Quorate has no JIT compiler and writes no log files.
+  entry('pg_jit_available', [], BOOL, () => false, VOLATILE),
+  entry('pg_current_logfile', [], TEXT, () => null, VOLATILE),
+  entry('pg_current_logfile', [TEXT], TEXT, () => null, {
+    isStrict: false,
+    volatility: 'volatile',
+  }),
+  typedEntry(
+    'pg_column_size',
+    ['any'],
+    INT4,
+    ([type = TEXT]) => {
+      return ([value = null]) => storedSize(type, value);
+    },
+    STABLE,
+  ),
+  typedEntry(
+    'pg_collation_for',
+    ['any'],
+    TEXT,
+    ([type = TEXT]) =>
+      () =>
+        collationName(type),
+    {
+      isStrict: false,
+      volatility: 'stable',
+    },
+  ),
+  entry(
+    'set_config',
+    [TEXT, TEXT, BOOL],
+    TEXT,
+    ([name, value, isLocal], ctx) => {
+      if (typeof name !== 'string') throw new SqlError('22004', 'SET requires parameter name');
+      return ctx.changeSetting(name, (value ?? null) as string | null, isLocal === true);
+    },
+    { isStrict: false, volatility: 'volatile' },
+  ),
+  entry(
+    'pg_sequence_last_value',
+    [REGCLASS],
+    INT8,
+    ([sequence], ctx) => {
+      const name = ctx.objectNames.nameOf(REGCLASS.oid, sequence as number);
+      const { last, isCalled } = ctx.sequences.row(name, 'Ur');
+      return isCalled ? last : null;
+    },
+    { ...VOLATILE, asksForNames: true },
+  ),
+  entry(
+    'pg_notify',
+    [TEXT, TEXT],
+    VOID,
+    ([channel, payload], ctx) => {
+      ctx.notifications.notify((channel ?? '') as string, (payload ?? '') as string);
+      return '';
+    },
+    { isStrict: false, volatility: 'volatile' },
+  ),
+  entry(
+    'pg_notification_queue_usage',
+    [],
+    FLOAT8,
+    (_args, ctx) => ctx.notifications.usage(),
+    VOLATILE,
+  ),
+  ...(['client', 'server'] as const).flatMap((end) => [
+    entry(
+      `inet_${end}_addr`,
+      [],
+      INET,
+      (_args, ctx) => inetOfHost(socketAddress(ctx.addresses[end])?.host),
+      STABLE,
+    ),
+    entry(
+      `inet_${end}_port`,
+      [],
+      INT4,
+      (_args, ctx) => socketAddress(ctx.addresses[end])?.port ?? null,
+      STABLE,
+    ),
+  ]),
+  entry(
+    'current_setting',
+    [TEXT],
+    TEXT,
+    (args, ctx) => currentSetting(ctx, args[0] as string, false),
+    STABLE,
+  ),
+  entry(
+    'current_setting',
+    [TEXT, BOOL],
+    TEXT,
+    (args, ctx) => currentSetting(ctx, args[0] as string, args[1] === true),
+    STABLE,
+  ),
+];
+
+/** Declares a sleep function. `secondsOf` converts the argument to a duration before the sleep starts. */
+function sleepEntry(
+  name: string,
+  type: SqlType,
+  secondsOf: (value: Datum, ctx: EvalContext) => number,
+): FunctionEntry {
+  const sleep = ([value = null]: readonly Datum[], ctx: EvalContext): Datum => {
+    ctx.sleep(secondsOf(value, ctx));
+    return '';
+  };
+  return entry(name, [type], VOID, sleep, VOLATILE);
+}
+
+const OTHERS: readonly FunctionEntry[] = [
+  sleepEntry('pg_sleep', FLOAT8, (seconds) => seconds as number),
+  sleepEntry('pg_sleep_for', INTERVAL, (interval) => {
+    const { months, days, micros } = interval as Interval;
+    return (months * 30 + days) * 86400 + Number(micros) / 1e6;
+  }),
+  sleepEntry(
+    'pg_sleep_until',
+    TIMESTAMPTZ,
+    (until, ctx) => Number((until as bigint) - ctx.clockMicros()) / 1e6,
+  ),
+  entry(
+    'setseed',
+    [FLOAT8],
+    VOID,
+    ([seed], ctx) => {
+      const value = seed as number;
+      if (!(value >= -1 && value <= 1)) {
+        const shown = formatFloat8(value);
+        throw new SqlError('22023', `setseed parameter ${shown} is out of allowed range [-1,1]`);
+      }
+      ctx.seedRandom(value);
+      return '';
+    },
+    VOLATILE,
+  ),
+  entry('gen_random_uuid', [], UUID, (_args, ctx) => randomUuid(ctx), VOLATILE),
+  typedEntry(
+    'pg_typeof',
+    ['any'],
+    REGTYPE,
+    ([type = TEXT]) =>
+      () =>
+        typeOid(type),
+    {
+      isStrict: false,
+      volatility: 'stable',
+    },
+  ),
+  entry(
+    'format_type',
+    [OID, INT4],
+    TEXT,
+    (args, ctx) => {
+      const [oid, modifier] = args as readonly (number | null)[];
+      if (oid === null || oid === undefined) return null;
+      if (oid === 0) return '-';
+      const type = typeOfOid(oid, modifier ?? -1);
+      if (type === undefined) {
+        const name = ctx.objectNames.nameOf(REGTYPE.oid, oid);
+        return name === String(oid) ? '???' : name;
+      }
+      return (modifier ?? null) === null ? displayName(type) : formatType(type);
+    },
+    { isStrict: false, volatility: 'stable', asksForNames: true },
+  ),
+];
+
+export const SESSION_FUNCTIONS: readonly FunctionEntry[] = [...SEQUENCES, ...SESSION, ...OTHERS];
+
+function transactionNumbers(
+  name: string,
+  type: SqlType,
+  valueOf: (number: bigint) => Datum,
+): FunctionEntry[] {
+  return [
+    entry(name, [], type, (_args, ctx) => valueOf(ctx.transactionNumber()), STABLE),
+    entry(
+      `${name}_if_assigned`,
+      [],
+      type,
+      (_args, ctx) => (ctx.isTransactionNumbered() ? valueOf(ctx.transactionNumber()) : null),
+      VOLATILE,
+    ),
+  ];
+}

@@ -1,0 +1,79 @@
+/**
+ * The `pg_stat_get_*` functions that return one statistic of a table, index or database. Each returns the value of the
+ * matching column in a `pg_stat_*` view (catalog-queries.ts). As in PostgreSQL, an unknown OID gives 0 or NULL.
+ */
+import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { FLOAT8, INT4, INT8, OID, TIMESTAMPTZ } from '../../types/sql-type.ts';
+import { entry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+import { serverSetColumns } from './server-sets.ts';
+
+const STABLE = { volatility: 'stable' } as const;
+/** The set-returning function behind `pg_stat_all_tables`. Its first column is the table's OID. */
+const TABLE_SET = 'pg_stat_get_table_upkeep';
+
+/** Indexes a statement's rows of `TABLE_SET`, because a schema browser calls a function once for every table. */
+const indexes = new WeakMap<readonly ArrayValue[], ReadonlyMap<Datum | undefined, ArrayValue>>();
+
+function rowOf(rows: readonly ArrayValue[], table: Datum | undefined): ArrayValue | undefined {
+  let index = indexes.get(rows);
+  if (index === undefined) {
+    index = new Map(rows.map((row) => [row.elements[0], row]));
+    indexes.set(rows, index);
+  }
+  return index.get(table);
+}
+
+function tracked(name: string, column: string, type: SqlType): FunctionEntry {
+  const at = serverSetColumns(TABLE_SET).findIndex((each) => each.startsWith(`${column}:`));
+  const missing = type === INT8 ? 0n : null;
+  return entry(
+    `pg_stat_get_${name}`,
+    [OID],
+    type,
+    ([table], ctx) => rowOf(ctx.serverRows(TABLE_SET), table)?.elements[at] ?? missing,
+    STABLE,
+  );
+}
+
+/** Declares functions for statistics that Quorate does not track. They always return `value`. */
+function untracked(names: string, type: SqlType, value: Datum): FunctionEntry[] {
+  return names
+    .split(/\s+/)
+    .map((name) => entry(`pg_stat_get_${name}`, [OID], type, () => value, STABLE));
+}
+
+/** The functions that read the session's rows, and may therefore wait. */
+export const TRACKED_STATISTICS_FUNCTIONS: readonly FunctionEntry[] = [
+  tracked('live_tuples', 'n_live_tup', INT8),
+  tracked('mod_since_analyze', 'n_mod_since_analyze', INT8),
+  tracked('analyze_count', 'analyze_count', INT8),
+  tracked('autoanalyze_count', 'autoanalyze_count', INT8),
+  tracked('last_analyze_time', 'last_analyze', TIMESTAMPTZ),
+  tracked('last_autoanalyze_time', 'last_autoanalyze', TIMESTAMPTZ),
+];
+
+export const STATISTICS_FUNCTIONS: readonly FunctionEntry[] = [
+  ...TRACKED_STATISTICS_FUNCTIONS,
+  ...untracked(
+    `numscans tuples_returned tuples_fetched tuples_inserted tuples_updated tuples_deleted tuples_hot_updated
+    blocks_fetched blocks_hit dead_tuples ins_since_vacuum vacuum_count autovacuum_count
+    xact_numscans xact_tuples_returned xact_tuples_fetched xact_tuples_inserted xact_tuples_updated
+    xact_tuples_deleted xact_tuples_hot_updated xact_blocks_fetched xact_blocks_hit
+    db_xact_commit db_xact_rollback db_blocks_fetched db_blocks_hit db_tuples_returned db_tuples_fetched
+    db_tuples_inserted db_tuples_updated db_tuples_deleted db_conflict_all db_temp_files db_temp_bytes db_deadlocks
+    db_sessions`,
+    INT8,
+    0n,
+  ),
+  ...untracked('db_numbackends', INT4, 0),
+  ...untracked('last_vacuum_time last_autovacuum_time db_stat_reset_time', TIMESTAMPTZ, null),
+  // PostgreSQL also returns NULL for these unless `track_functions` is on.
+  ...untracked('function_calls xact_function_calls', INT8, null),
+  ...untracked(
+    'function_total_time function_self_time xact_function_total_time xact_function_self_time',
+    FLOAT8,
+    null,
+  ),
+];

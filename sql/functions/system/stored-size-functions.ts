@@ -1,0 +1,102 @@
+/**
+ * Size functions such as `pg_relation_size`. They report the bytes on disk and in memtables on the node that runs the
+ * query. A table's rows are stored in its primary key, so that index has no size of its own. Views, sequences and
+ * system catalogs have size zero.
+ */
+import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
+import type { Span } from '../../../src/base/span.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Datum } from '../../types/datum.ts';
+import { INT8, NAME, OID, REGCLASS, TEXT } from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import type { EvalContext, StoredSpans } from '../eval-context.ts';
+import { entry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+import { FIRST_DATABASE_NAMES } from './databases.ts';
+
+const OPTIONS = { volatility: 'stable', asksForNames: true } as const;
+const FORKS = ['main', 'fsm', 'vm', 'init'];
+const EVERYTHING: readonly Span[] = [{ start: KEY_MIN, end: KEY_MAX }];
+/** OID of `pg_default`, which contains all tables. `pg_global` is empty. */
+const DEFAULT_TABLESPACE = 1663;
+const TABLESPACES = new Map([
+  ['pg_default', DEFAULT_TABLESPACE],
+  ['pg_global', 1664],
+]);
+
+/** Declares a function that measures a relation. The result is NULL if the relation does not exist. */
+function relationSizeFunction(
+  name: string,
+  spansIn: (spans: StoredSpans) => readonly Span[],
+): FunctionEntry {
+  const size = ([relation]: readonly Datum[], ctx: EvalContext): Datum => {
+    const spans = ctx.objectNames.spansOf(relation as number);
+    return spans === null ? null : BigInt(ctx.bytesIn(spansIn(spans)));
+  };
+  return entry(name, [REGCLASS], INT8, size, OPTIONS);
+}
+
+function forkSizeFunction(): FunctionEntry {
+  const size = ([relation, fork]: readonly Datum[], ctx: EvalContext): Datum => {
+    if (!FORKS.includes(fork as string)) {
+      throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'invalid fork name', {
+        hint: 'Valid fork names are "main", "fsm", "vm", and "init".',
+      });
+    }
+    const spans = ctx.objectNames.spansOf(relation as number);
+    if (spans === null) return null;
+    return fork === 'main' ? BigInt(ctx.bytesIn(spans.own)) : 0n;
+  };
+  return entry('pg_relation_size', [REGCLASS, TEXT], INT8, size, OPTIONS);
+}
+
+function totalSizeFunction(
+  name: string,
+  type: SqlType,
+  spansOf: (given: Datum) => readonly Span[] | undefined,
+): FunctionEntry {
+  const size = ([given = null]: readonly Datum[], ctx: EvalContext): Datum => {
+    const spans = spansOf(given);
+    return spans === undefined ? null : BigInt(ctx.bytesIn(spans));
+  };
+  return entry(name, [type], INT8, size, { volatility: 'stable' });
+}
+
+function databaseSizeFunction(type: SqlType): FunctionEntry {
+  const size = ([given]: readonly Datum[], ctx: EvalContext): Datum => {
+    const rows = ctx.serverRows('pg_stat_get_database_sizes').map(({ elements }) => elements);
+    const [, name, bytes = null] = rows.find((row) => row[type === OID ? 0 : 1] === given) ?? [];
+    if (bytes !== null || (name === undefined && type === OID)) return bytes;
+    if (name !== undefined) {
+      const message = `permission denied for database ${name as string}`;
+      throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
+    }
+    if (FIRST_DATABASE_NAMES[1] === given) return size([FIRST_DATABASE_NAMES[0]], ctx);
+    const message = `database "${given as string}" does not exist`;
+    throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, message);
+  };
+  return entry('pg_database_size', [type], INT8, size, { volatility: 'stable' });
+}
+
+function tablespace(oid: number): readonly Span[] | undefined {
+  if (![...TABLESPACES.values()].includes(oid)) return undefined;
+  return oid === DEFAULT_TABLESPACE ? EVERYTHING : [];
+}
+
+export const STORED_SIZE_FUNCTIONS: readonly FunctionEntry[] = [
+  relationSizeFunction('pg_relation_size', ({ own }) => own),
+  forkSizeFunction(),
+  relationSizeFunction('pg_table_size', ({ own }) => own),
+  relationSizeFunction('pg_indexes_size', ({ indexes }) => indexes),
+  relationSizeFunction('pg_total_relation_size', ({ own, indexes }) => [...own, ...indexes]),
+  databaseSizeFunction(OID),
+  databaseSizeFunction(NAME),
+  totalSizeFunction('pg_tablespace_size', OID, (oid) => tablespace(oid as number)),
+  totalSizeFunction('pg_tablespace_size', NAME, (name) => {
+    const oid = TABLESPACES.get(name as string);
+    if (oid !== undefined) return tablespace(oid);
+    const message = `tablespace "${name as string}" does not exist`;
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+  }),
+];

@@ -1,0 +1,56 @@
+/** The built-in trigger functions. */
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { TriggerEvent } from '../../parser/ast-routine.ts';
+import type { Row } from '../../types/datum.ts';
+import { isIdentical } from '../../types/identity.ts';
+import type { EvalContext } from '../eval-context.ts';
+import { vectorUpdater } from '../search/update-trigger.ts';
+
+export interface TriggerCall {
+  readonly trigger: TriggerDescriptor;
+  readonly table: TableDescriptor;
+  readonly event: TriggerEvent;
+  readonly old?: Row | undefined;
+  readonly new?: Row | undefined;
+}
+
+export interface TriggerFunction {
+  /** The OID that the function has in PostgreSQL. */
+  readonly oid: number;
+  /** Returns the row to write, or undefined to skip the operation for this row. */
+  run(call: TriggerCall, ctx: EvalContext): Row | undefined;
+}
+
+function suppressRedundant(call: TriggerCall): Row | undefined {
+  const { trigger, table, old, new: row } = call;
+  if (old === undefined || row === undefined || trigger.timing !== 'before') {
+    const message =
+      'suppress_redundant_updates_trigger: must be called before update, for each row';
+    throw new SqlError(SQLSTATE.TRIGGER_PROTOCOL_VIOLATED, message);
+  }
+  const isSame = table.columns.every(
+    ({ generatedSql }, i) =>
+      generatedSql !== undefined || isIdentical(old[i] ?? null, row[i] ?? null),
+  );
+  return isSame ? undefined : row;
+}
+
+function updateVector(isByColumn: boolean): TriggerFunction['run'] {
+  return ({ trigger, table, new: row }, ctx) => {
+    if (row === undefined || trigger.timing !== 'before') {
+      const message =
+        'tsvector_update_trigger: must be fired before INSERT or UPDATE, for each row';
+      throw new SqlError(SQLSTATE.TRIGGER_PROTOCOL_VIOLATED, message);
+    }
+    return vectorUpdater(table.columns, trigger.args, isByColumn)(row, ctx);
+  };
+}
+
+export const TRIGGER_FUNCTIONS: ReadonlyMap<string, TriggerFunction> = new Map([
+  ['suppress_redundant_updates_trigger', { oid: 1291, run: suppressRedundant }],
+  ['tsvector_update_trigger', { oid: 3752, run: updateVector(false) }],
+  ['tsvector_update_trigger_column', { oid: 3753, run: updateVector(true) }],
+]);

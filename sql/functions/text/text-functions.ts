@@ -1,0 +1,565 @@
+/**
+ * Functions on `text` and `bytea`. Positions are 1-based. Positions and lengths in text count characters (code points).
+ */
+import { SqlError } from '../../errors/sql-error.ts';
+import {
+  characterCount,
+  lowerCase,
+  mapPieces,
+  offsetOfCharacter,
+  upperCase,
+} from '../../types/characters.ts';
+import { mustFindCast } from '../../types/casts.ts';
+import { trimBlanks } from '../../types/compare.ts';
+import type { Datum } from '../../types/datum.ts';
+import { BOOL, BPCHAR, BYTEA, INT4, INT8, TEXT } from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { decodeHex, decodeBytea, decodeText, encodeText } from '../../types/text-format.ts';
+import { checkInt4 } from '../math/arithmetic.ts';
+import type { EvalContext } from '../eval-context.ts';
+import { hashText } from './text-hash.ts';
+import { entry, typedEntry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+import { md5Hex } from '../crypto/md5.ts';
+import { matchesLike } from './like.ts';
+import { REGEX_FUNCTIONS } from './regex-functions.ts';
+import { doubled, escaped } from '../../types/escaping.ts';
+import { requireHeap } from '../../errors/out-of-memory.ts';
+
+/**
+ * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.
+ */
+const MAX_TEXT_LENGTH = 1 << 28;
+
+function text(name: string, compute: (value: string) => string): FunctionEntry {
+  return entry(name, [TEXT], TEXT, (args) => compute(args[0] as string));
+}
+
+function lengthLimit(length: number): void {
+  if (length > MAX_TEXT_LENGTH) throw new SqlError('54000', 'requested length too large');
+}
+
+/**
+ * Returns the characters from index `from` up to but excluding `to`. Indexes are 0-based and are clamped to the text.
+ */
+function characters(value: string, from: number, to: number): string {
+  const start = offsetOfCharacter(value, Math.max(0, from));
+  if (to >= value.length) return start === 0 ? value : value.slice(start);
+  return value.slice(start, offsetOfCharacter(value, Math.max(0, to)));
+}
+
+export function substring(value: string, start: number, length?: number): string {
+  if (length === undefined) return characters(value, start - 1, value.length);
+  if (length < 0) throw new SqlError('22011', 'negative substring length not allowed');
+  const end = start - 1 + length;
+  return end <= 0 ? '' : characters(value, start - 1, end);
+}
+
+function leftOf(value: string, count: number): string {
+  return characters(value, 0, count >= 0 ? count : Math.max(0, characterCount(value) + count));
+}
+
+function rightOf(value: string, count: number): string {
+  const from = count >= 0 ? Math.max(0, characterCount(value) - count) : -count;
+  return characters(value, from, value.length);
+}
+
+function pad(value: string, length: number, fill: string, isLeft: boolean): string {
+  lengthLimit(length);
+  if (length <= 0) return '';
+  const count = characterCount(value);
+  if (count >= length) return characters(value, 0, length);
+  if (fill === '') return value;
+  const missing = length - count;
+  const fillCount = characterCount(fill);
+  const whole = fill.repeat(Math.floor(missing / fillCount));
+  const padding = whole + characters(fill, 0, missing % fillCount);
+  return isLeft ? padding + value : value + padding;
+}
+
+/** Maps each byte to one character, so that string code can also process `bytea`. */
+export function latin1(bytes: Datum | undefined): string {
+  return Buffer.from(bytes as Uint8Array).toString('latin1');
+}
+
+type Side = 'both' | 'left' | 'right';
+
+function trimSet(value: string, set: string, side: Side): string {
+  let start = 0;
+  let end = value.length;
+  // `includes` is safe here: both strings are well-formed UTF-16, so a character cannot match half of a surrogate pair.
+  while (side !== 'right' && start < end) {
+    const width = (value.codePointAt(start) ?? 0) > 0xffff ? 2 : 1;
+    if (!set.includes(value.slice(start, start + width))) break;
+    start += width;
+  }
+  while (side !== 'left' && start < end) {
+    const width = (value.codePointAt(end - 2) ?? 0) > 0xffff ? 2 : 1;
+    if (!set.includes(value.slice(end - width, end))) break;
+    end -= width;
+  }
+  return value.slice(start, end);
+}
+
+export function position(value: string, part: string): number {
+  const index = value.indexOf(part);
+  return index < 0 ? 0 : characterCount(value.slice(0, index)) + 1;
+}
+
+function splitPart(value: string, delimiter: string, field: number): string {
+  if (field === 0) throw new SqlError('22023', 'field position must not be zero');
+  if (delimiter === '') return field === 1 || field === -1 ? value : '';
+  const index = field > 0 ? field - 1 : countOf(value, delimiter) + 1 + field;
+  if (index < 0) return '';
+  let start = 0;
+  for (let i = 0; i < index; i++) {
+    const found = value.indexOf(delimiter, start);
+    if (found < 0) return '';
+    start = found + delimiter.length;
+  }
+  const end = value.indexOf(delimiter, start);
+  return end < 0 ? value.slice(start) : value.slice(start, end);
+}
+
+/** Counts the non-overlapping occurrences of `part`. */
+function countOf(value: string, part: string): number {
+  let count = 0;
+  for (let at = value.indexOf(part); at >= 0; at = value.indexOf(part, at + part.length)) count++;
+  return count;
+}
+
+function reverse(value: string): string {
+  return mapPieces(value, (piece) => Array.from(piece).reverse().join(''))
+    .reverse()
+    .join('');
+}
+
+/** Uppercases the first letter of each word and lowercases the rest. A word is a run of letters and digits. */
+function initcap(value: string): string {
+  return value.toLowerCase().replace(/[\p{L}\p{N}]+/gu, (word) => {
+    const [first = ''] = word;
+    return first.toUpperCase() + word.slice(first.length);
+  });
+}
+
+export function translate(value: string, from: string, to: string): string {
+  const targets = to[Symbol.iterator]();
+  const changes = new Map<string, string>();
+  for (const source of from) {
+    const target = targets.next().value ?? '';
+    if (!changes.has(source)) changes.set(source, target);
+  }
+  const translated = (piece: string): string => {
+    const units: string[] = [];
+    for (const unit of piece) units.push(changes.get(unit) ?? unit);
+    return units.join('');
+  };
+  return mapPieces(value, translated).join('');
+}
+
+function chr(code: number): string {
+  if (code === 0) throw new SqlError('54000', 'null character not permitted');
+  if (code < 0) throw new SqlError('22023', 'character number must be positive');
+  const isValid = code <= 0x10ffff && !(code >= 0xd800 && code < 0xe000);
+  if (!isValid) throw new SqlError('54000', `requested character too large for encoding: ${code}`);
+  return String.fromCodePoint(code);
+}
+
+function repeat(value: string, count: number): string {
+  if (count <= 0) return '';
+  lengthLimit(value.length * count);
+  return value.repeat(count);
+}
+
+/**
+ * Maximum number of parts that `replace` splits off at a time. Splitting a long text all at once could exhaust the
+ * heap.
+ */
+const PARTS_MAX = 1 << 16;
+
+function replace(value: string, what: string, by: string): string {
+  let done = '';
+  for (let rest = value; ;) {
+    const parts = rest.split(what, PARTS_MAX);
+    requireHeap((parts.length - 1) * by.length);
+    done += parts.join(by);
+    const taken = parts.reduce((sum, part) => sum + part.length + what.length, 0);
+    if (taken > rest.length) return done;
+    done += by;
+    rest = rest.slice(taken);
+  }
+}
+
+export function quoteIdent(name: string): string {
+  return /^[a-z_][a-z0-9_$]*$/.test(name) && !RESERVED.has(name)
+    ? name
+    : `"${escaped(name, /"+/g, doubled)}"`;
+}
+
+/** Keywords that must be quoted when used as identifiers. */
+const RESERVED: ReadonlySet<string> = new Set(
+  (
+    'all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean both case ' +
+    'cast char character check coalesce collate collation column concurrently constraint create cross ' +
+    'current_catalog current_date current_role current_schema current_time current_timestamp current_user dec ' +
+    'decimal default deferrable desc distinct do else end except exists extract false fetch float for foreign ' +
+    'freeze from full grant greatest group grouping having ilike in initially inner inout int integer intersect ' +
+    'interval into is isnull join lateral leading least left like limit localtime localtimestamp national natural ' +
+    'nchar none normalize not notnull null nullif numeric offset on only or order out outer overlaps overlay ' +
+    'placing position precision primary real references returning right row select session_user setof similar ' +
+    'smallint some substring symmetric table tablesample then time timestamp to trailing treat trim true union ' +
+    'unique user using values varchar variadic verbose when where window with xmlattributes xmlconcat xmlelement ' +
+    'xmlexists xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable'
+  ).split(' '),
+);
+
+export function quoteLiteral(value: string): string {
+  const quoted = `'${escaped(value, /'+|\\+/g, doubled)}'`;
+  return value.includes('\\') ? ` E${quoted}`.trimStart() : quoted;
+}
+
+/**
+ * Implements `format`: the specifiers `%s`, `%I`, `%L` and `%%`, with positions (`%1$s`) and widths (`%10s`, `%*s`,
+ * `%*2$s`).
+ */
+function formatText(
+  args: readonly Datum[],
+  types: readonly SqlType[],
+  ctx: EvalContext,
+): string | null {
+  const [template] = args;
+  if (template === null || template === undefined) return null;
+  let next = 1;
+  let length = 0;
+  const argumentAt = (at: string | undefined): number => {
+    const index = at === undefined ? next : Number(at);
+    if (index === 0) {
+      throw new SqlError('22023', 'format specifies argument 0, but arguments are numbered from 1');
+    }
+    if (index >= args.length) throw new SqlError('22023', 'too few arguments for format()');
+    next = index + 1;
+    return index;
+  };
+  const widthOf = (index: number): number => {
+    const datum = args[index] ?? null;
+    if (datum === null) return 0;
+    return decodeText(INT4, encodeText(types[index] ?? TEXT, datum, ctx), ctx) as number;
+  };
+  const specifier = /%(?:(\d+)\$)?(-)?(?:(\d+)|(\*)(?:(\d+)\$)?)?([a-zA-Z%]?)/g;
+  return (template as string).replace(
+    specifier,
+    (
+      _all,
+      at?: string,
+      minus?: string,
+      digits?: string,
+      star?: string,
+      widthAt?: string,
+      kind?: string,
+    ) => {
+      if (kind === '%') return '%';
+      if (kind === undefined || kind === '') {
+        throw new SqlError('22023', 'unterminated format() type specifier', {
+          hint: 'For a single "%" use "%%".',
+        });
+      }
+      if (!/[sIL]/.test(kind)) {
+        throw new SqlError('22023', `unrecognized format() type specifier "${kind}"`, {
+          hint: 'For a single "%" use "%%".',
+        });
+      }
+      const width = star === undefined ? Number(digits ?? 0) : widthOf(argumentAt(widthAt));
+      if (Math.abs(width) >= 2 ** 31) throw new SqlError('22003', 'number is out of range');
+      lengthLimit(Math.abs(width));
+      const index = argumentAt(at);
+      const value = formatArgument(args[index] ?? null, types[index] ?? TEXT, kind, ctx);
+      const isLeft = minus !== undefined || width < 0;
+      const blanks = ' '.repeat(Math.max(0, Math.abs(width) - characterCount(value)));
+      // An argument can be used many times, so the result may be far larger than the input.
+      length += value.length + blanks.length;
+      requireHeap(length);
+      return isLeft ? value + blanks : blanks + value;
+    },
+  );
+}
+
+function formatArgument(datum: Datum, type: SqlType, kind: string, ctx: EvalContext): string {
+  if (datum === null) {
+    if (kind === 'L') return 'NULL';
+    if (kind === 'I') {
+      throw new SqlError('22004', 'null values cannot be formatted as an SQL identifier');
+    }
+    return '';
+  }
+  const value = encodeText(type, datum, ctx);
+  if (kind === 'I') return quoteIdent(value);
+  return kind === 'L' ? quoteLiteral(value) : value;
+}
+
+/**
+ * Implements `encode(bytes, 'escape')`. It escapes only zero bytes, backslashes and non-ASCII bytes, which is fewer
+ * than `bytea` output does.
+ */
+function escapeBytes(bytes: Buffer): string {
+  const escape = (unit: string): string =>
+    unit === '\\' ? '\\\\' : `\\${unit.charCodeAt(0).toString(8).padStart(3, '0')}`;
+  return escaped(bytes.toString('latin1'), /[\0\\\x80-\xff]/g, escape, Infinity);
+}
+
+function encodeBytes(bytes: Uint8Array, format: string): string {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  switch (format.toLowerCase()) {
+    case 'hex':
+      return buffer.toString('hex');
+    case 'base64':
+      return buffer.toString('base64').replace(/.{76}(?=.)/g, '$&\n');
+    case 'escape':
+      return escapeBytes(buffer);
+    default:
+      throw new SqlError('22023', `unrecognized encoding: "${format}"`);
+  }
+}
+
+function decodeBytes(value: string, format: string): Uint8Array {
+  switch (format.toLowerCase()) {
+    case 'hex':
+      return decodeHex(value);
+    case 'base64': {
+      const digits = value.replace(/\s+/g, '');
+      const [symbol] = /[^A-Za-z0-9+/=]/u.exec(digits) ?? [];
+      if (symbol !== undefined) {
+        throw new SqlError(
+          '22023',
+          `invalid symbol "${symbol}" found while decoding base64 sequence`,
+        );
+      }
+      if (!/^[A-Za-z0-9+/]*={0,2}$/.test(digits) || digits.length % 4 !== 0) {
+        throw new SqlError('22023', 'invalid base64 end sequence');
+      }
+      return Buffer.from(digits, 'base64');
+    }
+    case 'escape':
+      return decodeBytea(value);
+    default:
+      throw new SqlError('22023', `unrecognized encoding: "${format}"`);
+  }
+}
+
+const LENGTHS: readonly FunctionEntry[] = [
+  ...['length', 'char_length', 'character_length'].flatMap((name) => [
+    entry(name, [TEXT], INT4, (args) => characterCount(args[0] as string)),
+    entry(name, [BPCHAR], INT4, (args) => characterCount(trimBlanks(args[0] as string))),
+  ]),
+  entry('length', [BYTEA], INT4, (args) => (args[0] as Uint8Array).length),
+  entry('octet_length', [TEXT], INT4, (args) => Buffer.byteLength(args[0] as string, 'utf8')),
+  entry('octet_length', [BPCHAR], INT4, (args) => Buffer.byteLength(args[0] as string, 'utf8')),
+  entry('octet_length', [BYTEA], INT4, (args) => (args[0] as Uint8Array).length),
+  entry('bit_length', [TEXT], INT4, (args) => Buffer.byteLength(args[0] as string, 'utf8') * 8),
+  entry('bit_length', [BYTEA], INT4, (args) => (args[0] as Uint8Array).length * 8),
+];
+
+const SLICES: readonly FunctionEntry[] = [
+  ...['substr', 'substring'].flatMap((name) => [
+    entry(name, [TEXT, INT4], TEXT, (args) => substring(args[0] as string, args[1] as number)),
+    entry(name, [TEXT, INT4, INT4], TEXT, (args) =>
+      substring(args[0] as string, args[1] as number, args[2] as number),
+    ),
+    entry(name, [BYTEA, INT4], BYTEA, (args) => {
+      const start = (args[1] as number) - 1;
+      return (args[0] as Uint8Array).subarray(Math.max(0, start));
+    }),
+    entry(name, [BYTEA, INT4, INT4], BYTEA, (args) => {
+      const start = (args[1] as number) - 1;
+      const length = args[2] as number;
+      if (length < 0) throw new SqlError('22011', 'negative substring length not allowed');
+      return (args[0] as Uint8Array).subarray(Math.max(0, start), Math.max(0, start + length));
+    }),
+  ]),
+  entry('left', [TEXT, INT4], TEXT, (args) => leftOf(args[0] as string, args[1] as number)),
+  entry('right', [TEXT, INT4], TEXT, (args) => rightOf(args[0] as string, args[1] as number)),
+  entry('split_part', [TEXT, TEXT, INT4], TEXT, (args) =>
+    splitPart(args[0] as string, args[1] as string, args[2] as number),
+  ),
+  ...['strpos', 'position'].map((name) =>
+    entry(name, [TEXT, TEXT], INT4, (args) => position(args[0] as string, args[1] as string)),
+  ),
+  entry('overlay', [TEXT, TEXT, INT4], TEXT, (args) =>
+    overlay(args[0] as string, args[1] as string, args[2] as number),
+  ),
+  entry('overlay', [TEXT, TEXT, INT4, INT4], TEXT, (args) =>
+    overlay(args[0] as string, args[1] as string, args[2] as number, args[3] as number),
+  ),
+];
+
+function overlay(value: string, part: string, start: number, length?: number): string {
+  if (start <= 0) throw new SqlError('22011', 'negative substring length not allowed');
+  const count = length ?? characterCount(part);
+  return substring(value, 1, start - 1) + part + substring(value, checkInt4(start + count));
+}
+
+function trims(name: string, side: Side): FunctionEntry[] {
+  return [
+    entry(name, [TEXT], TEXT, (args) => trimSet(args[0] as string, ' ', side)),
+    entry(name, [TEXT, TEXT], TEXT, (args) => trimSet(args[0] as string, args[1] as string, side)),
+    entry(name, [BYTEA, BYTEA], BYTEA, (args) =>
+      Buffer.from(trimSet(latin1(args[0]), latin1(args[1]), side), 'latin1'),
+    ),
+  ];
+}
+
+const CHANGES: readonly FunctionEntry[] = [
+  text('lower', lowerCase),
+  text('upper', upperCase),
+  text('initcap', initcap),
+  text('reverse', reverse),
+  text('quote_ident', quoteIdent),
+  text('quote_literal', quoteLiteral),
+  ...trims('btrim', 'both'),
+  ...trims('ltrim', 'left'),
+  ...trims('rtrim', 'right'),
+  entry('lpad', [TEXT, INT4], TEXT, (args) => pad(args[0] as string, args[1] as number, ' ', true)),
+  entry('rpad', [TEXT, INT4], TEXT, (args) =>
+    pad(args[0] as string, args[1] as number, ' ', false),
+  ),
+  entry('lpad', [TEXT, INT4, TEXT], TEXT, (args) =>
+    pad(args[0] as string, args[1] as number, args[2] as string, true),
+  ),
+  entry('rpad', [TEXT, INT4, TEXT], TEXT, (args) =>
+    pad(args[0] as string, args[1] as number, args[2] as string, false),
+  ),
+  entry('repeat', [TEXT, INT4], TEXT, (args) => repeat(args[0] as string, args[1] as number)),
+  entry('replace', [TEXT, TEXT, TEXT], TEXT, (args) =>
+    args[1] === ''
+      ? (args[0] ?? null)
+      : replace(args[0] as string, args[1] as string, args[2] as string),
+  ),
+  entry('translate', [TEXT, TEXT, TEXT], TEXT, (args) =>
+    translate(args[0] as string, args[1] as string, args[2] as string),
+  ),
+];
+
+const CODES: readonly FunctionEntry[] = [
+  entry('ascii', [TEXT], INT4, (args) => (args[0] as string).codePointAt(0) ?? 0),
+  entry('chr', [INT4], TEXT, (args) => chr(args[0] as number)),
+  text('md5', (value) => md5Hex(Buffer.from(value, 'utf8'))),
+  entry('md5', [BYTEA], TEXT, (args) => md5Hex(args[0] as Uint8Array)),
+  entry('encode', [BYTEA, TEXT], TEXT, (args) =>
+    encodeBytes(args[0] as Uint8Array, args[1] as string),
+  ),
+  entry('decode', [TEXT, TEXT], BYTEA, (args) => decodeBytes(args[0] as string, args[1] as string)),
+];
+
+const TESTS: readonly FunctionEntry[] = [
+  entry('starts_with', [TEXT, TEXT], BOOL, (args) =>
+    (args[0] as string).startsWith(args[1] as string),
+  ),
+  entry('like', [TEXT, TEXT], BOOL, (args) => matchesLike(args[0] as string, args[1] as string)),
+  entry('like', [BYTEA, BYTEA], BOOL, (args) => matchesLike(latin1(args[0]), latin1(args[1]))),
+  // LIKE with an ESCAPE clause becomes a call of these functions, with the escape character as the third argument.
+  entry('like_escape', [TEXT, TEXT, TEXT], BOOL, (args) =>
+    matchesLike(args[0] as string, args[1] as string, false, escapeOf(args[2] as string)),
+  ),
+  entry('like_escape', [BYTEA, BYTEA, BYTEA], BOOL, (args) =>
+    matchesLike(latin1(args[0]), latin1(args[1]), false, escapeOf(latin1(args[2]))),
+  ),
+  entry('ilike_escape', [TEXT, TEXT, TEXT], BOOL, (args) =>
+    matchesLike(args[0] as string, args[1] as string, true, escapeOf(args[2] as string)),
+  ),
+];
+
+function escapeOf(value: string): string {
+  if (characterCount(value) > 1) {
+    throw new SqlError('22025', 'invalid escape string', {
+      hint: 'Escape string must be empty or one character.',
+    });
+  }
+  return value;
+}
+
+/** Returns a function that casts a value to text and quotes it as an SQL literal. */
+function quotedOf(type: SqlType): (value: Datum, ctx: EvalContext) => string {
+  const cast = mustFindCast(type, TEXT, 'explicit');
+  return (value, ctx) => quoteLiteral(cast.apply(value, ctx) as string);
+}
+
+const VARIADIC: readonly FunctionEntry[] = [
+  typedEntry(
+    'concat',
+    [],
+    TEXT,
+    (types) => (args, ctx) =>
+      args
+        .map((datum, i) => (datum === null ? '' : encodeText(types[i] ?? TEXT, datum, ctx)))
+        .join(''),
+    { variadicType: 'any', isStrict: false, volatility: 'stable' },
+  ),
+  typedEntry(
+    'concat_ws',
+    [TEXT],
+    TEXT,
+    (types) => (args, ctx) => {
+      const [separator] = args;
+      if (separator === null || separator === undefined) return null;
+      const parts: string[] = [];
+      for (let i = 1; i < args.length; i++) {
+        const datum = args[i] ?? null;
+        if (datum !== null) parts.push(encodeText(types[i] ?? TEXT, datum, ctx));
+      }
+      requireHeap(parts.length * (separator as string).length);
+      return parts.join(separator as string);
+    },
+    { variadicType: 'any', isStrict: false, volatility: 'stable' },
+  ),
+  typedEntry('format', [TEXT], TEXT, (types) => (args, ctx) => formatText(args, types, ctx), {
+    variadicType: 'any',
+    isStrict: false,
+    volatility: 'stable',
+  }),
+  typedEntry('format', [TEXT], TEXT, (types) => (args, ctx) => formatText(args, types, ctx), {
+    isStrict: false,
+    volatility: 'stable',
+  }),
+  typedEntry(
+    'quote_literal',
+    ['any'],
+    TEXT,
+    ([type = TEXT]) => {
+      const quoted = quotedOf(type);
+      return ([value = null], ctx) => quoted(value, ctx);
+    },
+    { volatility: 'stable' },
+  ),
+  typedEntry(
+    'quote_nullable',
+    ['any'],
+    TEXT,
+    ([type = TEXT]) => {
+      const quoted = quotedOf(type);
+      return ([value = null], ctx) => (value === null ? 'NULL' : quoted(value, ctx));
+    },
+    { isStrict: false, volatility: 'stable' },
+  ),
+  typedEntry('num_nulls', [], INT4, () => (args) => args.filter((a) => a === null).length, {
+    variadicType: 'any',
+    isStrict: false,
+  }),
+  typedEntry('num_nonnulls', [], INT4, () => (args) => args.filter((a) => a !== null).length, {
+    variadicType: 'any',
+    isStrict: false,
+  }),
+  entry('hashtext', [TEXT], INT4, ([text]) => hashText(text as string).low | 0),
+  entry('hashtextextended', [TEXT, INT8], INT8, ([text, seed]) => {
+    const { high, low } = hashText(text as string, seed as bigint);
+    return BigInt.asIntN(64, (BigInt(high) << 32n) | BigInt(low));
+  }),
+];
+
+export const TEXT_FUNCTIONS: readonly FunctionEntry[] = [
+  ...LENGTHS,
+  ...SLICES,
+  ...CHANGES,
+  ...CODES,
+  ...TESTS,
+  ...REGEX_FUNCTIONS,
+  ...VARIADIC,
+];

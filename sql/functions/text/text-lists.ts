@@ -1,0 +1,127 @@
+/**
+ * Functions that split text into arrays: `string_to_array`, `regexp_match`, `regexp_split_to_array` and `parse_ident`.
+ */
+import { SqlError } from '../../errors/sql-error.ts';
+import { MAX_ELEMENTS, listArray } from '../../types/array.ts';
+import type { Datum } from '../../types/datum.ts';
+import { BOOL, TEXT, arrayOf } from '../../types/sql-type.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { entry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+import { matchedGroups, splitByRegex, withoutGlobal } from './regex-functions.ts';
+import { requireHeap } from '../../errors/out-of-memory.ts';
+
+/** Estimated memory for one substring and its slot in a growing array. */
+const REGEX_PART_BYTES = 64;
+
+export const TEXT_ARRAY = arrayOf(TEXT) as SqlType;
+
+/**
+ * Splits a text into at most `countMax` parts. A NULL delimiter splits it into characters. Parts equal to `nullText`
+ * become NULL. Returns undefined if the text is NULL.
+ */
+function partsOf(
+  [value, delimiter, nullText]: readonly Datum[],
+  countMax: number,
+): Datum[] | undefined {
+  if (typeof value !== 'string') return undefined;
+  if (value === '') return [];
+  const text = delimiter as string | null;
+  const parts = text === '' ? [value] : value.split(text ?? /(?:)/u, countMax);
+  return parts.map((part) => (part === nullText ? null : part));
+}
+
+/** Lazily splits a text at a delimiter, by the rules of `string_to_array`. */
+export function* eachPartOf([value, delimiter, nullText]: readonly Datum[]): Iterable<Datum> {
+  if (typeof value !== 'string' || value === '') return;
+  const parts = typeof delimiter === 'string' ? eachBetween(value, delimiter) : value;
+  for (const part of parts) yield part === nullText ? null : part;
+}
+
+function* eachBetween(value: string, delimiter: string): Iterable<string> {
+  for (let from = 0; ;) {
+    const to = delimiter === '' ? -1 : value.indexOf(delimiter, from);
+    yield value.slice(from, to < 0 ? undefined : to);
+    if (to < 0) return;
+    from = to + delimiter.length;
+  }
+}
+
+const WITH_FLAGS = [
+  [TEXT, TEXT],
+  [TEXT, TEXT, TEXT],
+];
+
+const IDENTIFIER = /"((?:[^"]|"")*)"|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*/iy;
+const BLANKS = /[ \t\n\r\f]*/y;
+
+/** Splits a qualified name such as `a."B c"` into identifiers. Unquoted ones are folded to lowercase. */
+function identifiersIn(text: string, isStrict: boolean): readonly string[] {
+  const invalid = (detail?: string): SqlError =>
+    new SqlError('22023', `string is not a valid identifier: "${text}"`, { detail });
+  let at = 0;
+  const take = (pattern: RegExp): RegExpExecArray | null => {
+    pattern.lastIndex = at;
+    const found = pattern.exec(text);
+    at += found?.[0].length ?? 0;
+    return found;
+  };
+  const parts: string[] = [];
+  do {
+    take(BLANKS);
+    const found = take(IDENTIFIER);
+    if (found === null) {
+      if (text[at] === '"') throw invalid('String has unclosed double quotes.');
+      if (text[at] === '.') throw invalid('No valid identifier before ".".');
+      throw invalid(parts.length > 0 ? 'No valid identifier after ".".' : undefined);
+    }
+    const [written, quoted] = found;
+    if (quoted === '') throw invalid('Quoted identifier must not be empty.');
+    const folded = written.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+    parts.push(quoted === undefined ? folded : quoted.replaceAll('""', '"'));
+    take(BLANKS);
+  } while (text[at] === '.' && ++at > 0);
+  if (isStrict && at < text.length) throw invalid();
+  return parts;
+}
+
+const PARSE_IDENT = [[TEXT], [TEXT, BOOL]].map((argTypes) =>
+  entry('parse_ident', argTypes, TEXT_ARRAY, ([text, isStrict = true]) =>
+    listArray(identifiersIn(text as string, isStrict === true)),
+  ),
+);
+
+/** Implements `regexp_match`. Returns the capture groups of the first match, or null if there is no match. */
+export function firstGroups(value: string, pattern: string, flags: string): Datum {
+  const hint = 'Use the regexp_matches function instead.';
+  const [match = null] = matchedGroups(value, pattern, withoutGlobal('regexp_match', flags, hint));
+  return match;
+}
+
+const LISTS = WITH_FLAGS.flatMap((argTypes) => [
+  entry(
+    'string_to_array',
+    argTypes,
+    TEXT_ARRAY,
+    (args) => {
+      const parts = partsOf(args, MAX_ELEMENTS + 1);
+      return parts === undefined ? null : listArray(parts);
+    },
+    { isStrict: false },
+  ),
+  entry('regexp_match', argTypes, TEXT_ARRAY, ([value, pattern, flags = '']) =>
+    firstGroups(value as string, pattern as string, flags as string),
+  ),
+  entry('regexp_split_to_array', argTypes, TEXT_ARRAY, ([value, pattern, flags = '']) => {
+    const checked = withoutGlobal('regexp_split_to_array', flags as string);
+    const parts = splitByRegex(value as string, pattern as string, checked);
+    return listArray(
+      Array.from(parts, (part) => {
+        requireHeap(REGEX_PART_BYTES);
+        return part;
+      }),
+    );
+  }),
+]);
+
+export const TEXT_LIST_FUNCTIONS: readonly FunctionEntry[] = [...LISTS, ...PARSE_IDENT];

@@ -1,0 +1,42 @@
+/** Unicode functions: `unistr`, which decodes code point escapes, and normalization. */
+import { SqlError } from '../../errors/sql-error.ts';
+import { BOOL, TEXT } from '../../types/sql-type.ts';
+import { decodeUnicode } from '../../parser/unicode-escapes.ts';
+import { entry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
+
+function unistr(raw: string): string {
+  const text = decodeUnicode(raw, '\\', 'function');
+  if (typeof text === 'string') return text;
+  switch (text.kind) {
+    case 'escape':
+      throw new SqlError('42601', 'invalid Unicode escape', {
+        hint: 'Unicode escapes must be \\XXXX, \\+XXXXXX, \\uXXXX, or \\UXXXXXXXX.',
+      });
+    case 'value':
+      throw new SqlError(
+        '22023',
+        `invalid Unicode code point: ${text.digits.replace(/^0{1,4}(?=.{4})/, '')}`,
+      );
+    case 'pair':
+      throw new SqlError('42601', 'invalid Unicode surrogate pair');
+  }
+}
+
+function normalize(text: string, form: string): string {
+  if (/^nfk?[cd]$/i.test(form)) return text.normalize(form.toUpperCase());
+  throw new SqlError('22023', `invalid normalization form: ${form}`);
+}
+
+export const UNICODE_FUNCTIONS: readonly FunctionEntry[] = [
+  entry('unistr', [TEXT], TEXT, ([text]) => unistr(text as string)),
+  entry('normalize', [TEXT, TEXT], TEXT, ([text, form]) =>
+    normalize(text as string, form as string),
+  ),
+  entry(
+    'is_normalized',
+    [TEXT, TEXT],
+    BOOL,
+    ([text, form]) => normalize(text as string, form as string) === text,
+  ),
+];
