@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/errors.ts';
-import type { InSession, SessionAnswer } from '../../src/console/api.ts';
+import type { InSession, SessionAnswer } from '../../src/app/console/api.ts';
 
 export const VIEWS = ['live', 'operate'] as const;
 export type View = (typeof VIEWS)[number];

@@ -18,9 +18,9 @@ import type {
 import { nodeClock } from '../../src/base/env/node/node-clock.ts';
 import { nodeRandom } from '../../src/base/env/node/node-random.ts';
 import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
-import type { NodeConfig } from '../../src/node/config.ts';
-import { DEFAULT_SETTINGS } from '../../src/node/config.ts';
-import { QuorateNode } from '../../src/node/quorate-node.ts';
+import type { NodeConfig } from '../../src/app/node/config.ts';
+import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
+import { QuorateNode } from '../../src/app/node/quorate-node.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';

@@ -11,8 +11,8 @@ import { decodeCommand, encodeCommand } from '../../cluster/replica/command.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { makeAttemptId, nodeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { DEFAULT_SETTINGS } from '../../src/node/config.ts';
-import { raftOptionsOf } from '../../src/node/raft-settings.ts';
+import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
+import { raftOptionsOf } from '../../src/app/node/raft-settings.ts';
 import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import { ACCOUNTS_TABLE, accountNumbers, accountRow, cycle } from './accounts.ts';
 

@@ -4,9 +4,9 @@
  * caches.
  */
 import { bench, describe } from 'vitest';
-import { BackendEncoder } from '../../src/pgwire/backend-encoder.ts';
-import { FrontendDecoder } from '../../src/pgwire/frontend-decoder.ts';
-import { RowEncoder } from '../../src/pgwire/row-encoder.ts';
+import { BackendEncoder } from '../../src/app/pgwire/backend-encoder.ts';
+import { FrontendDecoder } from '../../src/app/pgwire/frontend-decoder.ts';
+import { RowEncoder } from '../../src/app/pgwire/row-encoder.ts';
 import { DEFAULT_FORMAT } from '../../sql/types/format-context.ts';
 import { INT4, bpcharOf } from '../../sql/types/sql-type.ts';
 import { accountNumbers, accountRow, cycle } from './accounts.ts';

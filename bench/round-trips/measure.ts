@@ -4,9 +4,9 @@
  * messages.
  */
 import { must } from '../../src/base/assert.ts';
-import { SimClient } from '../../src/sim/client.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Script } from './statements.ts';
 

@@ -9,7 +9,7 @@
 import fs from 'node:fs';
 import process from 'node:process';
 import { setTimeout } from 'node:timers/promises';
-import { WireClient } from '../../src/client/wire-client.ts';
+import { WireClient } from '../../src/app/client/wire-client.ts';
 import { HEAVY_STATEMENTS, SETUP } from './statements.ts';
 
 const STALL_MS_MAX = 100;

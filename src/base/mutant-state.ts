@@ -1,5 +1,5 @@
 /**
- * The protocol rule that mutation testing currently breaks, if any. Only the simulator (src/sim/mutants.ts) may set it,
+ * The protocol rule that mutation testing currently breaks, if any. Only the simulator (src/app/sim/mutants.ts) may set it,
  * which `.dependency-cruiser.cjs` enforces.
  */
 import type { Rule } from './mutant.ts';

@@ -1,5 +1,5 @@
 /**
- * The set of coverage probes that were reached. Only the simulator (src/sim/probes.ts) may read it, which
+ * The set of coverage probes that were reached. Only the simulator (src/app/sim/probes.ts) may read it, which
  * `.dependency-cruiser.cjs` enforces.
  */
 import type { Probe } from './probe.ts';

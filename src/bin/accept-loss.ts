@@ -6,8 +6,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import { queryStatus } from '../admin/query-node.ts';
-import { ConfigError } from '../node/config.ts';
+import { queryStatus } from '../app/admin/query-node.ts';
+import { ConfigError } from '../app/node/config.ts';
 import { readConfig } from './node-file.ts';
 
 const FILE = 'accept-loss';

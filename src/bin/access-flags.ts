@@ -3,9 +3,9 @@
  * none of them, because its clusters are only for local users.
  */
 import path from 'node:path';
-import type { NodeSettings } from '../node/config.ts';
-import { ConfigError } from '../node/config.ts';
-import { parseListenAddress } from '../node/listen-addresses.ts';
+import type { NodeSettings } from '../app/node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
+import { parseListenAddress } from '../app/node/listen-addresses.ts';
 import type { Flags } from './cli/definition.ts';
 import { switchOf } from './setting-flags.ts';
 

@@ -8,10 +8,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeAddress } from '../../cluster/membership/membership-record.ts';
 import { NodeDisk } from '../base/env/node/node-disk.ts';
 import { nodeRandom } from '../base/env/node/node-random.ts';
-import type { NodeConfig, NodeSettings } from '../node/config.ts';
-import { ConfigError } from '../node/config.ts';
-import { openRecord } from '../node/member-record.ts';
-import type { Admission } from '../node/node-ports.ts';
+import type { NodeConfig, NodeSettings } from '../app/node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
+import { openRecord } from '../app/node/member-record.ts';
+import type { Admission } from '../app/node/node-ports.ts';
 import { tryJoin } from './query-members.ts';
 import { makeDataDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
@@ -21,7 +21,7 @@ import { withNewestMembership, knownNodes, listedNodes, nodeDirOf } from './host
 import { checkFreeSpace, openCertificates } from './join.ts';
 import { saveConfig } from './node-file.ts';
 import { must } from '../base/assert.ts';
-import { membersOf } from '../node/members.ts';
+import { membersOf } from '../app/node/members.ts';
 
 type Ports = Pick<HostNode, 'sqlPort' | 'httpPort' | 'peerPort'>;
 

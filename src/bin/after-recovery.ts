@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Key } from '../base/span.ts';
 import type { Logger } from '../base/env/env.ts';
 import { KvError } from '../base/kv/kv-errors.ts';
-import type { QuorateNode } from '../node/quorate-node.ts';
+import type { QuorateNode } from '../app/node/quorate-node.ts';
 import { renewFences } from '../../sql/schema/renew-fences.ts';
 import { replaceFile } from './node-file.ts';
 

@@ -1,10 +1,10 @@
-// Builds the browser programs into dist/src/console/page. Each becomes one self-contained script and one style sheet.
+// Builds the browser programs into dist/src/app/console/page. Each becomes one self-contained script and one style sheet.
 // This file is plain JavaScript, like setup.mjs, which runs the build.
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { build } from 'rolldown';
 
-const PAGE = 'src/console/page';
+const PAGE = 'src/app/console/page';
 
 /**
  * The programs and their folders. Each has a `main.tsx`, and uses the page's shared style sheets followed by those in

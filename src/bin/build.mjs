@@ -29,7 +29,7 @@ function sourcesIn(root) {
       readdirSync(path.join(root, dir), { recursive: true }).map((name) => path.join(dir, name)),
     )
     .filter((file) => /(?<!\.d)\.ts$/.test(file))
-    .filter((file) => !file.startsWith(path.normalize('src/console/page/')));
+    .filter((file) => !file.startsWith(path.normalize('src/app/console/page/')));
 }
 
 /** Precomputes the grammar's lookahead tables, and replaces the module that computes them with the result. */

@@ -8,7 +8,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import process from 'node:process';
-import { ConfigError } from '../node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
 import {
   CertificateError,
   certificatesIn,

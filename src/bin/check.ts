@@ -1,13 +1,13 @@
 /**
- * `quorate check FILE`: checks whether a transaction history is strictly serializable. src/check/history.ts describes
+ * `quorate check FILE`: checks whether a transaction history is strictly serializable. src/app/check/history.ts describes
  * the file format. The exit code is 0 if it is, 1 if it is not (the anomalies are printed), and 2 if the file is
  * missing or malformed.
  */
 import fs from 'node:fs';
 import process from 'node:process';
 import readline from 'node:readline';
-import { checkTransactions, explain } from '../check/check-history.ts';
-import { HistoryError, TransactionCollector, parseEvent } from '../check/history.ts';
+import { checkTransactions, explain } from '../app/check/check-history.ts';
+import { HistoryError, TransactionCollector, parseEvent } from '../app/check/history.ts';
 
 export async function runCheck(file: string): Promise<number> {
   try {

@@ -1,8 +1,8 @@
 /** Shared by the commands that act as SQL clients: connecting to a node, and formatting the errors that it returns. */
 import process from 'node:process';
-import { parseConnectionUrl } from '../client/connection-url.ts';
-import { WireClient } from '../client/wire-client.ts';
-import { ConfigError } from '../node/config.ts';
+import { parseConnectionUrl } from '../app/client/connection-url.ts';
+import { WireClient } from '../app/client/wire-client.ts';
+import { ConfigError } from '../app/node/config.ts';
 
 /** Connects to a node. The password comes from the URL or from `PGPASSWORD`. */
 export async function connectTo(url: string): Promise<WireClient> {

@@ -5,14 +5,14 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { formatIp } from '../base/ip-address.ts';
-import { ConfigError } from '../node/config.ts';
-import type { ListenConfig } from '../node/listen-addresses.ts';
-import { reachableFromOutside } from '../node/listen-addresses.ts';
-import type { AccessRule, AccessRules } from '../pgwire/login/access-rules.ts';
-import { securityProblemOf } from '../pgwire/login/access-rules.ts';
-import { BUILT_IN_RULES, INSECURE_RULES } from '../pgwire/login/built-in-rules.ts';
-import type { HbaFault } from '../pgwire/login/hba-file.ts';
-import { parseHba } from '../pgwire/login/hba-file.ts';
+import { ConfigError } from '../app/node/config.ts';
+import type { ListenConfig } from '../app/node/listen-addresses.ts';
+import { reachableFromOutside } from '../app/node/listen-addresses.ts';
+import type { AccessRule, AccessRules } from '../app/pgwire/login/access-rules.ts';
+import { securityProblemOf } from '../app/pgwire/login/access-rules.ts';
+import { BUILT_IN_RULES, INSECURE_RULES } from '../app/pgwire/login/built-in-rules.ts';
+import type { HbaFault } from '../app/pgwire/login/hba-file.ts';
+import { parseHba } from '../app/pgwire/login/hba-file.ts';
 import type { WrittenRule } from '../../sql/session/session-api.ts';
 
 /** The rules file in the node's data directory, used unless `--hba` names another. */

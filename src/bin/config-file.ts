@@ -3,7 +3,7 @@
  * Flags on the command line take precedence.
  */
 import fs from 'node:fs';
-import { ConfigError } from '../node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
 
 interface FileArguments {
   readonly args: readonly string[];

@@ -9,7 +9,7 @@ import { packageRoot } from './package.ts';
  */
 export async function consoleFile(name: string): Promise<string | undefined> {
   try {
-    return await fs.readFile(path.join(packageRoot(), 'dist/src/console/page', name), 'utf8');
+    return await fs.readFile(path.join(packageRoot(), 'dist/src/app/console/page', name), 'utf8');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENAMETOOLONG') return undefined;

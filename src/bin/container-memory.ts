@@ -1,8 +1,8 @@
 /** The default of `--memory` in a container: its memory limit, shared by the nodes that one supervisor runs. */
 import os from 'node:os';
 import process from 'node:process';
-import type { NodeConfig } from '../node/config.ts';
-import { budgetWithin, sharesOf } from '../node/memory-shares.ts';
+import type { NodeConfig } from '../app/node/config.ts';
+import { budgetWithin, sharesOf } from '../app/node/memory-shares.ts';
 
 /** The environment variable through which a supervisor passes the number of nodes on this host. */
 export const NODES_ON_HOST = 'QUORATE_NODES_ON_HOST';

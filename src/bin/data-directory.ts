@@ -5,7 +5,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import { ConfigError } from '../node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
 
 /** Permission bits of the group and of other users. As a umask it also covers the files that LevelDB creates. */
 export const GROUP_AND_OTHERS = 0o077;

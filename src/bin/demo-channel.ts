@@ -4,8 +4,8 @@
  * other programs cannot reach it.
  */
 import type { ChildProcess } from 'node:child_process';
-import type { Call, Caller } from '../console/calls.ts';
-import type { Faults, RangeSelection } from '../console/cluster-snapshot.ts';
+import type { Call, Caller } from '../app/console/calls.ts';
+import type { Faults, RangeSelection } from '../app/console/cluster-snapshot.ts';
 
 /** The environment variable that marks a node as started by `quorate demo`. */
 export const IN_DEMO = 'QUORATE_IN_DEMO';

@@ -6,14 +6,14 @@
 import process from 'node:process';
 import { decodeMessage } from '../../cluster/raft/codec.ts';
 import { commandKind } from '../../cluster/replica/command.ts';
-import type { CallHandler } from '../console/calls.ts';
-import { orRefusal } from '../console/calls.ts';
-import { FaultyPorts } from '../console/demo/faulty-ports.ts';
-import { NO_FAULTS } from '../console/faults.ts';
-import type { NodeConsole } from '../console/node-console.ts';
+import type { CallHandler } from '../app/console/calls.ts';
+import { orRefusal } from '../app/console/calls.ts';
+import { FaultyPorts } from '../app/console/demo/faulty-ports.ts';
+import { NO_FAULTS } from '../app/console/faults.ts';
+import type { NodeConsole } from '../app/console/node-console.ts';
 import type { HttpAnswer } from '../base/env/http.ts';
 import { nodeScheduler } from '../base/env/node/node-scheduler.ts';
-import type { QuorateNode } from '../node/quorate-node.ts';
+import type { QuorateNode } from '../app/node/quorate-node.ts';
 import type { FaultOrders, ToDemo, ToNode } from './demo-channel.ts';
 import { DemoChannel, IN_DEMO } from './demo-channel.ts';
 

@@ -1,6 +1,6 @@
 /** `quorate demo`: a whole cluster of real node processes on this machine, with defaults for everything. */
 import path from 'node:path';
-import { formatMembers } from '../node/members.ts';
+import { formatMembers } from '../app/node/members.ts';
 import { MEMBERS_CHANGED, currentMembershipIn } from './host-nodes.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from './setting-flags.ts';
 import type { HostOptions } from './supervisor.ts';

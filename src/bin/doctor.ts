@@ -1,8 +1,8 @@
 /** `quorate doctor`: collects the status of every node in a cluster and reports what needs fixing. */
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { queryStatus } from '../admin/query-node.ts';
-import { diagnose } from '../admin/diagnose.ts';
+import { queryStatus } from '../app/admin/query-node.ts';
+import { diagnose } from '../app/admin/diagnose.ts';
 import { addressesIn } from './status.ts';
 import type { HttpFlags } from './cli/client-commands.ts';
 

@@ -7,7 +7,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConfigError, decodeConfig } from '../node/config.ts';
+import { ConfigError, decodeConfig } from '../app/node/config.ts';
 import { isLocked } from './directory-lock.ts';
 
 const FILE = 'drain';

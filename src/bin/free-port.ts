@@ -1,6 +1,6 @@
 /** Tests whether this machine can listen on an address by binding to it. */
 import net from 'node:net';
-import { ConfigError } from '../node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
 
 interface PortProblem {
   readonly text: string;

@@ -6,9 +6,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { bootstrapMembership } from '../../cluster/membership/membership-record.ts';
-import type { MemberConfig, NodeConfig } from '../node/config.ts';
-import { ConfigError } from '../node/config.ts';
-import { membersOf } from '../node/members.ts';
+import type { MemberConfig, NodeConfig } from '../app/node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
+import { membersOf } from '../app/node/members.ts';
 import { belongsToRemovedNode, readConfig } from './node-file.ts';
 
 export interface HostNode {

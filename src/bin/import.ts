@@ -1,14 +1,14 @@
 /**
  * `quorate import FILE`: loads a data file, such as a CSV file or a spreadsheet, into a table. The work is done in
- * src/import.
+ * src/app/import.
  */
 import process from 'node:process';
-import { DATE_ORDERS } from '../import/dates.ts';
-import type { ImportOptions } from '../import/import-file.ts';
-import { importFile } from '../import/import-file.ts';
-import { printable } from '../import/printable.ts';
-import { ProgressLine } from '../import/progress-line.ts';
-import { ConfigError } from '../node/config.ts';
+import { DATE_ORDERS } from '../app/import/dates.ts';
+import type { ImportOptions } from '../app/import/import-file.ts';
+import { importFile } from '../app/import/import-file.ts';
+import { printable } from '../app/import/printable.ts';
+import { ProgressLine } from '../app/import/progress-line.ts';
+import { ConfigError } from '../app/node/config.ts';
 import { connectTo, describeError } from './client-connection.ts';
 import type { ImportFlags } from './cli/client-commands.ts';
 

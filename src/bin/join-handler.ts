@@ -13,10 +13,10 @@ import type {
 } from '../base/env/node/join-protocol.ts';
 import { KvError } from '../base/kv/kv-errors.ts';
 import { MembershipError } from '../base/kv/membership-error.ts';
-import type { NodeConfig } from '../node/config.ts';
-import { addressOf, formatMembers, membersOf } from '../node/members.ts';
-import { networkWarnings } from '../node/network-trust.ts';
-import type { QuorateNode } from '../node/quorate-node.ts';
+import type { NodeConfig } from '../app/node/config.ts';
+import { addressOf, formatMembers, membersOf } from '../app/node/members.ts';
+import { networkWarnings } from '../app/node/network-trust.ts';
+import type { QuorateNode } from '../app/node/quorate-node.ts';
 import type { Admitted } from './query-members.ts';
 
 interface JoinHandlerPorts {

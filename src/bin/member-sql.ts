@@ -3,9 +3,9 @@
  * it is decommissioned.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { QueryResult, WireClient } from '../client/wire-client.ts';
+import type { QueryResult, WireClient } from '../app/client/wire-client.ts';
 import { must } from '../base/assert.ts';
-import { ConfigError } from '../node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
 import { connectTo, describeError } from './client-connection.ts';
 
 interface MemberStatus {

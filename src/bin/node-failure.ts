@@ -5,7 +5,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { diskSpaceOf } from '../base/env/node/process-usage.ts';
-import { ConfigError } from '../node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
 
 const MIB = 2 ** 20;
 /** With less free space, the disk counts as full. */

@@ -3,8 +3,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { isRemoved } from '../../cluster/membership/membership-record.ts';
 import { syncDirectoryNow } from '../base/env/node/directory-sync.ts';
-import type { NodeConfig } from '../node/config.ts';
-import { ConfigError, decodeConfig, encodeConfig } from '../node/config.ts';
+import type { NodeConfig } from '../app/node/config.ts';
+import { ConfigError, decodeConfig, encodeConfig } from '../app/node/config.ts';
 
 export const CONFIG_FILE = 'node.json';
 const REMOVED_FILE = 'struck-off';

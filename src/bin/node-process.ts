@@ -15,7 +15,7 @@ import type { DescribedCounters } from '../base/counter-descriptions.ts';
 import { Counters } from '../base/counters.ts';
 import { QuorateError } from '../base/errors.ts';
 import { nodeId } from '../base/ids.ts';
-import type { NetworkStatus } from '../admin/status.ts';
+import type { NetworkStatus } from '../app/admin/status.ts';
 import { DiskError } from '../base/env/disk.ts';
 import type { Logger } from '../base/env/env.ts';
 import { driveCacheFlush } from '../base/env/node/directory-sync.ts';
@@ -35,24 +35,24 @@ import { RefusalLog } from '../base/env/node/refusal-log.ts';
 import { TcpNetwork } from '../base/env/node/tcp-network.ts';
 import { PasswordStretcher } from '../base/env/node/stretch-password.ts';
 import { clientSockets } from '../base/env/node/tcp-sockets.ts';
-import type { NodeConfig } from '../node/config.ts';
-import { ConfigError } from '../node/config.ts';
-import { listenAddressesOf } from '../node/listen-addresses.ts';
+import type { NodeConfig } from '../app/node/config.ts';
+import { ConfigError } from '../app/node/config.ts';
+import { listenAddressesOf } from '../app/node/listen-addresses.ts';
 import {
   formatSize,
   heapBytesOf,
   heapFlags,
   heapLimitsOf,
   callWorkersOf,
-} from '../node/memory-shares.ts';
-import { membersOf } from '../node/members.ts';
-import { networkWarnings } from '../node/network-trust.ts';
-import { NodePages } from '../node/node-pages.ts';
-import type { Admission, NodePorts } from '../node/node-ports.ts';
-import { QuorateNode } from '../node/quorate-node.ts';
-import type { AccessRules } from '../pgwire/login/access-rules.ts';
-import { RESERVED_CONNECTIONS } from '../pgwire/server.ts';
-import { verifyPassword, logInToMonitor } from '../pgwire/login/password-login.ts';
+} from '../app/node/memory-shares.ts';
+import { membersOf } from '../app/node/members.ts';
+import { networkWarnings } from '../app/node/network-trust.ts';
+import { NodePages } from '../app/node/node-pages.ts';
+import type { Admission, NodePorts } from '../app/node/node-ports.ts';
+import { QuorateNode } from '../app/node/quorate-node.ts';
+import type { AccessRules } from '../app/pgwire/login/access-rules.ts';
+import { RESERVED_CONNECTIONS } from '../app/pgwire/server.ts';
+import { verifyPassword, logInToMonitor } from '../app/pgwire/login/password-login.ts';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
@@ -72,10 +72,10 @@ import { EngineError } from '../../storage/engine/engine.ts';
 import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../storage/engine/level-engine.ts';
 import { LevelFiles } from '../../storage/engine/level-files.ts';
 import { must } from '../base/assert.ts';
-import type { CallHandler } from '../console/calls.ts';
-import type { FaultyPorts } from '../console/demo/faulty-ports.ts';
-import { NodeConsole } from '../console/node-console.ts';
-import { whyNoPrompt } from '../console/prompt/prompt-access.ts';
+import type { CallHandler } from '../app/console/calls.ts';
+import type { FaultyPorts } from '../app/console/demo/faulty-ports.ts';
+import { NodeConsole } from '../app/console/node-console.ts';
+import { whyNoPrompt } from '../app/console/prompt/prompt-access.ts';
 import { consoleFile } from './console-files.ts';
 import { DemoNode } from './demo-node.ts';
 import { makeReplay } from './replay-process.ts';

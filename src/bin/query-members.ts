@@ -7,10 +7,10 @@ import type { NodeAddress, MembershipRecord } from '../../cluster/membership/mem
 import { nodeIn } from '../../cluster/membership/membership-record.ts';
 import { requestClusterInfo, requestJoin } from '../base/env/node/join-protocol.ts';
 import type { PeerCertificates } from '../base/env/node/peer-tls.ts';
-import { ConfigError, parseMembers } from '../node/config.ts';
-import type { ClusterConfig } from '../node/members.ts';
-import { addressOf, membersOf } from '../node/members.ts';
-import type { Admission } from '../node/node-ports.ts';
+import { ConfigError, parseMembers } from '../app/node/config.ts';
+import type { ClusterConfig } from '../app/node/members.ts';
+import { addressOf, membersOf } from '../app/node/members.ts';
+import type { Admission } from '../app/node/node-ports.ts';
 
 export interface JoinTarget {
   readonly members: readonly NodeAddress[];

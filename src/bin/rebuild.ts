@@ -8,9 +8,9 @@ import process from 'node:process';
 import { QuorateError } from '../base/errors.ts';
 import { nodeRandom } from '../base/env/node/node-random.ts';
 import { NodeDisk } from '../base/env/node/node-disk.ts';
-import { ConfigError } from '../node/config.ts';
-import { openRecord } from '../node/member-record.ts';
-import { membersOf } from '../node/members.ts';
+import { ConfigError } from '../app/node/config.ts';
+import { openRecord } from '../app/node/member-record.ts';
+import { membersOf } from '../app/node/members.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { readConfig } from './node-file.ts';
 

@@ -3,7 +3,7 @@ import type { PlannedRange, RecoveryPlan } from '../../cluster/recover/plan.ts';
 import { formatKey, spansOverlap } from '../base/span.ts';
 import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../base/timestamp.ts';
 import { CATALOG_SPAN, tableSpan } from '../base/kv/keyspace.ts';
-import { addressOf } from '../node/members.ts';
+import { addressOf } from '../app/node/members.ts';
 
 /** Maximum number of tables named for one range. The rest are only counted. */
 const TABLES_MAX = 20;

@@ -6,9 +6,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../base/errors.ts';
-import type { PackedReplay } from '../console/packed-replay.ts';
-import { packReplay } from '../console/packed-replay.ts';
-import type { Replay } from '../console/replay.ts';
+import type { PackedReplay } from '../app/console/packed-replay.ts';
+import { packReplay } from '../app/console/packed-replay.ts';
+import type { Replay } from '../app/console/replay.ts';
 import { packageRoot } from './package.ts';
 
 interface Flags {
@@ -57,7 +57,7 @@ function writing(file: string, write: () => void): void {
 
 function pageMaker(): (replay: PackedReplay) => string {
   const read = (name: string): string =>
-    fs.readFileSync(path.join(packageRoot(), 'dist/src/console/page', name), 'utf8');
+    fs.readFileSync(path.join(packageRoot(), 'dist/src/app/console/page', name), 'utf8');
   const [script, style] = [read('replay.js'), read('replay.css')];
   const policy = `default-src 'none'; script-src ${hashOf(script)}; style-src ${hashOf(style)}; img-src data:`;
   return (replay) => `<!doctype html>

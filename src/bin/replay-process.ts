@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import type { ReplayRequest } from '../console/api.ts';
+import type { ReplayRequest } from '../app/console/api.ts';
 import { packageRoot } from './package.ts';
 
 const HEAP_MAX_MIB = 512;

@@ -5,9 +5,9 @@ import type { NodeAddress, MembershipRecord } from '../../cluster/membership/mem
 import type { Logger } from '../base/env/env.ts';
 import { NodeDisk } from '../base/env/node/node-disk.ts';
 import type { PeerCertificates } from '../base/env/node/peer-tls.ts';
-import type { NodeConfig } from '../node/config.ts';
-import { encodeConfig } from '../node/config.ts';
-import type { QuorateNode } from '../node/quorate-node.ts';
+import type { NodeConfig } from '../app/node/config.ts';
+import { encodeConfig } from '../app/node/config.ts';
+import type { QuorateNode } from '../app/node/quorate-node.ts';
 import { queryMembers } from './query-members.ts';
 import { CONFIG_FILE, removalNotice, writeRemovedMarker } from './node-file.ts';
 

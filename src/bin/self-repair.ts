@@ -16,7 +16,7 @@ import type { Logger } from '../base/env/env.ts';
 import { formatTime } from '../base/env/node/certificate-files.ts';
 import { nodeClock } from '../base/env/node/node-clock.ts';
 import { KvError } from '../base/kv/kv-errors.ts';
-import type { QuorateNode } from '../node/quorate-node.ts';
+import type { QuorateNode } from '../app/node/quorate-node.ts';
 import { damageIn, keepBackup, moveDataToBackup } from './rebuild.ts';
 
 interface Repair {

@@ -4,21 +4,21 @@
  */
 import path from 'node:path';
 import { readLocality } from '../base/kv/locality.ts';
-import type { NodeSettings } from '../node/config.ts';
+import type { NodeSettings } from '../app/node/config.ts';
 import {
   DEFAULT_MEMORY_BYTES,
   MIN_MEMORY_BYTES,
   formatSize,
   parseSize,
   sharesOf,
-} from '../node/memory-shares.ts';
+} from '../app/node/memory-shares.ts';
 import {
   ConfigError,
   DEFAULT_SETTINGS,
   DEFER_NEVER,
   RAFT_BATCH_MAX,
   RAFT_PIPELINE_MAX,
-} from '../node/config.ts';
+} from '../app/node/config.ts';
 import type { Flags } from './cli/definition.ts';
 
 const onOff = (isOn: boolean): string => (isOn ? 'on' : 'off');

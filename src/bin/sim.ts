@@ -1,6 +1,6 @@
 /**
  * `quorate sim`: deterministic simulation of whole clusters in this process, with virtual time and randomly injected
- * faults (src/sim/simulation.ts).
+ * faults (src/app/sim/simulation.ts).
  */
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
@@ -11,21 +11,21 @@ import type { Rule } from '../base/mutant.ts';
 import { RULES } from '../base/mutant.ts';
 import type { Probe } from '../base/probe.ts';
 import { PROBES } from '../base/probe.ts';
-import type { Replay } from '../console/replay.ts';
-import { SCENARIOS, SEED_MAX, isScenario } from '../console/replay.ts';
-import { resolveAlias } from '../sim/aliases.ts';
-import type { Fault } from '../sim/faults.ts';
-import { FAULTS, LASTING_FAULTS } from '../sim/faults.ts';
-import { withBroken } from '../sim/mutants.ts';
-import { playScenario } from '../sim/replay/play-scenario.ts';
-import { recordRun } from '../sim/replay/record-run.ts';
-import { replayText } from '../sim/replay/replay-text.ts';
-import type { Reshape } from '../sim/reshaper.ts';
-import { RESHAPES } from '../sim/reshaper.ts';
-import type { SimulationOptions, SimulationReport } from '../sim/simulation.ts';
-import { simulate } from '../sim/simulation.ts';
-import type { Workload } from '../sim/workload.ts';
-import { WORKLOADS } from '../sim/workloads/index.ts';
+import type { Replay } from '../app/console/replay.ts';
+import { SCENARIOS, SEED_MAX, isScenario } from '../app/console/replay.ts';
+import { resolveAlias } from '../app/sim/aliases.ts';
+import type { Fault } from '../app/sim/faults.ts';
+import { FAULTS, LASTING_FAULTS } from '../app/sim/faults.ts';
+import { withBroken } from '../app/sim/mutants.ts';
+import { playScenario } from '../app/sim/replay/play-scenario.ts';
+import { recordRun } from '../app/sim/replay/record-run.ts';
+import { replayText } from '../app/sim/replay/replay-text.ts';
+import type { Reshape } from '../app/sim/reshaper.ts';
+import { RESHAPES } from '../app/sim/reshaper.ts';
+import type { SimulationOptions, SimulationReport } from '../app/sim/simulation.ts';
+import { simulate } from '../app/sim/simulation.ts';
+import type { Workload } from '../app/sim/workload.ts';
+import { WORKLOADS } from '../app/sim/workloads/index.ts';
 import { replayWriter } from './replay-page.ts';
 import type { SimFlags } from './cli/testing-commands.ts';
 import { SEED_RUN_FLAGS } from './cli/seed-run-flags.ts';

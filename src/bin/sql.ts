@@ -4,7 +4,7 @@
  */
 import process from 'node:process';
 import readline from 'node:readline/promises';
-import type { QueryResult, WireClient } from '../client/wire-client.ts';
+import type { QueryResult, WireClient } from '../app/client/wire-client.ts';
 import { connectTo, describeError } from './client-connection.ts';
 
 export async function runSql(url: string, command: string | undefined): Promise<number> {

@@ -8,12 +8,12 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { ConfigError, DEFAULT_SETTINGS, MEMBERS_MAX, parseMembers } from '../node/config.ts';
-import type { MemberConfig, NodeConfig } from '../node/config.ts';
-import { parseListenAddress } from '../node/listen-addresses.ts';
-import { formatMembers } from '../node/members.ts';
-import { networkWarnings } from '../node/network-trust.ts';
-import { hostWarnings } from '../node/host-warnings.ts';
+import { ConfigError, DEFAULT_SETTINGS, MEMBERS_MAX, parseMembers } from '../app/node/config.ts';
+import type { MemberConfig, NodeConfig } from '../app/node/config.ts';
+import { parseListenAddress } from '../app/node/listen-addresses.ts';
+import { formatMembers } from '../app/node/members.ts';
+import { networkWarnings } from '../app/node/network-trust.ts';
+import { hostWarnings } from '../app/node/host-warnings.ts';
 import { ACCESS_FLAGS, accessSettingsOf } from './access-flags.ts';
 import { addNode } from './add-node.ts';
 import type { HostNode, CurrentMembership } from './host-nodes.ts';

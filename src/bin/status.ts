@@ -1,11 +1,11 @@
 /** `quorate status`: prints the status that each node of a cluster reports over HTTP. */
 import fs from 'node:fs';
 import process from 'node:process';
-import type { HttpAddress } from '../admin/query-node.ts';
-import { queryStatus } from '../admin/query-node.ts';
-import { ConfigError } from '../node/config.ts';
+import type { HttpAddress } from '../app/admin/query-node.ts';
+import { queryStatus } from '../app/admin/query-node.ts';
+import { ConfigError } from '../app/node/config.ts';
 import { formatTime } from '../base/env/node/certificate-files.ts';
-import { formatSize } from '../node/memory-shares.ts';
+import { formatSize } from '../app/node/memory-shares.ts';
 import { listedNodes } from './host-nodes.ts';
 import { readConfig } from './node-file.ts';
 import type { HttpFlags } from './cli/client-commands.ts';

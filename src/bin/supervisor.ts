@@ -31,11 +31,11 @@ import type { NodeFailure, OutputStart } from './node-failure.ts';
 import { failureOf, hasFreeSpaceAgain, lastErrorOf, outputStartOf } from './node-failure.ts';
 import { removalNotice, readConfig } from './node-file.ts';
 import { hasData, rebuildAdvice, rebuildCommand, takeRebuilt } from './rebuild.ts';
-import { queryNode } from '../admin/query-node.ts';
+import { queryNode } from '../app/admin/query-node.ts';
 import { withPort } from '../base/ip-address.ts';
-import { ConfigError } from '../node/config.ts';
-import { addressOf } from '../node/members.ts';
-import { allocatorSettings, heapFlags } from '../node/memory-shares.ts';
+import { ConfigError } from '../app/node/config.ts';
+import { addressOf } from '../app/node/members.ts';
+import { allocatorSettings, heapFlags } from '../app/node/memory-shares.ts';
 import { NODES_ON_HOST, containerBudget } from './container-memory.ts';
 
 export interface HostOptions {

@@ -1,5 +1,5 @@
 /** Validates the arguments that users pass to `quorate/testing`. */
-import { MEMBERS_MAX } from '../node/config.ts';
+import { MEMBERS_MAX } from '../app/node/config.ts';
 
 export function checkOptions(options: unknown, known: readonly string[]): void {
   if (typeof options !== 'object' || options === null) {

@@ -14,7 +14,7 @@ import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Random } from '../../src/base/env/env.ts';
-import { seededRandom } from '../../src/sim/world.ts';
+import { seededRandom } from '../../src/app/sim/world.ts';
 import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
 import { Availability, quantile } from './availability.ts';
 import { ChaosClients } from './clients.ts';

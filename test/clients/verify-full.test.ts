@@ -13,7 +13,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { NodeCertificates } from '../../src/base/env/node/node-certificates.ts';
 import { nodeClock } from '../../src/base/env/node/node-clock.ts';
 import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
-import { silentLogger } from '../../src/sim/world.ts';
+import { silentLogger } from '../../src/app/sim/world.ts';
 import type { LocalServer } from '../support/local-server.ts';
 import { startLocalServer } from '../support/local-server.ts';
 import { runCommandLine } from '../support/command-line.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { SimDisk } from '../../src/sim/disk.ts';
+import { SimDisk } from '../../src/app/sim/disk.ts';
 import { CheckedEngine } from '../../storage/engine/checked-engine.ts';
 import type { Engine } from '../../storage/engine/engine.ts';
 import { LevelEngine } from '../../storage/engine/level-engine.ts';

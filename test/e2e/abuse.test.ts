@@ -6,7 +6,7 @@
 import net from 'node:net';
 import { serialize } from 'pg-protocol';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster, withDeadline, until } from '../support/process-cluster.ts';
 import { RawClient, fieldsOf } from './raw-client.ts';
 

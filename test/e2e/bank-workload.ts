@@ -12,7 +12,7 @@
  * The history's primary key includes a serial column, so a transfer that is applied twice shows up as two rows.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { withDeadline } from '../support/process-cluster.ts';
 

@@ -6,7 +6,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { WireClient } from '../../src/client/wire-client.ts';
+import { WireClient } from '../../src/app/client/wire-client.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/process-cluster.ts';

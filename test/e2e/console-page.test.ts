@@ -3,7 +3,7 @@
  * page shows.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { SCENARIOS } from '../../src/console/replay.ts';
+import { SCENARIOS } from '../../src/app/console/replay.ts';
 import { launchChromium, wantsChromium } from '../support/chromium.ts';
 import { ConsolePage, DemoConsole } from '../support/demo-console.ts';
 import { ProcessCluster, until } from '../support/process-cluster.ts';

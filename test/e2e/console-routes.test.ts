@@ -13,9 +13,9 @@ import type {
   GetRoutes,
   QueryAnswer,
   QueryDone,
-} from '../../src/console/api.ts';
-import type { ClusterSnapshot } from '../../src/console/cluster-snapshot.ts';
-import { PLOTS } from '../../src/console/plots.ts';
+} from '../../src/app/console/api.ts';
+import type { ClusterSnapshot } from '../../src/app/console/cluster-snapshot.ts';
+import { PLOTS } from '../../src/app/console/plots.ts';
 import { Command } from '../support/command.ts';
 import { httpRequest } from '../support/http-client.ts';
 import { freePorts } from '../support/free-ports.ts';

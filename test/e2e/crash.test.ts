@@ -3,7 +3,7 @@
  * may be lost, no failed one may appear, and none may be applied twice. The remaining nodes must keep serving.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster, withDeadline } from '../support/process-cluster.ts';
 import { BankWorkload, sqlStateOf } from './bank-workload.ts';
 

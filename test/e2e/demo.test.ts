@@ -8,7 +8,7 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { WireClient } from '../../src/client/wire-client.ts';
+import { WireClient } from '../../src/app/client/wire-client.ts';
 import type { ListedNode } from '../support/command.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';

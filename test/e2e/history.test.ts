@@ -3,7 +3,7 @@
  * paused. The resulting history must be strictly serializable.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { explain } from '../../src/check/check-history.ts';
+import { explain } from '../../src/app/check/check-history.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import { ListWorkload } from './list-workload.ts';
 

@@ -3,13 +3,13 @@
  * history is recorded and checked for strict serializability.
  */
 import { expect } from 'vitest';
-import type { Verdict } from '../../src/check/check-history.ts';
-import { checkTransactions } from '../../src/check/check-history.ts';
-import type { Operation } from '../../src/check/history.ts';
-import { TransactionCollector } from '../../src/check/history.ts';
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { Verdict } from '../../src/app/check/check-history.ts';
+import { checkTransactions } from '../../src/app/check/check-history.ts';
+import type { Operation } from '../../src/app/check/history.ts';
+import { TransactionCollector } from '../../src/app/check/history.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import type { Random } from '../../src/base/env/env.ts';
-import { seededRandom } from '../../src/sim/world.ts';
+import { seededRandom } from '../../src/app/sim/world.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { sqlStateOf } from './bank-workload.ts';
 

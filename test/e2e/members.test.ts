@@ -8,7 +8,7 @@ import path from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { readConfig, saveConfig } from '../../src/bin/node-file.ts';
-import { WireClient } from '../../src/client/wire-client.ts';
+import { WireClient } from '../../src/app/client/wire-client.ts';
 import { Command, nodesIn } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/process-cluster.ts';

@@ -4,8 +4,8 @@
  */
 import { spawnSync } from 'node:child_process';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { WireClient } from '../../src/client/wire-client.ts';
-import { heapFlags } from '../../src/node/memory-shares.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
+import { heapFlags } from '../../src/app/node/memory-shares.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const MIB = 2 ** 20;

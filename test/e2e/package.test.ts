@@ -63,7 +63,7 @@ afterAll(() => fs.rmSync(dir, { recursive: true, force: true }));
 it('has the compiled program, and neither tests nor sources', () => {
   const compiled =
     /^dist\/(src|sql|storage|cluster|bench)\/.*\.c?js$|^dist\/src\/testing\/.*\.d\.c?ts$/;
-  const page = 'dist/src/console/page/';
+  const page = 'dist/src/app/console/page/';
   const others = files.filter((file) => !compiled.test(file) && !file.startsWith(page));
   expect(others.sort()).toEqual([
     'LICENSE',

@@ -5,7 +5,7 @@
  */
 import fs from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import type { ProgramResult } from '../support/psql.ts';
 import { findProgram, pgbench } from '../support/psql.ts';

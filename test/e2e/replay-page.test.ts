@@ -5,7 +5,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
 import { makeReplay } from '../../src/bin/replay-process.ts';
-import { unpackReplay } from '../../src/console/packed-replay.ts';
+import { unpackReplay } from '../../src/app/console/packed-replay.ts';
 import { launchChromium, wantsChromium } from '../support/chromium.ts';
 import { Command } from '../support/command.ts';
 

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
 
 const NODES = [1, 2, 3];

@@ -4,7 +4,7 @@
  * during the change.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 describe('schema changes', () => {

@@ -10,7 +10,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { lockDirectory } from '../../src/bin/directory-lock.ts';
-import { WireClient } from '../../src/client/wire-client.ts';
+import { WireClient } from '../../src/app/client/wire-client.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/process-cluster.ts';

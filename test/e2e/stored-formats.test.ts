@@ -15,7 +15,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import zlib from 'node:zlib';
 import { afterEach, expect, it } from 'vitest';
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');

@@ -3,8 +3,8 @@
  * message of an error.
  */
 import type { DatabaseError } from 'pg-protocol/dist/messages.js';
-import type { QueryResult } from '../../src/client/wire-client.ts';
-import { WireClient } from '../../src/client/wire-client.ts';
+import type { QueryResult } from '../../src/app/client/wire-client.ts';
+import { WireClient } from '../../src/app/client/wire-client.ts';
 import type { Statement } from './generator.ts';
 
 /** Matches an answer that is an error, and captures its SQLSTATE. */

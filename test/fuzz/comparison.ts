@@ -3,7 +3,7 @@
  * differences from those that SQL's unspecified evaluation order allows, and shrinks a failing statement to a minimal
  * one.
  */
-import type { WireClient } from '../../src/client/wire-client.ts';
+import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { FAILED, REFUSED, answerTo, answersTo } from './answer.ts';
 import type { Statement, Tree } from './generator.ts';
 import { ROWS, expressionsOf, render, smallerVariants, treesIn } from './generator.ts';

@@ -3,7 +3,7 @@
  * can be shrunk.
  */
 import type { Random } from '../../src/base/env/env.ts';
-import { seededRandom } from '../../src/sim/world.ts';
+import { seededRandom } from '../../src/app/sim/world.ts';
 import { copyData } from './copy-data.ts';
 import { GRAMMAR } from './grammar/grammar.ts';
 import { COLUMNS } from './grammar/queries.ts';

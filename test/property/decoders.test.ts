@@ -8,7 +8,7 @@ import { QuorateError } from '../../src/base/errors.ts';
 import { nodeId, rangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { issueAuthority } from '../../src/bin/issue-certificate.ts';
-import { parseConnectionUrl } from '../../src/client/connection-url.ts';
+import { parseConnectionUrl } from '../../src/app/client/connection-url.ts';
 import type { Network, NetworkHandlers } from '../../src/base/env/env.ts';
 import { certificatesIn } from '../../src/base/env/node/certificate-files.ts';
 import { FrameSplitter } from '../../src/base/env/node/frame-splitter.ts';
@@ -20,8 +20,8 @@ import {
   encodeRefusal,
   helloProblem,
 } from '../../src/base/env/node/peer-hello.ts';
-import { SimSwitch } from '../../src/sim/switch.ts';
-import { SimClock, SimProcess, SimWorld } from '../../src/sim/world.ts';
+import { SimSwitch } from '../../src/app/sim/switch.ts';
+import { SimClock, SimProcess, SimWorld } from '../../src/app/sim/world.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
 import { CUTS, mutationsOf, piecesOf } from '../support/mutations.ts';
 

@@ -1,6 +1,6 @@
 /** Tests `SimClient`, the client that simulator workloads use. */
 import { expect, it } from 'vitest';
-import { SimClient } from '../../src/sim/client.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
 
 const LOCK = 'select n from t where id = 1 for update nowait';

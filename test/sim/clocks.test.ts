@@ -1,8 +1,8 @@
 /** CLOCK-4: a node whose wall clock is far ahead must not disturb the other nodes. */
 import { expect, it } from 'vitest';
-import { SimClient } from '../../src/sim/client.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 const HOUR_MS = 3_600_000;
 

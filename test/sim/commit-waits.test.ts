@@ -1,10 +1,10 @@
 /** TXN-14: two committing transactions that have each read what the other writes must not wait for each other. */
 import { describe, expect, it } from 'vitest';
 import type { Rule } from '../../src/base/mutant.ts';
-import { SimClient } from '../../src/sim/client.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { withBroken } from '../../src/sim/mutants.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 const ROUNDS = 7;
 /** Well below one second, after which recovery would start for a transaction that blocks another. */

@@ -7,11 +7,11 @@ import type { Key } from '../../src/base/span.ts';
 import { KEY_MAX } from '../../src/base/span.ts';
 import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
 import { tablePrefix } from '../../src/base/kv/keyspace.ts';
-import type { NodeSettings } from '../../src/node/config.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 const [ROW, OTHER] = ['a', 'b'].map((name) => `${tablePrefix(5)}${name}` as Key) as [Key, Key];
 const LOCK = { strength: 'update', wait: 'block', timeoutMs: 0 } as const;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { spanContains } from '../../src/base/span.ts';
-import { damagedKeys, flipStored } from '../../src/sim/value-flips.ts';
+import { damagedKeys, flipStored } from '../../src/app/sim/value-flips.ts';
 import type { EngineEntry } from '../../storage/engine/engine.ts';
 import { readEntries } from '../../storage/engine/read-entries.ts';
 import { decodeBlockKey, headSpan, keyOfVersion } from '../../storage/mvcc/mvcc-key.ts';

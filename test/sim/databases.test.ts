@@ -13,7 +13,7 @@ import { run } from '../../src/base/steps.ts';
 import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 
 const TABLE = `CREATE EXTENSION citext; CREATE TABLE t (k int PRIMARY KEY, v int, w citext);
   INSERT INTO t SELECT i, 0, 'A' FROM generate_series(1, 100) i`;

@@ -6,7 +6,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
 import { must } from '../../src/base/assert.ts';
 import type { NodeId } from '../../src/base/ids.ts';
-import { silentLogger } from '../../src/sim/world.ts';
+import { silentLogger } from '../../src/app/sim/world.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -5,7 +5,7 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../../src/base/ids.ts';
 import type { Rule } from '../../src/base/mutant.ts';
-import { withBroken } from '../../src/sim/mutants.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -1,7 +1,7 @@
 /** Runs a short simulation twice, to check that it passes and that the seed determines the whole run. */
 import { expect, it } from 'vitest';
-import { simulate } from '../../src/sim/simulation.ts';
-import { WORKLOADS } from '../../src/sim/workloads/index.ts';
+import { simulate } from '../../src/app/sim/simulation.ts';
+import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 
 async function run() {
   const workloads = ['lists', 'bank'].flatMap((name) => WORKLOADS[name]?.() ?? []);

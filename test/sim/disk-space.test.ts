@@ -8,7 +8,7 @@ import { GARBAGE_SPAN } from '../../sql/catalog/catalog-keys.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
-import type { NodeSettings } from '../../src/node/config.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -5,9 +5,9 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { LeaderScans } from '../../cluster/gateway/reads/leader-scans.ts';
 import * as sampling from '../../sql/exec/tables/table-sample.ts';
-import { simulate } from '../../src/sim/simulation.ts';
-import type { Workload } from '../../src/sim/workload.ts';
-import { bank } from '../../src/sim/workloads/bank.ts';
+import { simulate } from '../../src/app/sim/simulation.ts';
+import type { Workload } from '../../src/app/sim/workload.ts';
+import { bank } from '../../src/app/sim/workloads/bank.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

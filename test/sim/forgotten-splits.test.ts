@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { Rule } from '../../src/base/mutant.ts';
-import { withBroken } from '../../src/sim/mutants.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
 
 const SUM = 'select count(*), sum(n) from t';

@@ -2,8 +2,8 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { assert, must } from '../../src/base/assert.ts';
 import type { Probe } from '../../src/base/probe.ts';
-import { DEFER_NEVER } from '../../src/node/config.ts';
-import { withProbes } from '../../src/sim/probes.ts';
+import { DEFER_NEVER } from '../../src/app/node/config.ts';
+import { withProbes } from '../../src/app/sim/probes.ts';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
 import { BuildLock, dropIfAbandoned } from '../../sql/schema/index-build.ts';
 import { QuorateSession } from '../../sql/session/session.ts';

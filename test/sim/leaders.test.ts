@@ -1,9 +1,9 @@
 /** Tests leader placement: leadership moves to the preferred nodes, and returns there after failures. */
 import { expect, it } from 'vitest';
-import type { ClusterOptions } from '../../src/sim/cluster.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimClient } from '../../src/sim/client.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import type { ClusterOptions } from '../../src/app/sim/cluster.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 interface Setting {
   readonly world: SimWorld;

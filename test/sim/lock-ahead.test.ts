@@ -1,7 +1,7 @@
 /** Tests that one request locks the rows of statements that a client pipelines in a transaction block. */
 import { describe, expect, it } from 'vitest';
 import { SqlError } from '../../sql/errors/sql-error.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

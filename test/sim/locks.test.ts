@@ -7,8 +7,8 @@ import type { Key } from '../../src/base/span.ts';
 import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { tablePrefix } from '../../src/base/kv/keyspace.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 const ROW = `${tablePrefix(5)}row` as Key;
 const LOCK = { strength: 'update', wait: 'block', timeoutMs: 0 } as const;

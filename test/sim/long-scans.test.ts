@@ -1,6 +1,6 @@
 /** Tests scans of a table with many ranges, whose leaders are spread over three nodes. */
 import { describe, expect, it } from 'vitest';
-import { CALM_LINKS } from '../../src/sim/switch.ts';
+import { CALM_LINKS } from '../../src/app/sim/switch.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -6,9 +6,9 @@ import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
-import type { DiskCopy } from '../../src/sim/cluster.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import type { DiskCopy } from '../../src/app/sim/cluster.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 import { Setting } from './setting.ts';
 
 async function untilReady({ world, cluster }: Setting, ...ids: number[]): Promise<boolean> {

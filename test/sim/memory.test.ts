@@ -6,9 +6,9 @@ import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import { tablePrefix } from '../../src/base/kv/keyspace.ts';
-import type { NodeSettings } from '../../src/node/config.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 const VALUE = Buffer.alloc(1000);
 const WRITES = 60;

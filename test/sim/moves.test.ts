@@ -4,8 +4,8 @@ import { nodeId } from '../../src/base/ids.ts';
 import type { Rule } from '../../src/base/mutant.ts';
 import type { Probe } from '../../src/base/probe.ts';
 import { addMs } from '../../src/base/timestamp.ts';
-import { withBroken } from '../../src/sim/mutants.ts';
-import { withProbes } from '../../src/sim/probes.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
+import { withProbes } from '../../src/app/sim/probes.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
 
 const SUM = 'select count(*), sum(n) from t';

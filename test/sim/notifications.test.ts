@@ -4,7 +4,7 @@
  */
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { Setting } from './setting.ts';
 import type { Client } from './setting.ts';
 

@@ -6,7 +6,7 @@ import { must } from '../../src/base/assert.ts';
 import { attemptTime } from '../../src/base/ids.ts';
 import type { Probe } from '../../src/base/probe.ts';
 import { addMs } from '../../src/base/timestamp.ts';
-import { withProbes } from '../../src/sim/probes.ts';
+import { withProbes } from '../../src/app/sim/probes.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 
 const GATEWAY = 3;

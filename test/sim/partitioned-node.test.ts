@@ -3,9 +3,9 @@
  * time, whatever their statement.
  */
 import { expect, it } from 'vitest';
-import { SimClient } from '../../src/sim/client.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 /**
  * Covers the time to detect that the peers are silent (2.4 s), to confirm that (1 s), and to end the pending requests.

@@ -1,10 +1,10 @@
 /** Checks that ranges are split, merged and moved automatically. */
 import { expect, it, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import type { NodeSettings } from '../../src/node/config.ts';
-import { SimClient } from '../../src/sim/client.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 type Rows = (string | null)[][];
 

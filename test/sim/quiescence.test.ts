@@ -5,10 +5,10 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
-import { NodeReporter } from '../../src/console/node-report.ts';
-import type { NodeSettings } from '../../src/node/config.ts';
-import type { QuorateNode } from '../../src/node/quorate-node.ts';
-import { withBroken } from '../../src/sim/mutants.ts';
+import { NodeReporter } from '../../src/app/console/node-report.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
+import type { QuorateNode } from '../../src/app/node/quorate-node.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -3,12 +3,12 @@
  * where it happened.
  */
 import { describe, expect, it } from 'vitest';
-import { packReplay, unpackReplay } from '../../src/console/packed-replay.ts';
-import { recordRun, thinned } from '../../src/sim/replay/record-run.ts';
-import type { SimulationOptions } from '../../src/sim/simulation.ts';
-import { simulate } from '../../src/sim/simulation.ts';
-import type { Workload } from '../../src/sim/workload.ts';
-import { WORKLOADS } from '../../src/sim/workloads/index.ts';
+import { packReplay, unpackReplay } from '../../src/app/console/packed-replay.ts';
+import { recordRun, thinned } from '../../src/app/sim/replay/record-run.ts';
+import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
+import { simulate } from '../../src/app/sim/simulation.ts';
+import type { Workload } from '../../src/app/sim/workload.ts';
+import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 
 async function recorded(options: () => SimulationOptions) {
   const first = await simulate(options());

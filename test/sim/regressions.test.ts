@@ -11,7 +11,7 @@ import { must } from '../../src/base/assert.ts';
 import { makeAttemptId, nodeId, rangeId } from '../../src/base/ids.ts';
 import type { Probe } from '../../src/base/probe.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../src/base/span.ts';
-import { withProbes } from '../../src/sim/probes.ts';
+import { withProbes } from '../../src/app/sim/probes.ts';
 import { ReplicaBench } from '../support/replica-bench.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
 

@@ -1,8 +1,8 @@
 /** Tests the replay of a transaction block (TXN-21) on a cluster: commit attempts, row locks and deferred updates. */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import type { NodeSettings } from '../../src/node/config.ts';
-import { withBroken } from '../../src/sim/mutants.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
 import { Setting } from './setting.ts';
 
 const READ = 'SELECT count(*) >= 0 FROM items';

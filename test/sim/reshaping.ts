@@ -8,11 +8,11 @@ import { isSettled } from '../../cluster/protocol/range-descriptor.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
-import type { QuorateNode } from '../../src/node/quorate-node.ts';
-import { ReplicaChecker } from '../../src/sim/checkers.ts';
-import { SimClient } from '../../src/sim/client.ts';
-import type { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import type { SimWorld } from '../../src/sim/world.ts';
+import type { QuorateNode } from '../../src/app/node/quorate-node.ts';
+import { ReplicaChecker } from '../../src/app/sim/checkers.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import type { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import type { SimWorld } from '../../src/app/sim/world.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

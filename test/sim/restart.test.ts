@@ -6,8 +6,8 @@ import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import { tablePrefix } from '../../src/base/kv/keyspace.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 /** Maximum time from the restart until every range has a leader. Starting a process takes no time in the simulator. */
 const LED_MAX_MS = 2000;

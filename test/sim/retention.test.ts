@@ -7,8 +7,8 @@ import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { tablePrefix } from '../../src/base/kv/keyspace.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 
 const KEYS = 6;
 const keyOf = (i: number): Key => `${tablePrefix(5)}k${i}` as Key;

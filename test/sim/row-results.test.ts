@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { NodeId } from '../../src/base/ids.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

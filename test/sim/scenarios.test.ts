@@ -1,8 +1,8 @@
 /** Checks that the text of each scenario step agrees with the cluster snapshot of that step. */
 import { describe, expect, it } from 'vitest';
-import type { ReplicaDetail } from '../../src/console/cluster-snapshot.ts';
-import type { ScenarioName } from '../../src/console/replay.ts';
-import { playScenario } from '../../src/sim/replay/play-scenario.ts';
+import type { ReplicaDetail } from '../../src/app/console/cluster-snapshot.ts';
+import type { ScenarioName } from '../../src/app/console/replay.ts';
+import { playScenario } from '../../src/app/sim/replay/play-scenario.ts';
 
 /**
  * Plays a scenario. Returns a function that finds the one step whose text contains `words`, and describes its state.

@@ -1,6 +1,6 @@
 /** Checks that schema changes and writers of a table wait for each other, as in PostgreSQL, and that neither fails. */
 import { beforeAll, describe, expect, it } from 'vitest';
-import { DEFER_NEVER } from '../../src/node/config.ts';
+import { DEFER_NEVER } from '../../src/app/node/config.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

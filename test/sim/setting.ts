@@ -3,10 +3,10 @@
  * counters.
  */
 import { must } from '../../src/base/assert.ts';
-import type { NodeSettings } from '../../src/node/config.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
-import { EmbeddedCluster } from '../../src/sim/cluster.ts';
-import { SimWorld } from '../../src/sim/world.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Session } from '../../sql/session/session-api.ts';
 

@@ -2,12 +2,12 @@
 import { describe, expect, it } from 'vitest';
 import type { Probe } from '../../src/base/probe.ts';
 import { PROBES } from '../../src/base/probe.ts';
-import { RESHAPES } from '../../src/sim/reshaper.ts';
-import type { SimulationReport } from '../../src/sim/simulation.ts';
-import { simulate } from '../../src/sim/simulation.ts';
-import { WORKLOADS } from '../../src/sim/workloads/index.ts';
-import { loads } from '../../src/sim/workloads/loads.ts';
-import { deferredUpdates } from '../../src/sim/workloads/deferred-updates.ts';
+import { RESHAPES } from '../../src/app/sim/reshaper.ts';
+import type { SimulationReport } from '../../src/app/sim/simulation.ts';
+import { simulate } from '../../src/app/sim/simulation.ts';
+import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
+import { loads } from '../../src/app/sim/workloads/loads.ts';
+import { deferredUpdates } from '../../src/app/sim/workloads/deferred-updates.ts';
 
 /** Half of the default seeds include membership changes and replica moves. */
 const FROM = Number(process.env['SIM_SEED'] ?? 4);

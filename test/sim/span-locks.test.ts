@@ -4,9 +4,9 @@
  */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import { simulate } from '../../src/sim/simulation.ts';
-import { withBulkSizes } from '../../src/sim/small-bulk.ts';
-import { WORKLOADS } from '../../src/sim/workloads/index.ts';
+import { simulate } from '../../src/app/sim/simulation.ts';
+import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
+import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 import { Reshaping } from './reshaping.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

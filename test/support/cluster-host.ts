@@ -3,8 +3,8 @@
  * clock that only `advance` moves, so a script's output does not depend on how long its statements take.
  */
 import { must } from '../../src/base/assert.ts';
-import type { NodeSettings } from '../../src/node/config.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import type { SessionEnv } from '../../sql/session/session-env.ts';

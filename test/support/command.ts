@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import type { NodeStatus } from '../../src/admin/status.ts';
+import type { NodeStatus } from '../../src/app/admin/status.ts';
 import { ProcessGuard } from './process-cluster-guard.ts';
 import { MAIN } from './process-cluster.ts';
 

@@ -6,7 +6,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
-import { WireClient } from '../../src/client/wire-client.ts';
+import { WireClient } from '../../src/app/client/wire-client.ts';
 import { launchChromium } from './chromium.ts';
 import { Command } from './command.ts';
 import { freePorts } from './free-ports.ts';

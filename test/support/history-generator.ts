@@ -3,7 +3,7 @@
  * valid. Each one then gets a time interval around its execution point, so that many overlap. `corrupt` corrupts
  * something that a client observed.
  */
-import type { HistoryEvent, Operation, Scalar } from '../../src/check/history.ts';
+import type { HistoryEvent, Operation, Scalar } from '../../src/app/check/history.ts';
 import type { Random } from '../../src/base/env/env.ts';
 
 export interface Shape {

@@ -20,7 +20,7 @@ import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Env, Logger } from '../../src/base/env/env.ts';
-import { TimedEngine } from '../../src/sim/timed-engine.ts';
+import { TimedEngine } from '../../src/app/sim/timed-engine.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';

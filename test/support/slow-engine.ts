@@ -2,7 +2,7 @@
  * An engine whose operations the test completes one by one, to control their interleaving. A batch takes effect in one
  * step and resolves in a later one. A cursor reads the state from when it was opened, but delivers it in a later step.
  */
-import { TimedEngine } from '../../src/sim/timed-engine.ts';
+import { TimedEngine } from '../../src/app/sim/timed-engine.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import { settle } from './manual-scheduler.ts';
 

@@ -20,8 +20,8 @@ import { RETRY_HINT, SqlError } from '../../sql/errors/sql-error.ts';
 import type { Session } from '../../sql/session/session-api.ts';
 import { decodeText } from '../../sql/types/text-format.ts';
 import { formatType } from '../../sql/types/sql-type.ts';
-import type { Result } from '../../src/sim/collecting-sink.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import type { Result } from '../../src/app/sim/collecting-sink.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { ScriptHost } from './script-host.ts';
 
 interface Command {

@@ -8,7 +8,7 @@ import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import type { LocalKvOptions } from './local-kv.ts';
 import { LocalKv } from './local-kv.ts';
-import { CollectingSink } from '../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { SessionFactoryOptions } from '../../sql/session/session-factory.ts';
 
 /** Timers that fire only when the test advances the clock. Deferred work runs in the next real event-loop iteration. */

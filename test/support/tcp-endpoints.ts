@@ -3,7 +3,7 @@ import type { NodeId } from '../../src/base/ids.ts';
 import type { Introduction } from '../../src/base/env/env.ts';
 import type { PeerCertificates } from '../../src/base/env/node/peer-tls.ts';
 import { TcpNetwork } from '../../src/base/env/node/tcp-network.ts';
-import { silentLogger } from '../../src/sim/world.ts';
+import { silentLogger } from '../../src/app/sim/world.ts';
 import type { JoinHandler } from '../../src/base/env/node/join-protocol.ts';
 
 export const LOOPBACK = '127.0.0.1';

@@ -16,7 +16,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { must } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { spanContains } from '../../src/base/span.ts';
-import type { EmbeddedCluster, Machine } from '../../src/sim/cluster.ts';
+import type { EmbeddedCluster, Machine } from '../../src/app/sim/cluster.ts';
 import { entryWords, itemOf, replyWords, requestWords, splitWord, timeWord } from './txn-format.ts';
 
 interface Entry {

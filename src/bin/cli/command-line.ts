@@ -2,7 +2,7 @@
 import process from 'node:process';
 import { Command } from 'commander';
 import { must } from '../../base/assert.ts';
-import { ConfigError } from '../../node/config.ts';
+import { ConfigError } from '../../app/node/config.ts';
 import { readConfigFile } from '../config-file.ts';
 import { packageVersion } from '../package.ts';
 import { QUORATE } from './commands.ts';

@@ -1,5 +1,5 @@
 /** Defines the commands that run nodes. */
-import { MEMBERS_MAX } from '../../node/config.ts';
+import { MEMBERS_MAX } from '../../app/node/config.ts';
 import { ACCESS_FLAGS } from '../access-flags.ts';
 import { SETTING_FLAGS } from '../setting-flags.ts';
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';

@@ -4,7 +4,7 @@
  */
 import { must } from '../../base/assert.ts';
 import type { Random } from '../../base/env/env.ts';
-import { seededRandom } from '../../sim/world.ts';
+import { seededRandom } from '../../app/sim/world.ts';
 
 export type Fault =
   | { readonly kind: 'crash' | 'restart'; readonly node: number }

@@ -113,7 +113,7 @@ const CONDITION_NAMES = new Map([
 /** Returns the codes that the product uses as a constant or a string literal, in order. */
 function usedCodes(): string[] {
   const codes = SOURCE_FILES.filter(
-    (file) => file !== 'sql/errors/sqlstate.ts' && !file.startsWith('src/sim/'),
+    (file) => file !== 'sql/errors/sqlstate.ts' && !file.startsWith('src/app/sim/'),
   )
     .flatMap((file) => [...readSource(file).matchAll(/SQLSTATE\.(\w+)|'([0-9A-Z]{5})'/g)])
     .map(([, constant = '', literal = '']) => CODE_OF_CONSTANT.get(constant) ?? literal);

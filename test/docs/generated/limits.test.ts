@@ -8,8 +8,13 @@ import path from 'node:path';
 import { expect, it } from 'vitest';
 import { reserveOf } from '../../../cluster/space/disk-shares.ts';
 import { must } from '../../../src/base/assert.ts';
-import type { MemoryShares } from '../../../src/node/memory-shares.ts';
-import { callWorkersOf, sharesOf, txnMaxOf, txnMemoryOf } from '../../../src/node/memory-shares.ts';
+import type { MemoryShares } from '../../../src/app/node/memory-shares.ts';
+import {
+  callWorkersOf,
+  sharesOf,
+  txnMaxOf,
+  txnMemoryOf,
+} from '../../../src/app/node/memory-shares.ts';
 import { expectPage, prose, table } from './page.ts';
 import { evaluate } from './source-constants.ts';
 

@@ -1,7 +1,7 @@
 /** Generates docs/reference/metrics.md. */
 import { it } from 'vitest';
 import { COUNTER_DESCRIPTIONS } from '../../../src/base/counter-descriptions.ts';
-import { STATUS_GAUGES, metricOf } from '../../../src/node/metrics.ts';
+import { STATUS_GAUGES, metricOf } from '../../../src/app/node/metrics.ts';
 import { codeBlock, expectPage, list, prose, table } from './page.ts';
 
 /** The text that follows a topic's table. */
@@ -38,7 +38,7 @@ function counterSections(): string[] {
 it('docs/reference/metrics.md is up to date', async () => {
   await expectPage('metrics.md', {
     title: 'Metrics',
-    source: '`src/base/counter-descriptions.ts` and `src/node/metrics.ts`',
+    source: '`src/base/counter-descriptions.ts` and `src/app/node/metrics.ts`',
     blocks: [
       prose(`Each node reports its own metrics over HTTP: as JSON under \`counters\` in \`/status\`, and in the
         Prometheus text format at \`/metrics\`.`),

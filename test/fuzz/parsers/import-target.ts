@@ -1,8 +1,8 @@
 /** Fuzzer for the files that `quorate import` reads: delimited text, JSON Lines and workbooks. */
 import type { Random } from '../../../src/base/env/env.ts';
-import { ImportError } from '../../../src/import/import-error.ts';
-import { importFile } from '../../../src/import/import-file.ts';
-import { ProgressLine } from '../../../src/import/progress-line.ts';
+import { ImportError } from '../../../src/app/import/import-error.ts';
+import { importFile } from '../../../src/app/import/import-file.ts';
+import { ProgressLine } from '../../../src/app/import/progress-line.ts';
 import { sampleFile, analyzeSample } from '../../support/import-samples.ts';
 import { zipFile } from '../../support/zip-file.ts';
 import { mutateBytes, mutateText, pick } from './mutate.ts';

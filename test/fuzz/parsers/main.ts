@@ -4,7 +4,7 @@
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { seededRandom } from '../../../src/sim/world.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
 import { TARGETS } from './all-targets.ts';
 import type { Attempt } from './target.ts';
 

@@ -1,6 +1,6 @@
 /** Runs a few seeded rounds of each parser fuzzer. Every input must produce a result or an error with a proper code. */
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../src/sim/world.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
 import { TARGETS } from './all-targets.ts';
 
 const SEEDS = [1, 2, 3];

@@ -2,7 +2,7 @@
  * Runs the statements of a story (a generated scenario) on both Quorate and PostgreSQL, and shrinks a story that
  * exposes a difference.
  */
-import type { WireClient } from '../../../src/client/wire-client.ts';
+import type { WireClient } from '../../../src/app/client/wire-client.ts';
 import { FAILED, REFUSED, answerTo } from '../answer.ts';
 import type { Compared } from '../comparison.ts';
 

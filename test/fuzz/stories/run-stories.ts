@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import { seededRandom } from '../../../src/sim/world.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
 import { STORY_GENERATORS } from './generators.ts';
 import type { Servers } from './play.ts';
 import { startStory } from './play.ts';

@@ -6,7 +6,7 @@
  */
 import type { Message } from '../../../cluster/raft/messages.ts';
 import type { Command, Interpreter } from '../../support/goldenscript.ts';
-import { formatMessage, RaftCluster, leaderSuffix } from '../../../src/sim/raft-cluster.ts';
+import { formatMessage, RaftCluster, leaderSuffix } from '../../../src/app/sim/raft-cluster.ts';
 import { nodeId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/env/env.ts';
 

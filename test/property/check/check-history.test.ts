@@ -1,11 +1,11 @@
 /** Compares the history checker with a brute-force oracle that tries every serial order. */
 import { describe, expect, it } from 'vitest';
-import { checkHistory } from '../../../src/check/check-history.ts';
-import type { HistoryEvent, Scalar, Transaction } from '../../../src/check/history.ts';
-import { TransactionCollector } from '../../../src/check/history.ts';
+import { checkHistory } from '../../../src/app/check/check-history.ts';
+import type { HistoryEvent, Scalar, Transaction } from '../../../src/app/check/history.ts';
+import { TransactionCollector } from '../../../src/app/check/history.ts';
 import type { Shape } from '../../support/history-generator.ts';
 import { makeHistory, makeCorruptedHistory } from '../../support/history-generator.ts';
-import { seededRandom } from '../../../src/sim/world.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
 
 const TINY: Shape = {
   kind: 'list',

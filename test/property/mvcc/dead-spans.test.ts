@@ -11,7 +11,7 @@ import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, spanContains } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_MAX, TS_ZERO } from '../../../src/base/timestamp.ts';
-import { withBulkSizes } from '../../../src/sim/small-bulk.ts';
+import { withBulkSizes } from '../../../src/app/sim/small-bulk.ts';
 import { encodeChunk } from '../../../storage/codec/write-chunk.ts';
 import { MemEngine } from '../../../storage/engine/mem-engine.ts';
 import { DeadSpans } from '../../../storage/mvcc/dead-spans.ts';

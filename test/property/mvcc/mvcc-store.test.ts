@@ -14,7 +14,7 @@ import { encodeChunk } from '../../../storage/codec/write-chunk.ts';
 import { stagedKey } from '../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import type { ScanRow, Thresholds } from '../../../storage/mvcc/mvcc-types.ts';
-import { CrashEngine } from '../../../src/sim/crash-engine.ts';
+import { CrashEngine } from '../../../src/app/sim/crash-engine.ts';
 import { settle, ManualScheduler } from '../../support/manual-scheduler.ts';
 import type { ModelVersion } from './mvcc-model.ts';
 import { MvccModel } from './mvcc-model.ts';

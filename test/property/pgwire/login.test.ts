@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { serialize } from 'pg-protocol';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '../../../src/base/steps.ts';
-import { parseHba } from '../../../src/pgwire/login/hba-file.ts';
+import { parseHba } from '../../../src/app/pgwire/login/hba-file.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { verifierOf } from '../../../sql/schema/roles/passwords.ts';
 import { ScramExchange, parseVerifier } from '../../../sql/session/scram.ts';

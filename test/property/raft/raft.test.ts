@@ -10,10 +10,10 @@ import { membersOf, quorumValue, voteResult } from '../../../cluster/raft/quorum
 import { ByteDecodeError } from '../../../src/base/bytes.ts';
 import { nodeId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/env/env.ts';
-import { withBroken } from '../../../src/sim/mutants.ts';
-import { seededRandom } from '../../../src/sim/world.ts';
-import type { ClusterOptions } from '../../../src/sim/raft-cluster.ts';
-import { RaftCluster, encodeConfigChange } from '../../../src/sim/raft-cluster.ts';
+import { withBroken } from '../../../src/app/sim/mutants.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
+import type { ClusterOptions } from '../../../src/app/sim/raft-cluster.ts';
+import { RaftCluster, encodeConfigChange } from '../../../src/app/sim/raft-cluster.ts';
 
 /**
  * The relative frequency of each event. Weights are drawn for each run, so that rare events are common in some runs.

@@ -11,9 +11,9 @@ import type { LogAppend, LogOptions } from '../../../storage/raftlog/raft-log-st
 import { RaftLogStore } from '../../../storage/raftlog/raft-log-store.ts';
 import { LogCorruption } from '../../../storage/raftlog/recovery.ts';
 import { SEGMENT_HEADER_BYTES } from '../../../storage/raftlog/segment-header.ts';
-import { SimDisk } from '../../../src/sim/disk.ts';
+import { SimDisk } from '../../../src/app/sim/disk.ts';
 import { nodeClock } from '../../../src/base/env/node/node-clock.ts';
-import { seededRandom, silentLogger } from '../../../src/sim/world.ts';
+import { seededRandom, silentLogger } from '../../../src/app/sim/world.ts';
 
 const OPTIONS: Partial<LogOptions> = { segmentBytes: 2048, segmentsMax: 3 };
 const ports = {

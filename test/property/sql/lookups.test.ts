@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Session } from '../../../sql/session/session-api.ts';
-import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { LocalTxn } from '../../support/local-kv-txn.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 

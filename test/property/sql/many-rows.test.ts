@@ -9,7 +9,7 @@ import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { Vector } from '../../../sql/exec/vectors/vector.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
-import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { RowPages } from '../../../storage/mvcc/row-pages.ts';
 import { Setting } from '../../sim/setting.ts';
 import { any, sql } from '../../support/sql-arbitraries.ts';

@@ -10,7 +10,7 @@ import * as sampling from '../../../sql/exec/tables/table-sample.ts';
 import * as decorrelation from '../../../sql/optimize/decorrelate.ts';
 import * as optimizer from '../../../sql/optimize/optimizer.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
-import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import { Setting } from '../../sim/setting.ts';
 import type { Text } from '../../support/sql-arbitraries.ts';

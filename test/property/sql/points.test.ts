@@ -5,7 +5,7 @@ import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { Planner } from '../../../sql/plan/planner.ts';
 import type { Plan, PlanRequest } from '../../../sql/plan/statement-planner.ts';
 import type { Work } from '../../../src/base/work.ts';
-import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
 /**

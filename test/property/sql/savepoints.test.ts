@@ -4,7 +4,7 @@ import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
 import { excludes, includes } from '../../../src/base/kv/lock-strength.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { clusterHost } from '../../support/cluster-host.ts';
 import type { ScriptHost } from '../../support/script-host.ts';
 import { localHost } from '../../support/script-host.ts';

@@ -25,7 +25,7 @@ import { comparatorFor } from '../../../sql/types/compare.ts';
 import type { Datum, Row } from '../../../sql/types/datum.ts';
 import { makeDecimal } from '../../../sql/types/decimal.ts';
 import { FLOAT8, INT4 } from '../../../sql/types/sql-type.ts';
-import { MemoryScratch } from '../../../src/sim/memory-scratch.ts';
+import { MemoryScratch } from '../../../src/app/sim/memory-scratch.ts';
 
 const KINDS: readonly JoinKind[] = [
   'inner',

@@ -1,7 +1,7 @@
 /** Compares window functions over random frames with a row-by-row implementation of the frame definition. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { CollectingSink } from '../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
 interface Line {

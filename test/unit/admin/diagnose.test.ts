@@ -1,7 +1,7 @@
 /** Tests the diagnoses that operators get from the nodes' status reports. */
 import { expect, it } from 'vitest';
-import { diagnose } from '../../../src/admin/diagnose.ts';
-import type { NodeStatus, PeerStatus } from '../../../src/admin/status.ts';
+import { diagnose } from '../../../src/app/admin/diagnose.ts';
+import type { NodeStatus, PeerStatus } from '../../../src/app/admin/status.ts';
 
 const HOSTS = ['a', 'b', 'c'];
 

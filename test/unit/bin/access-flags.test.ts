@@ -7,9 +7,9 @@ import { accessSettingsOf } from '../../../src/bin/access-flags.ts';
 import { readRules, writtenRules } from '../../../src/bin/client-rules.ts';
 import type { AccessValues } from '../../../src/bin/access-flags.ts';
 import { hostOptionsOf } from '../../../src/bin/start-host.ts';
-import { DEFAULT_SETTINGS } from '../../../src/node/config.ts';
-import { listenAddressesOf } from '../../../src/node/listen-addresses.ts';
-import { BUILT_IN_RULES, INSECURE_RULES } from '../../../src/pgwire/login/built-in-rules.ts';
+import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
+import { listenAddressesOf } from '../../../src/app/node/listen-addresses.ts';
+import { BUILT_IN_RULES, INSECURE_RULES } from '../../../src/app/pgwire/login/built-in-rules.ts';
 import { startFlags } from '../../support/command-line.ts';
 
 const LOCAL = '127.0.0.1';

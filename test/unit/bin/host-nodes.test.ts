@@ -6,7 +6,7 @@ import { afterAll, expect, it } from 'vitest';
 import { clusterFileOf, knownNodes, listedNodes, nodeDirOf } from '../../../src/bin/host-nodes.ts';
 import { configFileOf, readConfig, saveConfig } from '../../../src/bin/node-file.ts';
 import { hostOptionsOf } from '../../../src/bin/start-host.ts';
-import { DEFAULT_SETTINGS } from '../../../src/node/config.ts';
+import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
 import { runCommandLine, startFlags } from '../../support/command-line.ts';
 
 const root = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-host-'));

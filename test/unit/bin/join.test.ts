@@ -9,8 +9,8 @@ import { lockDirectory } from '../../../src/bin/directory-lock.ts';
 import { checkFreeSpace, joinCluster, parseAddresses } from '../../../src/bin/join.ts';
 import { saveConfig } from '../../../src/bin/node-file.ts';
 import { addressesIn } from '../../../src/bin/status.ts';
-import { DEFAULT_SETTINGS } from '../../../src/node/config.ts';
-import { nearestAddressOf } from '../../../src/node/listen-addresses.ts';
+import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
+import { nearestAddressOf } from '../../../src/app/node/listen-addresses.ts';
 
 const host = '127.0.0.1';
 const settings = DEFAULT_SETTINGS;

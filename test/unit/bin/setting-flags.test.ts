@@ -2,14 +2,14 @@
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from '../../../src/bin/setting-flags.ts';
-import type { NodeConfig } from '../../../src/node/config.ts';
-import { sharesOf } from '../../../src/node/memory-shares.ts';
+import type { NodeConfig } from '../../../src/app/node/config.ts';
+import { sharesOf } from '../../../src/app/node/memory-shares.ts';
 import {
   DEFAULT_SETTINGS,
   DEFER_NEVER,
   decodeConfig,
   encodeConfig,
-} from '../../../src/node/config.ts';
+} from '../../../src/app/node/config.ts';
 
 const CONFIG: NodeConfig = {
   nodeId: 1,

@@ -1,8 +1,8 @@
 /** Tests the history checker with one small history for each anomaly, checking the anomaly's name and explanation. */
 import { describe, expect, it } from 'vitest';
-import { checkHistory, explain } from '../../../src/check/check-history.ts';
-import type { HistoryEvent, Operation } from '../../../src/check/history.ts';
-import { HistoryError, parseEvent } from '../../../src/check/history.ts';
+import { checkHistory, explain } from '../../../src/app/check/check-history.ts';
+import type { HistoryEvent, Operation } from '../../../src/app/check/history.ts';
+import { HistoryError, parseEvent } from '../../../src/app/check/history.ts';
 
 interface Line {
   readonly at: readonly [number, number];

@@ -1,6 +1,6 @@
 /** Tests the parsing of connection URLs. */
 import { expect, it } from 'vitest';
-import { parseConnectionUrl } from '../../../src/client/connection-url.ts';
+import { parseConnectionUrl } from '../../../src/app/client/connection-url.ts';
 
 const PLAIN = { host: 'db', port: 7432, user: 'quorate', database: 'quorate' };
 

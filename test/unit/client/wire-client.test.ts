@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { WireClient } from '../../../src/client/wire-client.ts';
+import { WireClient } from '../../../src/app/client/wire-client.ts';
 
 function authentication(code: number, data = ''): Buffer {
   const message = Buffer.from(`R${'\0'.repeat(8)}${data}`);

@@ -1,16 +1,16 @@
 /** Tests how the nodes' reports are combined into a cluster snapshot, and the event descriptions derived from it. */
 import { describe, expect, it } from 'vitest';
-import type { LastingFault } from '../../../src/console/demo/fault-changes.ts';
-import { withFault } from '../../../src/console/demo/fault-changes.ts';
-import { NO_FAULTS } from '../../../src/console/faults.ts';
-import type { CollectedReports } from '../../../src/console/merge-reports.ts';
-import { mergeReports } from '../../../src/console/merge-reports.ts';
+import type { LastingFault } from '../../../src/app/console/demo/fault-changes.ts';
+import { withFault } from '../../../src/app/console/demo/fault-changes.ts';
+import { NO_FAULTS } from '../../../src/app/console/faults.ts';
+import type { CollectedReports } from '../../../src/app/console/merge-reports.ts';
+import { mergeReports } from '../../../src/app/console/merge-reports.ts';
 import type {
   Faults,
   NodeReport,
   ReplicaDetail,
   TxnAtReplica,
-} from '../../../src/console/cluster-snapshot.ts';
+} from '../../../src/app/console/cluster-snapshot.ts';
 
 const THREE = [1, 2, 3];
 const FIVE = [1, 2, 3, 4, 5];

@@ -1,8 +1,8 @@
 /** Checks that the console builds one replay at a time, and caches a few. */
 import { expect, it } from 'vitest';
-import type { ReplayRequest } from '../../../src/console/api.ts';
-import { POSTS, orRefusal } from '../../../src/console/calls.ts';
-import { ReplayCache } from '../../../src/console/replay-cache.ts';
+import type { ReplayRequest } from '../../../src/app/console/api.ts';
+import { POSTS, orRefusal } from '../../../src/app/console/calls.ts';
+import { ReplayCache } from '../../../src/app/console/replay-cache.ts';
 
 function setUp() {
   const begun: { resolve: (json: string) => void; reject: (error: Error) => void }[] = [];

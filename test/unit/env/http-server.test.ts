@@ -12,7 +12,7 @@ import type { HttpHandler } from '../../../src/base/env/http.ts';
 import type { HttpServer, HttpServerOptions } from '../../../src/base/env/node/http-server.ts';
 import { serveHttp } from '../../../src/base/env/node/http-server.ts';
 import { RefusalLog } from '../../../src/base/env/node/refusal-log.ts';
-import { silentLogger } from '../../../src/sim/world.ts';
+import { silentLogger } from '../../../src/app/sim/world.ts';
 import { httpRequest } from '../../support/http-client.ts';
 
 const HOST = '127.0.0.1';

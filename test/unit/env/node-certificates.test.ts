@@ -11,7 +11,7 @@ import {
   issueForNode,
 } from '../../../src/bin/issue-certificate.ts';
 import { NodeCertificates } from '../../../src/base/env/node/node-certificates.ts';
-import { silentLogger } from '../../../src/sim/world.ts';
+import { silentLogger } from '../../../src/app/sim/world.ts';
 
 const NOW = Date.UTC(2026, 11, 24, 12);
 const DAY_MS = 86_400_000;

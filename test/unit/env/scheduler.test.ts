@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Scheduler } from '../../../src/base/env/env.ts';
 import { nodeScheduler } from '../../../src/base/env/node/node-scheduler.ts';
-import { SimClock, SimProcess, SimWorld } from '../../../src/sim/world.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../src/app/sim/world.ts';
 
 interface Bench {
   readonly scheduler: Scheduler;

@@ -3,11 +3,11 @@
  * and interrupted imports.
  */
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { WireClient } from '../../../src/client/wire-client.ts';
-import type { ImportOptions, ImportEnvironment } from '../../../src/import/import-file.ts';
-import { importFile } from '../../../src/import/import-file.ts';
-import { ImportRecord } from '../../../src/import/import-record.ts';
-import { ProgressLine } from '../../../src/import/progress-line.ts';
+import { WireClient } from '../../../src/app/client/wire-client.ts';
+import type { ImportOptions, ImportEnvironment } from '../../../src/app/import/import-file.ts';
+import { importFile } from '../../../src/app/import/import-file.ts';
+import { ImportRecord } from '../../../src/app/import/import-record.ts';
+import { ProgressLine } from '../../../src/app/import/progress-line.ts';
 import { sampleFile } from '../../support/import-samples.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { decodeCheckedJson, encodeCheckedJson } from '../../../src/node/checked-json.ts';
+import { decodeCheckedJson, encodeCheckedJson } from '../../../src/app/node/checked-json.ts';
 
 const VALUE = {
   format: 1,

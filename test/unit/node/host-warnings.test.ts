@@ -1,7 +1,7 @@
 /** Tests the warnings about what a cluster would lose if one host failed. */
 import { describe, expect, it } from 'vitest';
 import { acceptorsOf } from '../../../cluster/clock/acceptors.ts';
-import { hostWarnings } from '../../../src/node/host-warnings.ts';
+import { hostWarnings } from '../../../src/app/node/host-warnings.ts';
 
 /** `hosts` has one letter per member, which names the member's host. */
 function warnings(hosts: string): readonly string[] {

@@ -11,9 +11,9 @@ import {
   parseSize,
   sharesOf,
   sumOf,
-} from '../../../src/node/memory-shares.ts';
-import { limitsOf, withDefaults } from '../../../src/node/session-defaults.ts';
-import type { MemoryShares } from '../../../src/node/memory-shares.ts';
+} from '../../../src/app/node/memory-shares.ts';
+import { limitsOf, withDefaults } from '../../../src/app/node/session-defaults.ts';
+import type { MemoryShares } from '../../../src/app/node/memory-shares.ts';
 import type {
   Applicant,
   Session,

@@ -1,8 +1,8 @@
 /** Tests a node's metrics in the Prometheus text format. */
 import { expect, it } from 'vitest';
-import type { NodeStatus } from '../../../src/admin/status.ts';
+import type { NodeStatus } from '../../../src/app/admin/status.ts';
 import { Counters } from '../../../src/base/counters.ts';
-import { metricsOf } from '../../../src/node/metrics.ts';
+import { metricsOf } from '../../../src/app/node/metrics.ts';
 
 const range = {
   generation: 1,

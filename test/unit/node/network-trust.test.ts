@@ -1,6 +1,6 @@
 /** Tests which clusters may run without certificates, and the errors for those that may not. */
 import { describe, expect, it } from 'vitest';
-import { checkNetworkTrust, networkWarnings } from '../../../src/node/network-trust.ts';
+import { checkNetworkTrust, networkWarnings } from '../../../src/app/node/network-trust.ts';
 
 const membersAt = (...hosts: string[]) =>
   hosts.map((host, i) => ({ id: i + 1, host, peerPort: 1 }));

@@ -6,10 +6,10 @@ import { issueAuthority, issueForNode } from '../../../src/bin/issue-certificate
 import { nodeClock } from '../../../src/base/env/node/node-clock.ts';
 import { serveHttp } from '../../../src/base/env/node/http-server.ts';
 import { PasswordStretcher } from '../../../src/base/env/node/stretch-password.ts';
-import type { PagePorts } from '../../../src/node/node-pages.ts';
-import { NodePages } from '../../../src/node/node-pages.ts';
-import { logInToMonitor } from '../../../src/pgwire/login/password-login.ts';
-import { silentLogger } from '../../../src/sim/world.ts';
+import type { PagePorts } from '../../../src/app/node/node-pages.ts';
+import { NodePages } from '../../../src/app/node/node-pages.ts';
+import { logInToMonitor } from '../../../src/app/pgwire/login/password-login.ts';
+import { silentLogger } from '../../../src/app/sim/world.ts';
 import type { HttpResponse, HttpRequestOptions } from '../../support/http-client.ts';
 import { httpRequest } from '../../support/http-client.ts';
 import type { LocalServer } from '../../support/local-server.ts';

@@ -1,6 +1,6 @@
 /** Tests COPY FROM STDIN with CopyData messages of any length. */
 import { expect, it } from 'vitest';
-import { WireClient } from '../../../src/client/wire-client.ts';
+import { WireClient } from '../../../src/app/client/wire-client.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 
 it('reads a CopyData message larger than the input buffer limit to its end', async () => {

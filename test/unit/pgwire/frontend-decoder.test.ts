@@ -5,8 +5,8 @@
 import fc from 'fast-check';
 import { serialize } from 'pg-protocol';
 import { describe, expect, it } from 'vitest';
-import type { FrontendMessage } from '../../../src/pgwire/frontend-decoder.ts';
-import { FrontendDecoder, ProtocolError } from '../../../src/pgwire/frontend-decoder.ts';
+import type { FrontendMessage } from '../../../src/app/pgwire/frontend-decoder.ts';
+import { FrontendDecoder, ProtocolError } from '../../../src/app/pgwire/frontend-decoder.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 
 function decodeAll(bytes: Buffer, pieceBytes: number): FrontendMessage[] {

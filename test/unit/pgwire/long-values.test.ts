@@ -4,8 +4,8 @@
  */
 import { describe, expect, it } from 'vitest';
 import type { Work } from '../../../src/base/work.ts';
-import { BackendEncoder } from '../../../src/pgwire/backend-encoder.ts';
-import { RowEncoder } from '../../../src/pgwire/row-encoder.ts';
+import { BackendEncoder } from '../../../src/app/pgwire/backend-encoder.ts';
+import { RowEncoder } from '../../../src/app/pgwire/row-encoder.ts';
 import { FOLD_CONTEXT } from '../../../sql/compile/fold-context.ts';
 import { resolveAggregate } from '../../../sql/functions/aggregates/aggregates.ts';
 import { listArray } from '../../../sql/types/array.ts';

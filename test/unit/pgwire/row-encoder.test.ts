@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/base/bytes.ts';
-import { BackendEncoder } from '../../../src/pgwire/backend-encoder.ts';
-import { RowEncoder } from '../../../src/pgwire/row-encoder.ts';
+import { BackendEncoder } from '../../../src/app/pgwire/backend-encoder.ts';
+import { RowEncoder } from '../../../src/app/pgwire/row-encoder.ts';
 import { encodeBinary } from '../../../sql/types/binary-format.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import { DEFAULT_FORMAT } from '../../../sql/types/format-context.ts';

@@ -1,6 +1,6 @@
 /** Tests the parsing of the startup parameter `options`. */
 import { describe, expect, it } from 'vitest';
-import { parseStartupOptions } from '../../../src/pgwire/startup-options.ts';
+import { parseStartupOptions } from '../../../src/app/pgwire/startup-options.ts';
 
 describe('startup options', () => {
   it.each([

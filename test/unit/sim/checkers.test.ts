@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Key } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { ReadableVersions } from '../../../src/sim/checkers.ts';
+import { ReadableVersions } from '../../../src/app/sim/checkers.ts';
 
 describe('versions that are still readable', () => {
   it('are those above the GC threshold, and the newest below it unless that is a deletion', () => {

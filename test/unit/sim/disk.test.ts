@@ -1,7 +1,7 @@
 /** Tests which contents a simulated disk can have after a crash. */
 import { expect, it } from 'vitest';
-import { SimDisk } from '../../../src/sim/disk.ts';
-import { seededRandom } from '../../../src/sim/world.ts';
+import { SimDisk } from '../../../src/app/sim/disk.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
 
 it('after a crash, an unsynced write never overwrites a later synced one', async () => {
   const left = new Set<string>();

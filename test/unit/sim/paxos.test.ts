@@ -3,9 +3,9 @@
  * reordered messages.
  */
 import { expect, it } from 'vitest';
-import type { PaxosMessage } from '../../../src/sim/replay/paxos.ts';
-import { PaxosNode } from '../../../src/sim/replay/paxos.ts';
-import { seededRandom } from '../../../src/sim/world.ts';
+import type { PaxosMessage } from '../../../src/app/sim/replay/paxos.ts';
+import { PaxosNode } from '../../../src/app/sim/replay/paxos.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
 
 const SEEDS = 300;
 const STEPS = 200;

@@ -1,7 +1,7 @@
 /** Checks that the simulator's Raft checker reports violations of Raft's safety properties. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { EmbeddedCluster } from '../../../src/sim/cluster.ts';
-import { RaftChecker } from '../../../src/sim/raft-checker.ts';
+import type { EmbeddedCluster } from '../../../src/app/sim/cluster.ts';
+import { RaftChecker } from '../../../src/app/sim/raft-checker.ts';
 
 /** The Raft state of one fake node. `terms` has the term of each entry, starting at index 1. */
 interface Log {

@@ -2,7 +2,7 @@
  * Tests `explore`: which bugs it finds, how it reports them, and that nondeterministic values cause no false reports.
  */
 import { describe, expect, it } from 'vitest';
-import { withBroken } from '../../../src/sim/mutants.ts';
+import { withBroken } from '../../../src/app/sim/mutants.ts';
 import type { Transaction } from '../../../src/testing/explore/history.ts';
 import { findSerialOrder } from '../../../src/testing/explore/serial-order.ts';
 import type {

@@ -7,8 +7,8 @@ import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { Network, NetworkHandlers } from '../../../src/base/env/env.ts';
 import type { Handler } from '../../../cluster/transport/transport.ts';
 import { Transport, TransportError } from '../../../cluster/transport/transport.ts';
-import { SimSwitch } from '../../../src/sim/switch.ts';
-import { SimClock, SimProcess, SimWorld } from '../../../src/sim/world.ts';
+import { SimSwitch } from '../../../src/app/sim/switch.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../src/app/sim/world.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);

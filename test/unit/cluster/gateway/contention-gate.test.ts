@@ -4,7 +4,7 @@ import type { Admission, TxnEnd } from '../../../../cluster/gateway/contention-g
 import { ContentionGate } from '../../../../cluster/gateway/contention-gate.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { Cancellation } from '../../../../src/base/cancellation.ts';
-import { SimClock, SimProcess, SimWorld } from '../../../../src/sim/world.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const WAIT_MS = 1000;
 const INSIDE_MS = 250;

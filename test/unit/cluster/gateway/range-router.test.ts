@@ -11,7 +11,7 @@ import { firstReplicas } from '../../../../cluster/protocol/range-descriptor.ts'
 import { RangeRouter } from '../../../../cluster/gateway/routing/range-router.ts';
 import type { RangeSender } from '../../../../cluster/gateway/routing/range-sender.ts';
 import type { RangeReply } from '../../../../cluster/protocol/requests.ts';
-import { SimClock, SimProcess, SimWorld } from '../../../../src/sim/world.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const MEMBERS = [nodeId(1), nodeId(2), nodeId(3)];
 

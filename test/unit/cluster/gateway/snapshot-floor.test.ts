@@ -5,7 +5,7 @@ import type { NodeId } from '../../../../src/base/ids.ts';
 import { nodeId } from '../../../../src/base/ids.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { addMs, TS_ZERO } from '../../../../src/base/timestamp.ts';
-import { SimClock, SimProcess, SimWorld } from '../../../../src/sim/world.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const at = (seconds: number): Timestamp => addMs(TS_ZERO, seconds * 1000);
 

@@ -4,7 +4,7 @@ import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
 import { allOf, cutParts, packRows, unpacked } from '../../../../src/base/packed-rows.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { SimClock, SimProcess, SimWorld } from '../../../../src/sim/world.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';
 

@@ -8,7 +8,7 @@ import type { Key, Span } from '../../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
 import { indexPrefix, indexPrefixOf } from '../../../../src/base/kv/keyspace.ts';
 import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
-import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
+import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 
 const ALL = { start: KEY_MIN, end: KEY_MAX };
 /** About eight values fill a page, and about five hundred fill a sorted run. */

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { DiskMonitor } from '../../../../cluster/space/disk-monitor.ts';
 import { nodeId } from '../../../../src/base/ids.ts';
-import { SimClock, SimProcess, SimWorld } from '../../../../src/sim/world.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const MIB = 2 ** 20;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Deadline } from '../../../../cluster/transport/deadlines.ts';
 import { Deadlines } from '../../../../cluster/transport/deadlines.ts';
-import { SimWorld } from '../../../../src/sim/world.ts';
+import { SimWorld } from '../../../../src/app/sim/world.ts';
 
 function deadlinesOf(world: SimWorld): Deadlines {
   const now = (): number => world.nowMs;

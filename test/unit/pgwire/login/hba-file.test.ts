@@ -1,9 +1,9 @@
 /** Tests the parsing and matching of pg_hba.conf rules, and the errors for invalid ones. */
 import { describe, expect, it } from 'vitest';
 import { parseIp, parseRange } from '../../../../src/base/ip-address.ts';
-import type { Caller } from '../../../../src/pgwire/login/access-rules.ts';
-import { securityProblemOf, ruleFor } from '../../../../src/pgwire/login/access-rules.ts';
-import { parseHba } from '../../../../src/pgwire/login/hba-file.ts';
+import type { Caller } from '../../../../src/app/pgwire/login/access-rules.ts';
+import { securityProblemOf, ruleFor } from '../../../../src/app/pgwire/login/access-rules.ts';
+import { parseHba } from '../../../../src/app/pgwire/login/hba-file.ts';
 
 /** Parses `user@address/database`, optionally prefixed with `ssl`. The address `[local]` means a Unix socket. */
 function callerOf(text: string): Caller {

@@ -1,7 +1,7 @@
 /** Checks that failed password attempts delay later logins from the same address only. */
 import { expect, it } from 'vitest';
 import { parseIp } from '../../../../src/base/ip-address.ts';
-import { LoginThrottle } from '../../../../src/pgwire/login/login-throttle.ts';
+import { LoginThrottle } from '../../../../src/app/pgwire/login/login-throttle.ts';
 
 it('the login delay for an address grows with each failure, and resets after a quiet minute', () => {
   let nowMs = 0;

@@ -17,7 +17,7 @@ import type { IssuedPair } from '../../../../src/bin/issue-certificate.ts';
 import { NodeCertificates } from '../../../../src/base/env/node/node-certificates.ts';
 import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
 import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
-import { silentLogger } from '../../../../src/sim/world.ts';
+import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { RawClient, fieldsOf } from '../../../e2e/raw-client.ts';
 import type { LocalServer } from '../../../support/local-server.ts';
 import { startLocalServer } from '../../../support/local-server.ts';

@@ -4,7 +4,7 @@ import { EntrySorter } from '../../../../sql/exec/indexes/entry-sorter.ts';
 import { allOf, unpacked } from '../../../../src/base/packed-rows.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { run } from '../../../../src/base/steps.ts';
-import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
+import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 
 /** Many of these keys are equal or are prefixes of each other. */
 const KEYS = fc.sample(

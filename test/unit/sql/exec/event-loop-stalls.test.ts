@@ -11,7 +11,7 @@ import { TimeSlice } from '../../../../sql/exec/time-slice.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import type { SessionEnv } from '../../../../sql/session/session-env.ts';
 import type { Datum, Row } from '../../../../sql/types/datum.ts';
-import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
+import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
 
 const time = new VirtualTime();

@@ -1,7 +1,7 @@
 /** Tests CREATE INDEX on a large table, with other sessions' statements interleaved at chosen points. */
 import { beforeEach, expect, it } from 'vitest';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import type { Harness } from '../../../support/sql-harness.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
 

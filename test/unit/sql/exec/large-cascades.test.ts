@@ -5,7 +5,7 @@
 import { beforeEach, expect, it, vi } from 'vitest';
 import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
+import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 import { LocalTxn } from '../../../support/local-kv-txn.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
 

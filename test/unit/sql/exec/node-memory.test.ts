@@ -1,6 +1,6 @@
 /** Checks that the total memory of all statements on a node is limited, and is released however they end. */
 import { expect, it } from 'vitest';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { LocalKv } from '../../../support/local-kv.ts';

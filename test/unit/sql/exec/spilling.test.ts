@@ -5,7 +5,7 @@
 import { beforeAll, expect, it } from 'vitest';
 import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { MemoryScratch } from '../../../../src/sim/memory-scratch.ts';
+import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
 
 const scratch = new MemoryScratch();

@@ -2,7 +2,7 @@
  * Checks that a node's cached system catalogs, after schema changes, equal those that a freshly started node builds.
  */
 import { expect, it } from 'vitest';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { harnessOver, makeHarness } from '../../../support/sql-harness.ts';
 

@@ -1,7 +1,7 @@
 /** Tests how statistics affect the choice of plans, and how plans behave when their estimates are wrong. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
 
 let session: Session;

@@ -1,6 +1,6 @@
 /** Checks that a query reads no more table rows than it needs, however it is written. */
 import { describe, expect, it } from 'vitest';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
 
 const ROWS = 3000;

@@ -8,7 +8,7 @@
 import { describe, expect, it } from 'vitest';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
 import type { AccessPath } from './access-paths.ts';
 import { ACCESS_PATHS } from './access-paths.ts';

@@ -5,7 +5,7 @@ import { ConflictStats } from '../../../../sql/session/stats/conflict-stats.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { FIRST_KEYS } from '../../../../sql/catalog/catalog-keys.ts';
 import { tableSpan } from '../../../../src/base/kv/keyspace.ts';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import type { Cluster, Session } from '../../../../src/testing/index.ts';
 import { DatabaseError, createCluster } from '../../../../src/testing/index.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';

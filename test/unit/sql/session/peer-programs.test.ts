@@ -15,8 +15,8 @@ import type {
 import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
 import { nodeRandom } from '../../../../src/base/env/node/node-random.ts';
 import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
-import { silentLogger } from '../../../../src/sim/world.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
+import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { Planner } from '../../../../sql/plan/planner.ts';
 import type { Plan, PlanRequest } from '../../../../sql/plan/statement-planner.ts';
 import { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';

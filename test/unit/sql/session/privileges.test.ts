@@ -2,7 +2,7 @@
  * Checks that a role that has lost a privilege gets 42501, however the statement is run and whatever is cached for it.
  */
 import { describe, expect, it } from 'vitest';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';

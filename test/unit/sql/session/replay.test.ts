@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { replayFailureOf } from '../../../../sql/session/conflicts/replay-failure.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
 const READ = 'SELECT count(*) >= 0 FROM items';

@@ -1,6 +1,6 @@
 /** Checks which execution route a statement takes, according to EXPLAIN and the counters. */
 import { expect, it } from 'vitest';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
 

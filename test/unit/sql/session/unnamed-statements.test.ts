@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { CollectingSink } from '../../../../src/sim/collecting-sink.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
 
 const READ = 'SELECT * FROM t WHERE k = 1';

@@ -1,8 +1,8 @@
 /** Checks that silent corruption or loss of data by the disk or LevelDB is detected (ENGINE-5 and ENGINE-6). */
 import { describe, expect, it } from 'vitest';
-import { CrashEngine } from '../../../../src/sim/crash-engine.ts';
-import { SimDisk } from '../../../../src/sim/disk.ts';
-import { seededRandom } from '../../../../src/sim/world.ts';
+import { CrashEngine } from '../../../../src/app/sim/crash-engine.ts';
+import { SimDisk } from '../../../../src/app/sim/disk.ts';
+import { seededRandom } from '../../../../src/app/sim/world.ts';
 import { crc32Text } from '../../../../storage/codec/checksum.ts';
 import { CheckedEngine } from '../../../../storage/engine/checked-engine.ts';
 import { EngineError } from '../../../../storage/engine/engine.ts';

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { NodeDisk } from '../../../../src/base/env/node/node-disk.ts';
 import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
-import { seededRandom } from '../../../../src/sim/world.ts';
+import { seededRandom } from '../../../../src/app/sim/world.ts';
 import { CheckedEngine } from '../../../../storage/engine/checked-engine.ts';
 import type { Engine } from '../../../../storage/engine/engine.ts';
 import { EngineError } from '../../../../storage/engine/engine.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { CrashEngine } from '../../../../src/sim/crash-engine.ts';
+import { CrashEngine } from '../../../../src/app/sim/crash-engine.ts';
 import { BatchWriter } from '../../../../storage/mvcc/batch-writer.ts';
 import { ExtentEngine } from '../../../../storage/mvcc/extent-engine.ts';
 import { bulkSizes } from '../../../../src/base/bulk-sizes.ts';

@@ -7,7 +7,7 @@ import { makeAttemptId, nodeId, rangeId } from '../../../../src/base/ids.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { prefixSpan } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { seededRandom } from '../../../../src/sim/world.ts';
+import { seededRandom } from '../../../../src/app/sim/world.ts';
 import { encodeChunk } from '../../../../storage/codec/write-chunk.ts';
 import { LevelEngine } from '../../../../storage/engine/level-engine.ts';
 import { localKey, stagedKey } from '../../../../storage/mvcc/mvcc-key.ts';

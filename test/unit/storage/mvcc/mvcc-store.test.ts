@@ -11,7 +11,7 @@ import { encodeChunk } from '../../../../storage/codec/write-chunk.ts';
 import { localKey, stagedKey } from '../../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';
 import type { MvccOptions, VersionRecord } from '../../../../storage/mvcc/mvcc-types.ts';
-import { CrashEngine } from '../../../../src/sim/crash-engine.ts';
+import { CrashEngine } from '../../../../src/app/sim/crash-engine.ts';
 import { ManualScheduler } from '../../../support/manual-scheduler.ts';
 
 const RANGE = rangeId(7);

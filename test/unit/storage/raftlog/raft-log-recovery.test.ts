@@ -12,9 +12,9 @@ import {
   SEGMENT_HEADER_BYTES,
   encodeSegmentHeader,
 } from '../../../../storage/raftlog/segment-header.ts';
-import { SimDisk } from '../../../../src/sim/disk.ts';
+import { SimDisk } from '../../../../src/app/sim/disk.ts';
 import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
-import { seededRandom, silentLogger } from '../../../../src/sim/world.ts';
+import { seededRandom, silentLogger } from '../../../../src/app/sim/world.ts';
 
 const RANGE = rangeId(1);
 const FIRST = 'log-0000000001';

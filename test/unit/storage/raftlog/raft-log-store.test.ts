@@ -17,9 +17,9 @@ import {
 import { SegmentPool, segmentName, segmentNumber } from '../../../../storage/raftlog/segment.ts';
 import { ChecksumIndex } from '../../../../storage/codec/checksum-index.ts';
 import { crc32 } from '../../../../storage/codec/checksum.ts';
-import { SimDisk } from '../../../../src/sim/disk.ts';
+import { SimDisk } from '../../../../src/app/sim/disk.ts';
 import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
-import { seededRandom, silentLogger } from '../../../../src/sim/world.ts';
+import { seededRandom, silentLogger } from '../../../../src/app/sim/world.ts';
 import { ManualScheduler, settle } from '../../../support/manual-scheduler.ts';
 
 const A = rangeId(1);

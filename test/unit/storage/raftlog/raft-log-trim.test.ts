@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { rangeId } from '../../../../src/base/ids.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
-import { silentLogger } from '../../../../src/sim/world.ts';
+import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { MemoryDisk } from '../../../../src/testing/memory-disk.ts';
 import type { LogOptions, OpenedLog } from '../../../../storage/raftlog/raft-log-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';

@@ -1,0 +1,192 @@
+/**
+ * The console backend of one node. It reports the node's own state, builds cluster snapshots by querying its peers over
+ * the existing connections, and manages the SQL prompt's sessions. It does no work until a client uses the console.
+ */
+import { nodeId } from '../../base/ids.ts';
+import type { HttpAnswer } from '../../base/env/http.ts';
+import type { QuorateNode } from '../node/quorate-node.ts';
+import { TransportError } from '../../../cluster/transport/transport.ts';
+import type { SqlInspector } from '../../../sql/session/sql-inspector.ts';
+import type { About } from './api.ts';
+import { LISTED_MAX } from './bounds.ts';
+import type { Call, Caller } from './calls.ts';
+import { Refusal, json } from './calls.ts';
+import type { Reading } from './cluster-metrics.ts';
+import { readingOf } from './cluster-metrics.ts';
+import { NodeReporter } from './node-report.ts';
+import { Overview } from './overview.ts';
+import type { RangeSelection, NodeReport } from './cluster-snapshot.ts';
+import type { LedRange } from './prompt/activity.ts';
+import type { PromptPorts } from './prompt/prompt-sessions.ts';
+import { PromptSessions } from './prompt/prompt-sessions.ts';
+import { TableNames } from './table-names.ts';
+import type { MakeReplay } from './replay-cache.ts';
+import { ReplayCache } from './replay-cache.ts';
+
+export interface ConsolePorts extends Pick<PromptPorts, 'verifyPassword'> {
+  readonly node: QuorateNode;
+  readonly onlooker: SqlInspector;
+  readonly makeReplay: MakeReplay;
+  /**
+   * Returns why this caller may not use the SQL prompt at all, or undefined to leave the decision to the client
+   * authentication rules.
+   */
+  readonly whyNoPrompt: (caller: Caller) => string | undefined;
+}
+
+type PeerCall<Q, A> = (node: number, question: Q) => Promise<A | undefined>;
+
+const ANSWER_MAX_MS = 1000;
+/**
+ * Minimum interval between measurements of peer round-trip times, each of which takes several exchanges with every
+ * peer.
+ */
+const MEASURE_PEERS_MS = 10_000;
+/** How long to stop querying a peer whose version has no console, because such a peer logs every request. */
+const OLDER_PEER_RETRY_MS = 60_000;
+
+export class NodeConsole {
+  readonly #ports: ConsolePorts;
+  readonly #names: TableNames;
+  readonly #reporter: NodeReporter;
+  readonly #overview: Overview;
+  readonly #replays: ReplayCache;
+  readonly #requestRanges: PeerCall<null, readonly LedRange[]>;
+  /** For each peer of an older version, the time until which it is not queried. */
+  readonly #olderUntilMs = new Map<number, number>();
+  readonly #prompt: PromptSessions;
+  #measureAtMs = 0;
+
+  constructor(ports: ConsolePorts) {
+    const { node, onlooker } = ports;
+    this.#ports = ports;
+    this.#replays = new ReplayCache(ports.makeReplay, node.env.scheduler);
+    this.#names = new TableNames(onlooker, node.env);
+    this.#reporter = new NodeReporter(node, (table) => this.#names.of(table));
+    const askReading = this.#registerRpc<null, Reading>('console.reading', () => this.reading());
+    this.#requestRanges = this.#registerRpc('console.ranges', () => this.#ledRanges());
+    this.#overview = new Overview({
+      clock: node.env.clock,
+      seenFrom: node.id,
+      members: () => this.#members(),
+      reportOf: this.#registerRpc('console.part', (look: RangeSelection) => this.part(look)),
+      readingOf: (id) => askReading(id, null),
+      faults: () => undefined,
+    });
+    this.#prompt = new PromptSessions({
+      self: node.id,
+      env: node.env,
+      onlooker,
+      verifyPassword: ports.verifyPassword,
+      accept: (socket) => node.accept(socket),
+      cancel: (processId, secret) => node.login.onCancelRequest(processId, secret),
+      notableRanges: () => this.#notableRanges(),
+    });
+    // A peer that reconnects may have been upgraded.
+    node.transport.onPeerChange((peer) => this.#olderUntilMs.delete(peer));
+  }
+
+  part(look: RangeSelection): NodeReport {
+    const part = this.#reporter.part(look);
+    if (part.isReady) void this.#names.read();
+    return part;
+  }
+
+  reading(): Reading {
+    const { node } = this.#ports;
+    const now = node.env.clock.monotonicMs();
+    if (now >= this.#measureAtMs) {
+      this.#measureAtMs = now + MEASURE_PEERS_MS;
+      node.measurePeers();
+    }
+    return readingOf(node.status());
+  }
+
+  /** Handles a console call. Rejects with `Refusal` to report an HTTP error. */
+  async answer(call: Call, caller: Caller): Promise<HttpAnswer> {
+    const { node, whyNoPrompt } = this.#ports;
+    switch (call.kind) {
+      case 'about':
+        return json({ node: node.id, isDemo: false, user: caller.login?.user } satisfies About);
+      case 'picture':
+        return this.#overview.snapshot(call.look);
+      case 'figures':
+        return this.#overview.metrics();
+      case 'fault':
+        throw new Refusal(
+          403,
+          'fault injection is available only in the console of "quorate demo"',
+        );
+      case 'replay':
+        if ('scenario' in call.request) return this.#replays.answer(call.request);
+        throw new Refusal(
+          403,
+          'random simulations are available only in "quorate demo" and "quorate sim"',
+        );
+      case 'open': {
+        const why = whyNoPrompt(caller);
+        if (why !== undefined) throw new Refusal(403, why);
+        if ((call.request.node ?? node.id) !== node.id) {
+          throw new Refusal(
+            400,
+            `this is node ${node.id}: to query another node, open the console on its HTTP port`,
+          );
+        }
+        return json(await this.#prompt.open(call.request, caller));
+      }
+      default:
+        return json(await this.#prompt.answer(call, caller));
+    }
+  }
+
+  async #notableRanges(): Promise<readonly LedRange[]> {
+    const all = await Promise.all(this.#members().map((id) => this.#requestRanges(id, null)));
+    return notable(all.flatMap((ranges) => ranges ?? []));
+  }
+
+  #members(): readonly number[] {
+    return this.#ports.node.membership.current.nodes.map(({ id }) => id);
+  }
+
+  #ledRanges(): readonly LedRange[] {
+    const { store, placement, id: leader } = this.#ports.node;
+    const led = store.inKeyOrder().filter(({ raft }) => raft.isLeader);
+    return notable(
+      led.map((group) => {
+        const { bytes = 0, load = 0 } = placement.factsOf(group) ?? {};
+        const { rangeId: id, start } = group.state.descriptor;
+        return { id, start, leader, bytes, requestsPerSecond: Math.round(load) };
+      }),
+    );
+  }
+
+  /** Registers an RPC handler, and returns a function that calls it on any node, including this one. */
+  #registerRpc<Q, A>(method: string, answer: (question: Q) => A): PeerCall<Q, A> {
+    const { transport, env, id: self } = this.#ports.node;
+    transport.register(method, (question) => answer(question as Q));
+    return async (node, question) => {
+      if (node === self) return answer(question);
+      if (env.clock.monotonicMs() < (this.#olderUntilMs.get(node) ?? 0)) return undefined;
+      try {
+        return (await transport.call(nodeId(node), method, question, {
+          timeoutMs: ANSWER_MAX_MS,
+        })) as A;
+      } catch (error) {
+        if (!(error instanceof TransportError)) throw error;
+        const untilMs = env.clock.monotonicMs() + OLDER_PEER_RETRY_MS;
+        if (error.code === 'remote') this.#olderUntilMs.set(node, untilMs);
+        return undefined;
+      }
+    };
+  }
+}
+
+/** Selects the ranges to list: the busiest first, then the largest. */
+function notable(ranges: readonly LedRange[]): readonly LedRange[] {
+  const busiest = ranges
+    .filter(({ requestsPerSecond }) => requestsPerSecond > 0)
+    .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond)
+    .slice(0, LISTED_MAX / 2);
+  const largest = ranges.toSorted((a, b) => b.bytes - a.bytes);
+  return [...new Set([...busiest, ...largest])].slice(0, LISTED_MAX);
+}

@@ -1,0 +1,116 @@
+/**
+ * Provides cluster snapshots and metrics, on a node or in the demo process. It queries all nodes on demand and caches
+ * each response for a time that grows with the number of ranges. The console's cost is therefore bounded, regardless of
+ * how many viewers there are and how often they poll.
+ */
+import type { Clock } from '../../base/env/env.ts';
+import type { HttpAnswer } from '../../base/env/http.ts';
+import { json } from './calls.ts';
+import type { Reading } from './cluster-metrics.ts';
+import { clusterMetricsOf } from './cluster-metrics.ts';
+import { mergeReports } from './merge-reports.ts';
+import type { Faults, RangeSelection, NodeReport } from './cluster-snapshot.ts';
+
+export interface OverviewPorts {
+  readonly clock: Clock;
+  readonly seenFrom: number | undefined;
+  readonly members: () => readonly number[];
+  /** Fetches one node's report. Resolves to undefined if the node does not respond in time. */
+  readonly reportOf: (node: number, look: RangeSelection) => Promise<NodeReport | undefined>;
+  readonly readingOf: (node: number) => Promise<Reading | undefined>;
+  readonly faults: () => Faults | undefined;
+}
+
+interface CacheEntry {
+  readonly answer: Promise<HttpAnswer>;
+  untilMs: number;
+}
+
+interface Computed {
+  readonly value: unknown;
+  readonly keepMs: number;
+}
+
+const SNAPSHOT_CACHE_MS = 80;
+const SNAPSHOT_CACHE_MS_PER_RANGE = 1;
+const METRICS_CACHE_MS = 1500;
+const METRICS_CACHE_MS_PER_RANGE = 4;
+const CACHE_ENTRIES_MAX = 16;
+/** Warnings are based on roughly this window of recent activity. */
+const WARNING_WINDOW_MS = 20_000;
+
+export class Overview {
+  readonly #ports: OverviewPorts;
+  readonly #cache = new Map<string, CacheEntry>();
+  #lastReports: readonly NodeReport[] = [];
+  /** Recent readings, oldest first. */
+  #readings: readonly { readonly atMs: number; readonly all: readonly Reading[] }[] = [];
+
+  constructor(ports: OverviewPorts) {
+    this.#ports = ports;
+  }
+
+  snapshot(look: RangeSelection): Promise<HttpAnswer> {
+    return this.#cached(`picture ${look.join()}`, async () => {
+      const { clock, seenFrom, members, reportOf: partOf, faults } = this.#ports;
+      const ids = members();
+      const answers = await Promise.all(ids.map((node) => partOf(node, look)));
+      const parts = answers.flatMap((part) => part ?? []);
+      const earlier = this.#lastReports.filter(
+        ({ id }) => ids.includes(id) && !parts.some((part) => part.id === id),
+      );
+      this.#lastReports = [...parts, ...earlier];
+      const atMs = Math.round(clock.monotonicMs());
+      const value = mergeReports({ atMs, look, parts, earlier, seenFrom, faults: faults() });
+      const keepMs = Math.max(SNAPSHOT_CACHE_MS, value.ranges.length * SNAPSHOT_CACHE_MS_PER_RANGE);
+      return { value, keepMs };
+    });
+  }
+
+  metrics(): Promise<HttpAnswer> {
+    return this.#cached('figures', async () => {
+      const { clock, members, readingOf } = this.#ports;
+      const ids = members();
+      const answers = await Promise.all(ids.map((node) => readingOf(node)));
+      const all = answers.flatMap((reading) => reading ?? []);
+      const atMs = Math.round(clock.monotonicMs());
+      const before = this.#readings.filter((each) => atMs - each.atMs < WARNING_WINDOW_MS);
+      this.#readings = [...before, { atMs, all }];
+      const ranges = Math.max(0, ...all.map(({ metrics }) => metrics.quorate_ranges ?? 0));
+      return {
+        value: clusterMetricsOf({
+          atMs,
+          members: ids,
+          readings: all,
+          before: before[0]?.all ?? [],
+        }),
+        keepMs: Math.max(METRICS_CACHE_MS, ranges * METRICS_CACHE_MS_PER_RANGE),
+      };
+    });
+  }
+
+  /** Clears the cache, so that the next snapshot shows a change that was just made. */
+  invalidate(): void {
+    this.#cache.clear();
+  }
+
+  #cached(name: string, make: () => Promise<Computed>): Promise<HttpAnswer> {
+    const { clock } = this.#ports;
+    const known = this.#cache.get(name);
+    if (known !== undefined && known.untilMs > clock.monotonicMs()) return known.answer;
+    if (this.#cache.size >= CACHE_ENTRIES_MAX) this.#cache.clear();
+    const answer = make().then(
+      ({ value, keepMs }) => {
+        kept.untilMs = clock.monotonicMs() + keepMs;
+        return json(value);
+      },
+      (error: unknown) => {
+        kept.untilMs = 0;
+        throw error;
+      },
+    );
+    const kept: CacheEntry = { answer, untilMs: Infinity };
+    this.#cache.set(name, kept);
+    return answer;
+  }
+}

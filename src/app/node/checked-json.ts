@@ -1,0 +1,20 @@
+/**
+ * Small JSON files with a checksum, which detects corruption that leaves the JSON valid. Files written by older
+ * versions have no checksum and are accepted.
+ */
+import { crc32 } from '../../../storage/codec/checksum.ts';
+
+export function encodeCheckedJson(value: object, indent?: number): string {
+  return JSON.stringify({ ...value, checksum: checksumOf(value) }, undefined, indent) + '\n';
+}
+
+/** Returns the decoded value, or undefined if the checksum does not match. Throws if the text is not valid JSON. */
+export function decodeCheckedJson(text: string): object | undefined {
+  const { checksum, ...value } = JSON.parse(text) as { readonly checksum?: unknown };
+  return checksum === undefined || checksum === checksumOf(value) ? value : undefined;
+}
+
+function checksumOf(value: object): number {
+  const bytes = Buffer.from(JSON.stringify(value));
+  return crc32(bytes, 0, bytes.length);
+}

@@ -1,0 +1,124 @@
+/** Assembles the gateway, the part of a node that coordinates its clients' transactions. */
+import type { NodeId } from '../../base/ids.ts';
+import type { Env } from '../../base/env/env.ts';
+import type { NodeInfo } from '../../base/kv/kv-client.ts';
+import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
+import type { Hlc } from '../../../cluster/clock/hlc.ts';
+import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
+import { ClusterKvClient } from '../../../cluster/gateway/cluster-kv-client.ts';
+import { ContendedTables } from '../../../cluster/gateway/contended-tables.ts';
+import { ContentionGate } from '../../../cluster/gateway/contention-gate.ts';
+import { DeadlockDetector } from '../../../cluster/gateway/locks/deadlock.ts';
+import { AdvisoryLockMonitor } from '../../../cluster/gateway/locks/advisory-lock-monitor.ts';
+import { LockCensus } from '../../../cluster/gateway/locks/lock-census.ts';
+import { WakeUps } from '../../../cluster/gateway/locks/wake-ups.ts';
+import { PeerQuestions } from '../../../cluster/gateway/peer-questions.ts';
+import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
+import type { OpenSnapshots } from '../../../cluster/gateway/reads/open-snapshots.ts';
+import { Recovery } from '../../../cluster/gateway/recovery.ts';
+import { RangeRouter } from '../../../cluster/gateway/routing/range-router.ts';
+import { RangeSender } from '../../../cluster/gateway/routing/range-sender.ts';
+import { SchemaInvalidations } from '../../../cluster/gateway/schema-invalidations.ts';
+import { IdSource } from '../../../cluster/gateway/txn-services.ts';
+import type { RangeLocator } from '../../../cluster/membership/range-locator.ts';
+import type { MembershipManager } from '../../../cluster/membership/membership-manager.ts';
+import { isBootstrapVersion } from '../../../cluster/membership/membership-record.ts';
+import type { Placement } from '../../../cluster/placement/placement.ts';
+import type { DiskMonitor } from '../../../cluster/space/disk-monitor.ts';
+import type { ClosedTimestamps } from '../../../cluster/store/closed-timestamps.ts';
+import type { Store } from '../../../cluster/store/store.ts';
+import type { MajorityMonitor } from '../../../cluster/transport/majority-monitor.ts';
+import type { Transport } from '../../../cluster/transport/transport.ts';
+import type { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
+import type { NodeSettings } from './config.ts';
+import { txnMemoryOf } from './memory-shares.ts';
+import type { NodePorts } from './node-ports.ts';
+
+interface GatewayParts {
+  readonly self: NodeId;
+  readonly env: Env;
+  readonly settings: NodeSettings;
+  readonly hlc: Hlc;
+  readonly clock: QuorumClock;
+  readonly transport: Transport;
+  readonly membership: MembershipManager;
+  readonly store: Store;
+  readonly mvcc: MvccStore;
+  readonly scratch: NodePorts['scratch'];
+  readonly locator: RangeLocator;
+  readonly majority: MajorityMonitor;
+  readonly snapshots: OpenSnapshots;
+  readonly closedTimes: ClosedTimestamps;
+  readonly nodeInfo: (node: NodeId) => NodeInfo;
+  readonly disks: DiskMonitor;
+  /**
+   * Returns the cluster-wide services. It is a function because they depend on the gateway and are created after it.
+   */
+  readonly whole: () => { readonly placement: Placement; readonly space: SpaceAdmin };
+}
+
+export interface Gateway {
+  readonly kv: ClusterKvClient;
+  /** Range leaders use `recovery` to resolve abandoned prepare records, and `census` to find abandoned locks. */
+  readonly recovery: Recovery;
+  readonly census: LockCensus;
+}
+
+export function makeGateway(parts: GatewayParts): Gateway {
+  const { self, env, settings, hlc, clock, transport, membership, store } = parts;
+  const sender = new RangeSender(env, self, store, transport);
+  const router = makeRouter(parts, sender);
+  const recovery = new Recovery(env, router, clock);
+  const census = new LockCensus({ self, sender, router, transport });
+  const peers = (): readonly NodeId[] => membership.peers;
+  const services = {
+    self,
+    env,
+    hlc,
+    clock,
+    router,
+    sender,
+    recovery,
+    census,
+    deadlocks: new DeadlockDetector({
+      env,
+      self,
+      router,
+      transport,
+      census,
+      peers,
+    }),
+    ids: new IdSource(self, hlc),
+    writeRoom: { memoryBytes: txnMemoryOf(settings), scratch: parts.scratch },
+    disks: parts.disks,
+    gate: new ContentionGate(env),
+    contendedTables: new ContendedTables(env.clock, settings.deferAfterWaits),
+    snapshots: parts.snapshots,
+    replicas: store,
+    versions: parts.mvcc,
+    closedTimes: parts.closedTimes,
+    schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
+    wakeUps: new WakeUps(transport, peers),
+    leaderScans: new LeaderScans(env, self, transport),
+    questions: new PeerQuestions(transport, peers),
+    nodes: () => membership.current.nodes.map(({ id }) => parts.nodeInfo(id)),
+  };
+  const holdWatch = new AdvisoryLockMonitor({ env, self, clock, transport });
+  return { kv: new ClusterKvClient(services, holdWatch, parts.whole), recovery, census };
+}
+
+function makeRouter(parts: GatewayParts, sender: RangeSender): RangeRouter {
+  const { env, transport, membership, locator, majority } = parts;
+  const members = membership.current.nodes.map(({ id }) => id);
+  const router = new RangeRouter(env, sender, members, {
+    isPartitioned: () => majority.isPartitioned,
+    // While the initial membership is in effect, every node has a replica of every range, so no lookup is needed.
+    locate: async (key) =>
+      isBootstrapVersion(membership.current) ? undefined : (await locator.locate([key]))[0],
+    within: async (span) => (isBootstrapVersion(membership.current) ? [] : locator.within(span)),
+  });
+  transport.onPeerChange((peer, isUp) => {
+    if (!isUp) router.forgetLeader(peer);
+  });
+  return router;
+}

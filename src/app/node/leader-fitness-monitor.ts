@@ -1,0 +1,47 @@
+/**
+ * Transfers a node's range leaderships to a peer when the node is unfit to lead. That is the case if:
+ * - Its wall clock is far ahead of the others (CLOCK-4). The node also logs a warning.
+ * - The peer can reach nodes that this node cannot. Clients of those nodes could not reach a leader here.
+ */
+import type { Logger } from '../../base/env/env.ts';
+import type { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
+import type { LeaderManager } from '../../../cluster/placement/leader-manager.ts';
+import type { Store } from '../../../cluster/store/store.ts';
+import type { Transport } from '../../../cluster/transport/transport.ts';
+
+interface FitnessPorts {
+  readonly log: Logger;
+  readonly guard: ClockGuard;
+  readonly transport: Transport;
+  readonly store: Store;
+  readonly leaders: LeaderManager;
+}
+
+export class LeaderFitnessMonitor {
+  readonly #ports: FitnessPorts;
+  #wasAhead = false;
+
+  constructor(ports: FitnessPorts) {
+    this.#ports = ports;
+  }
+
+  check(): void {
+    const { log, guard, transport, store, leaders } = this.#ports;
+    const aheadMs = guard.aheadMs();
+    const isAhead = aheadMs > 0;
+    if (isAhead !== this.#wasAhead) {
+      const what = isAhead
+        ? 'far ahead of the others; transferring leaderships away from this node'
+        : 'in sync with the others again';
+      log.warn({ aheadMs: Math.round(aheadMs) }, `clock: the wall clock is ${what}`);
+    }
+    this.#wasAhead = isAhead;
+    if (isAhead) {
+      store.transferLeaderships((peer) => !guard.isTooFarAhead(peer));
+      return;
+    }
+    const better = transport.betterConnected();
+    if (better.length === 0) leaders.poll();
+    else store.transferLeaderships((peer) => better.includes(peer) && !guard.isTooFarAhead(peer));
+  }
+}

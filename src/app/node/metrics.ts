@@ -1,0 +1,147 @@
+/**
+ * Renders a node's status in the Prometheus text format, for `GET /metrics`. Metric names are derived from the counter
+ * names by Prometheus conventions: base units, the unit as a suffix, and `_total` for counters. Labels identify only
+ * nodes and the cluster, which bounds the number of series.
+ */
+import type { NodeStatus, PeerStatus } from '../admin/status.ts';
+import { descriptionOf } from '../../base/counter-descriptions.ts';
+
+type Labels = Readonly<Record<string, string | number>>;
+type Sample = readonly [labels: Labels, value: number];
+
+interface Metric {
+  readonly name: string;
+  readonly type: 'gauge' | 'counter';
+}
+
+type Gauge = readonly [name: string, help: string, read: (status: NodeStatus) => number | Sample[]];
+
+/** The gauges that come from fields of the status other than its counters. */
+export const STATUS_GAUGES: readonly Gauge[] = [
+  [
+    'quorate_node_info',
+    'Always 1. The labels "node" and "cluster" identify this node.',
+    (s) => [[{ node: s.nodeId, cluster: s.clusterId }, 1]],
+  ],
+  ['quorate_ready', '1 if the node accepts SQL clients, otherwise 0.', (s) => Number(s.isReady)],
+  [
+    'quorate_warnings',
+    'Problems that need an operator. "quorate status" shows them.',
+    (s) => s.warnings.length,
+  ],
+  ['quorate_uptime_seconds', 'Time since the process started.', (s) => s.uptimeMs / 1000],
+  ['quorate_clients', 'SQL clients that are logged in.', (s) => s.clientCount],
+  ['quorate_clients_max', 'Maximum number of SQL clients.', (s) => s.clientsMax],
+  ['quorate_ranges', 'Ranges that have a replica on this node.', (s) => s.ranges.length],
+  [
+    'quorate_ranges_led',
+    'Ranges that this node leads.',
+    (s) => s.ranges.filter((r) => r.isLeader).length,
+  ],
+  [
+    'quorate_peer_up',
+    '1 if the peer in the label "node" is reachable, otherwise 0.',
+    perPeer(({ isUp }) => Number(isUp)),
+  ],
+  [
+    'quorate_peer_round_trip_seconds',
+    'Last measured round-trip time to the peer in the label "node".',
+    perPeer(({ roundTripMs }) => secondsOf(roundTripMs)),
+  ],
+  [
+    'quorate_peer_clock_ahead_seconds',
+    'How far the wall clock of the peer in the label "node" is ahead of the local one.',
+    perPeer(({ clockAheadMs }) => secondsOf(clockAheadMs)),
+  ],
+  [
+    'quorate_disk_free_bytes',
+    'Free space on the file system of the data directory.',
+    (s) => s.disk.freeBytes,
+  ],
+  [
+    'quorate_disk_size_bytes',
+    'Size of the file system of the data directory.',
+    (s) => s.disk.sizeBytes,
+  ],
+  [
+    'quorate_memory_budget_bytes',
+    'Memory budget of the node, which --memory sets.',
+    (s) => s.memory.budgetBytes,
+  ],
+  ['quorate_memory_resident_bytes', 'Resident set size of the process.', (s) => s.rssBytes],
+  ['quorate_memory_heap_bytes', 'Used part of the V8 heap.', (s) => s.memory.heapUsedBytes],
+  [
+    'quorate_memory_heap_limit_bytes',
+    'Heap size at which V8 aborts the process.',
+    (s) => s.memory.heapLimitBytes,
+  ],
+  [
+    'quorate_memory_external_bytes',
+    'Memory of buffers outside the V8 heap.',
+    (s) => s.memory.externalBytes,
+  ],
+];
+
+/** Status counters that can decrease, and so are exported as gauges. */
+const GAUGES: readonly string[] = ['memoryTableBytes', 'certificatesLeftMs', 'repairsLastDay'];
+
+export function metricsOf(status: NodeStatus): string {
+  const gauges = STATUS_GAUGES.map(([name, help, read]) =>
+    metricFamily({ name, type: 'gauge' }, help, read(status)),
+  );
+  const counters = Object.entries(status.counters).map(([name, value]) => {
+    // The console also renders the status of peers, which may run another release.
+    const help = descriptionOf(name) ?? `The counter ${name}.`;
+    return metricFamily(metricOf(name), help, /Ms(Max)?$/.test(name) ? value / 1000 : value);
+  });
+  return [...gauges, ...counters].join('');
+}
+
+/** Returns the Prometheus name and type of a status counter. */
+export function metricOf(counter: string): Metric {
+  const isGauge = /(Max|Now)$/.test(counter) || GAUGES.includes(counter);
+  return { name: `quorate_${metricName(counter, isGauge)}`, type: isGauge ? 'gauge' : 'counter' };
+}
+
+function perPeer(read: (peer: PeerStatus) => number | undefined): (status: NodeStatus) => Sample[] {
+  return ({ peers }) =>
+    peers.flatMap((peer) => {
+      const value = read(peer);
+      return value === undefined ? [] : [[{ node: peer.nodeId }, value] as const];
+    });
+}
+
+function secondsOf(ms: number | undefined): number | undefined {
+  return ms === undefined ? undefined : ms / 1000;
+}
+
+/** Converts a counter name to a metric name: `netBytesSent` becomes `net_sent_bytes_total`. */
+function metricName(counter: string, isGauge: boolean): string {
+  const words = counter.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`).split('_');
+  const isMax = words.at(-1) === 'max';
+  const unit = words.includes('ms') ? ['seconds'] : words.includes('bytes') ? ['bytes'] : [];
+  const rest = words.filter((word) => !['ms', 'bytes', 'max', 'now'].includes(word));
+  return [...rest, ...(isMax ? ['max'] : []), ...unit, ...(isGauge ? [] : ['total'])].join('_');
+}
+
+function metricFamily(
+  { name, type }: Metric,
+  help: string,
+  of: number | readonly Sample[],
+): string {
+  const samples = typeof of === 'number' ? [[{}, of] as const] : of;
+  if (samples.length === 0) return '';
+  const lines = samples.map(([labels, value]) => `${name}${textOf(labels)} ${value}\n`);
+  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
+}
+
+function textOf(labels: Labels): string {
+  const pairs = Object.entries(labels).map(
+    ([name, value]) => `${name}="${escaped(String(value))}"`,
+  );
+  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
+}
+
+function escaped(value: string): string {
+  return value.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n');
+}

@@ -1,0 +1,37 @@
+/** Derives the Raft options and the lease duration from a node's settings. */
+import type { RaftOptions } from '../../../cluster/raft/raft-node.ts';
+import { TICK_MS } from '../../../cluster/store/store.ts';
+import type { NodeSettings } from './config.ts';
+
+const ELECTION_TICKS = 10;
+/**
+ * Fraction by which the lease is shorter than the election timeout, to allow for clocks that run at different rates.
+ */
+const DRIFT_SHARE = 0.1;
+/**
+ * How long entries are batched for followers outside the quorum. It spans about ten appends under load, yet is too
+ * short for a client to notice if such a follower is needed after all.
+ */
+const NON_QUORUM_DELAY_MS = 10;
+const APPEND_BYTES_MAX = 1 << 20;
+const APPLY_BYTES_MAX = 8 << 20;
+
+export function raftOptionsOf(settings: NodeSettings): RaftOptions {
+  return {
+    electionTicks: ELECTION_TICKS,
+    heartbeatTicks: 1,
+    appendBytesMax: APPEND_BYTES_MAX,
+    inflightMax: settings.raftPipeline,
+    appendEntriesMax: settings.raftBatch,
+    // The delay is a form of batching, so it is off when batching is off.
+    spareDelayMs: settings.raftBatch > 1 ? NON_QUORUM_DELAY_MS : 0,
+    uncommittedBytesMax: settings.raftUncommittedBytes,
+    applyBytesMax: APPLY_BYTES_MAX,
+    tailBytesMax: settings.raftTailBytes,
+  };
+}
+
+/** Returns the duration of a leader lease, or 0 if leases are disabled. */
+export function leaseMsOf({ reads }: NodeSettings): number {
+  return reads === 'lease' ? ELECTION_TICKS * TICK_MS * (1 - DRIFT_SHARE) : 0;
+}

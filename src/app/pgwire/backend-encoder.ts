@@ -1,0 +1,444 @@
+/**
+ * Encodes backend messages of the PostgreSQL wire protocol 3.0 into one growing buffer, which the connection writes to
+ * the socket on each flush. A message's length is filled in after its body is written.
+ *
+ * `mark` and `truncate` discard unflushed output. An automatic retry uses them to withdraw the results of the failed
+ * run.
+ */
+import { assert } from '../../base/assert.ts';
+import { SqlError } from '../../../sql/errors/sql-error.ts';
+import type { TextEncoding } from '../../../sql/types/encoding.ts';
+import { UTF8 } from '../../../sql/types/encoding.ts';
+import type { Notification } from '../../../sql/session/session-api.ts';
+import type { SqlType } from '../../../sql/types/sql-type.ts';
+import { typeLength } from '../../../sql/types/sql-type.ts';
+
+/** The properties of a result column that RowDescription reports. */
+export interface ColumnDescription {
+  readonly name: string;
+  readonly type: SqlType;
+  readonly tableId: number;
+  readonly columnNumber: number;
+}
+
+export interface ErrorFields {
+  readonly severity: string;
+  readonly sqlState: string;
+  readonly message: string;
+  readonly detail?: string | undefined;
+  readonly hint?: string | undefined;
+  readonly internal?: { readonly query: string; readonly position: number } | undefined;
+  readonly position?: number | undefined;
+  readonly schema?: string | undefined;
+  readonly table?: string | undefined;
+  readonly column?: string | undefined;
+  readonly dataType?: string | undefined;
+  readonly constraint?: string | undefined;
+  readonly context?: string | undefined;
+  readonly routine?: string | undefined;
+}
+
+const INITIAL_BYTES = 8192;
+const SHORT_TEXT = 24;
+/** A buffer that has grown beyond this size is not reused after its flush. */
+const KEEP_BYTES_MAX = 256 * 1024;
+
+const EMPTY = Buffer.alloc(0);
+/** Maximum number of cached CommandComplete messages. */
+const CACHED_TAGS_MAX = 256;
+const tags = new Map<string, Buffer>();
+/**
+ * Encoded RowDescription messages, keyed by column list. The first cache is for all-text results, the second for
+ * all-binary ones.
+ */
+const descriptions = [
+  new WeakMap<readonly ColumnDescription[], Buffer>(),
+  new WeakMap<readonly ColumnDescription[], Buffer>(),
+] as const;
+
+export class BackendEncoder {
+  #buffer: Buffer = EMPTY;
+  /** The buffer returned by the last `take`, which `giveBack` makes reusable. */
+  #spare: Buffer | undefined;
+  #length = 0;
+  #messageStart = -1;
+  /** Total bytes returned by `take` so far. Marks are positions in the whole output stream. */
+  #taken = 0;
+  /** The client's encoding, in which all text is sent. */
+  encoding: TextEncoding = UTF8;
+  /** `#reported` has the parameter values last reported to the client. `#changed` has those set since then. */
+  readonly #reported = new Map<string, string>();
+  readonly #changed = new Map<string, string>();
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /**
+   * Returns the current position in the output stream. `truncate` can discard everything after it, unless that output
+   * has already been taken.
+   */
+  mark(): number {
+    return this.#taken + this.#length;
+  }
+
+  isTakenSince(mark: number): boolean {
+    return this.#taken > mark;
+  }
+
+  truncate(mark: number): void {
+    assert(!this.isTakenSince(mark), 'results that were sent cannot be dropped');
+    this.#length = mark - this.#taken;
+  }
+
+  /**
+   * Returns the bytes written since the last `take`. The caller owns them until it calls `giveBack`, which is optional.
+   */
+  take(): Buffer {
+    assert(this.#messageStart < 0, 'the current message is incomplete');
+    const bytes = this.#buffer.subarray(0, this.#length);
+    this.#taken += this.#length;
+    this.#length = 0;
+    this.#spare = this.#buffer.length > KEEP_BYTES_MAX ? undefined : this.#buffer;
+    this.#buffer = EMPTY;
+    return bytes;
+  }
+
+  /** Signals that the bytes of the last `take` are no longer in use, so that their buffer can be reused. */
+  giveBack(): void {
+    if (this.#length === 0 && this.#spare !== undefined) this.#buffer = this.#spare;
+    this.#spare = undefined;
+  }
+
+  /* ---------- message parts ---------- */
+
+  begin(type: number): void {
+    this.#reserve(5);
+    this.#buffer[this.#length] = type;
+    this.#messageStart = this.#length + 1;
+    this.#length += 5;
+  }
+
+  end(): void {
+    this.#buffer.writeUInt32BE(this.#length - this.#messageStart, this.#messageStart);
+    this.#messageStart = -1;
+  }
+
+  /** Discards a partly written message, if there is one. */
+  abandon(): void {
+    if (this.#messageStart < 0) return;
+    this.#length = this.#messageStart - 1;
+    this.#messageStart = -1;
+  }
+
+  byte(value: number): void {
+    this.#reserve(1);
+    this.#buffer[this.#length++] = value;
+  }
+
+  int16(value: number): void {
+    this.#reserve(2);
+    this.#length = this.#buffer.writeInt16BE(value, this.#length);
+  }
+
+  #uint16(value: number): void {
+    this.#reserve(2);
+    this.#length = this.#buffer.writeUInt16BE(value, this.#length);
+  }
+
+  int32(value: number): void {
+    this.#reserve(4);
+    this.#length = this.#buffer.writeInt32BE(value, this.#length);
+  }
+
+  uint32(value: number): void {
+    this.#reserve(4);
+    this.#length = this.#buffer.writeUInt32BE(value, this.#length);
+  }
+
+  raw(bytes: Uint8Array): void {
+    this.#reserve(bytes.length);
+    const buffer = this.#buffer;
+    const at = this.#length;
+    // For a few bytes, a loop is faster than the native `set` call.
+    if (bytes.length > 48) buffer.set(bytes, at);
+    else for (let i = 0; i < bytes.length; i++) buffer[at + i] = bytes[i] ?? 0;
+    this.#length = at + bytes.length;
+  }
+
+  string(text: string): void {
+    if (this.encoding !== UTF8) {
+      this.raw(this.encoding.encode(text));
+      this.byte(0);
+      return;
+    }
+    const size = Buffer.byteLength(text, 'utf8');
+    this.#reserve(size + 1);
+    this.#buffer.utf8Write(text, this.#length);
+    this.#length += size;
+    this.#buffer[this.#length++] = 0;
+  }
+
+  /** Writes a value in text format: its length, then its bytes in the client's encoding. */
+  textValue(text: string): void {
+    const worst = text.length * 3;
+    this.#reserve(worst + 4);
+    if (text.length <= SHORT_TEXT && this.#shortText(text)) return;
+    if (this.encoding !== UTF8) {
+      const bytes = this.encoding.encode(text);
+      this.int32(bytes.length);
+      this.raw(bytes);
+      return;
+    }
+    const size = this.#buffer.utf8Write(text, this.#length + 4);
+    this.#buffer.writeInt32BE(size, this.#length);
+    this.#length += size + 4;
+  }
+
+  /** Writes a value that is already encoded in chunks, preceded by its total length. */
+  chunkedValue(pieces: readonly Uint8Array[]): void {
+    const size = pieces.reduce((sum, { length }) => sum + length, 0);
+    this.#reserve(size + 4);
+    this.int32(size);
+    for (const piece of pieces) this.raw(piece);
+  }
+
+  /**
+   * Fast path that copies short ASCII text without a native call. Returns false, with no effect on the output, if the
+   * text is not ASCII.
+   */
+  #shortText(text: string): boolean {
+    const buffer = this.#buffer;
+    const at = this.#length + 4;
+    for (let i = 0; i < text.length; i++) {
+      const code = text.charCodeAt(i);
+      if (code > 127) return false;
+      buffer[at + i] = code;
+    }
+    buffer[at - 4] = 0;
+    buffer[at - 3] = 0;
+    buffer[at - 2] = 0;
+    buffer[at - 1] = text.length;
+    this.#length = at + text.length;
+    return true;
+  }
+
+  #reserve(count: number): void {
+    const needed = this.#length + count;
+    if (needed <= this.#buffer.length) return;
+    let size = Math.max(INITIAL_BYTES, this.#buffer.length * 2);
+    while (size < needed) size *= 2;
+    const grown = Buffer.allocUnsafeSlow(size);
+    this.#buffer.copy(grown, 0, 0, this.#length);
+    this.#buffer = grown;
+  }
+
+  /* ---------- messages ---------- */
+
+  /**
+   * Writes NegotiateProtocolVersion, for a client that asked for a minor version above 3.0 or for unknown protocol
+   * options.
+   */
+  negotiateVersion(unknownOptions: readonly string[]): void {
+    this.begin(0x76);
+    this.int32(3 << 16);
+    this.int32(unknownOptions.length);
+    for (const name of unknownOptions) this.string(name);
+    this.end();
+  }
+
+  authenticationOk(): void {
+    this.begin(0x52);
+    this.int32(0);
+    this.end();
+  }
+
+  /**
+   * Writes a SASL authentication message. Step 10 lists the mechanisms, 11 continues the exchange, and 12 finishes it.
+   */
+  sasl(step: 10 | 11 | 12, data: readonly string[]): void {
+    this.begin(0x52);
+    this.int32(step);
+    if (step !== 10) this.raw(Buffer.from(data.join(''), 'latin1'));
+    else for (const mechanism of [...data, '']) this.string(mechanism);
+    this.end();
+  }
+
+  backendKeyData(processId: number, secret: Uint8Array): void {
+    this.begin(0x4b);
+    this.int32(processId);
+    this.raw(secret);
+    this.end();
+  }
+
+  parameterStatus(name: string, value: string): void {
+    this.#reported.set(name, value);
+    this.begin(0x53);
+    this.string(name);
+    this.string(value);
+    this.end();
+  }
+
+  /** Queues a ParameterStatus message. As in PostgreSQL, it is sent just before the next ReadyForQuery. */
+  parameterChanged(name: string, value: string): void {
+    this.#changed.set(name, value);
+  }
+
+  notification({ processId, channel, payload }: Notification): void {
+    this.begin(0x41);
+    this.int32(processId);
+    this.string(channel);
+    this.string(payload);
+    this.end();
+  }
+
+  readyForQuery(status: string): void {
+    if (this.#changed.size > 0) {
+      for (const [name, value] of this.#changed) {
+        if (this.#reported.get(name) !== value) this.parameterStatus(name, value);
+      }
+      this.#changed.clear();
+    }
+    this.begin(0x5a);
+    this.byte(status.charCodeAt(0));
+    this.end();
+  }
+
+  /** Writes RowDescription. The encoded message is cached by the identity of `columns`, which a cached plan reuses. */
+  rowDescription(columns: readonly ColumnDescription[], formats: readonly number[]): void {
+    if (formats.length > 1 || this.encoding !== UTF8) {
+      this.#describeRow(columns, formats);
+      return;
+    }
+    const known = descriptions[formats[0] === 1 ? 1 : 0];
+    const bytes = known.get(columns);
+    if (bytes !== undefined) {
+      this.raw(bytes);
+      return;
+    }
+    const start = this.#length;
+    this.#describeRow(columns, formats);
+    known.set(columns, this.#copyFrom(start));
+  }
+
+  #describeRow(columns: readonly ColumnDescription[], formats: readonly number[]): void {
+    this.begin(0x54);
+    this.int16(columns.length);
+    columns.forEach((column, i) => {
+      this.string(column.name);
+      this.uint32(column.tableId);
+      this.int16(column.columnNumber);
+      this.uint32(column.type.oid);
+      this.int16(typeLength(column.type));
+      this.int32(column.type.modifier);
+      this.int16(formatOf(formats, i));
+    });
+    this.end();
+  }
+
+  parameterDescription(types: readonly SqlType[]): void {
+    this.begin(0x74);
+    this.#uint16(types.length);
+    for (const type of types) this.uint32(type.oid);
+    this.end();
+  }
+
+  commandComplete(tag: string): void {
+    const known = tags.get(tag);
+    if (known !== undefined) {
+      this.raw(known);
+      return;
+    }
+    const start = this.#length;
+    this.begin(0x43);
+    this.string(tag);
+    this.end();
+    if (tags.size < CACHED_TAGS_MAX) tags.set(tag, this.#copyFrom(start));
+  }
+
+  #copyFrom(start: number): Buffer {
+    return Buffer.from(this.#buffer.subarray(start, this.#length));
+  }
+
+  copyResponse(type: 'G' | 'H', isBinary: boolean, columnCount: number): void {
+    this.begin(type.charCodeAt(0));
+    this.byte(isBinary ? 1 : 0);
+    this.int16(columnCount);
+    for (let i = 0; i < columnCount; i++) this.int16(isBinary ? 1 : 0);
+    this.end();
+  }
+
+  /** Writes CopyData. A string is converted to the client's encoding, and bytes are sent unchanged. */
+  copyData(data: string | Uint8Array): void {
+    this.begin(0x64);
+    if (typeof data !== 'string') this.raw(data);
+    else if (this.encoding !== UTF8) this.raw(this.encoding.encode(data));
+    else {
+      this.#reserve(data.length * 3);
+      this.#length += this.#buffer.utf8Write(data, this.#length);
+    }
+    this.end();
+  }
+
+  /**
+   * Writes a message without a body: `1` ParseComplete, `2` BindComplete, `3` CloseComplete, `n` NoData, `s`
+   * PortalSuspended, `I` EmptyQueryResponse or `c` CopyDone.
+   */
+  empty(type: string): void {
+    this.#reserve(5);
+    const buffer = this.#buffer;
+    const at = this.#length;
+    buffer[at] = type.charCodeAt(0);
+    buffer[at + 1] = 0;
+    buffer[at + 2] = 0;
+    buffer[at + 3] = 0;
+    buffer[at + 4] = 4;
+    this.#length = at + 5;
+  }
+
+  /** Writes an ErrorResponse (`E`) or a NoticeResponse (`N`). */
+  report(type: 'E' | 'N', fields: ErrorFields): void {
+    this.begin(type.charCodeAt(0));
+    this.#field('S', fields.severity);
+    this.#field('V', fields.severity);
+    this.#field('C', fields.sqlState);
+    this.#field('M', fields.message);
+    this.#field('D', fields.detail);
+    this.#field('H', fields.hint);
+    this.#field('P', fields.position === undefined ? undefined : String(fields.position));
+    this.#field('p', fields.internal?.position.toString());
+    this.#field('q', fields.internal?.query);
+    this.#field('W', fields.context);
+    this.#field('s', fields.schema);
+    this.#field('t', fields.table);
+    this.#field('c', fields.column);
+    this.#field('d', fields.dataType);
+    this.#field('n', fields.constraint);
+    this.#field('R', fields.routine);
+    this.byte(0);
+    this.end();
+  }
+
+  #field(code: string, value: string | undefined): void {
+    if (value === undefined) return;
+    this.byte(code.charCodeAt(0));
+    // A NUL would end the field early and garble the rest.
+    const text = value.includes('\0') ? value.replaceAll('\0', '\\0') : value;
+    try {
+      this.string(text);
+    } catch (error) {
+      if (!(error instanceof SqlError)) throw error;
+      // The error must reach the client even if its encoding cannot represent some of the characters.
+      this.string(text.replaceAll(/[^\x01-\x7f]/gu, '?'));
+    }
+  }
+}
+
+/**
+ * Returns the format code of one column or parameter, by the rules of the Bind message. An empty list means text, a
+ * single code applies to all, and otherwise each has its own code.
+ */
+export function formatOf(formats: readonly number[], index: number): number {
+  if (formats.length === 0) return 0;
+  return (formats.length === 1 ? formats[0] : formats[index]) ?? 0;
+}

@@ -1,0 +1,535 @@
+/**
+ * One client connection. After login (`login/client-login.ts`), messages are handled in order, each to completion
+ * before the next. Handling is synchronous unless something has to wait, so a statement served from memory is answered
+ * in the event-loop iteration in which it arrived.
+ *
+ * Output is flushed when no complete message is left, on a Flush message, or when much has accumulated. In the first
+ * case the flush waits for the end of the iteration. A write wakes the client process, which on a machine with few
+ * cores would preempt the node while other clients still wait.
+ *
+ * Backpressure bounds the buffers in both directions. If the client does not read, result rows and its next message
+ * wait. If it sends faster than it is served, its socket is paused. A client that stops reading is disconnected after a
+ * timeout.
+ *
+ * A framing error closes this connection with 08P01 and affects no other. SQL, types and transactions belong to the
+ * session. Listening and cancel keys belong to the server.
+ */
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { Logger, Timer } from '../../base/env/env.ts';
+import type { StreamSocket } from '../../base/env/sockets.ts';
+import { SqlError } from '../../../sql/errors/sql-error.ts';
+import type { Session, SessionFactory } from '../../../sql/session/session-api.ts';
+import { UTF8, textEncoding } from '../../../sql/types/encoding.ts';
+import { BackendEncoder } from './backend-encoder.ts';
+import { errorFieldsOf } from './error-response.ts';
+import { ExtendedProtocol } from './extended-protocol.ts';
+import type { FrontendMessage } from './frontend-decoder.ts';
+import { FrontendDecoder, ProtocolError } from './frontend-decoder.ts';
+import type { Admitted, LoginHost } from './login/client-login.ts';
+import { ClientLogin } from './login/client-login.ts';
+import { parseStartupOptions } from './startup-options.ts';
+import { WireSink } from './wire-sink.ts';
+
+/** The socket is paused when more than this much received input is waiting to be handled. */
+const INPUT_BYTES_HIGH = 1024 * 1024;
+/** The lower limit on unhandled input for a client that has not logged in yet. */
+const LOGIN_BYTES_HIGH = 16 * 1024;
+/** Message types that are always answered with ReadyForQuery, even after an error: Query, FunctionCall and Sync. */
+const ENDING_IN_READY: readonly number[] = [0x51, 0x46, 0x53];
+const SYNC_TYPE = 0x53;
+/**
+ * Time allowed for a client to read each MiB of pending output, unless `tcp_user_timeout` is set. It equals the default
+ * retention of a snapshot, after which the query could not continue anyway.
+ */
+const WRITE_TIMEOUT_MS = 3_600_000;
+const WRITE_TIMEOUT_UNIT_BYTES = 1024 * 1024;
+const SLOW_ANSWER_MS = 100;
+const TIMER_MAX_MS = 2 ** 31 - 1;
+/**
+ * Message types after which the server has sent ReadyForQuery. They include the last message of a login: the startup
+ * packet (type 0 here) or a SASL response.
+ */
+const BEFORE_READY: readonly number[] = [...ENDING_IN_READY, 0, 0x70];
+
+export interface ConnectionHost {
+  readonly login: LoginHost;
+  readonly sessions: SessionFactory;
+  readonly log: Logger;
+  readonly counters: Counters;
+  readonly processId: number;
+  readonly secret: Uint8Array;
+  /** Schedules a call of the connection's `flush` for the end of the event-loop iteration. */
+  flushLater(connection: Connection): void;
+  /**
+   * Claims a connection slot after authentication, before the session is opened. Returns false if the client has
+   * disconnected, and throws if no slot is free.
+   */
+  onAdmitted(isSuperuser: boolean): boolean;
+  /** Called once the client has logged in and has a session. */
+  onOpened(): void;
+  onClosed(): void;
+}
+
+export class Connection {
+  readonly #socket: StreamSocket;
+  readonly #host: ConnectionHost;
+  readonly #decoder = new FrontendDecoder();
+  readonly #encoder = new BackendEncoder();
+  readonly #sink: WireSink;
+  readonly #login: ClientLogin;
+  #session: Session | undefined;
+  #extended: ExtendedProtocol | undefined;
+  #isHandling = false;
+  #isPaused = false;
+  /** True while the message being handled, such as a `COPY`, is waiting for more input. */
+  #isInputWanted = false;
+  #isClosed = false;
+  /**
+   * Write timeout, set while the socket's send buffer is full. No further messages are handled until the client has
+   * read its output.
+   */
+  #writeTimer: Timer | undefined;
+  /**
+   * Set when the client closes its side during a statement. It terminates the connection after
+   * `client_connection_check_interval`.
+   */
+  #lostTimer: Timer | undefined;
+  /** True once the client has closed its side. The connection ends after the pending messages are answered. */
+  #isInputOver = false;
+  /** True if a flush is scheduled for the end of the event-loop iteration. */
+  #isFlushDue = false;
+  /** Monotonic time since which the client has been waiting for a response, or NaN if it is not waiting. */
+  #requestStartMs = NaN;
+  /** True after an error in the extended protocol. Messages are then discarded until the next Sync. */
+  #isSkipping = false;
+  /** If set, the connection is terminated with this error as soon as it is between two transactions. */
+  #pendingTermination: SqlError | undefined;
+
+  constructor(socket: StreamSocket, host: ConnectionHost) {
+    this.#socket = socket;
+    this.#host = host;
+    this.#sink = new WireSink({
+      encoder: this.#encoder,
+      socket,
+      flush: () => this.#flush(),
+      nextMessage: () => this.#nextMessage(),
+      lastType: () => this.#decoder.lastType,
+      useEncoding: (name) => this.#useEncoding(name),
+      log: host.log,
+    });
+    this.#login = new ClientLogin({
+      socket,
+      host: host.login,
+      decoder: this.#decoder,
+      encoder: this.#encoder,
+      open: (admitted) => this.#open(admitted),
+      flush: () => void this.#flush(),
+      leave: () => this.#flushAndClose(),
+    });
+    socket.setHandlers({
+      onData: (bytes) => this.#onData(bytes),
+      onDrain: () => this.#onDrain(),
+      onEnd: () => this.#onEnd(),
+      onClose: () => this.#onClose(),
+    });
+  }
+
+  get session(): Session | undefined {
+    return this.#session;
+  }
+
+  cancel(): void {
+    this.#session?.cancel();
+  }
+
+  /** Ends the connection with a FATAL error, as at shutdown (57P01) or a session timeout (25P03). */
+  terminate(error: SqlError): void {
+    if (this.#isClosed) return;
+    if (this.#session === undefined) this.#login.onRefused(error.message);
+    this.#encoder.abandon();
+    this.#encoder.report('E', { ...errorFieldsOf(error, this.#host.log), severity: 'FATAL' });
+    this.#flushAndClose();
+  }
+
+  /**
+   * Terminates the connection once it is between two transactions. The client first gets the result of everything it
+   * has started, and nothing that it sends after that point is executed.
+   */
+  terminateWhenIdle(error: SqlError): void {
+    this.#pendingTermination = error;
+    if (!this.#isHandling) this.#pump();
+  }
+
+  /**
+   * Checks whether the connection is between two transactions: no transaction is open, and the last request was
+   * answered with ReadyForQuery.
+   */
+  #isBetweenTransactions(): boolean {
+    return this.#session?.status === 'I' && BEFORE_READY.includes(this.#decoder.lastType);
+  }
+
+  #onEnd(): void {
+    this.#isInputOver = true;
+    this.#sink.onInputEnd();
+    if (!this.#isBusy) {
+      this.#flushAndClose();
+      return;
+    }
+    // The client may have only half-closed the socket and still be waiting for its response, or it may be gone.
+    const checkMs = this.#session?.timeouts.checkMs ?? 0;
+    if (checkMs === 0) return;
+    const { scheduler } = this.#host.login.env;
+    const lost = new SqlError('08006', 'connection to client lost', { severity: 'FATAL' });
+    this.#lostTimer = scheduler.after(checkMs, () => this.terminate(lost));
+  }
+
+  #onDrain(): void {
+    this.#writeTimer?.cancel();
+    this.#writeTimer = undefined;
+    this.#sink.onDrain();
+    if (!this.#isHandling) this.#resume();
+  }
+
+  /** True while a message is being handled, or while the connection waits for the client to read its output. */
+  get #isBusy(): boolean {
+    return this.#isHandling || this.#writeTimer !== undefined;
+  }
+
+  /** Flushes pending output and closes the connection. */
+  #flushAndClose(): void {
+    this.#flush();
+    this.#socket.end();
+    this.#onClose();
+  }
+
+  #onData(bytes: Buffer): void {
+    if (this.#isClosed) return;
+    // Flush earlier responses now. The postponed flush could also send results of the next statement, which then could
+    // no longer be retried.
+    if (this.#isFlushDue) this.#flush();
+    if (Number.isNaN(this.#requestStartMs) && this.#session !== undefined) {
+      this.#requestStartMs = this.#host.login.env.clock.monotonicMs();
+    }
+    this.#decoder.push(bytes);
+    this.#host.counters.sqlBytesReceived += bytes.length;
+    this.#sink.onInput();
+    if (!this.#isHandling) this.#pump();
+    this.#checkInput();
+  }
+
+  #useEncoding(name: string): void {
+    const encoding = textEncoding(name) ?? UTF8;
+    this.#decoder.encoding = encoding;
+    this.#encoder.encoding = encoding;
+  }
+
+  /**
+   * Applies backpressure: pauses the socket while too much input is queued behind the current message. A single long
+   * message is always read in full.
+   */
+  #checkInput(): void {
+    const isHigh =
+      this.#isBusy &&
+      !this.#isInputWanted &&
+      this.#decoder.bufferedBytes() > this.#inputBytesHigh();
+    if (isHigh === this.#isPaused) return;
+    this.#isPaused = isHigh;
+    if (isHigh) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
+  #inputBytesHigh(): number {
+    return this.#session === undefined ? LOGIN_BYTES_HIGH : INPUT_BYTES_HIGH;
+  }
+
+  #nextMessage(): FrontendMessage | undefined {
+    const message = this.#decoder.next();
+    if (message !== undefined) this.#host.counters.sqlMessages++;
+    this.#isInputWanted = message === undefined;
+    this.#checkInput();
+    return message;
+  }
+
+  #ready(session: Session | undefined): void {
+    this.#notify(session);
+    this.#encoder.readyForQuery(session?.status ?? 'I');
+  }
+
+  #notify(session: Session | undefined): void {
+    for (const each of session?.notifications() ?? []) this.#encoder.notification(each);
+  }
+
+  /** Sends pending notifications. While a message is being handled, they wait until it is finished. */
+  #onNotified(): void {
+    if (this.#isBusy || this.#isClosed) return;
+    this.#notify(this.#session);
+    if (this.#encoder.length > 0) this.#flushLater();
+  }
+
+  /** Handles messages until no complete one is left or one has to wait. */
+  #pump(): void {
+    while (!this.#isClosed) {
+      if (this.#pendingTermination !== undefined && this.#isBetweenTransactions()) {
+        this.terminate(this.#pendingTermination);
+        return;
+      }
+      if (this.#writeTimer !== undefined) return;
+      try {
+        const handled = this.#handleNext();
+        if (handled === false) break;
+        if (isPromise(handled)) {
+          this.#isHandling = true;
+          void handled.then(this.#onHandled, this.#onFailed);
+          return;
+        }
+      } catch (error) {
+        this.#onError(error);
+      }
+    }
+    if (this.#isInputOver) {
+      this.#flushAndClose();
+      return;
+    }
+    this.#notify(this.#session);
+    if (this.#encoder.length > 0) this.#flushLater();
+  }
+
+  #flushLater(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    this.#host.flushLater(this);
+  }
+
+  /** Sends the output whose flush was postponed to the end of the event-loop iteration. */
+  flush(): void {
+    if (this.#isFlushDue) this.#flush();
+  }
+
+  readonly #onHandled = (): void => this.#resume();
+  readonly #onFailed = (error: unknown): void => {
+    this.#onError(error);
+    this.#resume();
+  };
+
+  #resume(): void {
+    this.#isHandling = false;
+    this.#isInputWanted = false;
+    if (this.#isClosed) return;
+    this.#pump();
+    this.#checkInput();
+  }
+
+  /** Handles the next message. Returns false if no complete message has arrived. */
+  #handleNext(): MaybePromise<void> | false {
+    const session = this.#session;
+    const extended = this.#extended;
+    if (session === undefined || extended === undefined) return this.#login.next();
+    const message = this.#decoder.next();
+    if (message === undefined) return false;
+    this.#host.counters.sqlMessages++;
+    return this.#onMessage(message, session, extended);
+  }
+
+  #onMessage(
+    message: FrontendMessage,
+    session: Session,
+    extended: ExtendedProtocol,
+  ): MaybePromise<void> {
+    if (message.kind === 'terminate') {
+      this.#flushAndClose();
+      return undefined;
+    }
+    if (message.kind === 'sync') {
+      this.#isSkipping = false;
+      const synced = session.sync();
+      if (isPromise(synced)) return this.#readyAfter(synced.then(() => extended.onSynced()));
+      extended.onSynced();
+      this.#ready(session);
+      return undefined;
+    }
+    if (this.#isSkipping) return undefined;
+    switch (message.kind) {
+      case 'query':
+        return this.#onQuery(message.text, session);
+      case 'flush':
+        this.#flush();
+        return undefined;
+      case 'functionCall':
+        throw new SqlError('0A000', 'the FunctionCall protocol message is not supported', {
+          hint: 'Call the function in a SELECT.',
+        });
+      case 'copyData':
+      case 'copyDone':
+      case 'copyFail':
+        // Ignore leftovers of a failed `COPY`. The client sent them before it received the error.
+        return undefined;
+      default:
+        return extended.handle(message);
+    }
+  }
+
+  async #readyAfter(synced: Promise<void>): Promise<void> {
+    try {
+      await synced;
+    } catch (error) {
+      this.#report(error);
+    }
+    this.#ready(this.#session);
+  }
+
+  #onQuery(text: string, session: Session): MaybePromise<void> {
+    this.#sink.useSimpleProtocol(session);
+    let done: MaybePromise<void>;
+    try {
+      done = session.simpleQuery(text, this.#sink);
+    } catch (error) {
+      this.#report(error);
+      this.#ready(session);
+      return undefined;
+    }
+    if (isPromise(done)) return this.#readyAfter(done);
+    this.#ready(session);
+    return undefined;
+  }
+
+  async #open({
+    startup,
+    user,
+    database,
+    admittedTo,
+    mustBeRole,
+    isSuperuser,
+    encryption,
+  }: Admitted): Promise<void> {
+    const { minorVersion, parameters } = startup;
+    // A startup parameter overrides a setting of the same name in `options`.
+    const rest = new Map([...parseStartupOptions(parameters.get('options') ?? ''), ...parameters]);
+    for (const name of ['user', 'database', 'options', 'replication']) rest.delete(name);
+    const extensions = [...parameters.keys()].filter((name) => name.startsWith('_pq_.'));
+    for (const name of extensions) rest.delete(name);
+    if (!this.#host.onAdmitted(isSuperuser)) return;
+    const session = await this.#host.sessions.open({
+      user,
+      mustBeRole,
+      database,
+      admittedTo,
+      parameters: rest,
+      processId: this.#host.processId,
+      remote: this.#socket.remote,
+      local: this.#socket.local,
+      encryption,
+      onFatal: (error) => this.terminate(error),
+      onNotified: () => this.#onNotified(),
+    });
+    if (this.#isClosed) {
+      session.close();
+      return;
+    }
+    this.#host.onOpened();
+    this.#session = session;
+    this.#extended = new ExtendedProtocol({
+      session,
+      sink: this.#sink,
+      out: this.#encoder,
+      input: this.#decoder,
+      nextMessage: () => this.#nextMessage(),
+      terminate: (error) => this.terminate(asFatal(error, this.#host.log)),
+      report: (error) => this.#report(error),
+      isClosed: () => this.#isClosed,
+    });
+    if (minorVersion > 0 || extensions.length > 0) this.#encoder.negotiateVersion(extensions);
+    this.#encoder.authenticationOk();
+    for (const [name, value] of session.reportedParameters()) {
+      if (name === 'client_encoding') this.#useEncoding(value);
+      this.#encoder.parameterStatus(name, value);
+    }
+    this.#encoder.backendKeyData(this.#host.processId, this.#host.secret);
+    this.#ready(session);
+  }
+
+  /** Handles an error thrown while decoding or handling a message. */
+  #onError(error: unknown): void {
+    if (this.#isClosed) return;
+    const isFatal = this.#session === undefined || error instanceof ProtocolError;
+    if (isFatal) {
+      this.terminate(asFatal(error, this.#host.log));
+      return;
+    }
+    const { lastType } = this.#decoder;
+    // A message that is being discarded until Sync must not cause another error, even if it is malformed.
+    if (this.#isSkipping && lastType !== SYNC_TYPE) return;
+    this.#session?.fail();
+    this.#report(error);
+    // Any other message belongs to the extended protocol, where an error discards messages until Sync.
+    this.#isSkipping = !ENDING_IN_READY.includes(lastType);
+    if (!this.#isSkipping) this.#ready(this.#session);
+  }
+
+  #report(error: unknown): void {
+    this.#encoder.abandon();
+    const fields = errorFieldsOf(error, this.#host.log);
+    this.#encoder.report('E', fields);
+    if (fields.severity === 'FATAL') this.#flushAndClose();
+  }
+
+  #flush(): boolean {
+    this.#isFlushDue = false;
+    if (this.#isClosed || this.#encoder.length === 0) return true;
+    const bytes = this.#encoder.take();
+    if (!this.#isHandling && !Number.isNaN(this.#requestStartMs)) this.#countAnswer();
+    this.#host.counters.sqlFlushes++;
+    this.#host.counters.sqlBytesSent += bytes.length;
+    const isRoom = this.#socket.write(bytes);
+    if (!isRoom) this.#waitForClient();
+    if (this.#socket.bufferedBytes() === 0) this.#encoder.giveBack();
+    return isRoom;
+  }
+
+  #countAnswer(): void {
+    const { counters, login } = this.#host;
+    const ms = login.env.clock.monotonicMs() - this.#requestStartMs;
+    this.#requestStartMs = NaN;
+    counters.sqlAnswers++;
+    counters.sqlAnswerMs += ms;
+    if (ms > SLOW_ANSWER_MS) counters.sqlAnswersSlow++;
+  }
+
+  #waitForClient(): void {
+    if (this.#writeTimer !== undefined) return;
+    const { scheduler, log } = this.#host.login.env;
+    const waiting = this.#socket.bufferedBytes();
+    const forEachMs = this.#session?.timeouts.takeMs || WRITE_TIMEOUT_MS;
+    const takeMs = Math.min(
+      forEachMs * Math.ceil(waiting / WRITE_TIMEOUT_UNIT_BYTES),
+      TIMER_MAX_MS,
+    );
+    this.#writeTimer = scheduler.after(takeMs, () => {
+      const { address } = this.#socket;
+      log.warn(
+        { address, takeMs, waiting },
+        'sql: closing the connection of a client that is not reading its results',
+      );
+      this.#socket.destroy();
+      this.#onClose();
+    });
+  }
+
+  #onClose(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#writeTimer?.cancel();
+    this.#lostTimer?.cancel();
+    this.#sink.onClose();
+    if (this.#session === undefined) this.#login.onDisconnected();
+    this.#session?.close();
+    this.#host.onClosed();
+  }
+}
+
+function asFatal(error: unknown, log: Logger): SqlError {
+  if (error instanceof SqlError) return error;
+  const { sqlState, message } = errorFieldsOf(error, log);
+  return new SqlError(sqlState === '08P01' ? '08P01' : 'XX000', message, { severity: 'FATAL' });
+}

@@ -1,0 +1,229 @@
+/**
+ * PostgreSQL's extended query protocol: translates Parse, Bind, Describe, Execute and Close into calls of the session.
+ * This layer decodes parameters by the statement's types, tracks each portal's result formats, and selects the row
+ * encoder.
+ */
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import { SqlError } from '../../../sql/errors/sql-error.ts';
+import type {
+  PreparedDescription,
+  ResultColumn,
+  Session,
+  UpcomingStatement,
+} from '../../../sql/session/session-api.ts';
+import { decodeBinary } from '../../../sql/types/binary-format.ts';
+import type { Datum } from '../../../sql/types/datum.ts';
+import type { SqlType } from '../../../sql/types/sql-type.ts';
+import { decodeText } from '../../../sql/types/text-format.ts';
+import type { BackendEncoder } from './backend-encoder.ts';
+import { formatOf } from './backend-encoder.ts';
+import type { FrontendDecoder, FrontendMessage } from './frontend-decoder.ts';
+import type { BindMessage, PipelinePorts } from './pipelined-statements.ts';
+import { PipelinedStatements } from './pipelined-statements.ts';
+import type { WireSink } from './wire-sink.ts';
+import { isCatalogWait, readCatalog } from '../../../sql/session/reading-values.ts';
+import type { ReadContext } from '../../../sql/types/format-context.ts';
+
+type ExtendedMessage = Extract<
+  FrontendMessage,
+  { kind: 'parse' | 'bind' | 'describe' | 'execute' | 'close' }
+>;
+
+const NO_FORMATS: readonly number[] = [];
+const WRONG_FORM = 'incorrect binary data format';
+
+export class ExtendedProtocol {
+  readonly #session: Session;
+  readonly #sink: WireSink;
+  readonly #out: BackendEncoder;
+  readonly #input: FrontendDecoder;
+  /** Result format codes by portal name, kept from Bind until the portal is closed. */
+  readonly #formats = new Map<string, readonly number[]>();
+
+  readonly #pipelined: PipelinedStatements;
+
+  constructor(ports: Omit<PipelinePorts, 'parametersOf'>) {
+    this.#session = ports.session;
+    this.#sink = ports.sink;
+    this.#out = ports.out;
+    this.#input = ports.input;
+    this.#pipelined = new PipelinedStatements({
+      ...ports,
+      parametersOf: (bind, description) =>
+        this.#parametersOf(bind, description, this.#session.reading()),
+    });
+    this.#session.upcoming = () => this.#upcoming();
+  }
+
+  *#upcoming(): Generator<UpcomingStatement, void> {
+    for (const bind of this.#input.peekExecutions()) {
+      yield {
+        statement: bind.statement,
+        parameters: (description, reading) => this.#parametersOf(bind, description, reading),
+      };
+    }
+  }
+
+  handle(message: ExtendedMessage): MaybePromise<void> {
+    switch (message.kind) {
+      case 'parse':
+        return thenMaybe(
+          this.#session.parse(message.name, message.text, message.typeOids, this.#sink),
+          () => this.#out.empty('1'),
+        );
+      case 'bind': {
+        const several = this.#pipelined.begin(message);
+        if (several === undefined) return this.#onBind(message);
+        return several.then((left) => (left === undefined ? undefined : this.handle(left)));
+      }
+      case 'describe':
+        return message.what === 'S'
+          ? this.#describeStatement(message.name)
+          : this.#describePortal(message.name);
+      case 'execute':
+        return this.#execute(message.portal, message.maxRows, this.#input.isSyncNext());
+      case 'close':
+        if (message.what === 'S') this.#session.closeStatement(message.name);
+        else {
+          this.#session.closePortal(message.name);
+          this.#formats.delete(message.name);
+        }
+        this.#out.empty('3');
+        return undefined;
+    }
+  }
+
+  /** Outside a transaction block, Sync closes all portals. */
+  onSynced(): void {
+    if (this.#session.status === 'I') this.#formats.clear();
+  }
+
+  #onBind(message: BindMessage): MaybePromise<void> {
+    const description = this.#session.describeStatement(message.statement);
+    if (!isPromise(description)) return this.#bind(message, description);
+    return description.then((found) => this.#bind(message, found));
+  }
+
+  #bind(
+    message: BindMessage,
+    description: PreparedDescription,
+    reading = this.#session.reading(),
+  ): MaybePromise<void> {
+    let parameters: Datum[];
+    try {
+      parameters = this.#parametersOf(message, description, reading);
+    } catch (error) {
+      if (!isCatalogWait(error)) throw error;
+      return thenMaybe(readCatalog(error), () => this.#bind(message, description, reading));
+    }
+    const { portal, statement, resultFormats } = message;
+    const bound = this.#session.bind(portal, statement, parameters);
+    if (isPromise(bound)) return bound.then(() => this.#onBound(portal, resultFormats));
+    this.#onBound(portal, resultFormats);
+    return undefined;
+  }
+
+  #parametersOf(
+    message: BindMessage,
+    description: PreparedDescription,
+    reading: ReadContext,
+  ): Datum[] {
+    const types = description.parameterTypes;
+    const { values, formats, resultFormats } = message;
+    if (values.length !== types.length) {
+      throw new SqlError(
+        '08P01',
+        `bind message supplies ${values.length} parameters, but prepared statement ` +
+          `"${message.statement}" requires ${types.length}`,
+      );
+    }
+    if (formats.length > 1 && formats.length !== values.length) {
+      throw new SqlError(
+        '08P01',
+        `bind message has ${formats.length} parameter formats but ${values.length} parameters`,
+      );
+    }
+    const columnCount = description.columns?.length ?? 0;
+    if (resultFormats.length > 1 && resultFormats.length !== columnCount) {
+      throw new SqlError(
+        '08P01',
+        `bind message has ${resultFormats.length} result formats but query has ` +
+          `${columnCount} columns`,
+      );
+    }
+    const parameters: Datum[] = [];
+    for (let i = 0; i < values.length; i++) {
+      const type = types[i];
+      if (type === undefined) break;
+      const format = formatOf(formats, i);
+      try {
+        parameters.push(this.#decode(type, values[i] ?? null, format, reading));
+      } catch (error) {
+        throw error instanceof SqlError
+          ? withParameterContext(error, message.portal, i + 1, format)
+          : error;
+      }
+    }
+    return parameters;
+  }
+
+  #onBound(portal: string, resultFormats: readonly number[]): void {
+    this.#formats.set(portal, resultFormats);
+    this.#out.empty('2');
+  }
+
+  #decode(type: SqlType, value: Buffer | null, format: number, reading: ReadContext): Datum {
+    if (value === null) return null;
+    const { encoding } = this.#input;
+    if (format === 0) return decodeText(type, encoding.decode(value), reading);
+    return decodeBinary(type, value, encoding);
+  }
+
+  #describeStatement(name: string): MaybePromise<void> {
+    return thenMaybe(this.#session.describeStatement(name), ({ parameterTypes, columns }) => {
+      this.#out.parameterDescription(parameterTypes);
+      if (columns === undefined) this.#out.empty('n');
+      else this.#out.rowDescription(columns, []);
+    });
+  }
+
+  #describePortal(name: string): MaybePromise<void> {
+    return thenMaybe(this.#session.describePortal(name), (columns) => {
+      if (columns === undefined) this.#out.empty('n');
+      else this.#out.rowDescription(columns, this.#formats.get(name) ?? []);
+    });
+  }
+
+  #execute(portal: string, maxRows: number, isLastBeforeSync: boolean): MaybePromise<void> {
+    const columns = this.#session.describePortal(portal);
+    if (!isPromise(columns)) return this.#run(portal, columns, maxRows, isLastBeforeSync);
+    return columns.then((found) => this.#run(portal, found, maxRows, isLastBeforeSync));
+  }
+
+  #run(
+    portal: string,
+    columns: readonly ResultColumn[] | undefined,
+    maxRows: number,
+    isLastBeforeSync: boolean,
+  ): MaybePromise<void> {
+    const formats = this.#formats.get(portal) ?? NO_FORMATS;
+    this.#sink.useExtendedProtocol(this.#session, columns, formats);
+    return this.#session.execute(portal, maxRows, isLastBeforeSync, this.#sink);
+  }
+}
+
+/** Adds PostgreSQL's context to an error in decoding a parameter. The context shows `'...'` in place of the value. */
+function withParameterContext(
+  error: SqlError,
+  portal: string,
+  number: number,
+  format: number,
+): SqlError {
+  const where = portal === '' ? 'unnamed portal' : `portal "${portal}"`;
+  const what = error.message === WRONG_FORM ? ` in bind parameter ${number}` : '';
+  return error.with({
+    message: error.message + what,
+    context: `${where} parameter $${number}${format === 0 ? " = '...'" : ''}`,
+  });
+}

@@ -1,0 +1,214 @@
+/**
+ * The `ResultSink` that sends a session's results to the client through the connection's encoder and socket. Rows are
+ * encoded as they are produced, and flushed when the buffer is large. If the client does not read, the producer waits
+ * (backpressure).
+ */
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { Work } from '../../base/work.ts';
+import type { Logger } from '../../base/env/env.ts';
+import type { StreamSocket } from '../../base/env/sockets.ts';
+import { SqlError } from '../../../sql/errors/sql-error.ts';
+import type {
+  Notice,
+  ResultColumn,
+  ResultSink,
+  Session,
+} from '../../../sql/session/session-api.ts';
+import type { Datum } from '../../../sql/types/datum.ts';
+import type { BackendEncoder } from './backend-encoder.ts';
+import type { FrontendMessage } from './frontend-decoder.ts';
+import { ProtocolError } from './frontend-decoder.ts';
+import { RowEncoder } from './row-encoder.ts';
+import { requireHeap } from '../../../sql/errors/out-of-memory.ts';
+import { rowBytes } from '../../../sql/types/datum-size.ts';
+
+/** Buffered output is flushed in the middle of a result once it reaches this size. */
+const OUTPUT_BYTES_HIGH = 64 * 1024;
+/** Format codes that select binary for all columns. */
+const ALL_BINARY = [1];
+
+export interface WireSinkPorts {
+  readonly encoder: BackendEncoder;
+  readonly socket: StreamSocket;
+  readonly log: Logger;
+  /** Writes the buffered output to the socket. Returns false if the caller should wait for the socket to drain. */
+  flush(): boolean;
+  nextMessage(): FrontendMessage | undefined;
+  /** Returns the type byte of the message that `nextMessage` returned last. */
+  lastType(): number;
+  /** Switches the client encoding for all further text, in both directions. */
+  useEncoding(name: string): void;
+}
+
+export class WireSink implements ResultSink {
+  readonly #ports: WireSinkPorts;
+  readonly #out: BackendEncoder;
+  #session: Session | undefined;
+  #rows: RowEncoder | undefined;
+  /** False in the extended protocol, where only Describe sends a RowDescription and `columns` must not. */
+  #writesDescription = true;
+  #formats: readonly number[] = [];
+  #resultMark = 0;
+  #drainWaiters: (() => void)[] = [];
+  #inputWaiter: (() => void) | undefined;
+  #isClosed = false;
+  #isInputOver = false;
+
+  constructor(ports: WireSinkPorts) {
+    this.#ports = ports;
+    this.#out = ports.encoder;
+  }
+
+  useSimpleProtocol(session: Session): void {
+    this.#session = session;
+    this.#writesDescription = true;
+    this.#formats = [];
+    this.#rows = undefined;
+    this.beginResults();
+  }
+
+  useExtendedProtocol(
+    session: Session,
+    columns: readonly ResultColumn[] | undefined,
+    formats: readonly number[],
+  ): void {
+    this.#session = session;
+    this.#writesDescription = false;
+    this.#formats = formats;
+    this.#rows =
+      columns === undefined ? undefined : RowEncoder.of(columns, formats, session.format());
+    this.beginResults();
+  }
+
+  onDrain(): void {
+    const waiters = this.#drainWaiters;
+    this.#drainWaiters = [];
+    for (const wake of waiters) wake();
+  }
+
+  onInput(): void {
+    const wake = this.#inputWaiter;
+    this.#inputWaiter = undefined;
+    wake?.();
+  }
+
+  /** Called when the client has closed its side of the connection. */
+  onInputEnd(): void {
+    this.#isInputOver = true;
+    this.onInput();
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    this.onDrain();
+    this.onInput();
+  }
+
+  /* ---------- ResultSink ---------- */
+
+  columns(columns: readonly ResultColumn[], isBinary = false): void {
+    const session = this.#session;
+    if (session === undefined) return;
+    const formats = isBinary ? ALL_BINARY : this.#formats;
+    if (this.#writesDescription) this.#out.rowDescription(columns, formats);
+    this.#rows = RowEncoder.of(columns, formats, session.format());
+  }
+
+  row(values: readonly Datum[]): MaybePromise<void> {
+    this.#rows?.write(this.#out, values);
+    return this.#afterOutput();
+  }
+
+  longRow(values: readonly Datum[]): Work<MaybePromise<void>> | undefined {
+    return this.#rows?.hasLong(values) === true ? this.#writeLong(this.#rows, values) : undefined;
+  }
+
+  *#writeLong(rows: RowEncoder, values: readonly Datum[]): Work<MaybePromise<void>> {
+    // The row takes twice its size in memory: once as encoded chunks, and once in the output buffer.
+    requireHeap(2 * rowBytes(values));
+    const encoded = yield* rows.encodeLong(values, this.#out.encoding);
+    rows.write(this.#out, values, encoded);
+    return this.#afterOutput();
+  }
+
+  complete(tag: string): void {
+    this.#out.commandComplete(tag);
+  }
+
+  suspended(): void {
+    this.#out.empty('s');
+  }
+
+  empty(): void {
+    this.#out.empty('I');
+  }
+
+  notice(notice: Notice): void {
+    this.#out.report('N', notice);
+  }
+
+  parameter(name: string, value: string): void {
+    this.#out.parameterChanged(name, value);
+    if (name === 'client_encoding') this.#ports.useEncoding(value);
+  }
+
+  beginResults(): void {
+    this.#resultMark = this.#out.mark();
+  }
+
+  hasSentResults(): boolean {
+    return this.#out.isTakenSince(this.#resultMark);
+  }
+
+  discardResults(): void {
+    this.#out.truncate(this.#resultMark);
+  }
+
+  async *copyIn(
+    format: 'text' | 'csv' | 'binary',
+    columnCount: number,
+  ): AsyncGenerator<Uint8Array, void> {
+    this.#out.copyResponse('G', format === 'binary', columnCount);
+    this.#ports.flush();
+    for (;;) {
+      if (this.#isClosed) throw endOfInput();
+      const message = this.#ports.nextMessage();
+      if (message === undefined) {
+        if (this.#isInputOver) throw endOfInput();
+        await new Promise<void>((resolve) => (this.#inputWaiter = resolve));
+        continue;
+      }
+      if (message.kind === 'copyData') yield message.bytes;
+      else if (message.kind === 'copyDone') return;
+      else if (message.kind === 'copyFail') {
+        throw new SqlError('57014', `COPY from stdin failed: ${message.message}`);
+      } else if (message.kind !== 'flush' && message.kind !== 'sync') {
+        const type = this.#ports.lastType().toString(16).padStart(2, '0');
+        throw new ProtocolError(`unexpected message type 0x${type} during COPY from stdin`);
+      }
+    }
+  }
+
+  copyOut(format: 'text' | 'csv' | 'binary', columnCount: number): void {
+    this.#out.copyResponse('H', format === 'binary', columnCount);
+  }
+
+  copyData(line: string | Uint8Array): MaybePromise<void> {
+    this.#out.copyData(line);
+    return this.#afterOutput();
+  }
+
+  copyDone(): void {
+    this.#out.empty('c');
+  }
+
+  #afterOutput(): MaybePromise<void> {
+    if (this.#out.length < OUTPUT_BYTES_HIGH || this.#isClosed) return undefined;
+    if (this.#ports.flush()) return undefined;
+    return new Promise((resolve) => this.#drainWaiters.push(resolve));
+  }
+}
+
+function endOfInput(): SqlError {
+  return new SqlError('08006', 'unexpected EOF on client connection');
+}

@@ -1,0 +1,65 @@
+/**
+ * Shrinks size thresholds for one run, so that a few dozen rows take the bulk code paths meant for millions of rows.
+ */
+import type { BulkSizes } from '../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import type { Random } from '../../base/env/env.ts';
+import type { NodeSettings } from '../node/config.ts';
+
+const ROW_LOCKS = [0, 1, 2, 10, 30];
+
+export interface SmallBulk {
+  readonly sizes: BulkSizes;
+  readonly settings: Partial<NodeSettings>;
+}
+
+/** `seed` is the run's seed. Choices based on it do not consume `random`, so other random choices are unaffected. */
+export function drawSmallBulk(random: Random, seed: number): SmallBulk {
+  const around = (least: number): number => least * 2 ** random.int(0, 2);
+  const sizes = {
+    partBytes: around(500),
+    runBytes: around(2000),
+    writePageBytes: around(100),
+    turnWrites: around(2),
+    extentBytesMin: around(50),
+    blockBytes: around(60),
+    pageRows: around(8),
+    deadRunKeys: 2,
+    deadKeysMax: 50,
+    indexRowsMin: 20,
+    sortRunBytesMax: around(4000),
+    sortBlockBytes: around(100),
+    sortedRows: around(10),
+    rowLocks: fewRowLocks(seed),
+  };
+  const settings = {
+    memoryTableBytes: around(20_000),
+    raftTailBytes: around(2000),
+    logSegmentBytes: 16_384,
+    txnBytes: around(2000),
+    pageBytes: around(8000),
+    headCacheBytes: around(4000),
+    // With the default retention, no old version would be garbage collected within a run.
+    ...(random.next() < 0.7 ? { retentionMs: 5000 } : {}),
+  };
+  return { sizes, settings };
+}
+
+/** A row lock limit so low that most transactions get span locks, some from their first row. */
+export function fewRowLocks(seed: number): number {
+  return ROW_LOCKS[seed % ROW_LOCKS.length] ?? 0;
+}
+
+/** Overrides the given global `bulkSizes` while `run` executes, and restores them afterwards. */
+export async function withBulkSizes<T>(
+  sizes: Partial<BulkSizes>,
+  run: () => Promise<T>,
+): Promise<T> {
+  const before = { ...bulkSizes };
+  Object.assign(bulkSizes, sizes);
+  try {
+    return await run();
+  } finally {
+    Object.assign(bulkSizes, before);
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * The core of the discrete-event simulator: a virtual clock with an event queue, a seeded random source, and the
+ * simulated processes that use them. Events run in order of time and then sequence number, and all promise
+ * continuations run between events. A run therefore depends only on its seed.
+ */
+import { setImmediate as nextTurn } from 'node:timers';
+import { must } from '../../base/assert.ts';
+import { Counters } from '../../base/counters.ts';
+import { EPOCH_UNIX_MS } from '../../base/timestamp.ts';
+import type { Clock, Env, Logger, Random, Scheduler } from '../../base/env/env.ts';
+
+export function seededRandom(seed: number): Random {
+  let state = seed >>> 0 || 1;
+  const next = (): number => {
+    state ^= state << 13;
+    state >>>= 0;
+    state ^= state >>> 17;
+    state ^= state << 5;
+    state >>>= 0;
+    return state / 4294967296;
+  };
+  for (let i = 0; i < 8; i++) next();
+  const int = (min: number, max: number): number => min + Math.floor(next() * (max - min + 1));
+  return { next, int, bytes: (n) => Uint8Array.from({ length: n }, () => int(0, 255)) };
+}
+
+/** Returns a promise that resolves after a simulated delay, or undefined for no delay. */
+export type Delay = () => Promise<void> | undefined;
+
+interface Event {
+  readonly at: number;
+  readonly number: number;
+  fn: (() => void) | undefined;
+}
+
+export const silentLogger: Logger = {
+  debug: () => undefined,
+  info: () => undefined,
+  warn: () => undefined,
+  error: () => undefined,
+  child: () => silentLogger,
+};
+
+export class SimWorld {
+  nowMs = 0;
+  readonly random: Random;
+  /** Pending events, as a binary min-heap ordered by time and then sequence number. */
+  readonly #events: Event[] = [];
+  #number = 0;
+  /** A rolling hash of all events and their times. Two runs of one seed must produce the same hash. */
+  traceHash = 0;
+  /** Observer that is called between events. It must not change any simulated state. */
+  onBetweenEvents: (() => void) | undefined;
+
+  constructor(seed: number) {
+    this.random = seededRandom(seed);
+  }
+
+  after(delayMs: number, fn: () => void): Event {
+    const event: Event = { at: this.nowMs + Math.max(0, delayMs), number: this.#number++, fn };
+    const heap = this.#events;
+    let i = heap.push(event) - 1;
+    while (i > 0) {
+      const parent = (i - 1) >> 1;
+      const above = must(heap[parent]);
+      if (!isBefore(event, above)) break;
+      heap[i] = above;
+      i = parent;
+    }
+    heap[i] = event;
+    return event;
+  }
+
+  note(value: number): void {
+    this.traceHash = (Math.imul(this.traceHash, 31) + value) | 0;
+  }
+
+  /**
+   * Runs events until `isDone` returns true or `limitMs` of virtual time has passed. Returns the last result of
+   * `isDone`.
+   */
+  async run(limitMs: number, isDone: () => boolean = () => false): Promise<boolean> {
+    const end = this.nowMs + limitMs;
+    for (;;) {
+      await drainPromises();
+      this.onBetweenEvents?.();
+      if (isDone()) return true;
+      const event = this.#pop(end);
+      if (event === undefined) {
+        this.nowMs = Math.max(this.nowMs, end);
+        return isDone();
+      }
+      this.nowMs = event.at;
+      this.note(Math.floor(event.at * 1000) ^ event.number);
+      event.fn?.();
+    }
+  }
+
+  /** Runs events until the promise settles. Throws if that takes more than `limitMs` of virtual time. */
+  async settle<T>(promise: Promise<T>, limitMs = 60_000): Promise<T> {
+    let isSettled = false;
+    const marked = promise.finally(() => (isSettled = true));
+    marked.catch(() => undefined);
+    if (!(await this.run(limitMs, () => isSettled))) {
+      throw new Error(`an operation did not finish within ${limitMs} ms of virtual time`);
+    }
+    return marked;
+  }
+
+  #pop(end: number): Event | undefined {
+    const heap = this.#events;
+    const top = heap[0];
+    if (top === undefined || top.at > end) return undefined;
+    const last = must(heap.pop());
+    if (heap.length > 0) {
+      let i = 0;
+      for (;;) {
+        let child = 2 * i + 1;
+        if (child >= heap.length) break;
+        const right = heap[child + 1];
+        if (right !== undefined && isBefore(right, must(heap[child]))) child++;
+        const below = must(heap[child]);
+        if (!isBefore(below, last)) break;
+        heap[i] = below;
+        i = child;
+      }
+      heap[i] = last;
+    }
+    return top;
+  }
+}
+
+function isBefore(a: Event, b: Event): boolean {
+  return a.at < b.at || (a.at === b.at && a.number < b.number);
+}
+
+/** Resolves after all pending microtasks have run. Any remaining work is then waiting for a simulator event. */
+function drainPromises(): Promise<void> {
+  return new Promise((resolve) => nextTurn(resolve));
+}
+
+/**
+ * The clocks of one simulated machine. The wall clock can be skewed, and the monotonic clock stops while the machine is
+ * suspended.
+ */
+export class SimClock implements Clock {
+  readonly #world: SimWorld;
+  /** Speed relative to virtual time. An accurate clock has a rate of 1. */
+  readonly rate: number;
+  /** Offset of the wall clock. Positive means that it is ahead. */
+  skewMs: number;
+  #suspendedMs = 0;
+  #suspendedAt: number | undefined;
+
+  constructor(world: SimWorld, options: { readonly skewMs: number; readonly rate: number }) {
+    this.#world = world;
+    this.skewMs = options.skewMs;
+    this.rate = options.rate;
+  }
+
+  wallMs(): number {
+    return EPOCH_UNIX_MS + 1e9 + this.skewMs + this.#world.nowMs * this.rate;
+  }
+
+  monotonicMs(): number {
+    return ((this.#suspendedAt ?? this.#world.nowMs) - this.#suspendedMs) * this.rate;
+  }
+
+  bootMs(): number {
+    return this.#world.nowMs * this.rate;
+  }
+
+  suspend(): void {
+    this.#suspendedAt ??= this.#world.nowMs;
+  }
+
+  wake(): void {
+    if (this.#suspendedAt === undefined) return;
+    this.#suspendedMs += this.#world.nowMs - this.#suspendedAt;
+    this.#suspendedAt = undefined;
+  }
+}
+
+interface Task {
+  fn: (() => void) | undefined;
+}
+
+/**
+ * A simulated process and its `Env`. `kill` cancels its timers and deferred tasks, as a crash does. Between `pause` and
+ * `resume` none of its tasks run. Tasks that became due in the meantime run in order after `resume`.
+ */
+export class SimProcess {
+  readonly env: Env;
+  readonly #world: SimWorld;
+  isAlive = true;
+  #onKilled: (() => void) | undefined;
+  readonly whenKilled = new Promise<void>((resolve) => (this.#onKilled = resolve));
+  #pausedTasks: Task[] | undefined;
+  /** Callbacks that `leave` runs. Clients register here to close their connections. */
+  readonly onLeave = new Set<() => void>();
+
+  constructor(world: SimWorld, clock: SimClock) {
+    this.#world = world;
+    const at = (delayMs: number, fn: () => void): Task => {
+      const task: Task = { fn };
+      world.after(delayMs, () => this.#run(task));
+      return task;
+    };
+    const scheduler: Scheduler = {
+      after: (delayMs, fn) => {
+        const task = at(delayMs / clock.rate, fn);
+        return { cancel: () => (task.fn = undefined) };
+      },
+      defer: (fn) => void at(0.01, fn),
+      deferLast: (fn) => void at(0.011, fn),
+      sleep: (delayMs, signal) =>
+        new Promise((resolve, reject) => {
+          const onAbort = (): void => {
+            task.fn = undefined;
+            if (this.isAlive) reject(signal?.reason as Error);
+          };
+          const task = at(delayMs / clock.rate, () => {
+            signal?.removeEventListener('abort', onAbort);
+            resolve();
+          });
+          if (signal?.aborted === true) onAbort();
+          else signal?.addEventListener('abort', onAbort, { once: true });
+        }),
+    };
+    const counters = new Counters();
+    this.env = { clock, random: world.random, scheduler, log: silentLogger, counters };
+  }
+
+  /** Runs `fn` now, or on resume if the process is paused. Does nothing if the process is dead. */
+  run(fn: () => void): void {
+    this.#run({ fn });
+  }
+
+  #run(task: Task): void {
+    if (!this.isAlive) return;
+    if (this.#pausedTasks === undefined) task.fn?.();
+    else this.#pausedTasks.push(task);
+  }
+
+  kill(): void {
+    this.isAlive = false;
+    this.#onKilled?.();
+    this.#pausedTasks = undefined;
+  }
+
+  get isPaused(): boolean {
+    return this.#pausedTasks !== undefined;
+  }
+
+  /** Notifies the `onLeave` callbacks that the process is about to shut down gracefully. */
+  leave(): void {
+    for (const send of [...this.onLeave]) send();
+  }
+
+  pause(): void {
+    this.#pausedTasks ??= [];
+  }
+
+  resume(): void {
+    const held = this.#pausedTasks ?? [];
+    this.#pausedTasks = undefined;
+    for (const task of held) this.#world.after(0, () => this.#run(task));
+  }
+}
