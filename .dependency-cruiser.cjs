@@ -139,7 +139,7 @@ module.exports = {
     only(
       'import',
       '^src/app/import/',
-      '^(src/(base|app/(client|import))/|sql/parser/print\\.ts|node_modules/(saxes|@types|yauzl)|[a-z_/]+$)',
+      '^(src/(base|app/(client|import))/|sql/parser/print/print\\.ts|node_modules/(saxes|@types|yauzl)|[a-z_/]+$)',
     ),
     only('page', '^src/app/console/page/', '^(src/(app/console|base)/|node_modules/preact)'),
     {

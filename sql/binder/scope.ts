@@ -7,7 +7,7 @@ import { ambiguousColumn } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { AggregateCallRel, RelColumn, SharedQuery, WorkingRel } from '../algebra/rel.ts';
-import type { ColumnRef, CommonTableExpr } from '../parser/ast.ts';
+import type { ColumnRef, CommonTableExpr } from '../parser/ast/ast.ts';
 import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { SetCallCollector } from './calls/set-calls.ts';

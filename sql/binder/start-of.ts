@@ -1,5 +1,5 @@
 /** Finds the text position where an expression begins, which is its leftmost operand. Type errors point there. */
-import type { Expr } from '../parser/ast.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 
 export function startOf(expr: Expr): number {
   let start = Infinity;

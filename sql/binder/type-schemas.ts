@@ -3,7 +3,7 @@ import { routinesAmong } from '../catalog/called-routines.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { inputTypes } from '../catalog/routines.ts';
 import { isBuiltInType, typesOf } from '../catalog/type-names.ts';
-import type { Expr, FunctionCall, TypeName } from '../parser/ast.ts';
+import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
 import { isUserRange, userTypeName } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isSystemFunctionName } from './calls/routine-calls.ts';

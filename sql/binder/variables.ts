@@ -3,7 +3,7 @@ import type { Scalar } from '../algebra/scalar.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { ColumnRef, FunctionCall, FunctionTable, TableRef } from '../parser/ast.ts';
+import type { ColumnRef, FunctionCall, FunctionTable, TableRef } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';

@@ -2,13 +2,13 @@
  * Descriptors are the catalog's definitions of tables, indexes, sequences and other objects. They are immutable. A
  * schema change replaces the whole descriptor and increments `version`, and the table's schema fence carries the same
  * version. Column and index ids are never reused within a table. Expressions are stored as SQL text (see
- * sql/parser/print.ts).
+ * sql/parser/print/print.ts).
  *
  * Every object with its own row in the system catalogs has an OID. For tables and sequences it is the `id`. The parts
  * of a table have an `oid`, which is assigned when the table is written (part-oids.ts).
  */
-import type { PolicyCommand } from '../parser/ast-policy.ts';
-import type { CheckOption } from '../parser/ast-schema.ts';
+import type { PolicyCommand } from '../parser/ast/ast-policy.ts';
+import type { CheckOption } from '../parser/ast/ast-schema.ts';
 import type { Collation } from '../types/collation.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Enumeration } from '../types/enumeration.ts';

@@ -5,11 +5,11 @@
 import { must } from '../../src/base/assert.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { IndexElement } from '../parser/ast-change.ts';
-import type { Expr } from '../parser/ast.ts';
-import { columnNames } from '../parser/column-names.ts';
+import type { IndexElement } from '../parser/ast/ast-change.ts';
+import type { Expr } from '../parser/ast/ast.ts';
+import { columnNames } from '../parser/ast/column-names.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { printExpression } from '../parser/print.ts';
+import { printExpression } from '../parser/print/print.ts';
 import { isPlainIndex } from './descriptors.ts';
 import type {
   ColumnDescriptor,

@@ -1,7 +1,7 @@
 /** Deparses partition keys, bounds and constraints to SQL text. */
 import { must } from '../../src/base/assert.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
+import { quoteIdentifier, quoteLiteral } from '../parser/print/print.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { formatType } from '../types/sql-type.ts';

@@ -10,7 +10,7 @@ import type {
   TriggerEvent,
   TriggerFiring,
   TriggerTiming,
-} from '../parser/ast-routine.ts';
+} from '../parser/ast/ast-routine.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../types/sql-type.ts';
 import type { ConstraintTiming, PolicyCondition, ViewUse } from './descriptors.ts';

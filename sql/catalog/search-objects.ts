@@ -4,7 +4,7 @@
  * alone is therefore enough to compute an index entry.
  */
 import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
-import type { SearchObjectType } from '../parser/ast-search.ts';
+import type { SearchObjectType } from '../parser/ast/ast-search.ts';
 import type { Descriptor, TableDescriptor } from './descriptors.ts';
 import type { Owned } from './roles/role-privileges.ts';
 import { notSupported } from '../errors/sql-error.ts';

@@ -17,8 +17,8 @@ import {
   pathOfRoutines,
 } from './temporary/temporary-ids.ts';
 import { typeOid } from '../types/sql-type.ts';
-import { quoteIdentifier } from '../parser/print.ts';
-import { parseSearchPath } from '../parser/search-path.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
+import { parseSearchPath } from '../parser/names/search-path.ts';
 import { ownerOf, roleWithOid } from './roles/role-privileges.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 

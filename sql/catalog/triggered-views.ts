@@ -1,5 +1,5 @@
 /** Views that are modified through INSTEAD OF triggers. */
-import type { TriggerEvent } from '../parser/ast-routine.ts';
+import type { TriggerEvent } from '../parser/ast/ast-routine.ts';
 import type { TableDescriptor, ViewDescriptor } from './descriptors.ts';
 import { TableBuilder } from './table-builder.ts';
 

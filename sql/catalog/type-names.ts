@@ -1,8 +1,8 @@
 /** Resolves type names in SQL to types. An unknown name fails with 42704, and an unsupported type with 0A000. */
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Expr, TypeName } from '../parser/ast.ts';
-import { quoteIdentifier } from '../parser/print.ts';
+import type { Expr, TypeName } from '../parser/ast/ast.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
 import type { FindType } from './catalog-names.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import {

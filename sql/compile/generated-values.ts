@@ -4,7 +4,7 @@ import { coerceToColumn } from '../binder/expressions/coerce.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Expr } from '../parser/ast.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { Row } from '../types/datum.ts';
 import { displayName } from '../types/sql-type.ts';

@@ -27,7 +27,7 @@ import { typesOf } from '../catalog/type-names.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { foldScalar, foldCheapParts } from './fold.ts';
-import type { Expr } from '../parser/ast.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 import { SYSTEM_ONLY } from '../catalog/collations.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';

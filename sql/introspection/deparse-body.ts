@@ -7,10 +7,10 @@ import { outputName } from '../binder/queries/output-name.ts';
 import type { Descriptor, ViewUse } from '../catalog/descriptors.ts';
 import { asRelation, columnsByName } from '../catalog/descriptors.ts';
 import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines.ts';
-import type { OnConflict, RowStatement, SetItem, TargetColumn } from '../parser/ast-change.ts';
-import type { Expr, FromItem, Query, QueryBody } from '../parser/ast.ts';
-import { deparseExpression } from '../parser/print-pretty.ts';
-import { printDataStatement } from '../parser/print-change.ts';
+import type { OnConflict, RowStatement, SetItem, TargetColumn } from '../parser/ast/ast-change.ts';
+import type { Expr, FromItem, Query, QueryBody } from '../parser/ast/ast.ts';
+import { deparseExpression } from '../parser/print/print-pretty.ts';
+import { printDataStatement } from '../parser/print/print-change.ts';
 import { withCurrentNames } from './deparse-view.ts';
 
 type Find = (id: number) => Descriptor | undefined;

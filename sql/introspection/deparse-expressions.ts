@@ -2,14 +2,14 @@
  * Deparses defaults and domain checks in PostgreSQL's format. The format matters because clients infer a default's type
  * from its text.
  */
-import type { Expr } from '../parser/ast.ts';
-import { columnNames } from '../parser/column-names.ts';
+import type { Expr } from '../parser/ast/ast.ts';
+import { columnNames } from '../parser/ast/column-names.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { printExpression, quoteLiteral } from '../parser/print.ts';
+import { printExpression, quoteLiteral } from '../parser/print/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 import { writtenType } from '../catalog/type-names.ts';
-import { deparseExpression } from '../parser/print-pretty.ts';
+import { deparseExpression } from '../parser/print/print-pretty.ts';
 import type { DomainCheck } from '../types/user-types.ts';
 import { withoutDomain } from '../types/sql-type.ts';
 import type { RoutineParameter } from '../catalog/routines.ts';

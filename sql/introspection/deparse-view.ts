@@ -1,9 +1,9 @@
 /**
  * Deparses a view's query with the current names of the objects that it uses, so that the text can recreate the view.
  */
-import type { Expr, FunctionCall, TableAlias, TableRef, TypeName } from '../parser/ast.ts';
-import { printQuery } from '../parser/print.ts';
-import { fullName, regclassLiteral } from '../parser/relation-names.ts';
+import type { Expr, FunctionCall, TableAlias, TableRef, TypeName } from '../parser/ast/ast.ts';
+import { printQuery } from '../parser/print/print.ts';
+import { fullName, regclassLiteral } from '../parser/names/relation-names.ts';
 import type {
   Descriptor,
   RelationDescriptor,

@@ -1,7 +1,7 @@
 /** Looks up built-in objects by name, such as languages, tablespaces and access methods. */
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { QualifiedName } from '../parser/ast.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import { accessMethodRows, languageRows, tablespaceRows } from './server-rows.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';

@@ -7,7 +7,7 @@ import { CLASS } from '../catalog/system/oids.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ObjectAddress, ObjectIdentity } from '../functions/eval-context.ts';
-import { quoteIdentifier } from '../parser/print.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
 import { must } from '../../src/base/assert.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import { REGCLASS, REGCOLLATION, REGPROCEDURE, REGTYPE } from '../types/sql-type.ts';

@@ -10,7 +10,7 @@ import { CLASS, classOf } from '../catalog/system/oids.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { writtenType } from '../catalog/type-names.ts';
 import type { ObjectAddress, ObjectIdentity } from '../functions/eval-context.ts';
-import { quoteIdentifier } from '../parser/print.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import {

@@ -8,8 +8,8 @@ import { indexPrefix } from '../../src/base/kv/keyspace.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { foldCase } from '../parser/scanner.ts';
-import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
+import { foldCase } from '../parser/lexer/scanner.ts';
+import { quoteIdentifier, quoteLiteral } from '../parser/print/print.ts';
 import type {
   CatalogLookups,
   ObjectAddress,
@@ -33,7 +33,7 @@ import {
   typeOid,
 } from '../types/sql-type.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
-import { plainName, relationOfText, simpleNameOfText } from '../parser/relation-names.ts';
+import { plainName, relationOfText, simpleNameOfText } from '../parser/names/relation-names.ts';
 import { NO_TYPES, resolveAnyType, writtenType } from '../catalog/type-names.ts';
 import type { FindType } from '../catalog/catalog-names.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';

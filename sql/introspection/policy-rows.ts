@@ -8,9 +8,9 @@ import type {
   ViewUse,
 } from '../catalog/descriptors.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
-import type { ColumnRef, Expr, Query } from '../parser/ast.ts';
+import type { ColumnRef, Expr, Query } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { printExpression } from '../parser/print.ts';
+import { printExpression } from '../parser/print/print.ts';
 import type { RelationFacts } from './relation-facts.ts';
 import { withCurrentNames } from './deparse-view.ts';
 

@@ -7,7 +7,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { PrivilegeHooks } from '../functions/eval-context.ts';
 import { REGCLASS, REGNAMESPACE, REGPROCEDURE, REGTYPE } from '../types/sql-type.ts';
 import { databaseWithOid, requireDatabase } from '../catalog/roles/databases.ts';
-import { quoteIdentifier } from '../parser/print.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import type { Acl, AclKind } from '../catalog/roles/acl.ts';
 import {

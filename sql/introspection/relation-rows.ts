@@ -55,7 +55,7 @@ import {
   inheritedColumn,
   inheritedKey,
 } from './inheritance-rows.ts';
-import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
+import { quoteIdentifier, quoteLiteral } from '../parser/print/print.ts';
 import { isSignature } from '../catalog/called-routines.ts';
 import { typesOfIndex, typesOfPartitionKey } from '../catalog/embedded-types.ts';
 import { viewNodeTree } from './view-node-tree.ts';

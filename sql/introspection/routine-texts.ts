@@ -1,9 +1,9 @@
 /** Deparses a user-defined function or procedure into a CREATE OR REPLACE statement. */
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { ROUTINE_DEFAULTS } from '../catalog/routines.ts';
-import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
-import { parseSearchPath } from '../parser/search-path.ts';
-import { fullName } from '../parser/relation-names.ts';
+import { quoteIdentifier, quoteLiteral } from '../parser/print/print.ts';
+import { parseSearchPath } from '../parser/names/search-path.ts';
+import { fullName } from '../parser/names/relation-names.ts';
 
 /**
  * The outputs of `pg_get_function_arguments`, `pg_get_function_result` and `pg_get_function_sqlbody` for the routine.

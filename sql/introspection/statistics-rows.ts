@@ -4,7 +4,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { ownerOf } from '../catalog/roles/role-privileges.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { ColumnGroup } from '../catalog/tuning.ts';
-import { quoteIdentifier } from '../parser/print.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
 import type { RelationFacts } from './relation-facts.ts';
 import { columnNumbers } from './table-parts.ts';
 

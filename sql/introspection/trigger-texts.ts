@@ -1,10 +1,10 @@
 /** Deparses a trigger into a CREATE TRIGGER statement, for `pg_get_triggerdef`. */
 import type { TriggerDescriptor } from '../catalog/routines.ts';
-import type { TriggerEvent } from '../parser/ast-routine.ts';
+import type { TriggerEvent } from '../parser/ast/ast-routine.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { deparseExpression } from '../parser/print-pretty.ts';
-import { quoteIdentifier, quoteLiteral } from '../parser/print.ts';
-import { fullName } from '../parser/relation-names.ts';
+import { deparseExpression } from '../parser/print/print-pretty.ts';
+import { quoteIdentifier, quoteLiteral } from '../parser/print/print.ts';
+import { fullName } from '../parser/names/relation-names.ts';
 import { REGCLASS } from '../types/sql-type.ts';
 import type { DisplayNames } from './routine-lookups.ts';
 import type { RelationTrigger, SchemaSnapshot } from './schema-snapshot.ts';

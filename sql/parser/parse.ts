@@ -3,19 +3,19 @@
  * Errors are always `SqlError`, with PostgreSQL's wording and position. A text of any size or nesting depth is parsed
  * or rejected in time linear in its length.
  */
-import type { Expr } from './ast.ts';
-import type { ParsedStatement } from './ast-statement.ts';
-import { grammarChoices } from './choices.ts';
-import { Grammar, STEP_TOKENS } from './grammar.ts';
-import { scan, scanInParts } from './scanner.ts';
-import { Parameter } from './tokens.ts';
+import type { Expr } from './ast/ast.ts';
+import type { ParsedStatement } from './ast/ast-statement.ts';
+import { grammarChoices } from './grammar/choices.ts';
+import { Grammar, STEP_TOKENS } from './grammar/grammar.ts';
+import { scan, scanInParts } from './lexer/scanner.ts';
+import { Parameter } from './lexer/tokens.ts';
 import { SqlError, statementTooComplex } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Work } from '../../src/base/work.ts';
 import { runToCompletion } from '../../src/base/work.ts';
-import type { LongList, ParserInput } from './long-lists.ts';
-import { findLongLists } from './long-lists.ts';
-import type { SqlToken } from './tokens.ts';
+import type { LongList, ParserInput } from './grammar/long-lists.ts';
+import { findLongLists } from './grammar/long-lists.ts';
+import type { SqlToken } from './lexer/tokens.ts';
 
 let shared: Grammar | undefined;
 

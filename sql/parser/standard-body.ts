@@ -1,6 +1,6 @@
 /** SQL-standard routine bodies: `RETURN ...` and `BEGIN ATOMIC ... END`. */
-import { scan } from './scanner.ts';
-import { K, Semicolon } from './tokens.ts';
+import { scan } from './lexer/scanner.ts';
+import { K, Semicolon } from './lexer/tokens.ts';
 
 /** Rewrites a SQL-standard body to a plain list of statements. Each statement keeps its offset in the text. */
 export function asStatements(body: string): string {

@@ -2,10 +2,10 @@
  * Normalizes a statement for `pg_stat_statements` by replacing its constants. It works on tokens alone. Two statements
  * have the same shape if they differ only in constants, whitespace, comments and the case of unquoted words.
  */
-import { scan } from './scanner.ts';
-import * as T from './tokens.ts';
-import type { SqlToken } from './tokens.ts';
-import { K } from './tokens.ts';
+import { scan } from './lexer/scanner.ts';
+import * as T from './lexer/tokens.ts';
+import type { SqlToken } from './lexer/tokens.ts';
+import { K } from './lexer/tokens.ts';
 
 export interface StatementShape {
   /** The statement as written, with `$n` in place of each constant. */

@@ -46,10 +46,10 @@ import {
   contextOf,
   frameOf,
 } from '../compile/row-expressions.ts';
-import type { AsOf, Expr } from '../parser/ast.ts';
-import { columnNames } from '../parser/column-names.ts';
+import type { AsOf, Expr } from '../parser/ast/ast.ts';
+import { columnNames } from '../parser/ast/column-names.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { printExpression } from '../parser/print.ts';
+import { printExpression } from '../parser/print/print.ts';
 import type { Datum } from '../types/datum.ts';
 import { hasTypeDefinition } from '../types/enumeration.ts';
 import { displayName, formatType } from '../types/sql-type.ts';

@@ -3,9 +3,9 @@
  * keep their meaning.
  */
 import type { BindContext } from '../binder/bind-context.ts';
-import type { Expr, StringLiteral } from '../parser/ast.ts';
+import type { Expr, StringLiteral } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { printExpression } from '../parser/print.ts';
+import { printExpression } from '../parser/print/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { must } from '../../src/base/assert.ts';
 import { keepsLabels } from '../types/enumeration.ts';

@@ -16,8 +16,8 @@ import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines.ts';
 import { inputTypes } from '../catalog/routines.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
-import type { RowStatement } from '../parser/ast-change.ts';
-import { printDataStatement } from '../parser/print-change.ts';
+import type { RowStatement } from '../parser/ast/ast-change.ts';
+import { printDataStatement } from '../parser/print/print-change.ts';
 
 /**
  * Binds the routine's body and returns it with resolved names and its dependencies. Throws `CatalogMiss` for a name

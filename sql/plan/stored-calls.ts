@@ -34,7 +34,7 @@ import { listArray } from '../types/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import type { Execution, Plan, PlanRequest } from './statement-planner.ts';
-import type { ParsedStatement } from '../parser/ast-statement.ts';
+import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 
 /** Work limit for one call from a table's expression, including nested calls. One instruction counts as 1. */
 const WORK_MAX = 200_000;

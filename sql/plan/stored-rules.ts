@@ -9,7 +9,7 @@ import { typesEmbeddedIn } from '../catalog/embedded-types.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { isRoutineUse, resolvedBodyOf } from '../catalog/routines.ts';
 import { notSupported } from '../errors/sql-error.ts';
-import type { TableRef, WithClause } from '../parser/ast.ts';
+import type { TableRef, WithClause } from '../parser/ast/ast.ts';
 import { isCall, nodesOf } from '../routines/body-nodes.ts';
 import { typeByName } from '../types/sql-type.ts';
 

@@ -3,7 +3,7 @@ import type { RoutineCall, RoutineDescriptor } from '../catalog/routines.ts';
 import { ROUTINE_DEFAULTS } from '../catalog/routines.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Do } from '../parser/ast-routine.ts';
+import type { Do } from '../parser/ast/ast-routine.ts';
 import { VOID } from '../types/sql-type.ts';
 
 /** The routine id of DO blocks. No stored routine has this id. */

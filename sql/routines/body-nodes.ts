@@ -1,7 +1,7 @@
 /** Walks the syntax tree of a routine's body to find what it references, without binding it. */
 import { statementsOf } from '../binder/calls/inlining.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
-import type { FunctionCall } from '../parser/ast.ts';
+import type { FunctionCall } from '../parser/ast/ast.ts';
 import { bodyOf } from './compile-plpgsql.ts';
 
 /** Returns every node of the routine's syntax trees once. Throws if the body has a syntax error. */

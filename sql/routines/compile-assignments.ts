@@ -18,7 +18,7 @@ import {
 } from '../binder/changes/written-parts.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Expr } from '../parser/ast.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 import type { Command, Target } from '../parser/plpgsql/ast-plpgsql.ts';
 import { checkCount, listArray } from '../types/array.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';

@@ -7,7 +7,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { DeclareCursor, FetchCursor, Statement } from '../parser/ast-statement.ts';
+import type { DeclareCursor, FetchCursor, Statement } from '../parser/ast/ast-statement.ts';
 import type { Command, CursorCall, RowSource } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Variable } from '../parser/plpgsql/names.ts';
 import { listArray } from '../types/array.ts';

@@ -7,7 +7,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { bindProcedureCall } from '../binder/calls/routine-calls.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Expr, FunctionCall } from '../parser/ast.ts';
+import type { Expr, FunctionCall } from '../parser/ast/ast.ts';
 import type { Command, Into, RowSource, Sql, Target } from '../parser/plpgsql/ast-plpgsql.ts';
 import { findVariable } from '../parser/plpgsql/names.ts';
 import type { ArrayValue } from '../types/datum.ts';

@@ -14,7 +14,7 @@ import { NO_ROW } from '../compile/frame.ts';
 import { compileOffloading, frameOf } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Expr } from '../parser/ast.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import { SELECT } from '../parser/plpgsql/body-reader.ts';
 import type { Datum } from '../types/datum.ts';

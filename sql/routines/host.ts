@@ -12,7 +12,7 @@ import type { Variables } from '../binder/variables.ts';
 import type { RoutineCall } from '../catalog/routines.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import type { ParsedStatement } from '../parser/ast-statement.ts';
+import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 import type { Plan } from '../plan/statement-planner.ts';
 import type { Notice } from '../session/session-api.ts';
 import type { Datum, Row } from '../types/datum.ts';

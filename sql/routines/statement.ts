@@ -5,7 +5,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { Variables } from '../binder/variables.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import type { Statement } from '../parser/ast-statement.ts';
+import type { Statement } from '../parser/ast/ast-statement.ts';
 import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Names } from '../parser/plpgsql/names.ts';
 import { findVariable, nameOfSlot, withName } from '../parser/plpgsql/names.ts';

@@ -3,7 +3,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { TableConstraint } from '../parser/ast-schema.ts';
+import type { TableConstraint } from '../parser/ast/ast-schema.ts';
 import { addConstraint } from './create-table.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';

@@ -5,7 +5,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isIntegerType } from '../types/sql-type.ts';
 import { addOwnedSequence } from './column-defaults.ts';

@@ -2,9 +2,9 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError, undefinedColumn } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Expr } from '../parser/ast.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { printExpression } from '../parser/print.ts';
+import { printExpression } from '../parser/print/print.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { usesColumn } from '../catalog/index-parts.ts';

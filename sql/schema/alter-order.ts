@@ -1,5 +1,5 @@
 /** Determines the order in which the actions of one ALTER TABLE run. */
-import type { AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
 
 /** The passes, in PostgreSQL's order. Actions within a pass run in their written order. */
 const PASSES = [

@@ -5,7 +5,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AlterTable, AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTable, AlterTableAction } from '../parser/ast/ast-schema.ts';
 import { addIdentity, dropIdentity, refuseDefault, setIdentity } from './alter-identity.ts';
 import {
   renameColumn,

@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import type { AlterTableAction, TableConstraint } from '../parser/ast-schema.ts';
+import type { AlterTableAction, TableConstraint } from '../parser/ast/ast-schema.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { Datum } from '../types/datum.ts';
 import type { CheckDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';

@@ -16,8 +16,8 @@ import type {
   CreateCollation,
   Drop,
   StorageParameter,
-} from '../parser/ast-schema.ts';
-import type { QualifiedName } from '../parser/ast.ts';
+} from '../parser/ast/ast-schema.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
 import { checkLocale } from '../types/collation.ts';
 import { TEXT } from '../types/sql-type.ts';
 import { dropColumn } from './dependent-columns.ts';

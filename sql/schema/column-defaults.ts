@@ -3,15 +3,15 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../catalog/descriptors.ts';
 import type { TableBuilder } from '../catalog/table-builder.ts';
-import type { SequenceOption } from '../parser/ast-schema.ts';
-import type { Expr } from '../parser/ast.ts';
-import { quoteLiteral } from '../parser/print.ts';
+import type { SequenceOption } from '../parser/ast/ast-schema.ts';
+import type { Expr } from '../parser/ast/ast.ts';
+import { quoteLiteral } from '../parser/print/print.ts';
 import { withModifier } from '../types/sql-type.ts';
 import { typesNamedIn } from './named-types.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { createOwnedSequence } from './sequence-change.ts';
 import { addUse, linkDefault, sequencesInDefault } from './sequence-uses.ts';
-import { fullName } from '../parser/relation-names.ts';
+import { fullName } from '../parser/names/relation-names.ts';
 
 /**
  * Sets a column's default and returns the changed column. An undefined `expr` removes the default, and so does NULL

@@ -5,8 +5,8 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError, notSupported, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { QualifiedName } from '../parser/ast.ts';
-import type { Comment } from '../parser/ast-statement.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
+import type { Comment } from '../parser/ast/ast-statement.ts';
 import type { ViewDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import { commentOnCollation } from './collations.ts';

@@ -4,7 +4,7 @@ import type { Attribute, TypeDescriptor } from '../catalog/descriptors.ts';
 import { resolveAnyType } from '../catalog/type-names.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AttributeChange, AttributeDefinition } from '../parser/ast-types.ts';
+import type { AttributeChange, AttributeDefinition } from '../parser/ast/ast-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { categoryOf, displayName } from '../types/sql-type.ts';
 import { collatedType } from './create-table.ts';

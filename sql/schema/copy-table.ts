@@ -15,7 +15,7 @@ import type { TableBuilder } from '../catalog/table-builder.ts';
 import { outputName } from '../binder/queries/output-name.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { LikeClause, LikeOption, SequenceOption } from '../parser/ast-schema.ts';
+import type { LikeClause, LikeOption, SequenceOption } from '../parser/ast/ast-schema.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import { addOwnedSequence, copyDefault } from './column-defaults.ts';

@@ -1,6 +1,6 @@
 /** CREATE INDEX and CREATE SCHEMA. */
 import type { Steps } from '../../src/base/steps.ts';
-import type { CreateIndex, CreateSchema } from '../parser/ast-schema.ts';
+import type { CreateIndex, CreateSchema } from '../parser/ast/ast-schema.ts';
 import { noteBuild } from './index-build.ts';
 import { indexConditionOf, indexColumnsOf, namesOfElements } from './index-columns.ts';
 import { requireFreeSchemaName } from './rename-schema.ts';

@@ -12,8 +12,8 @@ import type {
   LikeClause,
   TableConstraint,
   UniqueConstraint,
-} from '../parser/ast-schema.ts';
-import type { Expr, QualifiedName } from '../parser/ast.ts';
+} from '../parser/ast/ast-schema.ts';
+import type { Expr, QualifiedName } from '../parser/ast/ast.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isIntegerType } from '../types/sql-type.ts';
 import { collationFor } from '../catalog/collations.ts';
@@ -42,7 +42,7 @@ import {
 } from './storage-parameters.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { NO_TYPES, resolveTypeName, serialType } from '../catalog/type-names.ts';
-import { printExpression } from '../parser/print.ts';
+import { printExpression } from '../parser/print/print.ts';
 import { checkGenerated } from './generated-columns.ts';
 import { indexOptionsOf } from './index-options.ts';
 import { exclusionIndexOf } from './exclusion.ts';

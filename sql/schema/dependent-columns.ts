@@ -3,7 +3,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { alterTable } from './alter-table.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import type { AlterTable, AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTable, AlterTableAction } from '../parser/ast/ast-schema.ts';
 import { withTypeDetached } from './typed-tables.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
 import { dropReader, readersAsDependents } from './view-changes.ts';

@@ -4,9 +4,9 @@ import { wait } from '../../src/base/steps.ts';
 import { isFixedOid } from '../types/enumeration.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Truncate } from '../parser/ast-change.ts';
-import type { QualifiedName } from '../parser/ast.ts';
-import type { Drop } from '../parser/ast-schema.ts';
+import type { Truncate } from '../parser/ast/ast-change.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
+import type { Drop } from '../parser/ast/ast-schema.ts';
 import type {
   SequenceDescriptor,
   TableDescriptor,

@@ -8,7 +8,7 @@ import type { IndexMethod, OperatorClass } from '../catalog/operator-classes.ts'
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
-import type { ExcludeConstraint } from '../parser/ast-schema.ts';
+import type { ExcludeConstraint } from '../parser/ast/ast-schema.ts';
 import { displayName } from '../types/sql-type.ts';
 import { timingOf } from './foreign-keys.ts';
 import { indexConditionOf, indexColumnsOf } from './index-columns.ts';

@@ -6,7 +6,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { TYPES_OF_EXTENSIONS } from '../types/enumeration.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { CreateExtension, DropExtension } from '../parser/ast-schema.ts';
+import type { CreateExtension, DropExtension } from '../parser/ast/ast-schema.ts';
 import type { TypeDescriptor } from '../catalog/descriptors.ts';
 import { dropDependents } from './dependents.ts';
 import { createTypeOfExtension } from './user-types.ts';

@@ -7,7 +7,7 @@ import { collationOf } from '../catalog/system/type-facts.ts';
 import { INDEX_COLUMNS_MAX } from '../catalog/table-builder.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { IndexElement } from '../parser/ast-change.ts';
+import type { IndexElement } from '../parser/ast/ast-change.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { findCollation } from './find-collation.ts';
 import type { SchemaEditor } from './schema-change.ts';
@@ -18,7 +18,7 @@ import { typesNamedTransitively } from './named-types.ts';
 import { withConfigurations } from './search-lookup.ts';
 import { withEmbeddedTypes } from '../catalog/embedded-types.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
-import type { Expr } from '../parser/ast.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 
 export function* indexColumnsOf(
   editor: SchemaEditor,

@@ -9,8 +9,8 @@ import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { METHOD_OIDS, noOperatorClass, operatorClassFor } from '../catalog/operator-classes.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { IndexElement } from '../parser/ast-change.ts';
-import type { CreateIndex, StorageParameter } from '../parser/ast-schema.ts';
+import type { IndexElement } from '../parser/ast/ast-change.ts';
+import type { CreateIndex, StorageParameter } from '../parser/ast/ast-schema.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import {

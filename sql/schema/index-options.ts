@@ -5,7 +5,7 @@ import type { TableBuilder } from '../catalog/table-builder.ts';
 import { INDEX_COLUMNS_MAX } from '../catalog/table-builder.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { CreateIndex, ExcludeConstraint, UniqueConstraint } from '../parser/ast-schema.ts';
+import type { CreateIndex, ExcludeConstraint, UniqueConstraint } from '../parser/ast/ast-schema.ts';
 import { timingOf } from './foreign-keys.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { checkIndexParameters, checkTablespace, parameterTexts } from './storage-parameters.ts';

@@ -7,7 +7,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { childIdsOf, isPartitioned } from '../catalog/inheritance-tree.ts';
-import type { AlterTable, AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTable, AlterTableAction } from '../parser/ast/ast-schema.ts';
 import { alterTable, applyInOrder, requireAlterable } from './alter-table.ts';
 import type { Alteration } from './alteration.ts';
 import { alterWith } from './alteration.ts';

@@ -5,7 +5,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { CheckDescriptor } from '../catalog/descriptors.ts';
 import { isPartition } from '../catalog/inheritance-tree.ts';
-import type { CheckConstraint } from '../parser/ast-schema.ts';
+import type { CheckConstraint } from '../parser/ast/ast-schema.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { withEmbeddedTypes } from '../catalog/embedded-types.ts';
 import { SqlError } from '../errors/sql-error.ts';

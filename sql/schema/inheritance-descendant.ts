@@ -7,7 +7,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { CheckDescriptor, ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isPartition } from '../catalog/inheritance-tree.ts';
 import { serialType } from '../catalog/type-names.ts';
-import type { AlterTableAction, ColumnConstraint } from '../parser/ast-schema.ts';
+import type { AlterTableAction, ColumnConstraint } from '../parser/ast/ast-schema.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { applyAction, applyInOrder } from './alter-table.ts';
 import type { Action, Alteration } from './alteration.ts';

@@ -4,7 +4,7 @@ import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.t
 import { childIdsOf, isPartition, isPartitioned } from '../catalog/inheritance-tree.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
 import { descendantsOf, parentsOf } from './inheritance-links.ts';
 import {
   invalidTable,

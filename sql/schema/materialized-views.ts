@@ -11,9 +11,9 @@ import { TEMPORARY_SCHEMA, isTemporaryId } from '../catalog/temporary/temporary-
 import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
 import { canMatchRowsBy } from '../exec/tables/refresh-rows.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { CreateTableAs } from '../parser/ast-schema.ts';
-import type { Refresh } from '../parser/ast-maintenance.ts';
-import { printQuery } from '../parser/print.ts';
+import type { CreateTableAs } from '../parser/ast/ast-schema.ts';
+import type { Refresh } from '../parser/ast/ast-maintenance.ts';
+import { printQuery } from '../parser/print/print.ts';
 import { beginTable, storeNewTable } from './create-table.ts';
 import { withNames } from './create-view.ts';
 import { withNamesInTxn } from './names-in-txn.ts';

@@ -3,7 +3,7 @@
  * expression.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import type { Expr, FunctionCall, TypeName } from '../parser/ast.ts';
+import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
 import { typeOid } from '../types/sql-type.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-change.ts';

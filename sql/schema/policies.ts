@@ -13,9 +13,9 @@ import type {
   DropPolicy,
   PolicyCommand,
   PolicyStatement,
-} from '../parser/ast-policy.ts';
-import type { AlterTableAction } from '../parser/ast-schema.ts';
-import type { QualifiedName } from '../parser/ast.ts';
+} from '../parser/ast/ast-policy.ts';
+import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
 import type { Dependent } from './dependents.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import { requireRole } from './roles/role-names.ts';

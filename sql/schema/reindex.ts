@@ -9,7 +9,7 @@ import { databaseWithOid } from '../catalog/roles/databases.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Cluster, Reindex } from '../parser/ast-maintenance.ts';
+import type { Cluster, Reindex } from '../parser/ast/ast-maintenance.ts';
 import { descendantsOf, tableWithId } from './inheritance-links.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { clusterOn } from './table-tuning.ts';

@@ -5,7 +5,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { RenameSchema } from '../parser/ast-schema.ts';
+import type { RenameSchema } from '../parser/ast/ast-schema.ts';
 import { alterTable } from './alter-table.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { alterCollation } from './collations.ts';

@@ -2,9 +2,9 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { CreateSchema } from '../parser/ast-schema.ts';
-import type { Statement } from '../parser/ast-statement.ts';
-import type { QualifiedName } from '../parser/ast.ts';
+import type { CreateSchema } from '../parser/ast/ast-schema.ts';
+import type { Statement } from '../parser/ast/ast-statement.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
 import { createSchema } from './create-objects.ts';
 import { SchemaEditor } from './schema-change.ts';
 

@@ -6,7 +6,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { QualifiedName, TypeName } from '../parser/ast.ts';
+import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
 import type { NameEntry } from '../catalog/descriptor-codec.ts';
 import type {
   CollationDescriptor,

@@ -10,7 +10,7 @@ import type { Configuration, Dictionary } from '../functions/search/configuratio
 import { hasStopWords } from '../functions/search/stop-words.ts';
 import type { TokenKind } from '../functions/search/tokens.ts';
 import { KINDS_IN_ORDER } from '../functions/search/tokens.ts';
-import type { MappingChange, SearchOption } from '../parser/ast-search.ts';
+import type { MappingChange, SearchOption } from '../parser/ast/ast-search.ts';
 import { SHIPPED_DICTIONARIES } from '../types/search/shipped.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import {

@@ -13,8 +13,8 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
 import { CONFIGURATIONS, DICTIONARIES } from '../functions/search/configurations.ts';
-import type { SearchObjectType } from '../parser/ast-search.ts';
-import type { Expr } from '../parser/ast.ts';
+import type { SearchObjectType } from '../parser/ast/ast-search.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 import { SHIPPED_CONFIGURATIONS, SHIPPED_DICTIONARIES } from '../types/search/shipped.ts';
 import type { SchemaEditor } from './schema-change.ts';
 

@@ -14,9 +14,13 @@ import {
 } from '../catalog/search-objects.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Drop, ObjectMove } from '../parser/ast-schema.ts';
-import type { SearchObjectType, SearchOption, TextSearchStatement } from '../parser/ast-search.ts';
-import type { QualifiedName } from '../parser/ast.ts';
+import type { Drop, ObjectMove } from '../parser/ast/ast-schema.ts';
+import type {
+  SearchObjectType,
+  SearchOption,
+  TextSearchStatement,
+} from '../parser/ast/ast-search.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
 import { dropColumn } from './dependent-columns.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';

@@ -2,7 +2,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError, notSupported, syntaxError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AlterSequence, CreateSequence, SequenceOption } from '../parser/ast-schema.ts';
+import type { AlterSequence, CreateSequence, SequenceOption } from '../parser/ast/ast-schema.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { INT8, displayName, isIntegerType } from '../types/sql-type.ts';
 import type { ColumnDescriptor, ColumnPlace, SequenceDescriptor } from '../catalog/descriptors.ts';
@@ -12,7 +12,7 @@ import { ownerOf } from '../catalog/roles/role-privileges.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { writtenName } from './schema-names.ts';
 import { renameInDefaults, usersOf } from './sequence-uses.ts';
-import { relationOfText } from '../parser/relation-names.ts';
+import { relationOfText } from '../parser/names/relation-names.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { NO_TYPES, resolveTypeName } from '../catalog/type-names.ts';
 import { schemaOfNew } from './temporary-objects.ts';

@@ -7,16 +7,16 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { undefinedTable } from '../errors/sql-error.ts';
-import type { Expr } from '../parser/ast.ts';
+import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { printExpression } from '../parser/print.ts';
+import { printExpression } from '../parser/print/print.ts';
 import {
   SEQUENCE_FUNCTIONS,
   fullName,
   plainName,
   regclassLiteral,
   relationOfText,
-} from '../parser/relation-names.ts';
+} from '../parser/names/relation-names.ts';
 import type {
   ColumnDescriptor,
   SequenceDescriptor,

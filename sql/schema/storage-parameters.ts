@@ -5,7 +5,7 @@
  */
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { StorageParameter } from '../parser/ast-schema.ts';
+import type { StorageParameter } from '../parser/ast/ast-schema.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { IndexMethod } from '../catalog/operator-classes.ts';
 import { booleanOf } from '../catalog/view-options.ts';

@@ -3,7 +3,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor, ViewColumn } from '../catalog/descriptors.ts';
 import { SqlError, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { CreateTableAs } from '../parser/ast-schema.ts';
+import type { CreateTableAs } from '../parser/ast/ast-schema.ts';
 import { formatType, hasFields } from '../types/sql-type.ts';
 import { beginTable, storeNewTable } from './create-table.ts';
 import { checkColumnType } from './roles/type-usage.ts';

@@ -4,8 +4,8 @@ import type { TableDescriptor, TableTraits } from '../catalog/descriptors.ts';
 import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { CreateTable } from '../parser/ast-schema.ts';
-import type { QualifiedName } from '../parser/ast.ts';
+import type { CreateTable } from '../parser/ast/ast-schema.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
 /**

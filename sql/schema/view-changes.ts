@@ -5,7 +5,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
 import { sqlWithNames } from './create-view.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';

@@ -5,7 +5,7 @@ import type { ViewDescriptor } from '../catalog/descriptors.ts';
 import { rejectTemporaryDependency } from '../catalog/temporary/temporary-checks.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AlterTableAction } from '../parser/ast-schema.ts';
+import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
 import { withModifier } from '../types/sql-type.ts';
 import { viewOptionsOf } from './create-view.ts';
 import type { SchemaEditor } from './schema-change.ts';

@@ -40,7 +40,7 @@ import type { SequenceReserves } from './sequences/sequence-reserves.ts';
 import { SequenceState } from './sequences/sequence-state.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
-import type { ParsedStatement } from '../parser/ast-statement.ts';
+import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 import type {
   ClientRules,
   Notice,

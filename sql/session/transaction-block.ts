@@ -23,7 +23,7 @@ import type { SessionPortals } from './session-portals.ts';
 import type { ReportedTransaction } from './session-context.ts';
 import type { Settings, SettingsMark } from './settings/settings.ts';
 import { ChangeCounts } from '../statistics/change-counts.ts';
-import type { TransactionModes } from '../parser/ast-statement.ts';
+import type { TransactionModes } from '../parser/ast/ast-statement.ts';
 import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import { TemporaryTxn } from './temporary-txn.ts';
 import type { SessionMemory } from './session-memory.ts';

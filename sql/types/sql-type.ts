@@ -5,7 +5,7 @@
  */
 import { assert, must } from '../../src/base/assert.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import { quoteIdentifier } from '../parser/print.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
 import type { TypeCollation } from './collation.ts';
 import { CITEXT_OID, ENUM_ARRAY_OID_OFFSET, isFixedOid, isCatalogType } from './enumeration.ts';
 import type { Enumeration } from './enumeration.ts';

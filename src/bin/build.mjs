@@ -16,7 +16,7 @@ export async function buildAll(root) {
   rmSync(dist, { recursive: true, force: true });
   buildModules(root, sourcesIn(root));
   buildTypes(root, 'src/testing/index.ts');
-  await settleChoices(path.join(dist, 'sql/parser/choices.js'));
+  await settleChoices(path.join(dist, 'sql/parser/grammar/choices.js'));
   const standIns = await buildScripts(dist);
   await joinCommandLine(path.join(dist, 'src/bin/quorate.js'), standIns);
   await buildPage(root);

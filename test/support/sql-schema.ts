@@ -16,7 +16,7 @@ import { ObjectIds } from '../../sql/schema/object-ids.ts';
 import { TxnCatalog } from '../../sql/catalog/txn-catalog.ts';
 import { TableRewrite } from '../../sql/exec/tables/table-rewrite.ts';
 import { parseStatements } from '../../sql/parser/parse.ts';
-import { printExpression } from '../../sql/parser/print.ts';
+import { printExpression } from '../../sql/parser/print/print.ts';
 import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';
 import type { LocalKv } from './local-kv.ts';
 import { createSchemaWith } from '../../sql/schema/schema-elements.ts';

@@ -26,7 +26,7 @@ import {
   isWindowFunctionName,
   resolveWindowFunction,
 } from '../../functions/windows/window-functions.ts';
-import type { FunctionCall, SqlValueFunction } from '../../parser/ast.ts';
+import type { FunctionCall, SqlValueFunction } from '../../parser/ast/ast.ts';
 import { INT4, TEXT, displayName, isArrayType, typeByName } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import {
@@ -64,7 +64,7 @@ import type { ResolveAggregate } from './user-aggregates-operators.ts';
 import { bindUserAggregate, meansAggregate } from './user-aggregates-operators.ts';
 import { withConfiguration } from './search-calls.ts';
 import { bindSequenceName } from './sequence-calls.ts';
-import { SEQUENCE_FUNCTIONS } from '../../parser/relation-names.ts';
+import { SEQUENCE_FUNCTIONS } from '../../parser/names/relation-names.ts';
 
 export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const ofRoutines = (routines: readonly RoutineDescriptor[]): Scalar => {

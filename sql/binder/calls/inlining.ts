@@ -14,9 +14,9 @@ import {
 import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
 import { isInput, labelOf, resolvedBodyOf } from '../../catalog/routines.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
-import type { RowStatement } from '../../parser/ast-change.ts';
-import type { Expr, Query } from '../../parser/ast.ts';
-import type { ParsedStatement, Statement } from '../../parser/ast-statement.ts';
+import type { RowStatement } from '../../parser/ast/ast-change.ts';
+import type { Expr, Query } from '../../parser/ast/ast.ts';
+import type { ParsedStatement, Statement } from '../../parser/ast/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import { parseBody } from '../../parser/plpgsql/parse-body.ts';
 import { asStatements } from '../../parser/standard-body.ts';

@@ -2,7 +2,7 @@
 import { undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { parameterNames } from '../../functions/parameter-names.ts';
-import type { Expr, FunctionCall } from '../../parser/ast.ts';
+import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 
 export function argumentsInOrder(ctx: BindContext, call: FunctionCall): readonly Expr[] {

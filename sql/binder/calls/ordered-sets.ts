@@ -15,7 +15,7 @@ import {
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import { resolveFunction } from '../../functions/scalar-functions.ts';
 import { resolveWindowFunction } from '../../functions/windows/window-functions.ts';
-import type { FunctionCall, SortItem } from '../../parser/ast.ts';
+import type { FunctionCall, SortItem } from '../../parser/ast/ast.ts';
 import { TEXT, displayName } from '../../types/sql-type.ts';
 import type { Placed } from '../expressions/coerce.ts';
 import {

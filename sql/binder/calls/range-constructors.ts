@@ -8,7 +8,7 @@ import { undefinedFunction } from '../../errors/sql-error.ts';
 import { constructorsOf } from '../../functions/groups/ranges.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import { withVariadicArray } from '../../functions/variadic.ts';
-import type { FunctionCall } from '../../parser/ast.ts';
+import type { FunctionCall } from '../../parser/ast/ast.ts';
 import { displayName, multirangeTypeOf } from '../../types/sql-type.ts';
 import { callOf } from './call-of.ts';
 import { coerceArgument } from '../expressions/coerce.ts';

@@ -17,7 +17,7 @@ import { extensionOfFunction } from '../../functions/extension-functions.ts';
 import type { ResolvedSetFunction } from '../../functions/function-types.ts';
 import { isScalarFunctionName, isSetFunctionName } from '../../functions/scalar-functions.ts';
 import { isWindowFunctionName } from '../../functions/windows/window-functions.ts';
-import type { Expr, FunctionCall, FunctionTable } from '../../parser/ast.ts';
+import type { Expr, FunctionCall, FunctionTable } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { listArray } from '../../types/array.ts';
 import type { ArrayValue } from '../../types/datum.ts';

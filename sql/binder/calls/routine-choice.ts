@@ -11,7 +11,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { resolveResultType } from '../../functions/polymorphic-types.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
-import type { FunctionCall } from '../../parser/ast.ts';
+import type { FunctionCall } from '../../parser/ast/ast.ts';
 import { hasTypeDefinition } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { RECORD, catalogNameOf, displayName, elementOf } from '../../types/sql-type.ts';

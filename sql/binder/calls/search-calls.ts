@@ -4,9 +4,9 @@
  */
 import type { Scalar } from '../../algebra/scalar.ts';
 import { DefinedConfiguration } from '../../functions/search/lookup.ts';
-import type { Expr, StringLiteral } from '../../parser/ast.ts';
-import { splitNames } from '../../parser/name-lists.ts';
-import { quoteIdentifier } from '../../parser/print.ts';
+import type { Expr, StringLiteral } from '../../parser/ast/ast.ts';
+import { splitNames } from '../../parser/names/name-lists.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
 import { shippedOid } from '../../types/search/shipped.ts';
 import { REGCONFIG } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';

@@ -12,7 +12,7 @@ import { columnsIn, hasSideEffects, isVolatile, someScalar } from '../../algebra
 import { isPopulateRecord } from '../../functions/json/json-records.ts';
 import { resolveSetFunction } from '../../functions/scalar-functions.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
-import type { FunctionCall } from '../../parser/ast.ts';
+import type { FunctionCall } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { callOf } from './call-of.ts';

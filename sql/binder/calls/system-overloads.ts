@@ -10,7 +10,7 @@ import type { Overload } from '../../functions/resolve-overload.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import { functionSignatures } from '../../functions/scalar-functions.ts';
 import { windowSignatures } from '../../functions/windows/window-functions.ts';
-import type { FunctionCall } from '../../parser/ast.ts';
+import type { FunctionCall } from '../../parser/ast/ast.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isUnknown } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';

@@ -13,7 +13,7 @@ import { SqlError, undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
-import type { BinaryOperation, Expr, FunctionCall, UnaryOperation } from '../../parser/ast.ts';
+import type { BinaryOperation, Expr, FunctionCall, UnaryOperation } from '../../parser/ast/ast.ts';
 import { listArray } from '../../types/array.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN, recordOf } from '../../types/sql-type.ts';

@@ -1,6 +1,6 @@
 /** Dispatches a data-modifying statement to the binder for its kind. */
 import type { Change } from '../../algebra/change.ts';
-import type { RowStatement } from '../../parser/ast-change.ts';
+import type { RowStatement } from '../../parser/ast/ast-change.ts';
 import type { BindContext } from '../bind-context.ts';
 import type { Bound } from './changes.ts';
 import { bindDelete, bindUpdate } from './changes.ts';

@@ -10,8 +10,8 @@ import type {
 } from '../../catalog/descriptors.ts';
 import { SqlError, undefinedColumn } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { IndexElement, Insert, OnConflict } from '../../parser/ast-change.ts';
-import type { Expr, Query, Values } from '../../parser/ast.ts';
+import type { IndexElement, Insert, OnConflict } from '../../parser/ast/ast-change.ts';
+import type { Expr, Query, Values } from '../../parser/ast/ast.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { withPartWritten } from './written-parts.ts';
 import { withDomainChecks } from '../expressions/domain-values.ts';

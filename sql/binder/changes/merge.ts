@@ -7,7 +7,7 @@ import type { JoinRel } from '../../algebra/rel.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { SqlError, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Merge, MergeCase } from '../../parser/ast-change.ts';
+import type { Merge, MergeCase } from '../../parser/ast/ast-change.ts';
 import type { BindContext } from '../bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
 import { bindChangeTarget } from './change-targets.ts';

@@ -4,7 +4,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { isAggregateName } from '../../functions/aggregates/aggregates.ts';
 import { isSetFunctionName } from '../../functions/scalar-functions.ts';
-import type { Expr, FunctionCall, Query, Select, TableRef } from '../../parser/ast.ts';
+import type { Expr, FunctionCall, Query, Select, TableRef } from '../../parser/ast/ast.ts';
 import { queryOf } from '../queries/views.ts';
 
 export type ChangeKind = 'insert' | 'update' | 'delete';

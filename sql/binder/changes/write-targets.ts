@@ -4,8 +4,8 @@
  */
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
-import type { TargetColumn } from '../../parser/ast-change.ts';
-import type { Expr } from '../../parser/ast.ts';
+import type { TargetColumn } from '../../parser/ast/ast-change.ts';
+import type { Expr } from '../../parser/ast/ast.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isPartOfColumn, writtenField, writtenPartType } from './written-parts.ts';
 import type { BindContext } from '../bind-context.ts';

@@ -5,7 +5,7 @@
 import { SqlError, datatypeMismatch } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ConstantScalar, Scalar } from '../../algebra/scalar.ts';
-import type { NumberLiteral } from '../../parser/ast.ts';
+import type { NumberLiteral } from '../../parser/ast/ast.ts';
 import type { Cast, CastContext } from '../../types/casts.ts';
 import { commonType, findCast, rowCastMismatch } from '../../types/casts.ts';
 import type { Datum } from '../../types/datum.ts';

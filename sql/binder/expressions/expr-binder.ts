@@ -6,7 +6,7 @@ import type { BinaryScalar, Scalar } from '../../algebra/scalar.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { resolveBinary } from '../../functions/operators/operators.ts';
-import type { Expr, SortItem } from '../../parser/ast.ts';
+import type { Expr, SortItem } from '../../parser/ast/ast.ts';
 import { incomparable, isComparable } from '../../types/compare.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';

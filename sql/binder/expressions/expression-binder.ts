@@ -17,7 +17,7 @@ import type {
   LogicalOperation,
   NullIf,
   UnaryOperation,
-} from '../../parser/ast.ts';
+} from '../../parser/ast/ast.ts';
 import { BOOL, UNKNOWN, isArrayType, withoutDomain } from '../../types/sql-type.ts';
 import { bindArray, bindArrayQuery, bindSubscripts } from './arrays.ts';
 import type { BindContext } from '../bind-context.ts';

@@ -3,7 +3,7 @@
  * expression is a call of function `a` on the row or value.
  */
 import type { Scalar } from '../../algebra/scalar.ts';
-import type { ColumnRef, Expr, FieldAccess, FunctionCall } from '../../parser/ast.ts';
+import type { ColumnRef, Expr, FieldAccess, FunctionCall } from '../../parser/ast/ast.ts';
 import { columnScalar } from '../bind-context.ts';
 import { tryFunctionOf } from '../calls/calls.ts';
 import type { ExprBinder } from './expr-binder.ts';

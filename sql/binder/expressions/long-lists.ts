@@ -7,7 +7,7 @@
 import type { Work } from '../../../src/base/work.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { operandsOf } from '../../algebra/walk.ts';
-import type { Expr } from '../../parser/ast.ts';
+import type { Expr } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 
 /** Minimum number of VALUES rows or IN items in a long list. */

@@ -20,7 +20,7 @@ import type {
   Query,
   ScalarSubquery,
   RowConstructor,
-} from '../../parser/ast.ts';
+} from '../../parser/ast/ast.ts';
 import { commonType } from '../../types/casts.ts';
 import { BOOL, BYTEA, TEXT, displayName, isArrayType, withModifier } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';

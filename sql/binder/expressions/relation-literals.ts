@@ -3,7 +3,7 @@
  * resolved when the text is stored, like a name in FROM. In any other statement it is looked up when the statement runs.
  */
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
-import { relationOfText } from '../../parser/relation-names.ts';
+import { relationOfText } from '../../parser/names/relation-names.ts';
 import type { BindContext } from '../bind-context.ts';
 
 /**

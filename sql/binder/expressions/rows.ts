@@ -3,7 +3,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
-import type { Expr, FieldAccess, RowConstructor, TypeName } from '../../parser/ast.ts';
+import type { Expr, FieldAccess, RowConstructor, TypeName } from '../../parser/ast/ast.ts';
 import { typeOfDescriptor } from '../../catalog/row-types.ts';
 import { resolveTypeName } from '../../catalog/type-names.ts';
 import { listArray } from '../../types/array.ts';

@@ -1,6 +1,6 @@
 /** Binds user-defined casts. They are considered only if no built-in cast applies in the cast context. */
 import type { Scalar } from '../../algebra/scalar.ts';
-import { CAST_NAME } from '../../parser/ast-derived.ts';
+import { CAST_NAME } from '../../parser/ast/ast-derived.ts';
 import type { CastContext } from '../../types/casts.ts';
 import { isAllowedIn, mustFindCast } from '../../types/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';

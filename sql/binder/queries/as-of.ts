@@ -6,7 +6,7 @@
 import type { Scalar } from '../../algebra/scalar.ts';
 import { hasSubquery, isVolatile, mayWait } from '../../algebra/walk.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { AsOf, QueryBody } from '../../parser/ast.ts';
+import type { AsOf, QueryBody } from '../../parser/ast/ast.ts';
 import { displayName, TEXT, TIMESTAMPTZ } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { tryCoerce } from '../expressions/coerce.ts';

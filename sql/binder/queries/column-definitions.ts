@@ -6,7 +6,7 @@ import { resolveTypeName } from '../../catalog/type-names.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ResolvedSetFunction } from '../../functions/function-types.ts';
-import type { FunctionTable } from '../../parser/ast.ts';
+import type { FunctionTable } from '../../parser/ast/ast.ts';
 import { displayName, fieldsOf, recordOf } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';

@@ -10,7 +10,7 @@ import type { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { singleRowCall } from '../calls/set-calls.ts';
 import { isSetFunctionName, resolveSetFunction } from '../../functions/scalar-functions.ts';
-import type { FunctionCall, FunctionTable, RowsFrom, TableFunction } from '../../parser/ast.ts';
+import type { FunctionCall, FunctionTable, RowsFrom, TableFunction } from '../../parser/ast/ast.ts';
 import { INT8, fieldsOf } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';

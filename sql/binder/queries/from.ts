@@ -20,7 +20,7 @@ import type {
   RowsFrom,
   TableAlias,
   TableRef,
-} from '../../parser/ast.ts';
+} from '../../parser/ast/ast.ts';
 import { BYTEA, OID } from '../../types/sql-type.ts';
 import type { RelationAccess } from '../access/access-log.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';

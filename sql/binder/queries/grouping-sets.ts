@@ -6,7 +6,7 @@ import { scalarKey } from '../../algebra/scalar-key.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Expr, GroupBy, Grouping, GroupingItem } from '../../parser/ast.ts';
+import type { Expr, GroupBy, Grouping, GroupingItem } from '../../parser/ast/ast.ts';
 import { INT4 } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';

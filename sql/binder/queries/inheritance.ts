@@ -18,7 +18,7 @@ import { implicit } from '../access/column-reads.ts';
 import { keyOfColumn } from '../../catalog/index-parts.ts';
 import { partitionMapOf } from '../../catalog/partition-map.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { quoteIdentifier } from '../../parser/print.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Datum } from '../../types/datum.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import type { Target } from './from.ts';

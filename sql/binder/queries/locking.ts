@@ -8,7 +8,7 @@ import { includes } from '../../../src/base/kv/lock-strength.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { LockingClause } from '../../parser/ast.ts';
+import type { LockingClause } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import type { BoundFrom } from './from.ts';

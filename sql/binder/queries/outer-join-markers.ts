@@ -6,7 +6,7 @@
 import type { Rel, RelColumn } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import { BOOL } from '../../types/sql-type.ts';
-import type { Expr } from '../../parser/ast.ts';
+import type { Expr } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { TRUE } from '../expressions/coerce.ts';

@@ -1,5 +1,5 @@
 /** Chooses the name of a result column that has no alias, following the rules of PostgreSQL's `FigureColname`. */
-import type { Expr } from '../../parser/ast.ts';
+import type { Expr } from '../../parser/ast/ast.ts';
 
 export const UNNAMED = '?column?';
 

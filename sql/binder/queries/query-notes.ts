@@ -22,11 +22,11 @@ import type {
   SelectStar,
   TableRef,
   TypeName,
-} from '../../parser/ast.ts';
-import type { RowStatement } from '../../parser/ast-change.ts';
+} from '../../parser/ast/ast.ts';
+import type { RowStatement } from '../../parser/ast/ast-change.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { quoteLiteral } from '../../parser/print.ts';
-import { fullName, regclassLiteral } from '../../parser/relation-names.ts';
+import { quoteLiteral } from '../../parser/print/print.ts';
+import { fullName, regclassLiteral } from '../../parser/names/relation-names.ts';
 import type { Collation } from '../../types/collation.ts';
 import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
 import type { UserTypeName } from '../../types/user-types.ts';

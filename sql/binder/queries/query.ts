@@ -9,7 +9,7 @@ import { columnsIn } from '../../algebra/walk.ts';
 import type { ProjectItem, Rel, RelColumn, SortKeyRel } from '../../algebra/rel.ts';
 import { notSupported, SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Expr, Query, QueryBody, SetOperation, SortItem } from '../../parser/ast.ts';
+import type { Expr, Query, QueryBody, SetOperation, SortItem } from '../../parser/ast/ast.ts';
 import { displayName, INT8, sameType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { CastContext } from '../../types/casts.ts';

@@ -5,7 +5,7 @@
 import type { ProjectItem, Rel, RelColumn, WorkingRel } from '../../algebra/rel.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { CommonTableExpr, Query, QueryBody } from '../../parser/ast.ts';
+import type { CommonTableExpr, Query, QueryBody } from '../../parser/ast/ast.ts';
 import { displayName, formatType, sameType } from '../../types/sql-type.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';

@@ -17,7 +17,7 @@ import type {
   QueryBody,
   SelectExpr,
   SetOperation,
-} from '../../parser/ast.ts';
+} from '../../parser/ast/ast.ts';
 import { BOOL, INT8 } from '../../types/sql-type.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';

@@ -3,7 +3,7 @@
  * constants are an error there.
  */
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Expr } from '../../parser/ast.ts';
+import type { Expr } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 
 export interface SelectPosition {

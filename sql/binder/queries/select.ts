@@ -7,7 +7,7 @@ import { scalarKey } from '../../algebra/scalar-key.ts';
 import { columnsIn, isVolatile, mayWait } from '../../algebra/walk.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Expr, LockingClause, Select, SelectStar, SortItem } from '../../parser/ast.ts';
+import type { Expr, LockingClause, Select, SelectStar, SortItem } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { columnType, isImplicitCollate, sortedBy } from '../expressions/collations.ts';

@@ -3,7 +3,7 @@
  * self-reference is in a legal place.
  */
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { CommonTableExpr, QueryBody, WithClause } from '../../parser/ast.ts';
+import type { CommonTableExpr, QueryBody, WithClause } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 
 interface Node {

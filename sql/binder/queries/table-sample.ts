@@ -10,7 +10,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
 import { hashText } from '../../functions/text/text-hash.ts';
-import type { TableRef, TableSample } from '../../parser/ast.ts';
+import type { TableRef, TableSample } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { groupKeyFor } from '../../types/compare.ts';
 import { BOOL, FLOAT4, FLOAT8, displayName } from '../../types/sql-type.ts';

@@ -5,7 +5,7 @@ import { runToCompletion } from '../../../src/base/work.ts';
 import type { Rel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Values } from '../../parser/ast.ts';
+import type { Values } from '../../parser/ast/ast.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import type { Placed } from '../expressions/coerce.ts';

@@ -4,7 +4,7 @@ import type { ViewDescriptor } from '../../catalog/descriptors.ts';
 import { StoredNames } from '../../catalog/stored-names.ts';
 import { hasOption } from '../../catalog/view-options.ts';
 import { internalError } from '../../errors/sql-error.ts';
-import type { Query } from '../../parser/ast.ts';
+import type { Query } from '../../parser/ast/ast.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import type { RelationAccess } from '../access/access-log.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';

@@ -34,7 +34,7 @@ import type {
   Window,
   WindowFrame,
   WindowSpec,
-} from '../../parser/ast.ts';
+} from '../../parser/ast/ast.ts';
 import { canCoerce } from '../../types/casts.ts';
 import { INT8, displayName } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';

@@ -3,7 +3,7 @@
  * and spreadsheets often have unexpected separators, number or date formats, encodings, or lines that are not data.
  * These heuristics only produce hints and warnings. They never affect how the data is read.
  */
-import { quoteIdentifier } from '../../parser/print.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isNumericCategory } from '../../types/sql-type.ts';
 import type { TextCopyFormat } from './copy-options.ts';

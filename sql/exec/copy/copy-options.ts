@@ -1,5 +1,5 @@
 /** Validates the options of COPY by PostgreSQL's rules and fills in their defaults. */
-import type { CopyOptions, Copy } from '../../parser/ast-statement.ts';
+import type { CopyOptions, Copy } from '../../parser/ast/ast-statement.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TextEncoding } from '../../types/encoding.ts';

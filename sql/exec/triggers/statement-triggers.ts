@@ -14,7 +14,7 @@ import { membersById } from '../../catalog/inheritance-tree.ts';
 import { generatedFrom } from '../../catalog/generated.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { recordOf } from '../../catalog/row-types.ts';
-import type { TriggerEvent, TriggerTiming } from '../../parser/ast-routine.ts';
+import type { TriggerEvent, TriggerTiming } from '../../parser/ast/ast-routine.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ReferentialPorts } from '../constraints/referential-work.ts';
 import type { EventHandler, EventQueue } from './event-queue.ts';

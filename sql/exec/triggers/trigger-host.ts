@@ -3,7 +3,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import type { TriggerEvent } from '../../parser/ast-routine.ts';
+import type { TriggerEvent } from '../../parser/ast/ast-routine.ts';
 import type { Row } from '../../types/datum.ts';
 import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { TransitionTable } from './transition-table.ts';

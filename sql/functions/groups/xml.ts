@@ -1,6 +1,6 @@
 /**
  * Functions that build and validate `xml` values. The parser translates special syntax such as XMLELEMENT into calls of
- * these functions (see grammar-xml.ts).
+ * these functions (see expressions/xml.ts in the grammar).
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';

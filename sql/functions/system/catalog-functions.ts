@@ -6,7 +6,7 @@
 import { listArray } from '../../types/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { deparseExpression } from '../../parser/print-pretty.ts';
+import { deparseExpression } from '../../parser/print/print-pretty.ts';
 import {
   ACLITEM,
   BOOL,
@@ -37,12 +37,12 @@ import { must } from '../../../src/base/assert.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { quoteIdentifier } from '../../parser/print.ts';
-import { simpleNameOfText } from '../../parser/relation-names.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
+import { simpleNameOfText } from '../../parser/names/relation-names.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { PARTITION_FUNCTIONS } from './partition-functions.ts';
 import { ROUTINE_FUNCTIONS } from './routine-functions.ts';
-import type { FunctionCall } from '../../parser/ast.ts';
+import type { FunctionCall } from '../../parser/ast/ast.ts';
 
 type Answer = (names: CatalogLookups, args: readonly Datum[], format: FormatContext) => Datum;
 

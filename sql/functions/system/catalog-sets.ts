@@ -1,7 +1,7 @@
 /** Set-returning functions that clients use to read the system catalogs, such as `pg_get_keywords` and `aclexplode`. */
 import { listArray } from '../../types/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
-import { KEYWORD_CLASSES, NEEDS_AS_WORDS } from '../../parser/keywords.ts';
+import { KEYWORD_CLASSES, NEEDS_AS_WORDS } from '../../parser/lexer/keywords.ts';
 import {
   ACLITEM,
   BOOL,

@@ -6,7 +6,7 @@ import { must } from '../../../src/base/assert.ts';
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { quoteIdentifier } from '../../parser/print.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
 import { listArray } from '../../types/array.ts';
 import { encodeBinary } from '../../types/binary-format.ts';
 import { formatUuid } from '../../types/characters.ts';

@@ -3,7 +3,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TriggerEvent } from '../../parser/ast-routine.ts';
+import type { TriggerEvent } from '../../parser/ast/ast-routine.ts';
 import type { Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';
 import type { EvalContext } from '../eval-context.ts';

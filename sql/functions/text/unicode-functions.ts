@@ -1,7 +1,7 @@
 /** Unicode functions: `unistr`, which decodes code point escapes, and normalization. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { BOOL, TEXT } from '../../types/sql-type.ts';
-import { decodeUnicode } from '../../parser/unicode-escapes.ts';
+import { decodeUnicode } from '../../parser/lexer/unicode-escapes.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 

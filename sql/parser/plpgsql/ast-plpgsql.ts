@@ -2,10 +2,10 @@
  * The syntax tree of a PL/pgSQL body. Variables are resolved to slots, and EXIT and CONTINUE to their labels. Embedded
  * SQL is parsed, but its names are bound only when it first runs.
  */
-import type { TypeName } from '../ast.ts';
-import type { TargetColumn } from '../ast-change.ts';
-import type { TypeOfColumn } from '../ast-routine.ts';
-import type { FetchCursor, ParsedStatement } from '../ast-statement.ts';
+import type { TypeName } from '../ast/ast.ts';
+import type { TargetColumn } from '../ast/ast-change.ts';
+import type { TypeOfColumn } from '../ast/ast-routine.ts';
+import type { FetchCursor, ParsedStatement } from '../ast/ast-statement.ts';
 import type { Names, Variable } from './names.ts';
 
 /** An embedded SQL statement, or an expression that has been prefixed with SELECT. */

@@ -7,9 +7,9 @@ import { SqlError, errorPosition, statementTooComplex } from '../../errors/sql-e
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import { parseStatements } from '../parse.ts';
-import { scan } from '../scanner.ts';
-import type { SqlToken } from '../tokens.ts';
-import * as T from '../tokens.ts';
+import { scan } from '../lexer/scanner.ts';
+import type { SqlToken } from '../lexer/tokens.ts';
+import * as T from '../lexer/tokens.ts';
 import type { Body, DeclaredType, Sql, Target } from './ast-plpgsql.ts';
 import type { Names, Variable } from './names.ts';
 import { findVariable } from './names.ts';

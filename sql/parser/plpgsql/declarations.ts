@@ -1,7 +1,7 @@
 /** Parses a DECLARE section: variables, aliases and cursors. */
 import { must } from '../../../src/base/assert.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TypeName } from '../ast.ts';
+import type { TypeName } from '../ast/ast.ts';
 import type { Declaration, DeclaredType } from './ast-plpgsql.ts';
 import type { BodyReader } from './body-reader.ts';
 import { findVariable, withName } from './names.ts';

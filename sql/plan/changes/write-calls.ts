@@ -16,7 +16,7 @@ import type { Member } from '../../catalog/inheritance-tree.ts';
 import { isPartitioned, tablesOf } from '../../catalog/inheritance-tree.ts';
 import { typesOfIndex } from '../../catalog/embedded-types.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
-import { columnNames } from '../../parser/column-names.ts';
+import { columnNames } from '../../parser/ast/column-names.ts';
 import { parseExpression } from '../../parser/parse.ts';
 
 export function checkStoredCalls({ caller, catalog }: BindContext, rel: Rel): void {

@@ -28,7 +28,7 @@ import type {
   CreateDatabase,
   DatabaseStatement,
   DropDatabase,
-} from '../../parser/ast-databases.ts';
+} from '../../parser/ast/ast-databases.ts';
 import { withObjectOwner, withoutObject } from '../roles/owners.ts';
 import { newOwner } from '../roles/role-names.ts';
 import { changedSettings } from '../roles/role-settings.ts';

@@ -3,7 +3,7 @@ import type { Database } from '../../catalog/roles/roles-descriptor.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
-import type { DatabaseOption } from '../../parser/ast-databases.ts';
+import type { DatabaseOption } from '../../parser/ast/ast-databases.ts';
 import { encodingName } from '../../types/encoding.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 

@@ -2,7 +2,7 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { AlterDefaultPrivileges } from '../../parser/ast-roles.ts';
+import type { AlterDefaultPrivileges } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { PUBLIC, changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';

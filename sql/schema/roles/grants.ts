@@ -5,8 +5,8 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError, notSupported, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Grant, GrantChange, Privilege } from '../../parser/ast-roles.ts';
-import type { Identifier, QualifiedName } from '../../parser/ast.ts';
+import type { Grant, GrantChange, Privilege } from '../../parser/ast/ast-roles.ts';
+import type { Identifier, QualifiedName } from '../../parser/ast/ast.ts';
 import { requireDatabase } from '../../catalog/roles/databases.ts';
 import type {
   RelationDescriptor,

@@ -2,7 +2,7 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { OwnedObjects } from '../../parser/ast-roles.ts';
+import type { OwnedObjects } from '../../parser/ast/ast-roles.ts';
 import { dropObjects, dropTogether } from '../drop-objects.ts';
 import { withoutRoleInPolicies } from '../policies.ts';
 import type { SchemaEditor } from '../schema-change.ts';

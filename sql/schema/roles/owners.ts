@@ -5,7 +5,7 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { RoleSpec } from '../../parser/ast-roles.ts';
+import type { RoleSpec } from '../../parser/ast/ast-roles.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { TableBuilder } from '../../catalog/table-builder.ts';

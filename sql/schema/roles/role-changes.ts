@@ -9,7 +9,7 @@ import type {
   GrantRole,
   RoleOption,
   RoleSpec,
-} from '../../parser/ast-roles.ts';
+} from '../../parser/ast/ast-roles.ts';
 import { requireDatabase, rolesIn, withoutSettingsOf } from '../../catalog/roles/databases.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { CLASS } from '../../catalog/system/oids.ts';

@@ -3,7 +3,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { RoleSpec } from '../../parser/ast-roles.ts';
+import type { RoleSpec } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { PUBLIC } from '../../catalog/roles/acl.ts';
 import { roleNamed, roleWithOid } from '../../catalog/roles/role-privileges.ts';

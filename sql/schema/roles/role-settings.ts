@@ -1,7 +1,7 @@
 /** ALTER ROLE ... SET and ALTER DATABASE ... SET, which store the initial settings of sessions. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { ResetVariable, SetVariable } from '../../parser/ast-statement.ts';
+import type { ResetVariable, SetVariable } from '../../parser/ast/ast-statement.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import type { RoleSettings, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 

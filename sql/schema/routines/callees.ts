@@ -11,7 +11,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { resolveResultType, resolveArgTypes } from '../../functions/polymorphic-types.ts';
-import type { QualifiedName } from '../../parser/ast.ts';
+import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { findCast } from '../../types/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN, catalogNameOf, displayName, typeOfOid, typeOid } from '../../types/sql-type.ts';

@@ -17,8 +17,8 @@ import { inputTypes, isTriggerFunction, routineSignature } from '../../catalog/r
 import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { CreateRoutine, ParameterDefinition } from '../../parser/ast-routine.ts';
-import { printExpression } from '../../parser/print.ts';
+import type { CreateRoutine, ParameterDefinition } from '../../parser/ast/ast-routine.ts';
+import { printExpression } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import {
   RECORD,

@@ -12,9 +12,9 @@ import {
 } from '../../catalog/embedded-types.ts';
 import type { RoutineDescriptor } from '../../catalog/routines.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
-import type { Expr, FunctionCall } from '../../parser/ast.ts';
+import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { printExpression } from '../../parser/print.ts';
+import { printExpression } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { rebuildIndexes } from '../reindex.ts';
 import type { SchemaEditor } from '../schema-change.ts';

@@ -3,7 +3,7 @@ import type { RoutineDescriptor } from '../../catalog/routines.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { RoutineOption } from '../../parser/ast-routine.ts';
+import type { RoutineOption } from '../../parser/ast/ast-routine.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 
 const PROCEDURE_OPTIONS: ReadonlySet<RoutineOption['kind']> = new Set([

@@ -7,7 +7,7 @@ import type { TableDescriptor, ViewDescriptor } from '../../catalog/descriptors.
 import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines.ts';
 import { usedByTrigger } from '../../catalog/routines.ts';
 import type { TableBuilder } from '../../catalog/table-builder.ts';
-import { columnNames } from '../../parser/column-names.ts';
+import { columnNames } from '../../parser/ast/column-names.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import type { Dependent } from '../dependents.ts';
 import type { SchemaEditor } from '../schema-change.ts';

@@ -3,7 +3,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartition, isPartitioned } from '../../catalog/inheritance-tree.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { CreateTrigger } from '../../parser/ast-routine.ts';
+import type { CreateTrigger } from '../../parser/ast/ast-routine.ts';
 import type { Triggered } from './stored-triggers.ts';
 
 export function checkTrigger(relation: Triggered, statement: CreateTrigger): void {

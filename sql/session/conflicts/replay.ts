@@ -14,7 +14,7 @@ import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../src/base/kv/k
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { Yielder } from '../../exec/operator.ts';
-import type { ParsedStatement } from '../../parser/ast-statement.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parsedText } from '../run/long-texts.ts';
 import { Portal } from '../run/portal.ts';
 import type { Describer, PreparedStatement } from '../run/prepared-statement.ts';

@@ -2,7 +2,7 @@
  * Classifies statements for replay (TXN-21). Any kind that is not listed here makes its transaction block not
  * replayable, such as DDL, COPY and the cursor statements. `replayable-functions.ts` classifies functions.
  */
-import type { Statement } from '../../parser/ast-statement.ts';
+import type { Statement } from '../../parser/ast/ast-statement.ts';
 
 type Kinds = ReadonlySet<Statement['kind']>;
 

@@ -13,7 +13,7 @@ import type {
 } from '../../../src/base/kv/read-advisor.ts';
 import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
 import { md5Hex } from '../../functions/crypto/md5.ts';
-import type { Statement } from '../../parser/ast-statement.ts';
+import type { Statement } from '../../parser/ast/ast-statement.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
 import { LruCache } from '../lru-cache.ts';

@@ -9,7 +9,7 @@ import type { Work } from '../../../src/base/work.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Statement } from '../../parser/ast-statement.ts';
+import type { Statement } from '../../parser/ast/ast-statement.ts';
 import type { Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { Notice, ResultColumn, ResultSink } from '../session-api.ts';

@@ -11,7 +11,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import { RowStore } from '../../exec/spill/row-store.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
-import type { Statement } from '../../parser/ast-statement.ts';
+import type { Statement } from '../../parser/ast/ast-statement.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { NestedRows, NestedStatement } from '../../routines/host.ts';
 import type { Row } from '../../types/datum.ts';

@@ -17,7 +17,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { evaluatingWhile, firstResult, once, waitFor } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget, datumBytes } from '../../exec/memory-budget.ts';
 import { Yielder } from '../../exec/operator.ts';
-import type { ParsedStatement } from '../../parser/ast-statement.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Activation } from '../../routines/activation.ts';
 import { ANONYMOUS_ID } from '../../routines/anonymous.ts';

@@ -12,7 +12,7 @@ import { NO_ROW } from '../../compile/frame.ts';
 import { compileIn, frameOf } from '../../compile/row-expressions.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
-import type { Call, Do } from '../../parser/ast-routine.ts';
+import type { Call, Do } from '../../parser/ast/ast-routine.ts';
 import { anonymousCall } from '../../routines/anonymous.ts';
 import { bodyOf } from '../../routines/compile-plpgsql.ts';
 import { checkSqlFunction } from '../../routines/compile-sql-function.ts';

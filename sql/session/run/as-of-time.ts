@@ -6,7 +6,7 @@ import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TICKS_PER_MS, maxTimestamp } from '../../../src/base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { AsOf } from '../../parser/ast.ts';
+import type { AsOf } from '../../parser/ast/ast.ts';
 import type { Datum, Interval } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { INTERVAL, TIMESTAMPTZ } from '../../types/sql-type.ts';

@@ -16,7 +16,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Yielder } from '../../exec/operator.ts';
 import type { RowStore } from '../../exec/spill/row-store.ts';
 import { rowBytes } from '../../exec/memory-budget.ts';
-import type { FetchCursor } from '../../parser/ast-statement.ts';
+import type { FetchCursor } from '../../parser/ast/ast-statement.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowStream } from './portal.ts';
 import type { ResultSink } from '../session-api.ts';

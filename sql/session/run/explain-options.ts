@@ -1,7 +1,7 @@
 /** The options of EXPLAIN. VERBOSE, SETTINGS and WAL are accepted but have no effect. */
 import { SqlError, errorPosition } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { StorageParameter } from '../../parser/ast-schema.ts';
+import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
 import type { ExplainFormat } from '../../plan/explain/explain-formats.ts';
 
 export interface ExplainOptions {

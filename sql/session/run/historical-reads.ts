@@ -13,7 +13,7 @@ import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { TxnCatalog } from '../../catalog/txn-catalog.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { AsOf } from '../../parser/ast.ts';
+import type { AsOf } from '../../parser/ast/ast.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { SessionContext } from '../session-context.ts';
 import { openSystemRows } from '../system-rows.ts';

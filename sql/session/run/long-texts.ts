@@ -7,7 +7,7 @@ import type { Work } from '../../../src/base/work.ts';
 import { runToCompletion } from '../../../src/base/work.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { SLICE_MS } from '../../exec/time-slice.ts';
-import type { ParsedStatement } from '../../parser/ast-statement.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { SessionContext } from '../session-context.ts';
 import { parseInParts } from '../../parser/parse.ts';
 import { CACHED_LENGTH_MAX } from './statement-cache.ts';

@@ -2,7 +2,7 @@
  * Caches parsed statements by their text, for all sessions of a node. The cache is bounded by count and by bytes. Very
  * long texts, such as bulk inserts, are unlikely to repeat and are not cached. Syntax errors are not cached either.
  */
-import type { ParsedStatement } from '../../parser/ast-statement.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import type { Sized } from '../../parser/statement-size.ts';
 import { sized } from '../../parser/statement-size.ts';

@@ -2,7 +2,7 @@
  * The list of all settings, with their defaults and accepted values. A value that would change query results but is not
  * implemented is rejected with 0A000.
  */
-import { splitNames } from '../../parser/name-lists.ts';
+import { splitNames } from '../../parser/names/name-lists.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { encodingName, textEncoding } from '../../types/encoding.ts';
 import { COMPATIBILITY_SETTINGS } from './compatibility-settings.ts';

@@ -19,7 +19,7 @@ import { SessionUser, USER_SETTINGS, isUserSetting } from '../session-user.ts';
 import { HIDDEN_SETTINGS, SUPERUSER_SETTINGS } from './superuser-settings.ts';
 import { timeFormat } from './time-settings.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
-import { parseSearchPath } from '../../parser/search-path.ts';
+import { parseSearchPath } from '../../parser/names/search-path.ts';
 import { SessionMemory } from '../session-memory.ts';
 
 type Values = ReadonlyMap<string, string>;

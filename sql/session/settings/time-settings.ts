@@ -1,7 +1,7 @@
 /** The settings that control how dates, times and intervals are parsed and printed. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { SettingValue } from '../../parser/ast-statement.ts';
+import type { SettingValue } from '../../parser/ast/ast-statement.ts';
 import type {
   DateOrder,
   DateStyle,

@@ -5,7 +5,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TransactionModes } from '../../parser/ast-statement.ts';
+import type { TransactionModes } from '../../parser/ast/ast-statement.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 

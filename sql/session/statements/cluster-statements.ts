@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { AlterCluster, AlterNode } from '../../parser/ast-schema.ts';
+import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
 import { clusterReplicaCountOf } from '../../schema/storage-parameters.ts';
 import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
 import type { ResultColumn, ResultSink } from '../session-api.ts';

@@ -6,7 +6,7 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { CloseCursor, DeclareCursor, FetchCursor } from '../../parser/ast-statement.ts';
+import type { CloseCursor, DeclareCursor, FetchCursor } from '../../parser/ast/ast-statement.ts';
 import { changedRowTest } from '../run/changed-rows.ts';
 import type { Keeping, RowTest } from '../run/cursor-rows.ts';
 import { CursorRows } from '../run/cursor-rows.ts';

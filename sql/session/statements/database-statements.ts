@@ -10,7 +10,7 @@ import { ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.t
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
-import type { DatabaseStatement } from '../../parser/ast-databases.ts';
+import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
 import { changeDatabase } from '../../schema/databases/database-changes.ts';
 import type { SchemaEditor } from '../../schema/schema-change.ts';
 import { notAllowed } from '../backend-signals.ts';

@@ -7,7 +7,7 @@ import { wait } from '../../../src/base/steps.ts';
 import { Meter, Usage } from '../../../src/base/kv/meter.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
-import type { Explain } from '../../parser/ast-statement.ts';
+import type { Explain } from '../../parser/ast/ast-statement.ts';
 import type { Analysis } from '../../plan/explain/explain-facts.ts';
 import type { Instruments } from '../../plan/explain/measured-node.ts';
 import type { Plan, PlannedStatement } from '../../plan/statement-planner.ts';

@@ -5,7 +5,7 @@ import { tableSpan } from '../../../src/base/kv/keyspace.ts';
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned, readDescendants } from '../../catalog/inheritance-tree.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
-import type { Analyze, Vacuum } from '../../parser/ast-statement.ts';
+import type { Analyze, Vacuum } from '../../parser/ast/ast-statement.ts';
 import type { SessionContext } from '../session-context.ts';
 import { resolveMaintenanceTargets, withCatalog } from '../table-lookup.ts';
 import { mayMaintain, owns, ownsDatabase } from './privilege-checks.ts';

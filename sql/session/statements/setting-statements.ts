@@ -9,7 +9,7 @@ import type {
   SetVariable,
   SettingValue,
   ShowVariable,
-} from '../../parser/ast-statement.ts';
+} from '../../parser/ast/ast-statement.ts';
 import { TEXT } from '../../types/sql-type.ts';
 import type { ResultColumn, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';

@@ -7,7 +7,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AnalyzeRelations } from '../../schema/analyze.ts';
-import type { ParsedStatement, Statement } from '../../parser/ast-statement.ts';
+import type { ParsedStatement, Statement } from '../../parser/ast/ast-statement.ts';
 import { noParameter } from '../../parser/parse.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { TableOfQuery } from '../../schema/table-of-query.ts';
@@ -51,7 +51,7 @@ import {
   importSnapshot,
   setTransaction,
 } from './transaction-statements.ts';
-import type { MaintenanceStatement } from '../../parser/ast-maintenance.ts';
+import type { MaintenanceStatement } from '../../parser/ast/ast-maintenance.ts';
 import type { Materializing } from '../../schema/materialized-views.ts';
 import { runMaterialized } from './refresh.ts';
 import type { Variables } from '../../binder/variables.ts';

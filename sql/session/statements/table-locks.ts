@@ -10,7 +10,7 @@ import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { LockTable } from '../../parser/ast-statement.ts';
+import type { LockTable } from '../../parser/ast/ast-statement.ts';
 import { lockOptions } from '../run/execution.ts';
 import { requireLockPrivilege } from './privilege-checks.ts';
 import type { SessionContext } from '../session-context.ts';

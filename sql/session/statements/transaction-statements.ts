@@ -15,7 +15,7 @@ import type {
   Rollback,
   SetTransaction,
   TransactionModes,
-} from '../../parser/ast-statement.ts';
+} from '../../parser/ast/ast-statement.ts';
 import { checkDeferred } from './deferred-checks.ts';
 import type { ResultSink } from '../session-api.ts';
 import { asOfTimestamp } from '../run/as-of-time.ts';

@@ -2,7 +2,7 @@
  * Reports a session's executed statements to `StatementStats`. Callers first check that statement statistics are
  * enabled.
  */
-import type { Statement } from '../../parser/ast-statement.ts';
+import type { Statement } from '../../parser/ast/ast-statement.ts';
 import type { Portal } from '../run/portal.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { Job } from '../statements/statement-runner.ts';

@@ -1,5 +1,5 @@
 /** A batch of rows in the text format of `COPY`, with the source line of each row for error messages. */
-import { quoteIdentifier } from '../../../sql/parser/print.ts';
+import { quoteIdentifier } from '../../../sql/parser/print/print.ts';
 import type { Row } from './cell.ts';
 import { ImportError } from './import-error.ts';
 import type { ImportPlan } from './import-plan.ts';

@@ -1,5 +1,5 @@
 /** The import plan maps each file column to a table column and a type. It is decided before anything is written. */
-import { quoteIdentifier } from '../../../sql/parser/print.ts';
+import { quoteIdentifier } from '../../../sql/parser/print/print.ts';
 import type { Cell, Row } from './cell.ts';
 import { textOf } from './cell.ts';
 import type { FoundType } from './column-type.ts';

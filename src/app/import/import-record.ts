@@ -6,7 +6,7 @@
  * A record is deleted after its import has reported success. The table is dropped with its last record.
  */
 import type { WireClient } from '../client/wire-client.ts';
-import { quoteLiteral } from '../../../sql/parser/print.ts';
+import { quoteLiteral } from '../../../sql/parser/print/print.ts';
 import type { TableName } from './target-table.ts';
 import { printTableName } from './target-table.ts';
 

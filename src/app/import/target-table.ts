@@ -1,6 +1,6 @@
 /** Looks up the target table of an import and its columns, or resolves the name of the table to create. */
 import type { WireClient } from '../client/wire-client.ts';
-import { quoteIdentifier } from '../../../sql/parser/print.ts';
+import { quoteIdentifier } from '../../../sql/parser/print/print.ts';
 import { ImportError } from './import-error.ts';
 import { quoteForMessage } from './printable.ts';
 

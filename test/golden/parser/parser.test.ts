@@ -10,7 +10,7 @@
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { liftLiterals } from '../../../sql/parser/literals.ts';
 import { parseExpression, parseStatements } from '../../../sql/parser/parse.ts';
-import { printExpression } from '../../../sql/parser/print.ts';
+import { printExpression } from '../../../sql/parser/print/print.ts';
 import type { Command } from '../../support/goldenscript.ts';
 import { describeScripts } from '../../support/goldenscript.ts';
 import { dumpAst } from './dump-ast.ts';

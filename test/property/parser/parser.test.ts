@@ -7,12 +7,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import { KEYWORD_CLASSES } from '../../../sql/parser/keywords.ts';
+import { KEYWORD_CLASSES } from '../../../sql/parser/lexer/keywords.ts';
 import { liftLiterals } from '../../../sql/parser/literals.ts';
 import type { LiftedStatement } from '../../../sql/parser/literals.ts';
 import { parseExpression, parseStatements } from '../../../sql/parser/parse.ts';
-import { printExpression } from '../../../sql/parser/print.ts';
-import { scan } from '../../../sql/parser/scanner.ts';
+import { printExpression } from '../../../sql/parser/print/print.ts';
+import { scan } from '../../../sql/parser/lexer/scanner.ts';
 
 const RUNS = { numRuns: 1000 };
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CopyOptions } from '../../../../sql/parser/ast-statement.ts';
+import type { CopyOptions } from '../../../../sql/parser/ast/ast-statement.ts';
 import type { TextCopyFormat } from '../../../../sql/exec/copy/copy-options.ts';
 import { resolveCopyOptions } from '../../../../sql/exec/copy/copy-options.ts';
 import { CopyReader } from '../../../../sql/exec/copy/copy-reader.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
-import type { Expr } from '../../../../sql/parser/ast.ts';
-import { CHAIN_MAX, NESTING_MAX } from '../../../../sql/parser/grammar-base.ts';
-import { grammarChoices } from '../../../../sql/parser/choices.ts';
+import type { Expr } from '../../../../sql/parser/ast/ast.ts';
+import { CHAIN_MAX, NESTING_MAX } from '../../../../sql/parser/grammar/parser.ts';
+import { grammarChoices } from '../../../../sql/parser/grammar/choices.ts';
 import { parseExpression, parseStatements } from '../../../../sql/parser/parse.ts';
 
 function errorOf(text: string): SqlError {

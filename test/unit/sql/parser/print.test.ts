@@ -2,9 +2,9 @@
 import fs from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
-import type { Query } from '../../../../sql/parser/ast.ts';
+import type { Query } from '../../../../sql/parser/ast/ast.ts';
 import { parseStatements } from '../../../../sql/parser/parse.ts';
-import { printQuery } from '../../../../sql/parser/print.ts';
+import { printQuery } from '../../../../sql/parser/print/print.ts';
 
 const SCRIPTS = [
   'parser/queries',

@@ -1,0 +1,457 @@
+/**
+ * The base class of the grammar. It configures chevrotain, and provides PostgreSQL-style syntax errors, nesting limits
+ * and the rules for names.
+ *
+ * The grammar is LL(1), except where a GATE looks further ahead. A syntax error is therefore detected at the first
+ * token that cannot continue the statement, which is the token that PostgreSQL's LALR(1) parser reports. Chevrotain's
+ * three error hooks are overridden to throw `SqlError` at once. There is no error recovery, and chevrotain's own
+ * messages are never computed.
+ *
+ * Chevrotain records the grammar by running each rule once with dummy tokens. Rule actions must tolerate these dummies.
+ * They must not change any state outside the rule, except the counters that `open` resets.
+ */
+import { EmbeddedActionsParser, EOF, tokenMatcher } from '../chevrotain.ts';
+import type { ILookaheadStrategy, IToken, ParserMethod, TokenType } from 'chevrotain';
+import {
+  errorPosition,
+  notSupported,
+  SqlError,
+  statementTooComplex,
+  syntaxError,
+} from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { AsOf, Expr, Identifier, QualifiedName } from '../ast/ast.ts';
+import type { Choices, Lookahead } from './lookahead.ts';
+import { lookaheadOf } from './lookahead.ts';
+import type { DeferredPart } from './deferred-parts.ts';
+import { DeferredParts } from './deferred-parts.ts';
+import { ColumnLabel, ColumnName, Comma, Dot, Invalid, LeftParen } from '../lexer/tokens.ts';
+import { RightBracket, RightParen } from '../lexer/tokens.ts';
+import type { SqlToken } from '../lexer/tokens.ts';
+import type { LongList, ParserInput } from './long-lists.ts';
+
+export type Rule<Result, Args extends unknown[] = []> = ParserMethod<Args, Result>;
+
+/** Maximum height of the syntax tree, for levels that `CHAIN_MAX` does not cover, such as chained casts and joins. */
+export const TREE_HEIGHT_MAX = 500;
+/** Maximum number of binary operators in one chain, or of queries in one UNION. */
+export const CHAIN_MAX = 10_000;
+/** Maximum depth of nested constructs, mainly parentheses. */
+export const NESTING_MAX = 1500;
+/** Maximum nesting depth within one recursive descent. Each level takes several JavaScript stack frames. */
+const RECURSION_DEPTH_MAX = 200;
+/** Nesting depth from which the contents of parentheses are deferred and parsed later. See `DeferredParts`. */
+const DEFERRAL_DEPTH = 80;
+/** The wire protocol stores the parameter count in 16 bits. */
+const PARAMETER_INDEX_MAX = 65535;
+
+/** A grammar instance either parses with a given lookahead table, or records that table (`choices.ts`). */
+export type GrammarOptions =
+  | { readonly choices: Choices }
+  | { readonly recorder: ILookaheadStrategy; readonly validates: boolean };
+
+/** Returns the token's value, or an empty string for a dummy token of the recording phase. */
+export function valueOf(token: IToken): string {
+  return (token as Partial<SqlToken>).value ?? '';
+}
+
+export class GrammarBase extends EmbeddedActionsParser {
+  /** Returns the index of the last consumed token. Chevrotain has this method but omits it from its published types. */
+  declare protected readonly exportLexerState: () => number;
+  declare protected readonly importLexerState: (index: number) => void;
+  declare readonly lookAheadFuncsCache: Map<number, Lookahead>;
+  declare private readonly defineRule: (name: string, body: unknown, config: object) => unknown;
+  declare private readonly skipValidations: boolean;
+  declare private readonly definedRulesNames: string[];
+  declare protected selfAnalysisDone: boolean;
+  /**
+   * Always match token categories. By default chevrotain does so only if the vocabulary passed to it has categories.
+   */
+  protected readonly tokenMatcher = tokenMatcher;
+  readonly #choices: Choices;
+  #source = '';
+  #lists: ParserInput['lists'];
+  #nesting = 0;
+  /** The value of `#nesting` when the current recursive descent began. It is nonzero for a deferred part. */
+  #nestingBefore = 0;
+  readonly #deferredParts = new DeferredParts();
+  #height = 0;
+  /** The highest `$n` since `beginStatement`. */
+  #parameterCount = 0;
+  /** The statement's distinct AS OF SYSTEM TIME clauses, keyed by the text of their expression. */
+  readonly #asOf = new Map<string, AsOf>();
+
+  constructor(options: GrammarOptions) {
+    const recording =
+      'recorder' in options
+        ? { lookaheadStrategy: options.recorder, skipValidations: !options.validates }
+        : { skipValidations: true };
+    // The token vocabulary is not passed, because chevrotain would number and link the token types again.
+    super([EOF], { maxLookahead: 1, ...recording });
+    this.#choices = 'choices' in options ? options.choices : {};
+  }
+
+  /**
+   * Overrides chevrotain to skip its quadratic check for duplicate rule names. The check is unnecessary because each
+   * rule is a class field with the rule's name.
+   */
+  protected override RULE<Body extends (...args: never[]) => unknown>(
+    name: string,
+    body: Body,
+  ): Rule<ReturnType<Body>, Parameters<Body>> {
+    if (!this.skipValidations) return super.RULE(name, body);
+    this.definedRulesNames.push(name);
+    return this.defineRule(name, body, {}) as Rule<ReturnType<Body>, Parameters<Body>>;
+  }
+
+  /** Overrides chevrotain to build each lookahead function on first use instead of all of them at startup. */
+  protected getLaFuncFromCache(key: number): Lookahead {
+    return this.lookAheadFuncsCache.get(key) ?? this.#buildLookahead(key);
+  }
+
+  #buildLookahead(key: number): Lookahead {
+    const choice = this.#choices[key];
+    if (choice === undefined) throw new Error(`the grammar has no choice ${key}`);
+    const lookahead = lookaheadOf(choice);
+    this.lookAheadFuncsCache.set(key, lookahead);
+    return lookahead;
+  }
+
+  /** Overrides chevrotain, which would otherwise record an error when the outermost rule leaves tokens unconsumed. */
+  protected isAtEndOfInput(): boolean {
+    return true;
+  }
+
+  /** Prepares to parse the input, beginning at the token with index `start`. */
+  protected open({ text, tokens, lists }: ParserInput, start = 0): void {
+    this.input = tokens;
+    this.importLexerState(start - 1);
+    this.#lists = lists;
+    this.#source = text;
+    this.#nesting = 0;
+    this.#nestingBefore = 0;
+    this.#height = 0;
+  }
+
+  /** Releases the text and tokens, so that an idle parser does not retain them. */
+  protected close(): void {
+    this.input = [];
+    this.#lists = undefined;
+    this.#source = '';
+    this.#deferredParts.clear();
+  }
+
+  protected beginStatement(): void {
+    this.#parameterCount = 0;
+    if (this.#asOf.size > 0) this.#asOf.clear();
+  }
+
+  protected get asOf(): readonly AsOf[] {
+    return [...this.#asOf.values()];
+  }
+
+  /**
+   * Records the clause whose expression began at offset `start` and has just been parsed. Clauses that are written alike
+   * share an index, so that a subquery repeated in GROUP BY or ORDER BY still matches the one in the select list.
+   */
+  protected addAsOf(time: Expr, start: number, position: number): AsOf {
+    const text = this.RECORDING_PHASE ? '' : this.#source.slice(start, this.consumedEnd());
+    const first = this.#asOf.get(text);
+    const clause = { time, index: first?.index ?? this.#asOf.size, position };
+    if (first === undefined) this.#asOf.set(text, clause);
+    return clause;
+  }
+
+  protected get parameterCount(): number {
+    return this.#parameterCount;
+  }
+
+  protected get source(): string {
+    return this.#source;
+  }
+
+  // -- Errors ---------------------------------------------------------------------------------------------------
+
+  /** Overrides chevrotain to throw when no alternative of an OR matches. */
+  protected raiseNoAltException(): never {
+    throw this.syntaxErrorAt(this.LA(1));
+  }
+
+  /** Overrides chevrotain to throw when a mandatory repetition matches no element. */
+  protected raiseEarlyExitException(): never {
+    throw this.syntaxErrorAt(this.LA(1));
+  }
+
+  /** Overrides chevrotain to throw on an unexpected token. */
+  protected consumeInternalError(_expected: TokenType, actual: IToken): never {
+    throw this.syntaxErrorAt(actual);
+  }
+
+  protected syntaxErrorAt(token: IToken): SqlError {
+    if (token.tokenType === Invalid) {
+      const { error } = token as SqlToken;
+      if (error !== undefined) return error;
+    }
+    if (token.tokenType === EOF) {
+      const position = errorPosition(this.#source, this.#source.length);
+      return syntaxError('syntax error at end of input', position);
+    }
+    const position = errorPosition(this.#source, token.startOffset);
+    return syntaxError(`syntax error at or near "${token.image}"`, position);
+  }
+
+  /** Returns a syntax error (42601) with a custom message. */
+  protected errorAt(offset: number, message: string, hint?: string): SqlError {
+    return syntaxError(message, errorPosition(this.#source, offset), hint);
+  }
+
+  /** Throws "`what` is not supported" (0A000) at the offset. Does nothing during the recording phase. */
+  protected refuse(offset: number, what: string, hint?: string): void {
+    this.refuseAs(offset, `${what} is not supported`, hint);
+  }
+
+  /** Throws 0A000 with a custom message. Does nothing during the recording phase. */
+  protected refuseAs(offset: number, message: string, hint?: string): void {
+    if (this.RECORDING_PHASE) return;
+    throw notSupported(message, hint, errorPosition(this.#source, offset));
+  }
+
+  // ---------- nesting limits ----------
+
+  /** Enters a nested construct and checks the depth limits. Pass the result to `leave`. */
+  protected enter(): number {
+    const nesting = ++this.#nesting;
+    if (nesting > NESTING_MAX || nesting - this.#nestingBefore > RECURSION_DEPTH_MAX) {
+      throw statementTooComplex();
+    }
+    const outer = this.#height;
+    this.#height = 0;
+    return outer;
+  }
+
+  protected leave(outer: number): void {
+    this.#nesting--;
+    this.grow();
+    if (outer > this.#height) this.#height = outer;
+  }
+
+  /** Adds one tree level above everything parsed since the last `enter`, and checks the height limit. */
+  protected grow(): void {
+    if (++this.#height > TREE_HEIGHT_MAX) throw statementTooComplex();
+  }
+
+  /**
+   * Defers the contents of the parentheses that were just opened, if they are deeply nested. It skips the contents and
+   * returns `standIn`, which later receives the result of `parse`. Returns undefined if the caller must parse the
+   * contents now. With `isOne`, a comma-separated list is never deferred.
+   */
+  protected deferIfDeep<T extends object>(
+    parse: () => T,
+    standIn: T,
+    isOne: boolean,
+  ): T | undefined {
+    const isShallow = this.#nesting - this.#nestingBefore < DEFERRAL_DEPTH;
+    if (isShallow || this.RECORDING_PHASE || this.LA(0).tokenType !== LeftParen) return undefined;
+    const opening = this.exportLexerState();
+    const closing = this.#deferredParts.closingOf(this.input as SqlToken[], opening);
+    if (closing === undefined || closing.index === opening + 1) return undefined;
+    if (isOne && closing.hasComma) return undefined;
+    this.#deferredParts.add({
+      start: opening + 1,
+      end: closing.index,
+      nesting: this.#nesting,
+      parse,
+      standIns: [standIn],
+    });
+    this.importLexerState(closing.index - 1);
+    return standIn;
+  }
+
+  protected isDeferredPart(node: object): boolean {
+    return this.#deferredParts.isWaiting(node);
+  }
+
+  /** Parses all deferred parts, then restores the current token position. */
+  protected parseDeferredParts(): void {
+    const state = this.exportLexerState();
+    for (let part = this.#deferredParts.take(); part; part = this.#deferredParts.take()) {
+      this.#parseDeferred(part);
+    }
+    this.importLexerState(state);
+    this.#nesting = this.#nestingBefore = 0;
+  }
+
+  #parseDeferred(part: DeferredPart): void {
+    this.importLexerState(part.start - 1);
+    this.#nesting = this.#nestingBefore = part.nesting;
+    this.#height = 0;
+    const result = part.parse();
+    if (this.exportLexerState() + 1 !== part.end) throw this.syntaxErrorAt(this.LA(1));
+    this.#deferredParts.done(part, result);
+  }
+
+  /**
+   * Returns the error that comes first in the text. Deferred parts precede `error` and may have errors of their own, so
+   * they are parsed now.
+   */
+  protected firstError(error: SqlError): SqlError {
+    let first = error;
+    for (let part = this.#deferredParts.take(); part; part = this.#deferredParts.take()) {
+      try {
+        this.#parseDeferred(part);
+      } catch (other) {
+        if (!(other instanceof SqlError)) throw other;
+        if ((other.position ?? 0) < (first.position ?? 0)) first = other;
+      }
+    }
+    return first;
+  }
+
+  /** Throws if a chain of `length` operators or queries is too long. */
+  protected checkChain(length: number): void {
+    if (length > CHAIN_MAX) throw statementTooComplex();
+  }
+
+  /** Returns the `n` of a `$n` token, after checking its range and updating the statement's parameter count. */
+  protected parameterIndex(token: IToken): number {
+    if (this.RECORDING_PHASE) return 0;
+    const index = Number(valueOf(token));
+    if (index < 1 || index > PARAMETER_INDEX_MAX) {
+      const position = errorPosition(this.#source, token.startOffset);
+      const message = `there is no parameter ${token.image}`;
+      throw new SqlError(SQLSTATE.UNDEFINED_PARAMETER, message, { position });
+    }
+    if (index > this.#parameterCount) this.#parameterCount = index;
+    return index;
+  }
+
+  // -- Long lists -----------------------------------------------------------------------------------------------
+
+  /** If a list that was parsed ahead begins at the next token, skips its finished items and returns it. */
+  protected takeLongList(isOfRows: boolean): LongList | undefined {
+    const list = this.#lists?.get(this.exportLexerState() + 1);
+    if (list?.isOfRows !== isOfRows) return undefined;
+    this.importLexerState(list.next - 1);
+    this.#parameterCount = Math.max(this.#parameterCount, list.parameterCount);
+    this.#height = Math.max(this.#height, list.height);
+    return list;
+  }
+
+  /**
+   * Parses items of a long list into `items`, until it passes the token index `end`. Returns false if no further item
+   * can be parsed ahead of the statement.
+   */
+  protected extendList<T>(list: LongList, items: T[], parse: () => T, end: number): boolean {
+    this.beginStatement();
+    while (list.next < end) {
+      const item = parse();
+      // Stop at an AS OF clause or a deferred part. AS OF clauses are numbered within their statement, and deferred
+      // parts are parsed at its end.
+      if (this.#asOf.size > 0 || !this.#deferredParts.isEmpty) return false;
+      // The last item is left to the list's own rule, which must not accept a trailing comma.
+      if (!this.isNext(Comma) || this.isSecond(RightBracket)) return false;
+      items.push(item);
+      this.importLexerState(this.exportLexerState() + 1);
+      list.next = this.exportLexerState() + 1;
+      list.parameterCount = Math.max(list.parameterCount, this.#parameterCount);
+      list.height = Math.max(list.height, this.#height);
+    }
+    return true;
+  }
+
+  // -- Looking ahead --------------------------------------------------------------------------------------------
+
+  protected isNext(type: TokenType): boolean {
+    return this.LA(1).tokenType === type;
+  }
+
+  protected isSecond(type: TokenType): boolean {
+    return this.LA(2).tokenType === type;
+  }
+
+  /** Returns the offset of the next token, which is the position of a node that starts here. */
+  protected here(): number {
+    return this.LA(1).startOffset;
+  }
+
+  /** Returns the offset just after the last consumed token. */
+  protected consumedEnd(): number {
+    return (this.LA(0).endOffset ?? -1) + 1;
+  }
+
+  // -- Names ----------------------------------------------------------------------------------------------------
+
+  /** A name of a column, table, cursor, ... */
+  protected readonly identifier: Rule<Identifier> = this.RULE('identifier', (): Identifier => {
+    const token = this.CONSUME(ColumnName);
+    return { name: valueOf(token), position: token.startOffset };
+  });
+
+  protected readonly identifierList: Rule<Identifier[]> = this.RULE(
+    'identifierList',
+    (): Identifier[] => {
+      const names: Identifier[] = [];
+      this.AT_LEAST_ONE_SEP({
+        SEP: Comma,
+        DEF: () => {
+          names.push(this.SUBRULE(this.identifier));
+        },
+      });
+      return names;
+    },
+  );
+
+  /** `(a, b)` */
+  protected readonly parenthesizedNames: Rule<Identifier[]> = this.RULE(
+    'parenthesizedNames',
+    (): Identifier[] => {
+      this.CONSUME(LeftParen);
+      const names = this.SUBRULE(this.identifierList);
+      this.CONSUME(RightParen);
+      return names;
+    },
+  );
+
+  /** `a.b.c` as its parts. */
+  protected readonly dottedName: Rule<string[]> = this.RULE('dottedName', (): string[] => {
+    const parts = [valueOf(this.CONSUME(ColumnName))];
+    this.MANY(() => {
+      this.CONSUME(Dot);
+      parts.push(valueOf(this.CONSUME(ColumnLabel)));
+    });
+    return parts;
+  });
+
+  protected readonly qualifiedName: Rule<QualifiedName> = this.RULE(
+    'qualifiedName',
+    (): QualifiedName => {
+      const position = this.here();
+      return this.toQualifiedName(this.SUBRULE(this.dottedName), position);
+    },
+  );
+
+  protected readonly qualifiedNameList: Rule<QualifiedName[]> = this.RULE(
+    'qualifiedNameList',
+    (): QualifiedName[] => {
+      const names: QualifiedName[] = [];
+      this.AT_LEAST_ONE_SEP({
+        SEP: Comma,
+        DEF: () => {
+          names.push(this.SUBRULE(this.qualifiedName));
+        },
+      });
+      return names;
+    },
+  );
+
+  protected toQualifiedName(parts: readonly string[], position: number): QualifiedName {
+    if (this.RECORDING_PHASE) return { catalog: undefined, schema: undefined, name: '', position };
+    if (parts.length > 3) {
+      const dotted = parts.join('.');
+      throw this.errorAt(position, `improper qualified name (too many dotted names): ${dotted}`);
+    }
+    // The system catalogs show a session's temporary schema as `pg_temp_1`, so accept that name for `pg_temp`.
+    const schema = parts.at(-2) === 'pg_temp_1' ? 'pg_temp' : parts.at(-2);
+    return { catalog: parts.at(-3), schema, name: parts.at(-1) ?? '', position };
+  }
+}

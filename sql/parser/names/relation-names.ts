@@ -1,0 +1,60 @@
+/** Parses and prints relation names inside strings, as `nextval` and `regclass` take them: `s`, `public.s`, `"S"`. */
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Expr, StringLiteral } from '../ast/ast.ts';
+import { splitNames } from './name-lists.ts';
+import { quoteIdentifier } from '../print/print.ts';
+
+/** The functions whose first argument names a sequence. */
+export const SEQUENCE_FUNCTIONS: ReadonlySet<string> = new Set(['nextval', 'currval', 'setval']);
+
+/**
+ * Parses the name of a relation, or of another object that belongs to a schema. A database name in front of the schema
+ * is checked with `isCurrentDatabase`, if that is given.
+ */
+export function relationOfText(
+  text: string,
+  isCurrentDatabase?: (name: string) => boolean | undefined,
+): { schema: string | undefined; name: string } {
+  const parts = splitNames(text, '.') ?? [];
+  if (parts.length > 3) {
+    const message = `improper relation name (too many dotted names): ${parts.join('.')}`;
+    throw new SqlError(SQLSTATE.SYNTAX_ERROR, message);
+  }
+  const [name, schema, database] = parts.toReversed();
+  if (name === undefined) throw invalidName();
+  if (database !== undefined && isCurrentDatabase?.(database) === false) {
+    throw notSupported(`cross-database references are not implemented: "${parts.join('.')}"`);
+  }
+  return { schema, name };
+}
+
+/** Parses a name that cannot be qualified, such as that of a schema or role. */
+export function simpleNameOfText(text: string): string {
+  const [name, other] = splitNames(text, '.') ?? [];
+  if (name === undefined || other !== undefined) throw invalidName();
+  return name;
+}
+
+/** Returns the name as error messages show it, without quotes: `"My Table"` becomes `My Table`. */
+export function plainName(text: string): string {
+  const { schema, name } = relationOfText(text);
+  return schema === undefined ? name : `${schema}.${name}`;
+}
+
+function invalidName(): SqlError {
+  return new SqlError(SQLSTATE.INVALID_NAME, 'invalid name syntax');
+}
+
+export function fullName({ schema, name }: { schema: string; name: string }): string {
+  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
+}
+
+/** Returns the string literal of `'name'::regclass`, or undefined for any other syntax tree node. */
+export function regclassLiteral(node: object): StringLiteral | undefined {
+  const expr = node as Expr;
+  if (expr.kind !== 'cast' || expr.operand.kind !== 'string') return undefined;
+  return expr.type.name === 'regclass' && expr.type.arrayDimensions === 0
+    ? expr.operand
+    : undefined;
+}
